@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_beyond_their_share_give_way_before_the_quietest_client() {
+    fn strangers_beyond_their_remote_part_give_way_before_the_quietest_client() {
         let client = |number| (number, true, number);
         let stranger = |number| (number, false, number);
         let clients_max = 4 * STRANGERS_ONE_IN;

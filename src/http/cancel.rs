@@ -81,7 +81,7 @@ async fn check_cancellable(client: &Client, id: TransferId, from: AccountId, wit
         Err(error @ ClientError::UnknownNode(_)) => return Err(Problem::usage(format!("from: {error}"))),
         checked => checked?,
     }
-    if is_far_ahead(id) && client.find_from(id, from.purse(), within).await?.found.is_empty() {
+    if is_far_ahead(id) && client.find_from(id, from.whole(), within).await?.found.is_empty() {
         return Err(Problem::usage(format!(
             "the time in the id {id} is more than a day ahead, so no site accepts it yet; nothing is cancelled: check \
              the id, and the clocks"

@@ -1,6 +1,6 @@
 //! Requests for payments. Each payment is made only once, however often it is sent.
 //!
-//! A site is a node that can pay out of an account: its home, or another node that has a share of its money.
+//! A site is a node that can pay out of an account: its home, or another node that has a part of its money.
 
 use std::cell::Cell;
 use std::time::Duration;

@@ -83,7 +83,7 @@ causes! {
     MoreThanHeld = "more_than_held",
     /// The debit account is frozen. For the approval of a reopening: another site keeps the account frozen or closed.
     Frozen = "frozen",
-    /// The site was to reopen its share of an account, and has not frozen it.
+    /// The site was to reopen its remote part of an account, and has not frozen it.
     NotFrozen = "not_frozen",
     /// The debit or the credit account is closed.
     Closed = "closed",
@@ -91,10 +91,10 @@ causes! {
     NotEmpty = "not_empty",
     /// Another payment of the group was refused.
     Together = "together",
-    /// The account that was to be opened has the name of a share, but the account that this would be a share of does
-    /// not exist.
+    /// The account that was to be opened has the name of a remote part, but the account that this would be a remote
+    /// part of does not exist.
     NameOfShare = "name_of_share",
-    /// Accounts exist that would become shares of the account that was to be opened.
+    /// Accounts exist that would become remote parts of the account that was to be opened.
     NameTaken = "name_taken",
     /// The debit and the credit account count in different units.
     OtherUnit = "other_unit",

@@ -1,7 +1,7 @@
 //! Debts (A6). An advance raises the debt of a part to a float, and a repayment lowers it.
 //!
 //! A *float* is the account out of which a site advances money. A *part* is the money of an account at one site: the
-//! account itself, or one of its shares. A part and the floats that it owes always have the same home.
+//! account itself, or one of its remote parts. A part and the floats that it owes always have the same home.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
@@ -30,11 +30,11 @@ impl DebtMark {
     }
 }
 
-/// The money that an account or one of its shares owes a float.
+/// The money that an account or one of its remote parts owes a float.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Debt {
-    /// The account or the share that got the advances.
+    /// The account or the remote part that got the advances.
     pub account: AccountId,
     /// The account that made the advances.
     pub float: AccountId,

@@ -13,7 +13,7 @@ use unicode_normalization::UnicodeNormalization as _;
 use super::debts::DebtMark;
 use super::level::{LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
 use crate::types::codec::Reader;
-use crate::types::{AccountId, Amount, Hasher, NoShare, NodeId, TransferId};
+use crate::types::{AccountId, Amount, Hasher, NoPart, NodeId, TransferId};
 use keys::{OrderKey, ReferenceKind, StoredKeys};
 
 /// The longest reference of a payment, in bytes.
@@ -89,9 +89,9 @@ pub enum SiteError {
         "a refund comes out of the account that was paid, at its home; leave out the site, or have it decide alone"
     )]
     Refund,
-    /// The payer can have no share at the site.
+    /// The payer can have no part at the site.
     #[error(transparent)]
-    NoShare(#[from] NoShare),
+    NoPart(#[from] NoPart),
 }
 
 impl Details {
@@ -138,7 +138,7 @@ impl Details {
     /// [`SiteError`] if the payment cannot name a site.
     pub fn payer_at(&self, from: AccountId, to: AccountId, site: NodeId) -> Result<AccountId, SiteError> {
         match self {
-            _ if from.purse() == to.purse() => Err(SiteError::SameAccount),
+            _ if from.whole() == to.whole() => Err(SiteError::SameAccount),
             Self { refund_of: Some(_), .. } if site != from.home() => Err(SiteError::Refund),
             _ => Ok(from.at(site)?),
         }

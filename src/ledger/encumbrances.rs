@@ -133,7 +133,7 @@ impl Encumbrances {
         }
     }
 
-    /// Returns the holds that an account pays or gets. Those of its shares are separate.
+    /// Returns the holds that an account pays or gets. Those of its remote parts are separate.
     pub fn holds_about(&self, account: AccountId) -> impl Iterator<Item = (HoldId, &Held)> {
         self.holds_after(account, None)
     }
@@ -173,7 +173,7 @@ impl Encumbrances {
         self.holds.len()
     }
 
-    /// Returns the state that an entry gave this account or share. The states of all parts of an account decide
+    /// Returns the state that an entry gave this account or remote part. The states of all parts of an account decide
     /// together what it can do (L9).
     pub fn state(&self, account: AccountId) -> AccountState {
         self.states.get(&account).copied().unwrap_or_default()

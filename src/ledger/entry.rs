@@ -77,12 +77,13 @@ impl AccountState {
 }
 
 impl Action {
-    /// Returns true if the names say that it opens a share, or moves money between an account and its shares.
+    /// Returns true if the names say that it opens a remote part, or moves money between an account and its remote
+    /// parts.
     ///
-    /// [`Bank::is_within_a_purse`](super::Bank::is_within_a_purse) also knows which accounts are shares.
-    pub fn is_within_a_purse(&self) -> bool {
+    /// [`Bank::is_within_an_account`](super::Bank::is_within_an_account) also knows which accounts are remote parts.
+    pub fn is_within_an_account(&self) -> bool {
         let (from, to, _) = self.parts();
-        (from.is_share() || to.is_share()) && from.purse() == to.purse()
+        (from.is_remote_part() || to.is_remote_part()) && from.whole() == to.whole()
     }
 
     /// Reads an action from its [`Action::parts`], as records, histories and messages have them.

@@ -34,8 +34,8 @@ pub enum FloatError {
     /// The name of the account is invalid.
     #[error(transparent)]
     Name(#[from] NameError),
-    /// The name is that of a share.
-    #[error("a share cannot be a float; open an account at this node, such as float@C")]
+    /// The name is that of a remote part.
+    #[error("a part of another account cannot be a float; open an account at this node, such as float@C")]
     Share,
     /// The limit is no amount in any unit.
     #[error("the limit is an amount, such as 20.00")]
@@ -72,7 +72,7 @@ impl FromStr for Float {
     fn from_str(text: &str) -> Result<Self, FloatError> {
         let (account, limit) = text.split_once('=').ok_or(FloatError::Form)?;
         let (account, limit): (AccountId, _) = (account.trim().parse()?, limit.trim());
-        if account.is_share() {
+        if account.is_remote_part() {
             return Err(FloatError::Share);
         }
         match limit.parse::<Amount>() {

@@ -10,7 +10,7 @@ use crate::types::{AccountId, Amount, Height, Seq, TransferId};
 pub struct Used {
     /// The id of the payment.
     pub id: TransferId,
-    /// The debit account: the account that used the reference, or one of its shares.
+    /// The debit account: the account that used the reference, or one of its remote parts.
     pub from: AccountId,
     /// The credit account.
     pub to: AccountId,
@@ -48,7 +48,7 @@ pub struct Paid {
 pub struct Past {
     /// The height of the index.
     pub reached: Height,
-    /// The payment for which the debit account used the reference, or else another part of its purse.
+    /// The payment for which the debit account used the reference, or else another of its parts.
     pub used: Option<Used>,
     /// The payments to refund, if the credit account made them.
     pub paid: Option<Paid>,

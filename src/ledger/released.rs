@@ -2,13 +2,44 @@
 
 use std::sync::Arc;
 
+use super::bank::Bank;
 use super::block::Block;
+use super::entry::Action;
 use super::replay::Replay;
+use crate::types::AccountId;
 
 impl Replay {
     /// Like [`Replay::advance`], with the error as text.
     #[doc(hidden)]
     pub fn apply(&mut self, block: &Arc<Block>) -> Result<(), String> {
         self.advance(block).map_err(|error| error.to_string())
+    }
+}
+
+impl Bank {
+    /// The earlier name of [`Self::whole_of_remote_part`].
+    #[doc(hidden)]
+    pub fn share_of(&self, account: AccountId) -> Option<AccountId> {
+        self.whole_of_remote_part(account)
+    }
+
+    /// The earlier name of [`Self::whole_of`].
+    #[doc(hidden)]
+    pub fn purse_of(&self, account: AccountId) -> AccountId {
+        self.whole_of(account)
+    }
+
+    /// The earlier name of [`Self::is_within_an_account`].
+    #[doc(hidden)]
+    pub fn is_within_a_purse(&self, action: &Action) -> bool {
+        self.is_within_an_account(action)
+    }
+}
+
+impl Action {
+    /// The earlier name of [`Self::is_within_an_account`].
+    #[doc(hidden)]
+    pub fn is_within_a_purse(&self) -> bool {
+        self.is_within_an_account()
     }
 }

@@ -99,18 +99,18 @@ impl Restored {
         self.added.iter().filter(is_booked).count()
     }
 
-    /// Merges shares into their accounts, and moves the accounts of nodes that had left to the nodes that served them
-    /// last.
+    /// Merges remote parts into their accounts, and moves the accounts of nodes that had left to the nodes that served
+    /// them last.
     ///
     /// An account keeps its name if that is free there.
     pub(crate) fn rehome_accounts(&mut self, bank: &Bank, nodes: &BTreeSet<NodeId>) {
-        // The new bank begins without shares. Each site gets its share again with the first payment there.
-        let shares: Vec<_> = self.balances.keys().filter(|account| account.is_share()).copied().collect();
-        for share in shares {
-            let whole = self.balances.get(&share.purse()).copied();
-            if let Some(sum) = whole.and_then(|whole| whole.checked_add(self.balances[&share])) {
-                self.balances.remove(&share);
-                self.balances.insert(share.purse(), sum);
+        // The new bank begins without remote parts. Each site gets its remote part again with the first payment there.
+        let remote_parts: Vec<_> = self.balances.keys().filter(|account| account.is_remote_part()).copied().collect();
+        for remote_part in remote_parts {
+            let whole = self.balances.get(&remote_part.whole()).copied();
+            if let Some(sum) = whole.and_then(|whole| whole.checked_add(self.balances[&remote_part])) {
+                self.balances.remove(&remote_part);
+                self.balances.insert(remote_part.whole(), sum);
             }
         }
         for account in self.accounts_outside(nodes) {
@@ -146,10 +146,10 @@ impl Restored {
     ) -> AccountId {
         // Long names are cut to make room for the suffix. They keep the word of their unit (U1).
         let stem = format!("{:.10}.{}", account.name(), account.home());
-        // Two dots would make it the name of a share.
+        // Two dots would make it the name of a remote part.
         let stem = stem.split('.').filter(|piece| !piece.is_empty()).collect::<Vec<_>>().join(".");
         let numbered = (moved + 1..).map(|number| format!("{stem}.{number}"));
-        let is_free = |new: &AccountId| !new.is_share() && !self.balances.contains_key(new);
+        let is_free = |new: &AccountId| !new.is_remote_part() && !self.balances.contains_key(new);
         let names = names.into_iter().chain(numbered.take(NAMES_MAX));
         let new = names.filter_map(|name| AccountId::new(&name, home).ok()).find(is_free).unwrap_or(account);
         let balance = self.balances.remove(&account).unwrap_or_default();

@@ -28,7 +28,7 @@ pub struct WholeBalance {
     pub owed: Amount,
     /// State of the account.
     pub state: AccountState,
-    /// The account itself, and then its shares.
+    /// The account itself, and then its remote parts.
     pub parts: Vec<PartBalance>,
     /// Nodes whose unsettled entries a fresh read does not include.
     pub not_heard: BTreeSet<NodeId>,
@@ -165,9 +165,10 @@ impl WholeBalance {
         self.height <= chain.height && self.current_parts().all(fits)
     }
 
-    /// Returns true for a share that this answer does not know, and whose money is all in the log of its site (A3).
-    fn lacks(&self, share: &PartBalance) -> bool {
-        share.settled == Amount::ZERO && self.parts.iter().all(|part| part.account != share.account)
+    /// Returns true for a remote part that this answer does not know, and whose money is all in the log of its site
+    /// (A3).
+    fn lacks(&self, remote_part: &PartBalance) -> bool {
+        remote_part.settled == Amount::ZERO && self.parts.iter().all(|part| part.account != remote_part.account)
     }
 }
 
@@ -199,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn s12_a_share_that_no_block_has_counts_once_with_its_debt() {
+    fn s12_a_remote_part_that_no_block_has_counts_once_with_its_debt() {
         let (mut home, mut shop) = (answer(0, 5, [3, 3], AccountState::Open), answer(1, 5, [3, 3], AccountState::Open));
         home.parts.pop();
         (shop.parts[1].settled, shop.parts[1].owed) = (Amount::ZERO, Amount::new(3));

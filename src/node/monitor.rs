@@ -44,7 +44,7 @@ pub(crate) const NO_INDEX: &str = "no_index";
 pub enum Hindrance {
     /// The node approves nothing, because its store accepts no writes.
     Store,
-    /// The node has given the money of shares to other sites, and was not stopped afterwards.
+    /// The node has given the money of remote parts to other sites, and was not stopped afterwards.
     Drained,
 }
 

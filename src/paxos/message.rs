@@ -269,8 +269,7 @@ pub struct KnownOfYou {
     /// The wall clocks of all nodes, as far as the sender knows them. Includes the sender's own.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clocks: Clocks,
-    /// Accounts of the sender that need money from the receiver's part of the same purse (S5). A purse is an account
-    /// together with its shares at other nodes.
+    /// Accounts of the sender that need money from the receiver's part of the same account (S5).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lacks: Vec<Lack>,
 }

@@ -45,8 +45,8 @@ impl AccountList {
     }
 
     fn push(&mut self, account: AccountId) -> Result<(), ListError> {
-        if self.iter().any(|other| other.purse() == account.purse()) {
-            return Err(ListError::Twice(account.purse()));
+        if self.iter().any(|other| other.whole() == account.whole()) {
+            return Err(ListError::Twice(account.whole()));
         }
         self.others.push(account);
         if self.others.len() < PAYERS_MAX { Ok(()) } else { Err(ListError::Length) }

@@ -21,7 +21,8 @@ pub mod entropy;
 mod hash;
 pub(crate) mod names;
 pub(crate) mod number;
-mod shares;
+mod released;
+mod remote_parts;
 pub(crate) mod shell;
 #[doc(hidden)]
 pub mod text;
@@ -39,10 +40,12 @@ pub use ballot::{Ballot, CollectionNumber, Epoch, Height, Incarnation, Seq};
 pub use hash::{Hash, HashError, Hasher};
 pub(crate) use names::packed::{NamePacker, PackedName};
 pub use names::{
-    ACCOUNT_NAME_BYTES_MAX, AccountId, ClientName, NODE_NAME_BYTES_MAX, NameError, NodeId, SHARE_NAME_BYTES_MAX,
+    ACCOUNT_NAME_BYTES_MAX, AccountId, ClientName, NODE_NAME_BYTES_MAX, NameError, NodeId, PART_NAME_BYTES_MAX,
     nodes_text,
 };
-pub use shares::NoShare;
+#[doc(hidden)]
+pub use released::{NoShare, SHARE_NAME_BYTES_MAX};
+pub use remote_parts::NoPart;
 pub use transfer_id::{TransferId, TransferIdError};
 pub use unit::{Sum, SumError, Unit, UnitError};
 pub use unit_table::{FURTHER_UNITS_MAX, FurtherUnit, UnitTable, UnitTableError, UnitWord};

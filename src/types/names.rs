@@ -18,10 +18,10 @@ use padded::{ACCOUNT_BYTES, NODE_BYTES, Name};
 
 /// Longest node name, in bytes.
 pub const NODE_NAME_BYTES_MAX: usize = 16;
-/// Longest account name before its `@home`, in bytes. Only the name of a share can be longer.
+/// Longest account name before its `@home`, in bytes. Only the name of a remote part can be longer.
 pub const ACCOUNT_NAME_BYTES_MAX: usize = 46;
-/// Longest name of a share before its `@site`, in bytes: that of its account, two dots, and the account's node.
-pub const SHARE_NAME_BYTES_MAX: usize = ACCOUNT_NAME_BYTES_MAX + 2 + NODE_NAME_BYTES_MAX;
+/// Longest name of a remote part before its `@site`, in bytes: that of its account, two dots, and the account's node.
+pub const PART_NAME_BYTES_MAX: usize = ACCOUNT_NAME_BYTES_MAX + 2 + NODE_NAME_BYTES_MAX;
 
 /// Longest client name, in bytes.
 const CLIENT_NAME_BYTES_MAX: usize = 32;
@@ -108,24 +108,25 @@ impl fmt::Debug for ClientName {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AccountId {
     home: NodeId,
-    name: Name<SHARE_NAME_BYTES_MAX>,
+    name: Name<PART_NAME_BYTES_MAX>,
 }
 
 impl AccountId {
     /// Sorts before all accounts, as the beginning of a range.
     pub(crate) const FIRST: Self =
-        Self { home: NodeId(Name([0; NODE_NAME_BYTES_MAX])), name: Name([0; SHARE_NAME_BYTES_MAX]) };
+        Self { home: NodeId(Name([0; NODE_NAME_BYTES_MAX])), name: Name([0; PART_NAME_BYTES_MAX]) };
 
     /// Creates the account `name@home`.
     pub fn new(name: &str, home: NodeId) -> Result<Self, NameError> {
         let name_up_to = |max| Name::parse(name, &ACCOUNT_BYTES, max).map(|name| Self { home, name });
-        name_up_to(ACCOUNT_NAME_BYTES_MAX)
-            .or_else(|error| name_up_to(SHARE_NAME_BYTES_MAX).ok().filter(|share| share.is_share()).ok_or(error))
+        name_up_to(ACCOUNT_NAME_BYTES_MAX).or_else(|error| {
+            name_up_to(PART_NAME_BYTES_MAX).ok().filter(|remote_part| remote_part.is_remote_part()).ok_or(error)
+        })
     }
 
     /// Creates an account from parts of valid names. Returns `None` if the name is too long.
     pub(super) fn of_parts(parts: &[&str], home: NodeId) -> Option<Self> {
-        let (mut name, mut length) = ([0; SHARE_NAME_BYTES_MAX], 0);
+        let (mut name, mut length) = ([0; PART_NAME_BYTES_MAX], 0);
         for part in parts {
             name.get_mut(length..length + part.len())?.copy_from_slice(part.as_bytes());
             length += part.len();
@@ -144,7 +145,7 @@ impl AccountId {
         match text.split_at(ACCOUNT_BYTES.first_other(text).unwrap_or(text.len())) {
             (name, []) => NodeId::from_text(name).map(Self::of_node),
             (name, [b'@', home @ ..]) => {
-                if name.len() > ACCOUNT_NAME_BYTES_MAX && !Self::is_name_of_share(name, home) {
+                if name.len() > ACCOUNT_NAME_BYTES_MAX && !Self::is_name_of_part(name, home) {
                     return None;
                 }
                 Some(Self { home: NodeId::from_text(home)?, name: Name::of_allowed(name)? })
@@ -154,8 +155,10 @@ impl AccountId {
     }
 
     #[cold]
-    fn is_name_of_share(name: &[u8], home: &[u8]) -> bool {
-        NodeId::from_text(home).zip(Name::of_allowed(name)).is_some_and(|(home, name)| Self { home, name }.is_share())
+    fn is_name_of_part(name: &[u8], home: &[u8]) -> bool {
+        NodeId::from_text(home)
+            .zip(Name::of_allowed(name))
+            .is_some_and(|(home, name)| Self { home, name }.is_remote_part())
     }
 
     /// Returns the node after the `@`. It is the home, unless it has left the bank.
@@ -244,8 +247,8 @@ impl Serialize for AccountId {
         // Equals `Display`, but is quicker: this runs for each transfer that a client sends. Names are copied with
         // their padding, because copies of a constant length are quick.
         let (name, home) = (self.name.as_bytes(), self.home.as_bytes());
-        let mut text = [0; SHARE_NAME_BYTES_MAX + 1 + NODE_NAME_BYTES_MAX];
-        text[..SHARE_NAME_BYTES_MAX].copy_from_slice(&self.name.0);
+        let mut text = [0; PART_NAME_BYTES_MAX + 1 + NODE_NAME_BYTES_MAX];
+        text[..PART_NAME_BYTES_MAX].copy_from_slice(&self.name.0);
         let mut length = name.len();
         if name != home {
             text[length] = b'@';
@@ -322,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn n1_only_a_share_has_a_name_of_more_than_46_bytes() {
+    fn n1_only_a_remote_part_has_a_name_of_more_than_46_bytes() {
         let name = "customer:01563e3a-b5d3-d676-4c61-efb99302bd5b0";
         for text in [format!("{name}@A"), format!("{name}..{}@B", "n".repeat(16))] {
             assert_eq!(text.parse::<AccountId>().unwrap().to_string(), text);

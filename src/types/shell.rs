@@ -29,9 +29,9 @@ impl ShellCommand {
         self
     }
 
-    /// Appends an account: `alice@A`, or `alice@A --at B` for a share.
+    /// Appends an account: `alice@A`, or `alice@A --at B` for a remote part.
     pub(crate) fn account(self, account: AccountId) -> Self {
-        self.arg(account.purse()).option_if("at", account.is_share().then(|| account.home()))
+        self.arg(account.whole()).option_if("at", account.is_remote_part().then(|| account.home()))
     }
 
     /// Appends an option with its value.

@@ -82,7 +82,8 @@ impl UnitWord {
         (!text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric())).then_some(Self(word))
     }
 
-    /// Returns the word in the name of an account. A share has the word of its account, because its name begins alike.
+    /// Returns the word in the name of an account. A remote part has the word of its account, because its name begins
+    /// alike.
     pub(crate) fn of(account: AccountId) -> Option<Self> {
         Self::new(account.name().split_once('-')?.0)
     }
@@ -292,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn u1_a_share_has_the_unit_of_its_account() {
+    fn u1_a_remote_part_has_the_unit_of_its_account() {
         for account in ["pts@A", "pts-@A", "pts-x@A", "pts@A-1", "pts.@A-1"] {
             let account: AccountId = account.parse().unwrap();
             assert!(table().is_one_unit(account, account.at("B".parse().unwrap()).unwrap()), "{account}");

@@ -75,7 +75,7 @@ pub struct AccountsPage {
     pub gaps: Option<Gaps>,
 }
 
-/// An account with its shares at all sites, as the chain has them.
+/// An account with its parts at all sites, as the chain has them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ListedAccount {
@@ -192,7 +192,7 @@ pub struct ListedPayment {
     pub id: TransferId,
     /// The payer.
     pub from: AccountId,
-    /// The site that paid out of its share of the account; `None` for the account's own node.
+    /// The site that paid out of its remote part of the account; `None` for the account's own node.
     pub at: Option<NodeId>,
     /// The payee.
     pub to: AccountId,

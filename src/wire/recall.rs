@@ -14,7 +14,7 @@ pub const RECALLED_MAX: usize = 2_048;
 pub enum Condition {
     /// The node decides all requests.
     Ready,
-    /// The node has given away the money of accounts that have shares, and takes none back.
+    /// The node has given away the money of accounts that have remote parts, and takes none back.
     Drained,
     /// The node has not caught up yet.
     Starting,

@@ -25,8 +25,8 @@ pub struct StatementQuery {
     pub count: u64,
     /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
     pub seen: Height,
-    /// Lists the entries at all sites of the account, without the transfers between them. A share still has only its
-    /// own entries. Version 6.
+    /// Lists the entries at all sites of the account, without the transfers between them. A remote part still has only
+    /// its own entries. Version 6.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_whole: bool,
     /// Lists other entries instead: those that the answering node has approved, and that the chain lacks at this
@@ -137,7 +137,7 @@ impl Referred {
     pub(crate) fn join_payers(entries: &mut Vec<Self>) {
         let mut joined = Vec::with_capacity(entries.len());
         for payment in entries.chunk_by(Self::is_same_payment) {
-            let named: Vec<_> = payment.iter().map(|entry| entry.from.purse()).collect();
+            let named: Vec<_> = payment.iter().map(|entry| entry.from.whole()).collect();
             let is_nothing = payment.iter().all(|entry| entry.amount == Amount::ZERO);
             let paying = payment.iter().filter(|entry| entry.amount > Amount::ZERO);
             let shown = paying.chain(payment.last().filter(|_| is_nothing));

@@ -478,7 +478,7 @@ async fn the_outcome_of_an_opening_is_shown_as_an_opening() {
 async fn balances_settlements_and_the_state_of_nodes_are_shown_as_text_and_json() {
     let mut bank = Bank::new().await;
     let a = bank.start("A", |call| match &call.ask {
-        CallBody::Balance { account, .. } if account.name() == "x" || account.is_share() => {
+        CallBody::Balance { account, .. } if account.name() == "x" || account.is_remote_part() => {
             vec![failed(FailureCode::UnknownAccount)]
         }
         CallBody::Balance { account, .. } => {

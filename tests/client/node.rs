@@ -190,7 +190,7 @@ fn run(listener: TcpListener, address: String, script: Script) -> Node {
 async fn serve(mut stream: TcpStream, script: Script, calls: Arc<Mutex<Vec<CallBody>>>) {
     while let Ok(call) = read_value::<Call>(&mut stream, &CALL_LIMITS).await {
         // No account in these tests is shared between sites.
-        if matches!(&call.ask, CallBody::Balance { account, .. } if account.is_share()) {
+        if matches!(&call.ask, CallBody::Balance { account, .. } if account.is_remote_part()) {
             let failure = Failure { code: FailureCode::UnknownAccount, message: "there is none".to_owned() };
             let _ = write_frame(&mut stream, &Reply { tag: call.tag, told: ReplyBody::Failed(failure) }).await;
             continue;

@@ -317,7 +317,7 @@ impl World {
             }
         }
         // Homes open and fill shares without a client's request (S4, S6).
-        executed.retain(|(_, (from, to, amount)), _| !Action::of_parts(*from, *to, *amount).is_within_a_purse());
+        executed.retain(|(_, (from, to, amount)), _| !Action::of_parts(*from, *to, *amount).is_within_an_account());
         assert_eq!(executed, BTreeMap::new(), "nobody asked for these; {}", replay(self.seed));
     }
 

@@ -106,7 +106,7 @@ async fn l15_l16_several_payers_pay_in_order_once_and_are_refunded_from_the_last
     let at_site = BalancingPayment::new(client.new_id(), payers, account("shop@B"), Amount::new(12));
     let receipt =
         client.pay_balancing(&at_site.at("C".parse().unwrap()).unwrap(), Wait::Settled, PATIENCE).await.unwrap();
-    let amounts: Vec<_> = receipt.parts.iter().map(|part| (part.from.purse(), part.amount.units())).collect();
+    let amounts: Vec<_> = receipt.parts.iter().map(|part| (part.from.whole(), part.amount.units())).collect();
     assert_eq!(amounts, [(account("bob@B"), 9), (account("ann@A"), 3)], "{receipt:?}");
     ends(&bank, 0, "freeze promo@A").await;
     assert_eq!(parts(&ends(&bank, 0, "transfer promo@A,ann@A shop@B 1").await, "from"), "ann@A 1");

@@ -144,7 +144,7 @@ impl Model {
         *self.debts.entry(key).or_default() += amount;
         self.advanced = Some(part);
         self.counts.add(if float == named("", "float", site) { "advances" } else { "advances of points" });
-        let owed = self.owed(|other, to| other.purse() == part.purse() && to == float);
+        let owed = self.owed(|other, to| other.whole() == part.whole() && to == float);
         if owed <= LIMIT { Ok(()) } else { Err("A5: a debt exceeds its limit") }
     }
 
@@ -176,7 +176,7 @@ fn check_chain(chain: &Chain) -> Result<Counts, String> {
     for (account, amount) in bank.balances().iter() {
         let unit = usize::from(bank.units().further_of(*account).is_some());
         actual[unit] += amount.units();
-        opened[unit] += if account.is_share() { 0 } else { OPENING };
+        opened[unit] += if account.is_remote_part() { 0 } else { OPENING };
     }
     if actual == opened { Ok(model.counts) } else { Err(format!("U3: the units have {actual:?} of {opened:?}")) }
 }
@@ -185,7 +185,7 @@ fn check_chain(chain: &Chain) -> Result<Counts, String> {
 fn uncollected(bank: &Bank) -> Option<String> {
     let marks = bank.marks();
     marks.debts().iter().find_map(|debt| {
-        let parts = || bank.balances().iter().filter(|(part, _)| part.purse() == debt.account.purse());
+        let parts = || bank.balances().iter().filter(|(part, _)| part.whole() == debt.account.whole());
         let is_open = parts().all(|(part, _)| marks.state(*part).is_open());
         let (part, _) = parts().find(|(part, amount)| is_open && **amount > marks.held_of(**part))?;
         Some(format!("A6: all is repaired, {part} has money, and {debt:?} stays"))

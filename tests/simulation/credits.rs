@@ -175,7 +175,7 @@ impl Company {
             (3, Some(sale)) => {
                 let refund = |paid: &Described| {
                     let mut refund =
-                        pay(paid.request.to, paid.request.from.purse(), Amount::new(1 + amount.units() / 4));
+                        pay(paid.request.to, paid.request.from.whole(), Amount::new(1 + amount.units() / 4));
                     refund.details.refund_of = Some(paid.request.id);
                     refund
                 };
@@ -230,12 +230,12 @@ impl Company {
         for (entry, _, details) in blocks.iter().flat_map(|block| block.entries()) {
             let Action::Transfer { from, to, amount } = entry.operation.action else { continue };
             // A further entry of 0 only names a payer of the list, and is in no answer.
-            if from.purse() != to.purse() && (payments.insert(entry.operation.id) || amount > Amount::ZERO) {
+            if from.whole() != to.whole() && (payments.insert(entry.operation.id) || amount > Amount::ZERO) {
                 paid.push((from, to, amount));
             }
             match details.and_then(|details| details.refund_of) {
-                Some(sale) => *kept.entry((sale, to.purse())).or_default() -= i128::from(amount.units()),
-                None => *kept.entry((entry.operation.id, from.purse())).or_default() += i128::from(amount.units()),
+                Some(sale) => *kept.entry((sale, to.whole())).or_default() -= i128::from(amount.units()),
+                None => *kept.entry((entry.operation.id, from.whole())).or_default() += i128::from(amount.units()),
             }
         }
         let mut answered: Vec<_> = self.sent.iter().flat_map(|sent| sent.entries.iter().flatten().copied()).collect();

@@ -158,7 +158,7 @@ impl Customers {
             0 => {
                 let site = *self.random.pick(&self.sites).unwrap();
                 for order in &mut orders {
-                    order.request.from = order.request.from.purse().at(site).unwrap_or(order.request.from);
+                    order.request.from = order.request.from.whole().at(site).unwrap_or(order.request.from);
                 }
             }
             1 => {
@@ -228,7 +228,7 @@ impl Customers {
     fn is_frozen(&self, record: &Record, account: AccountId, node: NodeId) -> bool {
         let height = record.heads.get(&node).map_or(Height(0), |head| head.height);
         let bank = record.chain.tip();
-        let card = account.purse();
+        let card = account.whole();
         self.lost_cards.contains(&card) && bank.marks().state(card) == AccountState::Frozen && height == bank.height()
     }
 
@@ -246,7 +246,7 @@ impl Customers {
         }
         let newest = self.calls.last().and_then(|orders| orders.first()).cloned();
         let Some(order) = (if self.random.any(2) == 0 { newest } else { self.any_order() }) else { return };
-        let (id, account) = (order.request.id, order.request.from.purse());
+        let (id, account) = (order.request.id, order.request.from.whole());
         let is_everywhere = self.random.any(4) > 0;
         let parts = if is_everywhere { parts_at(account, self.sites.clone()) } else { [order.request.from].into() };
         let all_parts = self.sites.iter().filter_map(|site| account.at(*site).ok()).chain([account]).collect();

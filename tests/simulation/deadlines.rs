@@ -67,7 +67,7 @@ async fn executed(node: &Node) -> Option<BTreeSet<TransferId>> {
     let time_limit = Duration::from_secs(1);
     let view = timeout(time_limit, node.bank()).await.ok()?.ok()?;
     // Operations within a purse (an account and its shares) are left out: homes start them without a client.
-    let asked = |operation: &&Operation| !operation.action.is_within_a_purse();
+    let asked = |operation: &&Operation| !operation.action.is_within_an_account();
     let log = view.log.iter().map(|entry| &entry.operation).filter(asked);
     let mut ids: BTreeSet<_> = log.map(|operation| operation.id).collect();
     let mut next = Height(1);

@@ -216,7 +216,7 @@ impl Executed {
     fn check_money_stays_with_its_owner(&self, receipts: &Receipts) -> Result<(), String> {
         let mut accounts = self.genesis_accounts.clone();
         let is_alone = |accounts: &BTreeSet<_>, account: AccountId| {
-            account.purse() != account && !accounts.contains(&account.purse())
+            account.whole() != account && !accounts.contains(&account.whole())
         };
         let mut alone: BTreeSet<_> = accounts.iter().copied().filter(|account| is_alone(&accounts, *account)).collect();
         for operation in &self.operations {
@@ -228,7 +228,7 @@ impl Executed {
                     accounts.insert(account);
                 }
                 Action::Transfer { from, to, .. } if !receipts.answers.contains_key(&(from, operation.id)) => {
-                    if from.purse() != to.purse() || alone.contains(&from) || alone.contains(&to) {
+                    if from.whole() != to.whole() || alone.contains(&from) || alone.contains(&to) {
                         return Err(format!(
                             "S1: nobody asked for {operation:?}, between accounts of different owners"
                         ));

@@ -54,11 +54,11 @@ pub fn past(blocks: &[Arc<Block>], request: &Request, details: &Details) -> Past
     let paid = details.refund_of.and_then(|payment| {
         let to_sender = |entry: &Entry| {
             let (from, to, _) = entry.operation.parts();
-            entry.operation.id == payment && to == request.from && from.purse() == request.to.purse()
+            entry.operation.id == payment && to == request.from && from.whole() == request.to.whole()
         };
         let (by, _, amount) = entries(blocks).map(|(entry, ..)| entry).find(to_sender)?.operation.parts();
         let refunds = || own().filter(|(_, details, _)| details.refund_of == Some(payment)).map(|(entry, ..)| entry);
-        let refunds = || refunds().filter(|entry| entry.operation.parts().1.purse() == by.purse());
+        let refunds = || refunds().filter(|entry| entry.operation.parts().1.whole() == by.whole());
         let refunded = Amount::new(refunds().map(|entry| entry.operation.parts().2.units()).sum());
         Some(Paid { by, amount, refunded, by_this: refunds().any(|entry| entry.operation.id == request.id) })
     });

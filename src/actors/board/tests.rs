@@ -1,4 +1,3 @@
-
 use super::*;
 use crate::node::testing::{chain, genesis, node};
 use crate::types::Incarnation;

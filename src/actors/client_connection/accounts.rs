@@ -41,14 +41,14 @@ impl Service {
         check_height(balance.height, seen)?;
         // The ledger also reports an account whose opening is only in its log (A3).
         let may_be_unsettled = read == ReadLevel::Settled && balance.settled() == Amount::ZERO;
-        if balance.parts.is_empty() || may_be_unsettled && self.account(account.purse()).await?.is_unsettled() {
+        if balance.parts.is_empty() || may_be_unsettled && self.account(account.whole()).await?.is_unsettled() {
             return Err(self.unknown_account(account, balance.height).await);
         }
         balance.not_heard = not_heard;
         Ok(ReplyBody::WholeBalance { balance, peers_up: self.board_status().await?.peers_up })
     }
 
-    /// Returns the balance of an account at its home, or of a share at its site.
+    /// Returns the balance of an account at its home, or of a part at its site.
     pub(super) async fn balance(
         &self,
         account: AccountId,
@@ -125,9 +125,9 @@ impl Service {
         Ok(ReplyBody::HoldPage { page: HoldPage { not_heard, ..HoldPage::new(height, holds, count) }, peers_up })
     }
 
-    /// Fails unless the client may read an account at every site. The result does not reveal which shares exist.
-    pub(super) async fn check_reads_shares(&self, account: AccountId, reads: &Reads) -> Result<(), Failure> {
-        if account.is_share() || reads.is_granted(|grants, _| grants.may_read_all()) {
+    /// Fails unless the client may read an account at every site. The result does not reveal which remote parts exist.
+    pub(super) async fn check_reads_parts(&self, account: AccountId, reads: &Reads) -> Result<(), Failure> {
+        if account.is_remote_part() || reads.is_granted(|grants, _| grants.may_read_all()) {
             return Ok(());
         }
         let Status { homes, heirs, .. } = self.board_status().await?;

@@ -82,9 +82,10 @@ impl Reads {
         !self.hides(account) && self.has_right_to(account)
     }
 
-    /// Returns true if the client's program cannot use an account. It can use the shares of those that it can name.
+    /// Returns true if the client's program cannot use an account. It can use the remote parts of those that it can
+    /// name.
     pub(super) fn hides(&self, account: AccountId) -> bool {
-        self.hides_name_of(account) && !account.is_extended_share() || self.hides_unit_of(account)
+        self.hides_name_of(account) && !account.is_extended_part() || self.hides_unit_of(account)
     }
 
     fn hides_name_of(&self, account: AccountId) -> bool {
@@ -122,7 +123,7 @@ impl Reads {
         };
         match response {
             ReplyBody::Holds(holds) => holds.retain(|hold| self.may_read_hold(hold)),
-            // The right to read a share does not cover the other sites.
+            // The right to read a remote part does not cover the other sites.
             ReplyBody::WholeBalance { balance, .. } => {
                 let readable = balance.parts.iter().filter(|part| self.may_read(part.account));
                 *balance = balance.with_parts(readable.copied().collect());

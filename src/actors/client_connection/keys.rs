@@ -60,14 +60,14 @@ impl Service {
     }
 
     async fn has_other_sites(&self, part: AccountId) -> bool {
-        part.is_share()
+        part.is_remote_part()
             || matches!(self.whole_balance(part, ReadLevel::Settled, Height(0), Duration::ZERO).await,
                 Ok(ReplyBody::WholeBalance { balance, .. }) if balance.parts.len() > 1)
     }
 
     /// Returns what the index knows of the first key in these details.
     async fn past_of(&self, index: &Statements, account: AccountId, details: &Details) -> Result<Past, Failure> {
-        let durable = if account.is_share() { Some(self.height_for_share(account).await?) } else { None };
+        let durable = if account.is_remote_part() { Some(self.height_for_part(account).await?) } else { None };
         let query = PastQuery { id: 0.into(), from: account, to: account, details: details.clone() };
         Ok(self.ask_past(index, vec![query], durable).await?.pop().unwrap_or_default())
     }

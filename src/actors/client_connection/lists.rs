@@ -22,7 +22,7 @@ impl Answerer {
         let Names { accounts, has_more } = await_reply(names, SEARCH).await??;
         let next = accounts.last().copied().filter(|_| has_more);
         let (reply_to, page) = oneshot::channel();
-        let may_read = Box::new(move |share| reads.may_read(share));
+        let may_read = Box::new(move |remote_part| reads.may_read(remote_part));
         self.service.ports.listed.send(ReadListed { accounts, may_read, reply_to }).await.map_err(|_| stopped())?;
         Ok(ReplyBody::Accounts(AccountsPage { next, ..await_reply(page, PATIENCE).await? }))
     }

@@ -15,8 +15,8 @@ use crate::wire::client::{
     Status, Welcome, client_protocol_for,
 };
 
-/// Replaces the extended name of a share in a balance. Clients tell the parts apart by their sites.
-const UNNAMED_SHARE: &str = "..";
+/// Replaces the extended name of a remote part in a balance. Clients tell the parts apart by their sites.
+const UNNAMED_PART: &str = "..";
 
 /// Time limit for the settlement that shows whether an account has paid at other sites.
 const SETTLED_WITHIN: Duration = Duration::from_secs(2);
@@ -72,9 +72,9 @@ impl Service {
                 return Err(failure(FailureCode::Version, message));
             }
             ReplyBody::Genesis(_) => self.ports.ordinary.level() < LEVEL_FIFTH || self.genesis.level() < LEVEL_FIFTH,
-            // Release 0.3.0 adds up an account from the balances of its shares, and would miss some.
+            // Release 0.3.0 adds up an account from the balances of its remote parts, and would miss some.
             ReplyBody::Balance(balance) if client_version == client_protocol_for(LEVEL_WITH_UNIT) => {
-                !self.has_extended_share(balance.account).await?
+                !self.has_extended_part(balance.account).await?
             }
             other => remove_extended_names(other),
         };
@@ -90,29 +90,29 @@ impl Service {
         if has_other_unit || uses_own_unit(client_version, own) { Ok(()) } else { Err(unusable_unit("this bank", own)) }
     }
 
-    /// Returns true if an account can have shares that a client of this version cannot name.
-    pub(super) fn hides_shares(&self, account: AccountId, client_version: u32) -> bool {
-        client_version < READS_EXTENDED && self.ports.ordinary.level() >= LEVEL_FIFTH && account.has_extended_shares()
+    /// Returns true if an account can have remote parts that a client of this version cannot name.
+    pub(super) fn hides_parts(&self, account: AccountId, client_version: u32) -> bool {
+        client_version < READS_EXTENDED && self.ports.ordinary.level() >= LEVEL_FIFTH && account.has_extended_parts()
     }
 
     /// Checks that the answer of this node is the whole truth about a cancelled id. A client that cannot name the
-    /// shares of the account asks no other site, and takes a refusal for that of all sites.
+    /// remote parts of the account asks no other site, and takes a refusal for that of all sites.
     pub(super) async fn check_cancel(&self, id: TransferId, account: AccountId) -> Result<(), Failure> {
         let recalled = self.recall(vec![(id, account)], &Reads::All).await?;
         if matches!(&recalled, ReplyBody::Recalled { known, .. } if matches!(known[..], [Known::Approved])) {
             return Ok(());
         }
         self.check_ready().await?;
-        // A site that lends money pays before the chain has the share.
+        // A site that lends money pays before the chain has the remote part.
         let has_heard_all = self.collect(SETTLED_WITHIN).await.is_ok_and(|collected| collected.not_heard.is_empty());
-        match self.has_extended_share(account).await {
+        match self.has_extended_part(account).await {
             Err(failure) if failure.code != FailureCode::UnknownAccount => Err(failure),
             Ok(false) | Err(_) if has_heard_all => Ok(()),
             _ => Err(unreadable(&format!("{account} may have paid at another site, where it"))),
         }
     }
 
-    async fn has_extended_share(&self, account: AccountId) -> Result<bool, Failure> {
+    async fn has_extended_part(&self, account: AccountId) -> Result<bool, Failure> {
         if self.ports.ordinary.level() < LEVEL_FIFTH {
             return Ok(false);
         }
@@ -141,13 +141,13 @@ fn remove_extended_names(response: &mut ReplyBody) -> bool {
         }
         ReplyBody::WholeBalance { balance, .. } => {
             for part in balance.parts.iter_mut().filter(|part| part.account.is_extended()) {
-                part.account = AccountId::new(UNNAMED_SHARE, part.account.home()).expect("dots are a valid name");
+                part.account = AccountId::new(UNNAMED_PART, part.account.home()).expect("dots are a valid name");
             }
             true
         }
         ReplyBody::Traces { traces, .. } => {
             // An id is cancelled at all sites, and the home of the account reports that under a short name.
-            traces.retain(|found| !(found.from.is_extended_share() && found.was_never_seen()));
+            traces.retain(|found| !(found.from.is_extended_part() && found.was_never_seen()));
             name_accounts_in_traces(traces);
             // These programs would take a payment of 0 for the release of a hold.
             let is_nothing =
@@ -157,7 +157,7 @@ fn remove_extended_names(response: &mut ReplyBody) -> bool {
         ReplyBody::Referred(found) => {
             name_accounts_in_payments(found) && retain_some(found, |payment| are_short([payment.from, payment.to]))
         }
-        ReplyBody::Statement(page) => name_accounts_of_shares(page),
+        ReplyBody::Statement(page) => name_accounts_of_parts(page),
         ReplyBody::Accounts(page) => !page.accounts.iter().any(|listed| listed.account.is_extended()),
         ReplyBody::Entries { extras, .. } if extras.level() >= LEVEL_FIFTH => false,
         ReplyBody::Log(entries) | ReplyBody::Entries { entries, .. } => {
@@ -176,12 +176,12 @@ fn retain_some<T>(found: &mut Vec<T>, is_readable: impl Fn(&T) -> bool) -> bool 
     was_empty || !found.is_empty()
 }
 
-/// Replaces the extended names of shares in approved payments by their accounts. A hold keeps its name, because the
-/// client could not charge it.
+/// Replaces the extended names of remote parts in approved payments by their accounts. A hold keeps its name, because
+/// the client could not charge it.
 fn name_accounts_in_traces(traces: &mut Vec<Found>) {
     let is_approved = |found: &Found| matches!(found.verdict, Verdict::Approved(_));
-    let at_sites = traces.iter().filter(|found| is_approved(found) && found.from.is_extended_share());
-    let payers: Vec<_> = at_sites.map(|found| found.from.purse()).collect();
+    let at_sites = traces.iter().filter(|found| is_approved(found) && found.from.is_extended_part());
+    let payers: Vec<_> = at_sites.map(|found| found.from.whole()).collect();
     // The client would take the refusal of the home for that of all sites.
     traces.retain(|found| is_approved(found) || !payers.contains(&found.from));
     for found in traces.iter_mut().filter(|found| is_approved(found) && found.action().is_plain()) {
@@ -189,12 +189,12 @@ fn name_accounts_in_traces(traces: &mut Vec<Found>) {
     }
 }
 
-/// Replaces the extended names of shares in payments with one reference by their accounts. Returns false if that would
-/// hide that two sites have paid the order.
+/// Replaces the extended names of remote parts in payments with one reference by their accounts. Returns false if that
+/// would hide that two sites have paid the order.
 fn name_accounts_in_payments(payments: &mut [Referred]) -> bool {
     let is_paid_twice = |one: &Referred, other: &Referred| {
-        let is_other_part = one.from != other.from && one.from.purse() == other.from.purse();
-        is_other_part && one.from.is_extended_share() && !(one.is_refunded() && other.is_refunded())
+        let is_other_part = one.from != other.from && one.from.whole() == other.from.whole();
+        is_other_part && one.from.is_extended_part() && !(one.is_refunded() && other.is_refunded())
     };
     if payments.iter().any(|one| payments.iter().any(|other| is_paid_twice(one, other))) {
         return false;
@@ -203,20 +203,23 @@ fn name_accounts_in_payments(payments: &mut [Referred]) -> bool {
     true
 }
 
-/// Replaces extended shares by their accounts, unless the payment is a move between the parts of one account.
+/// Replaces extended remote parts by their accounts, unless the payment is a move between the parts of one account.
 fn name_accounts([from, to]: [&mut AccountId; 2]) {
-    if from.purse() != to.purse() {
-        [from, to].into_iter().filter(|part| part.is_extended_share()).for_each(|share| *share = share.purse());
+    if from.whole() != to.whole() {
+        [from, to]
+            .into_iter()
+            .filter(|part| part.is_extended_part())
+            .for_each(|remote_part| *remote_part = remote_part.whole());
     }
 }
 
-/// Replaces the extended names of shares in a statement by their accounts. Returns false if others remain, because a
-/// statement does not add up without their entries.
-fn name_accounts_of_shares(page: &mut StatementPage) -> bool {
+/// Replaces the extended names of remote parts in a statement by their accounts. Returns false if others remain,
+/// because a statement does not add up without their entries.
+fn name_accounts_of_parts(page: &mut StatementPage) -> bool {
     let account = page.account;
     let others = page.entries.iter_mut().filter_map(|entry| entry.other.as_mut());
     others.filter(|other| other.is_extended()).all(|other| {
-        *other = other.purse();
+        *other = other.whole();
         !other.is_extended() && *other != account
     })
 }

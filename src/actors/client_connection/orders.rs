@@ -119,7 +119,7 @@ pub(super) fn bad_call(message: impl Into<String>) -> Failure {
 impl Reads {
     /// Gives a leg those rights of the client that only the home can apply.
     fn grant(&self, leg: &mut Leg) {
-        leg.tells_balance = leg.tells_balance && leg.payers().all(|part| self.may_read(part.request.from.purse()));
+        leg.tells_balance = leg.tells_balance && leg.payers().all(|part| self.may_read(part.request.from.whole()));
         leg.allowance.may_borrow = self.is_granted(|grants, _| grants.may_advance());
         if leg.price.is_fixed() {
             return;
@@ -142,7 +142,7 @@ impl ClientConnection {
                 self.ready.push_back(slot);
                 return self.flush();
             }
-            Ok(Order::Cancel { id, account }) if self.service.hides_shares(account, self.pulse.newest_version()) => {
+            Ok(Order::Cancel { id, account }) if self.service.hides_parts(account, self.pulse.newest_version()) => {
                 let service = self.service.clone();
                 let checked = async move { service.check_cancel(id, account).await.and(order) };
                 ctx.spawn(checked.into_actor(self).map(move |order, actor, ctx| actor.submit_late(slot, order, ctx)));

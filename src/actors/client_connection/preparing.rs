@@ -139,9 +139,11 @@ impl Service {
     /// Raises the format level if this site is to decide about a reference in place of the account's home (S10).
     async fn allow_standing_in(&self, legs: &[Leg]) -> Result<(), Failure> {
         let parts = legs.iter().flat_map(Leg::parts).filter(|_| self.ports.ordinary.level() < LEVEL_FOURTH);
-        for Described { request, .. } in parts.filter(|one| one.details.is_invoice() && one.request.from.is_share()) {
-            // Otherwise the payer is an ordinary account with the name of a share (S1).
-            if self.account(request.from.purse()).await?.settled.is_some() {
+        for Described { request, .. } in
+            parts.filter(|one| one.details.is_invoice() && one.request.from.is_remote_part())
+        {
+            // Otherwise the payer is an ordinary account with the name of a remote part (S1).
+            if self.account(request.from.whole()).await?.settled.is_some() {
                 return self.allow_level(LEVEL_FOURTH, "references at other sites than the account's home").await;
             }
         }
@@ -151,10 +153,10 @@ impl Service {
     /// Adds what the index knows of earlier payments.
     async fn look_up(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
         let parts = || legs.iter().flat_map(Leg::parts);
-        let at_site = parts().find(|part| part.details.reference.is_some() && part.request.from.is_share());
+        let at_site = parts().find(|part| part.details.reference.is_some() && part.request.from.is_remote_part());
         let at_site = at_site.map(|part| part.request.from);
         let durable = match at_site {
-            Some(share) => Some(self.height_for_share(share).await?),
+            Some(remote_part) => Some(self.height_for_part(remote_part).await?),
             // The payment to refund may be in the last block.
             None if parts().any(|part| part.details.refund_of.is_some()) => Some(self.status().await?.height),
             None => None,
@@ -162,10 +164,10 @@ impl Service {
         self.look_up_at(index, legs, durable).await
     }
 
-    /// Returns the height that the index needs for the references of a share. The home of its account may have used one
-    /// in the last block that the Ledger knows (S10).
-    pub(super) async fn height_for_share(&self, share: AccountId) -> Result<Height, Failure> {
-        Ok(self.status().await?.height.max(self.account(share).await?.height))
+    /// Returns the height that the index needs for the references of a remote part. The home of its account may have
+    /// used one in the last block that the Ledger knows (S10).
+    pub(super) async fn height_for_part(&self, remote_part: AccountId) -> Result<Height, Failure> {
+        Ok(self.status().await?.height.max(self.account(remote_part).await?.height))
     }
 
     /// Asks the index, after it has the blocks up to `durable`.

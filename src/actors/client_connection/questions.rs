@@ -167,7 +167,7 @@ impl Answerer {
 
     async fn statement(&self, query: StatementQuery, reads: &Reads) -> Result<ReplyBody, Failure> {
         if query.is_whole {
-            self.service.check_reads_shares(query.account, reads).await?;
+            self.service.check_reads_parts(query.account, reads).await?;
         }
         if let Some(height) = query.unsettled_at {
             return self.service.unsettled_statement(&query, height).await.map(ReplyBody::Statement);

@@ -42,7 +42,7 @@ impl Answerer {
                 continue;
             }
             for paid in found.iter_mut().chain(settled.iter_mut().filter(|_| is_exact)) {
-                let more = refunds.get(&(paid.to, paid.id, paid.from.purse())).copied().unwrap_or_default();
+                let more = refunds.get(&(paid.to, paid.id, paid.from.whole())).copied().unwrap_or_default();
                 paid.refunded = paid.refunded.and_then(|refunded| refunded.checked_add(more));
             }
             found.retain(|one| settled.iter().all(|other| (other.id, other.from) != (one.id, one.from)));
@@ -85,7 +85,7 @@ impl Service {
                 let (id, Action::Transfer { from, to, amount }) = (operation.id, operation.action) else { continue };
                 let Some(details) = extras.details(*seq) else { continue };
                 if let Some(payment) = details.refund_of {
-                    let sum = refunds.entry((from, payment, details.refunded_payer(to).purse())).or_default();
+                    let sum = refunds.entry((from, payment, details.refunded_payer(to).whole())).or_default();
                     *sum = sum.checked_add(amount).unwrap_or(*sum);
                 }
                 let relabeled = relabeler.relabel(operation, Some(details));

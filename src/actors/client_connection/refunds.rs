@@ -38,7 +38,7 @@ impl Service {
             return Ok(None);
         }
         let own_payment = |Described { request, details, .. }: &Described| {
-            Some((details.refund_of?, request.to.purse().at(self.node).unwrap_or(request.to)))
+            Some((details.refund_of?, request.to.whole().at(self.node).unwrap_or(request.to)))
         };
         let ids = missing.iter().flat_map(|leg| leg.parts()).filter_map(own_payment).collect();
         let (_, found) = self.ports.recall.send(Recall(ids)).await.map_err(|_| stopped())?;

@@ -40,7 +40,7 @@ impl Answerer {
             return Err(failure(FailureCode::BadCall, mistake));
         }
         if let Sellers::Account(account) = query.of {
-            self.service.check_reads_shares(account, reads).await?;
+            self.service.check_reads_parts(account, reads).await?;
         }
         let gaps = Gaps::since(&self.service.board_status().await?, query.period_ms().start);
         let height = self.service.chain_height().await?;
@@ -93,7 +93,7 @@ impl Service {
         self.visit_own_entries(height, first..Seq(u64::MAX), visit).await?;
         for (action, time_ms, is_debt) in entries.into_values() {
             let Action::Transfer { from, to, amount } = action else { continue };
-            let [payer, payee] = [from, to].map(|part| self.ports.ordinary.purse_of(part));
+            let [payer, payee] = [from, to].map(|part| self.ports.ordinary.whole_of(part));
             let (amount, booking) =
                 (i128::from(amount.units()), if is_debt { Booking::Debt } else { Booking::Unsettled });
             has_advances |= is_debt;
@@ -123,7 +123,7 @@ impl Service {
             let (Action::Transfer { from, to, amount }, Some(period)) = (action, query.period_of(time_ms)) else {
                 return;
             };
-            let [payer, payee] = [from, to].map(|part| ordinary.purse_of(part));
+            let [payer, payee] = [from, to].map(|part| ordinary.whole_of(part));
             let is_refund = details.is_some_and(|details| details.refund_of.is_some());
             let is_payment =
                 payer != payee && amount > Amount::ZERO && details.is_none_or(|details| details.debt.is_none());

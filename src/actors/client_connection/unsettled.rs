@@ -53,7 +53,7 @@ impl Answerer {
             let details = filter.covers(time_ms, amount).then(|| details.cloned().unwrap_or_default());
             let details = details.filter(|details| filter.accepts(details))?;
             let candidate = Candidate { id, debited, credited, amount, time_ms };
-            let payment = filter.payment(candidate, |part| ordinary.purse_of(part), &reads)?;
+            let payment = filter.payment(candidate, |part| ordinary.whole_of(part), &reads)?;
             Some(ListedPayment { height: Height(0), details, is_unsettled: true, ..payment })
         };
         let found = self.service.newest_own_entries(LogWindow { height, before, count }, pick).await?;
@@ -80,7 +80,7 @@ impl Service {
     ) -> Result<StatementPage, Failure> {
         let account = query.account;
         let is_part =
-            |part: AccountId| part == account || query.is_whole && self.ports.ordinary.purse_of(part) == account;
+            |part: AccountId| part == account || query.is_whole && self.ports.ordinary.whole_of(part) == account;
         let pick = |Operation { id, action }: Operation, time_ms, details: Option<&Details>| {
             let new = StatementEntry::new(0);
             let (part, entry) = match action {

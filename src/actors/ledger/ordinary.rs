@@ -1,7 +1,8 @@
-//! Tracks the ordinary accounts whose names look like those of shares, such as `alice..A@B` without an `alice@A`.
+//! Tracks the ordinary accounts whose names look like those of remote parts, such as `alice..A@B` without an `alice@A`.
 //!
-//! A client's rights to an account also cover its shares. Rights are checked before the Ledger is asked, and a name
-//! alone does not show whether it is a share. So the Ledger keeps a shared set of these exceptions up to date.
+//! A client's rights to an account also cover its remote parts. Rights are checked before the Ledger is asked, and a
+//! name alone does not show whether it is a remote part. So the Ledger keeps a shared set of these exceptions up to
+//! date.
 
 use actix::{Context, Handler, Message as ActixMessage};
 

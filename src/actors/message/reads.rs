@@ -80,9 +80,9 @@ pub struct ReadHolds {
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
 pub struct ReadListed {
-    /// The accounts, which are no shares.
+    /// The accounts, which are no remote parts.
     pub accounts: Vec<AccountId>,
-    /// Returns true if the client may read a share. The sums leave out all other shares.
+    /// Returns true if the client may read a remote part. The sums leave out all other remote parts.
     pub may_read: Box<dyn Fn(AccountId) -> bool + Send>,
     /// Receives the answer, without the beginning of the next page.
     pub reply_to: oneshot::Sender<AccountsPage>,

@@ -172,7 +172,7 @@ impl Shops {
         has_money: bool,
     ) -> Result<bool, Failure> {
         let (client, shop) = &self.tills[site];
-        let from = card.at(shop.home()).expect("a card has a share at every site");
+        let from = card.at(shop.home()).expect("a card has a part at every site");
         let details = Details::new(&format!("order {order}"), "", None).expect("the reference is short");
         let sale = Payment::new(client.new_id_for(from), from, *shop, Amount::new(price)).with(details);
         let (is_counted, is_known) = {

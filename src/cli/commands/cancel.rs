@@ -75,10 +75,10 @@ impl CancelTransfer {
         let outcome = json::OutcomeJson::of_cancelling(&client, (id, from, &payers), &receipt, findings.as_ref()).await;
         let uses = findings.iter().flat_map(|findings| &findings.found).filter(|found| !found.was_never_seen());
         let (own, others): (Vec<_>, Vec<_>) =
-            uses.partition(|found| self.from.iter().any(|account| account.purse() == found.from.purse()));
+            uses.partition(|found| self.from.iter().any(|account| account.whole() == found.from.whole()));
         let other = others.into_iter().find(|found| !found.only_names_payer());
         if let (false, true, Some(other)) = (receipt.is_approved(), own.is_empty(), other) {
-            let (asked, account) = (request_text(&json::OutcomeJson::found(other)), other.from.purse());
+            let (asked, account) = (request_text(&json::OutcomeJson::found(other)), other.from.whole());
             let from = account_text(from);
             return Err(Failure::usage(format!(
                 "no payment out of {from} has the id {id}, and none will: it is {asked}; to cancel that: {}",

@@ -47,7 +47,7 @@ impl ShowDebts {
         }
         loop {
             for debt in &page.told.debts {
-                let line = || format!("{} owes {}", debt.account.purse(), unit.show(debt.amount));
+                let line = || format!("{} owes {}", debt.account.whole(), unit.show(debt.amount));
                 listing.item(line, || json::value(&DebtJson::from(debt)));
             }
             if page.told.next.is_none() || !listing.is_read() {

@@ -93,7 +93,7 @@ fn duplicate_text(findings: &Findings<Referred>, paid: &Referred) -> String {
     let advice = left.map_or_else(
         || "this one is refunded".to_owned(),
         |left| {
-            let (typed, account) = (Unit::of(paid.from).typed(left), paid.from.purse());
+            let (typed, account) = (Unit::of(paid.from).typed(left), paid.from.whole());
             let refund = paxbank("transfer").arg(paid.to).arg(account).arg(typed).option("for", paid.id);
             format!("to refund this one: {refund}")
         },

@@ -187,7 +187,7 @@ async fn parties_of(
 ) -> Result<Option<(AccountId, AccountId)>, Failure> {
     Ok(match client.open_hold(id, &[account], within).await? {
         // The first try may have released another site's hold with this id.
-        Some(hold) if may_be_retry && hold.from != account => Some((hold.from.purse(), hold.to)),
+        Some(hold) if may_be_retry && hold.from != account => Some((hold.from.whole(), hold.to)),
         Some(hold) => Some((hold.from, hold.to)),
         // The home of the account does not know unsettled holds of other sites, and a retry finds no open hold.
         None => client.parties_of_hold(id, account, within).await?,
@@ -216,7 +216,7 @@ pub(super) fn line(Hold { id, from, to, amount, until_ms, note, .. }: &Hold, zon
         "{} holds {} for {} until {until}{note}  id {id}",
         account_text(*from),
         Unit::of(*from).show(*amount),
-        to.purse()
+        to.whole()
     )
 }
 

@@ -244,17 +244,17 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
     let now = |account: AccountId| restored.renamed.get(&account).copied().unwrap_or(account);
     let holds = restored.encumbrances.holds().filter(|(_, held)| held.until_ms > wall_clock_ms());
     let holds =
-        holds.map(|((from, _), held)| hold_command(now(from.purse()), &Held { to: now(held.to), ..held.clone() }));
+        holds.map(|((from, _), held)| hold_command(now(from.whole()), &Held { to: now(held.to), ..held.clone() }));
     let holds: Vec<_> =
         holds.map(|command| format!("Not in it: a hold, whose money is free. Run: {command}")).collect();
     remarks.extend(holds);
     remarks.extend(restored.encumbrances.debts().iter().map(|debt| {
-        let command = repay_command(now(longest.bank.purse_of(debt.account)), now(debt.float), debt.amount);
+        let command = repay_command(now(longest.bank.whole_of(debt.account)), now(debt.float), debt.amount);
         format!("Not in it: a debt for an advance. To collect it, run: {command}")
     }));
     // Any site can have frozen an account. Closed comes last in the order of states, and wins.
     let states: BTreeSet<_> =
-        restored.encumbrances.states().map(|(part, state)| (longest.bank.purse_of(part), state)).collect();
+        restored.encumbrances.states().map(|(part, state)| (longest.bank.whole_of(part), state)).collect();
     for (account, state) in BTreeMap::from_iter(states) {
         let account = now(account);
         remarks.extend(match state {

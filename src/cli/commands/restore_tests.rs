@@ -123,6 +123,9 @@ fn any_number_of_similar_accounts_is_parked_under_names_of_their_own() {
     restored.park_accounts(&[a].into());
     assert_eq!((restored.parked.len(), restored.balances.len()), (2_002, 2_003));
     for (account, parked) in &restored.parked {
-        assert!(parked.home() == a && !parked.is_share() && restored.balances[parked] == before[account], "{parked}");
+        assert!(
+            parked.home() == a && !parked.is_remote_part() && restored.balances[parked] == before[account],
+            "{parked}"
+        );
     }
 }

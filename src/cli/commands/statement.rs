@@ -112,7 +112,7 @@ impl ShowStatement {
         }
         let page = client.hold_page_from(head.node, self.account, None, HOLDS_TOLD_MAX, self.deadline.deadline).await;
         let mut holds = page.map(|page| page.told.holds).unwrap_or_default();
-        holds.retain(|hold| hold.from.purse() == self.account.purse());
+        holds.retain(|hold| hold.from.whole() == self.account.whole());
         holds
     }
 
@@ -194,7 +194,7 @@ fn csv_row(entry: &StatementEntry, balance: RunningBalance, unit: Unit, zone: &Z
     let [reference, note] = [reference, note].map(Option::unwrap_or_default);
     let refund_of = refund_of.map(|id| id.to_string()).unwrap_or_default();
     // The account is written in full, because spreadsheets take some names of nodes for dates.
-    let other = other.map(AccountId::purse).map(|other| format!("{}@{}", other.name(), other.home()));
+    let other = other.map(AccountId::whole).map(|other| format!("{}@{}", other.name(), other.home()));
     let other = other.unwrap_or_default();
     let id = id.map(|id| id.to_string()).unwrap_or_default();
     dialect.row([
@@ -231,7 +231,7 @@ fn line(entry: &StatementEntry, balance: RunningBalance, unit: Unit, zone: &Zone
     });
     let balance = unit.signed_digits(balance.0);
     let other = match other {
-        Some(other) => other.purse().to_string(),
+        Some(other) => other.whole().to_string(),
         None if entry.id.is_some() && entry.credit > Amount::ZERO => "(new money)".to_owned(),
         None => "(opening)".to_owned(),
     };

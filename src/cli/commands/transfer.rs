@@ -193,23 +193,24 @@ pub(super) async fn ask<T>(
     let sending = Sending { client, what: &what, action, id: given, within, typed };
     let send = |id, within| async move { client.send_one(&order.with_id(id), Delivery::new(wait, within)).await };
     let (id, result) = sending.run_for(only_payer, send, stop).await?;
-    let other_site = paying_share(&result).filter(|_| is_order);
-    let what = match (other_site, paying_share(&result)) {
+    let other_site = paying_part(&result).filter(|_| is_order);
+    let what = match (other_site, paying_part(&result)) {
         (Some(from), _) => describe(Action::Transfer { from, to, amount }),
         (None, Some(from)) if order.instead_of.is_some() => describe(Action::Hold { from, to, amount }),
         _ => what,
     };
     // A retry that names the site which stood in is not paid elsewhere while that site is silent (S10).
-    let stand_in = result.as_ref().ok().and_then(|receipt| receipt.payer).filter(|payer| is_order && payer.is_share());
+    let stand_in =
+        result.as_ref().ok().and_then(|receipt| receipt.payer).filter(|payer| is_order && payer.is_remote_part());
     let advice = match &result {
         Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Deadline { .. }, .. }), not_heard, .. })
             if not_heard.is_empty() =>
         {
             advice_on_cancelling(id, from, is_order)
         }
-        // Users cannot open a share: only its site can.
+        // Users cannot open a remote part: only its site can.
         Ok(Receipt { outcome: Outcome::Refused(Reason::UnknownAccount { account, .. }), cause: None, .. })
-            if !account.is_share() =>
+            if !account.is_remote_part() =>
         {
             advice_on_missing(client, *account, within, typed).await.unwrap_or_default()
         }
@@ -228,9 +229,11 @@ pub(super) async fn ask<T>(
         }
         (result, _) => {
             // A payment from a hold is found again without naming its site.
-            let share = stand_in
-                .or(Some(from).filter(|from| from.is_share() && details.from_hold.or(order.instead_of).is_none()));
-            let site = share.map(|share| share.home()).filter(|_| !order.manner.is_alone);
+            let remote_part =
+                stand_in
+                    .or(Some(from)
+                        .filter(|from| from.is_remote_part() && details.from_hold.or(order.instead_of).is_none()));
+            let site = remote_part.map(|remote_part| remote_part.home()).filter(|_| !order.manner.is_alone);
             finished_for(Some(order), &what, (id, from, site), wait, result, typed)?
         }
     };
@@ -245,15 +248,15 @@ fn advice_on_cancelling(id: TransferId, from: AccountId, is_order: bool) -> Stri
     format!("\nTo make certain that it never happens: {}{risk}", paxbank("cancel").arg(id).account(from))
 }
 
-/// Returns the share that an approved request has used, if a site other than the account's home approved it.
-fn paying_share(result: &Result<Receipt, ClientError>) -> Option<AccountId> {
+/// Returns the remote part that an approved request has used, if a site other than the account's home approved it.
+fn paying_part(result: &Result<Receipt, ClientError>) -> Option<AccountId> {
     let approved = result.as_ref().ok().filter(|receipt| matches!(receipt.outcome, Outcome::Approved(_)));
-    approved?.payer.filter(|payer| payer.is_share())
+    approved?.payer.filter(|payer| payer.is_remote_part())
 }
 
 /// Returns a line for a reference that a site has paid in place of the account's home (S10).
-fn stand_in_warning(share: AccountId) -> String {
-    let (site, home) = (share.home(), share.purse().home());
+fn stand_in_warning(remote_part: AccountId) -> String {
+    let (site, home) = (remote_part.home(), remote_part.whole().home());
     format!(
         "\n{site} paid in place of {home}. If {home} had approved this reference and not settled it, it is paid twice: \
          paxbank find --reference shows that when {home} is back."

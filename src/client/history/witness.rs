@@ -130,7 +130,7 @@ impl<'a> Witness<'a> {
                 let action = Action::of_parts(identity.0, content.0, content.1);
                 let entry = Entry { origin: *origin, seq: *seq, operation: Operation { id: identity.1, action } };
                 !asked.iter().any(|(_, requested_content)| requested_content == content)
-                    && !self.evidence.chain.tip().is_within_a_purse(&action)
+                    && !self.evidence.chain.tip().is_within_an_account(&action)
                     && !is_end_of_hold(&action)
                     // Advances and repayments.
                     && !is_of_home(&entry)

@@ -141,24 +141,24 @@ pub fn entries(block: &Block) -> impl Iterator<Item = Entry> {
 
 /// Returns a transfer as text: `A→B 20`.
 ///
-/// A share appears as its account and its site: `alice@A→shop@B 5 at B`, or `move alice@A 5 from A to B` for a transfer
-/// between the sites of one account.
+/// A remote part appears as its account and its site: `alice@A→shop@B 5 at B`, or `move alice@A 5 from A to B` for a
+/// transfer between the sites of one account.
 pub fn transfer_text(from: AccountId, to: AccountId, amount: Amount) -> String {
-    let (payer, payee, amount) = (from.purse(), to.purse(), Unit::of(from).show(amount));
+    let (payer, payee, amount) = (from.whole(), to.whole(), Unit::of(from).show(amount));
     if from != to && payer == payee {
         return format!("move {payer} {amount} from {} to {}", from.home(), to.home());
     }
     format!("{payer}→{payee} {amount}{}{}", site_text(" at ", from), site_text(" to ", to))
 }
 
-/// Returns an account as text. A share appears as its account and its site: `alice@A at B`.
+/// Returns an account as text. A remote part appears as its account and its site: `alice@A at B`.
 pub(crate) fn account_text(account: AccountId) -> String {
-    format!("{}{}", account.purse(), site_text(" at ", account))
+    format!("{}{}", account.whole(), site_text(" at ", account))
 }
 
-/// Returns the site of a share after `prefix`. Empty for other accounts.
+/// Returns the site of a remote part after `prefix`. Empty for other accounts.
 fn site_text(prefix: &str, account: AccountId) -> String {
-    if account.is_share() { format!("{prefix}{}", account.home()) } else { String::new() }
+    if account.is_remote_part() { format!("{prefix}{}", account.home()) } else { String::new() }
 }
 
 /// Returns the opening of an account as text: `open alice@A`.
@@ -176,7 +176,7 @@ pub(crate) fn action_text_of(action: &Action) -> String {
         Action::Transfer { from, to, amount } => transfer_text(from, to, amount),
         Action::Open { account } => format!("open {}", account_text(account)),
         Action::Hold { from, to, amount: Amount::ZERO } => {
-            format!("release {}→{}{}", from.purse(), to.purse(), site_text(" at ", from))
+            format!("release {}→{}{}", from.whole(), to.whole(), site_text(" at ", from))
         }
         Action::Hold { from, to, amount } => format!("hold {}", transfer_text(from, to, amount)),
         Action::Set { account, state: AccountState::Open } => format!("reopen {}", account_text(account)),
@@ -204,7 +204,7 @@ pub(crate) fn request_text(outcome: &json::OutcomeJson) -> String {
     match (outcome.action(), outcome.from) {
         (Some(action), _) if outcome.split.parts.len() > 1 => {
             let accounts = |side: fn(&json::PartJson) -> AccountId| {
-                let mut names: Vec<_> = outcome.split.parts.iter().map(|part| side(part).purse().to_string()).collect();
+                let mut names: Vec<_> = outcome.split.parts.iter().map(|part| side(part).whole().to_string()).collect();
                 names.dedup();
                 names.join(",")
             };
@@ -274,7 +274,7 @@ pub(crate) fn request_text_of(order: &crate::client::CheckedLeg, action: &Action
     }
     let list = |first: AccountId, has_others: bool| {
         let accounts = std::iter::once(&first).chain(order.others.iter().filter(|_| has_others));
-        accounts.map(|account| account.purse().to_string()).collect::<Vec<_>>().join(",")
+        accounts.map(|account| account.whole().to_string()).collect::<Vec<_>>().join(",")
     };
     let (payers, payees) = (list(from, !order.is_refund()), list(to, order.is_refund()));
     let price = match (order.price, Unit::of(from).show(amount)) {
@@ -309,7 +309,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_share_appears_as_its_account_and_its_site() {
+    fn a_remote_part_appears_as_its_account_and_its_site() {
         let [alice, at_b, shop, shop_at_c] =
             ["alice@A", "alice..A@B", "shop@B", "shop..B@C"].map(|name| name.parse::<AccountId>().unwrap());
         let amount = Amount::new(5);

@@ -1,7 +1,7 @@
 //! Cancelling a payment at every site that could make it, and looking up ids that homes have forgotten.
 //!
 //! A *site* is a node at which an account can pay. A *part* is the money of the account at one site: the account itself
-//! at its home, and a share of it at any other node.
+//! at its home, and a remote part of it at any other node.
 
 use std::collections::BTreeMap;
 use std::mem::discriminant;
@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::payments::interrupted;
 use super::transfers::Cancelling;
 use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
-use crate::client::reading::reads::{Missed, MoreAnswers, Retry, is_impossible_share};
+use crate::client::reading::reads::{Missed, MoreAnswers, Retry, is_impossible_part};
 use crate::client::sites::payer::Payer;
 use crate::client::{Client, Findings, Receipt, moment_after};
 use crate::ledger::{Action, Answer, Cause, Found, Reason, Verdict, Wait};
@@ -98,7 +98,7 @@ impl Client {
         match receipts.pop().unwrap_or_else(|| Ok(interrupted(id))) {
             Ok(receipt) => {
                 let receipt = self.resolve_if_expired(receipt, (id, part), None, left).await?.for_request(id).by(part);
-                if !part.is_share() || !matches!(receipt.outcome, Outcome::Refused(_)) {
+                if !part.is_remote_part() || !matches!(receipt.outcome, Outcome::Refused(_)) {
                     return Ok(receipt);
                 }
                 Ok(self.find_order_elsewhere(id, part).await.unwrap_or(receipt))
@@ -235,7 +235,7 @@ impl Client {
         let mut receipts = Vec::new();
         for part in parts {
             let response = self.try_once(node, until, CallBody::Cancel { id, account: *part }).await;
-            if response.as_ref().is_err_and(|(error, _)| is_impossible_share(*part, error)) {
+            if response.as_ref().is_err_and(|(error, _)| is_impossible_part(*part, error)) {
                 receipts.push((*part, self.never_executed().by(*part)));
                 continue;
             }
@@ -277,11 +277,11 @@ impl Client {
         self.search_id(id, payer, LOOKUP_WITHIN).await.ok()?.approval_of(payer)
     }
 
-    /// Finds the approval of a payment with a reference that another part has made in place of `share` (S10).
-    async fn find_order_elsewhere(&self, id: TransferId, share: AccountId) -> Option<Receipt> {
-        let account = Payer::Account(share.purse());
+    /// Finds the approval of a payment with a reference that another part has made in place of `remote_part` (S10).
+    async fn find_order_elsewhere(&self, id: TransferId, remote_part: AccountId) -> Option<Receipt> {
+        let account = Payer::Account(remote_part.whole());
         let mut findings = self.search_id(id, account, OTHER_SITES_WITHIN).await.ok()?;
-        findings.found.retain(|found| Payer::Part(share).is_replaced_in(found));
+        findings.found.retain(|found| Payer::Part(remote_part).is_replaced_in(found));
         findings.approval_of(account)
     }
 

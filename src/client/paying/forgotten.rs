@@ -91,7 +91,7 @@ fn approved_entries(leg: &CheckedLeg, findings: &Findings) -> Vec<Found> {
     let any_site = leg.payment.details.is_invoice() || leg.payment.details.from_hold.is_some();
     let approval_of = |payer: AccountId| {
         let approved = findings.found.iter().filter(|found| matches!(found.verdict, Verdict::Approved(_)));
-        let own = approved.filter(|found| found.from == payer || any_site && found.from.purse() == payer.purse());
+        let own = approved.filter(|found| found.from == payer || any_site && found.from.whole() == payer.whole());
         own.min_by_key(|found| found.from != payer).cloned()
     };
     let mut entries: Vec<_> = leg.payers().filter_map(approval_of).collect();

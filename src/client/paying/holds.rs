@@ -61,7 +61,7 @@ impl Client {
             return end_ms;
         }
         // The id may be older than its hold. A repeated request has the end time of the first.
-        let findings = self.find_from(id, from.purse(), within.min(LOOKUP_WITHIN)).await.ok();
+        let findings = self.find_from(id, from.whole(), within.min(LOOKUP_WITHIN)).await.ok();
         let details = findings.into_iter().flat_map(|findings| findings.found).find_map(|found| found.details);
         details.and_then(|details| details.until_ms).unwrap_or_else(|| default_end(now_ms))
     }
@@ -75,10 +75,10 @@ impl Client {
     ) -> Result<Option<(AccountId, AccountId)>, ClientError> {
         let findings = self.search_id(id, Payer::Any, within).await?;
         let mut holds = findings.found.iter().filter(|found| is_approved_hold(found));
-        let names_account = |found: &Found| [found.from, found.from.purse(), found.to].contains(&account);
+        let names_account = |found: &Found| [found.from, found.from.whole(), found.to].contains(&account);
         let hold = holds.find(|hold| findings.entries_with(hold).any(names_account));
         match (hold, findings.not_heard.values().next()) {
-            (Some(hold), _) => Ok(Some((if hold.from == account { account } else { hold.from.purse() }, hold.to))),
+            (Some(hold), _) => Ok(Some((if hold.from == account { account } else { hold.from.whole() }, hold.to))),
             (None, Some(error)) => Err(ClientError::of(error.clone())),
             (None, None) => Ok(None),
         }
@@ -95,7 +95,7 @@ impl Client {
         (from, to): (AccountId, AccountId),
         within: Duration,
     ) -> Result<Option<NodeId>, ClientError> {
-        if from.is_share() {
+        if from.is_remote_part() {
             return Ok(None);
         }
         let action = Action::Transfer { from, to, amount: Amount::ZERO };

@@ -106,7 +106,7 @@ impl OneLeg {
     /// Returns the part of a payer that the site of the leg spends.
     pub(in crate::client) fn part_of(&self, payer: AccountId, payee: AccountId) -> Result<AccountId, SiteError> {
         let is_refund_alone =
-            self.manner.is_alone && self.details.refund_of.is_some() && payer.purse() != payee.purse();
+            self.manner.is_alone && self.details.refund_of.is_some() && payer.whole() != payee.whole();
         match self.site {
             None => Ok(payer),
             // Each part refunds only what it was paid itself, so no two sites refund the same money (A1).
@@ -170,8 +170,8 @@ impl CheckedLeg {
 
     /// Returns the same leg at the site of `part`, which is a part of one of its payers.
     pub(in crate::client) fn at_site_of(&self, part: AccountId) -> Self {
-        let moved = |payer: AccountId| match payer.purse() {
-            account if account == part.purse() => part,
+        let moved = |payer: AccountId| match payer.whole() {
+            account if account == part.whole() => part,
             account => account.at(part.home()).unwrap_or(payer),
         };
         let mut leg = self.clone();
@@ -214,14 +214,14 @@ impl CheckedLeg {
     /// Returns true if the leg has a reference and names a site, which need not be the one that makes it (S10). Payers
     /// with different homes have no home to prefer, so the named site decides.
     pub(crate) fn is_order_at_site(&self) -> bool {
-        let home = self.payment.from.purse().home();
-        self.payment.is_order_at_site() && !self.manner.is_alone && self.payers().all(|one| one.purse().home() == home)
+        let home = self.payment.from.whole().home();
+        self.payment.is_order_at_site() && !self.manner.is_alone && self.payers().all(|one| one.whole().home() == home)
     }
 
     /// Returns the request of the first payer. It names no site if any site may decide it.
     pub(crate) fn action(&self) -> Action {
         let Payment { from, to, amount, ref details, .. } = self.payment;
-        let from = if self.is_order_at_site() { from.purse() } else { from };
+        let from = if self.is_order_at_site() { from.whole() } else { from };
         if details.is_hold(amount) { Action::Hold { from, to, amount } } else { Action::Transfer { from, to, amount } }
     }
 

@@ -20,7 +20,7 @@ impl Findings {
     /// Returns the approved entries that move or hold money of other accounts than these payers.
     pub(in crate::client) fn approved_for_others(&self, payers: &[Payer]) -> impl Iterator<Item = &Found> {
         self.found.iter().filter(move |found| {
-            let is_named = |payer: &Payer| payer.account().is_none_or(|account| account.purse() == found.from.purse());
+            let is_named = |payer: &Payer| payer.account().is_none_or(|account| account.whole() == found.from.whole());
             matches!(found.verdict, Verdict::Approved(_))
                 && matches!(found.action(), Action::Transfer { .. } | Action::Hold { .. })
                 && !payers.iter().any(is_named)
@@ -113,7 +113,7 @@ impl Client {
         let own = all.found.iter().filter(|found| payer.includes(found.from));
         let parts = own.map(|found| all.first_entry_with(found)).find(|first| is_approved_hold(first));
         let payers = parts.into_iter().flat_map(|first| &first.parts);
-        let payers = payers.map(|part| if named.is_share() { part.from } else { part.from.purse() });
+        let payers = payers.map(|part| if named.is_remote_part() { part.from } else { part.from.whole() });
         AccountList::new(payers).map_or(Cow::Borrowed(leg), |from| Cow::Owned(OneLeg { from, ..leg.clone() }))
     }
 }

@@ -65,7 +65,7 @@ impl Payment {
 
     /// Returns true if the payment has a reference and names a site, which need not be the one that makes it (S10).
     pub(crate) fn is_order_at_site(&self) -> bool {
-        self.details.is_invoice() && self.from.is_share()
+        self.details.is_invoice() && self.from.is_remote_part()
     }
 }
 

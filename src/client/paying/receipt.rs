@@ -19,7 +19,7 @@ pub struct Receipt {
     /// The id of the approved payment. If the reference was used before, this is the id of the earlier payment. `None`
     /// if nothing was approved.
     pub id: Option<TransferId>,
-    /// The debited account: the share of a site if that site paid. `None` if it is the requested account.
+    /// The debited account: the part of a site if that site paid. `None` if it is the requested account.
     pub payer: Option<AccountId>,
     /// The sum that an approved leg has paid or held.
     pub amount: Option<Amount>,

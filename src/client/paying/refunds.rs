@@ -36,7 +36,7 @@ impl Referred {
     }
 
     fn payers(&self) -> impl Iterator<Item = AccountId> {
-        self.named.iter().copied().chain([self.from.purse()])
+        self.named.iter().copied().chain([self.from.whole()])
     }
 }
 
@@ -52,7 +52,7 @@ impl RequestKind {
     /// Returns true if an earlier payment with the reference of `request` pays it.
     fn is_paid_by(self, request: &Payment, earlier: &Referred) -> bool {
         let has_amount = earlier.amount == request.amount || self.may_pay_less && earlier.amount < request.amount;
-        has_amount && (earlier.from.purse(), earlier.to) == (request.from.purse(), request.to)
+        has_amount && (earlier.from.whole(), earlier.to) == (request.from.whole(), request.to)
     }
 }
 
@@ -96,7 +96,7 @@ impl Client {
         let Payment { from, to, ref details, .. } = leg.payment;
         let Some(id) = receipt.id.filter(|_| details.until_ms.is_some()) else { return };
         // The client may read only one of the two accounts.
-        for account in [receipt.parts.first().map_or(from, |part| part.from).purse(), to] {
+        for account in [receipt.parts.first().map_or(from, |part| part.from).whole(), to] {
             let listed = self.try_once(from.home(), Instant::now() + WITHIN, CallBody::Holds { account }).await;
             if let Ok(ReplyBody::Holds(holds)) = listed {
                 receipt.until_ms = holds.iter().find(|hold| hold.id == id).map(|hold| hold.until_ms);
@@ -196,7 +196,7 @@ impl Client {
             let found =
                 self.referred_at(Some(node), reference, WITHIN).await.map(|heard| heard.told).unwrap_or_default();
             let is_same = |paid: &Referred| {
-                paid.id == id && (paid.from == payment.from || is_settled && paid.from.purse() == payment.from.purse())
+                paid.id == id && (paid.from == payment.from || is_settled && paid.from.whole() == payment.from.whole())
             };
             let paid = found.iter().filter(|paid| is_same(paid)).min_by_key(|paid| paid.from != payment.from).cloned();
             if let Some(paid) = paid {
@@ -220,7 +220,7 @@ impl<'a> Refundable<'a> {
     /// Returns `None` for an unsettled payment: its site reports the refunds of that payment alone.
     pub(in crate::client) fn of_referred(payment: &'a mut Referred) -> Option<Self> {
         let Referred { id, from, to, amount, height, time_ms, refunded, .. } = payment;
-        let key = (from.purse(), *to, *id);
+        let key = (from.whole(), *to, *id);
         (*height > Height(0)).then_some(Self { key, time_ms: *time_ms, amount: *amount, refunded })
     }
 

@@ -48,7 +48,7 @@ impl Client {
         let (Payment { to, details, .. }, mut of_old) = (hold.payment.clone(), Details::default());
         // Only the payers that have money in the old hold know it.
         for payer in hold.payers() {
-            of_old = self.details_of_hold(old, (payer.purse(), to), within).await?;
+            of_old = self.details_of_hold(old, (payer.whole(), to), within).await?;
             if of_old.until_ms.is_some() {
                 break;
             }
@@ -67,7 +67,7 @@ impl Client {
     ) -> Result<Details, ClientError> {
         let within = (within / 4).min(LOOKUP_WITHIN);
         let open = self.open_hold(id, &[from, to], within).await.ok().flatten();
-        if let Some(hold) = open.filter(|hold| hold.from.purse() == from) {
+        if let Some(hold) = open.filter(|hold| hold.from.whole() == from) {
             return Ok(Details { note: hold.note, ..Details::default() }.held_until(hold.until_ms));
         }
         let findings = self.find_from(id, from, within).await?;

@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use super::transfers::AccountRequest;
-use crate::client::reading::reads::{Missed, MoreAnswers, Retry, is_impossible_share};
+use crate::client::reading::reads::{Missed, MoreAnswers, Retry, is_impossible_part};
 use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
 use crate::client::sites::survey::Need;
 use crate::client::{Client, ClientError, NodeError, Outcome, Payer, Receipt, millis, moment_after};
@@ -109,14 +109,14 @@ impl Client {
                 let is_other = part != account && self.is_other_account(part, change.skip_at()).await;
                 self.set_part(if is_other { account } else { part }, change).await?
             }
-            (None, AccountState::Frozen) if !account.is_share() => self.freeze(account, change).await?,
-            (None, AccountState::Open) if !account.is_share() => self.reopen(account, change).await?,
+            (None, AccountState::Frozen) if !account.is_remote_part() => self.freeze(account, change).await?,
+            (None, AccountState::Open) if !account.is_remote_part() => self.reopen(account, change).await?,
             (None, _) => self.set_part(account, change).await?,
         };
         if let Outcome::Approved(Approval { origin, .. }) = receipt.outcome
             && (may_repeat_id || receipt.id.is_some_and(|first| first != id))
         {
-            receipt.state = self.present_state(account.purse(), origin).await;
+            receipt.state = self.present_state(account.whole(), origin).await;
         }
         Ok(receipt)
     }
@@ -132,11 +132,11 @@ impl Client {
         let Outcome::Approved(approval) = receipt.outcome else { return receipt };
         match change.state {
             AccountState::Frozen => {
-                receipt.not_heard = self.unaware_sites(part.purse(), approval, change.wait).await;
-                receipt.can_still_pay = self.money_at(&receipt.not_heard, part.purse(), approval.origin).await;
+                receipt.not_heard = self.unaware_sites(part.whole(), approval, change.wait).await;
+                receipt.can_still_pay = self.money_at(&receipt.not_heard, part.whole(), approval.origin).await;
             }
             AccountState::Open => {
-                receipt.cause = self.remaining_freeze(part.purse(), approval.origin).await.or(receipt.cause);
+                receipt.cause = self.remaining_freeze(part.whole(), approval.origin).await.or(receipt.cause);
             }
             AccountState::Closed => {}
         }
@@ -167,8 +167,8 @@ impl Client {
         let request = SiteRequest { kind, sent_id, named: account, action, may_pay_less: false };
         let send = |part, _| async move {
             match self.send_state(part, change).await {
-                // The chain has no room for the account's shares, so only its home can freeze it (N2).
-                Err(error) if is_impossible_share(part, &error) => self.send_state(account, change).await,
+                // The chain has no room for the account's remote parts, so only its home can freeze it (N2).
+                Err(error) if is_impossible_part(part, &error) => self.send_state(account, change).await,
                 result => result,
             }
         };
@@ -194,7 +194,7 @@ impl Client {
                 }
                 Some(result) if part == account => return result,
                 Some(Ok(Receipt { outcome: Outcome::Refused(_), .. })) => {}
-                Some(Err(error)) if is_impossible_share(part, &error) => {}
+                Some(Err(error)) if is_impossible_part(part, &error) => {}
                 _ => drop(not_heard.insert(self.directory.serving_node(part.home()))),
             }
         }
@@ -216,13 +216,15 @@ impl Client {
         Ok(Receipt { not_heard, cause: cause.or(receipt.cause), ..receipt })
     }
 
-    /// Returns true if `share` is an ordinary account: it exists, and the account in its name does not (S1). False if
-    /// the client may not read the account.
-    pub(in crate::client) async fn is_other_account(&self, share: AccountId, until: Instant) -> bool {
+    /// Returns true if `remote_part` is an ordinary account: it exists, and the account in its name does not (S1).
+    /// False if the client may not read the account.
+    pub(in crate::client) async fn is_other_account(&self, remote_part: AccountId, until: Instant) -> bool {
         let is_missing = async |account: AccountId| {
-            self.settled_at(share.home(), account, until).await.is_err_and(|error| error.code() == "unknown_account")
+            self.settled_at(remote_part.home(), account, until)
+                .await
+                .is_err_and(|error| error.code() == "unknown_account")
         };
-        is_missing(share.purse()).await && !is_missing(share).await
+        is_missing(remote_part.whole()).await && !is_missing(remote_part).await
     }
 
     /// Checks that a site serves clients, and has the block at `height`.
@@ -253,7 +255,7 @@ impl Client {
             if sites.contains(&self.directory.serving_node(part.home())) {
                 match self.settled_at(node, part, Instant::now() + SITE_WITHIN).await {
                     Ok(balance) => sum = sum.checked_add(balance.settled)?,
-                    Err(error) if error.code() == "unknown_account" || is_impossible_share(part, &error) => {}
+                    Err(error) if error.code() == "unknown_account" || is_impossible_part(part, &error) => {}
                     Err(_) => return None,
                 }
             }
@@ -286,7 +288,7 @@ impl Client {
         self.ask_each([node].into_iter(), until, check, |_, ()| Ok(MoreAnswers::Needed)).await;
     }
 
-    /// Reads the settled balance and the state of an account or a share at one node.
+    /// Reads the settled balance and the state of an account or a part at one node.
     pub(in crate::client) async fn settled_at(
         &self,
         node: NodeId,

@@ -319,8 +319,8 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             split.map(|split| *split).unwrap_or_default();
         let id = self.orders[index].id();
         // An heir may not know yet that it has taken over the accounts, and then it decides nothing (R18). If the home
-        // itself names another node, the account is a share, and only the home of the whole account can change its
-        // state.
+        // itself names another node, the account is a remote part, and only the home of the whole account can change
+        // its state.
         let answer = match answer {
             Answer::Refused(Reason::NotHome { .. }) if self.client.directory.serving_node(self.home) != self.home => {
                 Answer::NotReady

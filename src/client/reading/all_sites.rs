@@ -82,7 +82,7 @@ impl Client {
                 Err(error) => return Err(error),
             };
         self.record_height(first.height);
-        let sites = first.parts.iter().map(|part| part.site).chain(self.sites_with_new_shares(node, &peers_up));
+        let sites = first.parts.iter().map(|part| part.site).chain(self.sites_with_new_parts(node, &peers_up));
         let sites = sites.filter(|site| peers_up.contains(site)).collect();
         let (ask, home) = (|within| ask(ReadLevel::Local, within), self.directory.serving_node(account.home()));
         let mut answers = SiteBalances { first: FromNode { node, told: first }, others: BTreeMap::new(), home };
@@ -105,9 +105,9 @@ impl Client {
         Ok(FromNode { node: answers.first.node, told: balance })
     }
 
-    /// Returns the sites to ask for shares that no block has yet (A3): the client's own site, whose last sale must
-    /// count, and all its given nodes if `node` misses a peer, without which no block may be made.
-    fn sites_with_new_shares(&self, node: NodeId, peers_up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+    /// Returns the sites to ask for remote parts that no block has yet (A3): the client's own site, whose last sale
+    /// must count, and all its given nodes if `node` misses a peer, without which no block may be made.
+    fn sites_with_new_parts(&self, node: NodeId, peers_up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
         let is_missed =
             |site: &NodeId| *site != node && self.directory.serving_node(*site) == *site && !peers_up.contains(site);
         match self.directory.homes().keys().any(is_missed) {

@@ -1,12 +1,13 @@
 //! Reads from nodes of release 0.3.0 and before, which answer for one site of an account at a time.
 //!
-//! A *site* is a node at which an account can pay. A *share* is the money of an account at another site than its home.
+//! A *site* is a node at which an account can pay. A *remote part* is the money of an account at another site than its
+//! home.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::reads::{is_impossible_share, is_too_old};
+use super::reads::{is_impossible_part, is_too_old};
 use crate::client::{
     Balance, Client, ClientError, FromNode, HoldPage, PartBalance, Payer, ReadLevel, WholeBalance, millis,
 };
@@ -15,8 +16,8 @@ use crate::types::{AccountId, NodeId, Seq, sum};
 use crate::wire::client::{CallBody, ReplyBody};
 
 impl Client {
-    /// Returns the balance at the home, and the settled balances of the shares. The total lacks money that the home is
-    /// just giving to another site.
+    /// Returns the balance at the home, and the settled balances of the remote parts. The total lacks money that the
+    /// home is just giving to another site.
     pub(super) async fn balance_at_older_nodes(
         &self,
         account: AccountId,
@@ -33,8 +34,8 @@ impl Client {
             let part = PartBalance::new(account, self.directory.serving_node(account.home()), settled, held, Seq(0));
             PartBalance { amount: spendable.map_or(settled, |spendable| sum([spendable, held])), spendable, ..part }
         };
-        let shares = self.shares_at(node, account, within).await?;
-        let parts = [&own].into_iter().chain(&shares).map(part).collect();
+        let remote_parts = self.remote_parts_at(node, account, within).await?;
+        let parts = [&own].into_iter().chain(&remote_parts).map(part).collect();
         let balance = WholeBalance::new(account, own.height, own.state, parts);
         Ok(FromNode { node, told: WholeBalance { not_heard: own.not_heard, ..balance } })
     }
@@ -54,21 +55,21 @@ impl Client {
         Ok(FromNode { node, told: HoldPage { not_heard, ..HoldPage::new(height, holds, count) } })
     }
 
-    /// Returns the balances of the shares of an account in the chain of `node`, or of the next node that answers.
-    pub(super) async fn shares_at(
+    /// Returns the balances of the remote parts of an account in the chain of `node`, or of the next node that answers.
+    pub(super) async fn remote_parts_at(
         &self,
         node: NodeId,
         account: AccountId,
         within: Duration,
     ) -> Result<Vec<Balance>, ClientError> {
-        let shares = self.parts_of(Payer::Account(account)).into_iter().filter(|part| *part != account);
-        let balances = shares.map(async |share| {
+        let remote_parts = self.parts_of(Payer::Account(account)).into_iter().filter(|part| *part != account);
+        let balances = remote_parts.map(async |remote_part| {
             let (read, seen) = (ReadLevel::Settled, self.seen());
-            let ask = |within| CallBody::Balance { account: share, read, seen, within_ms: millis(within) };
+            let ask = |within| CallBody::Balance { account: remote_part, read, seen, within_ms: millis(within) };
             match self.ask(Some(node), true, within, ask).await {
-                Ok((_, ReplyBody::Balance(balance))) if balance.account == share => Ok(Some(balance)),
+                Ok((_, ReplyBody::Balance(balance))) if balance.account == remote_part => Ok(Some(balance)),
                 Ok((node, _)) => Err(self.unexpected_response(node, "a balance")),
-                Err(error) if error.code() == "unknown_account" || is_impossible_share(share, &error) => Ok(None),
+                Err(error) if error.code() == "unknown_account" || is_impossible_part(remote_part, &error) => Ok(None),
                 Err(error) => Err(error),
             }
         });

@@ -381,10 +381,10 @@ pub(in crate::client) fn too_old(node: NodeId) -> ClientError {
     ClientError::Failed(Arc::new(NodeError::Failed { node, failure }))
 }
 
-/// Returns true if a call about a share has failed because the node or its chain has no room for the name. The node has
-/// neither money nor payments of the share then (N2).
-pub(in crate::client) fn is_impossible_share(share: AccountId, error: &ClientError) -> bool {
-    share.is_extended_share() && error.code() == FailureCode::Version.name()
+/// Returns true if a call about a remote part has failed because the node or its chain has no room for the name. The
+/// node has neither money nor payments of the remote part then (N2).
+pub(in crate::client) fn is_impossible_part(remote_part: AccountId, error: &ClientError) -> bool {
+    remote_part.is_extended_part() && error.code() == FailureCode::Version.name()
 }
 
 /// Returns true if a node lacks a call.

@@ -61,10 +61,10 @@ pub struct WholeStatement {
 
 impl Client {
     /// Returns a statement like [`Client::statement`], for all sites together. Any node with an index answers. For a
-    /// share, the statement has the entries of its site only.
+    /// remote part, the statement has the entries of its site only.
     ///
     /// # Errors
-    /// As [`Client::balance_at`]. Also if the account has shares, and the nodes run release 0.3.0.
+    /// As [`Client::balance_at`]. Also if the account has remote parts, and the nodes run release 0.3.0.
     pub async fn whole_statement(
         &self,
         account: AccountId,
@@ -114,7 +114,8 @@ impl Client {
         self.past_balance(self.whole_query(account, deadline).await?, unix_ms, deadline).await
     }
 
-    /// Returns the query for all entries of an account at all sites. Older nodes can answer it if there are no shares.
+    /// Returns the query for all entries of an account at all sites. Older nodes can answer it if there are no remote
+    /// parts.
     pub(crate) async fn whole_query(
         &self,
         account: AccountId,
@@ -123,7 +124,7 @@ impl Client {
         let connection = self.directory.connection(None, moment_after(Instant::now(), within)).await;
         let connection = connection.map_err(|missing| ClientError::of(missing.error))?;
         let is_whole = connection.protocol_version() >= KNOWS_ALL_SITES
-            || !self.shares_at(connection.node(), account, within).await?.is_empty();
+            || !self.remote_parts_at(connection.node(), account, within).await?.is_empty();
         Ok(StatementQuery { is_whole, ..StatementQuery::new(account) })
     }
 

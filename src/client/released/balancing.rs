@@ -53,7 +53,7 @@ impl BalancingPayment {
         let Self(leg) = self;
         let Payment { to, details, .. } = &leg.payment;
         let parts =
-            leg.payers().map(|payer| details.payer_at(payer.purse(), *to, site)).collect::<Result<Vec<_>, _>>()?;
+            leg.payers().map(|payer| details.payer_at(payer.whole(), *to, site)).collect::<Result<Vec<_>, _>>()?;
         Ok(Self(leg.at_site_of(parts[0])))
     }
 

@@ -42,7 +42,7 @@ pub(in crate::client) struct SiteRequest {
     pub(in crate::client) kind: SiteRequestKind,
     /// The id, if it may have been sent before. No site knows an id that this client has just generated.
     pub(in crate::client) sent_id: Option<TransferId>,
-    /// The account or the share that the request names.
+    /// The account or the remote part that the request names.
     pub(in crate::client) named: AccountId,
     pub(in crate::client) action: Action,
     /// True if the entry of this payer may have less than the amount of `action`.
@@ -79,7 +79,7 @@ impl Route {
 
 impl SiteRequest {
     pub(in crate::client) fn account(&self) -> AccountId {
-        self.named.purse()
+        self.named.whole()
     }
 
     /// Returns true if a site that has the approval of another one in its chain would approve the request again. A

@@ -54,17 +54,18 @@ impl Client {
         // A home that rejects this client decides the payments of others.
         if survey.can_decide(home, Need::Money)
             || survey.is_out_of_reach(home)
-            || survey.can_decide(home, Need::Log) && !self.has_shares(account, survey, patience).await
+            || survey.can_decide(home, Need::Log) && !self.has_remote_parts(account, survey, patience).await
             || !self.suspects(request, survey, patience).await.is_empty()
         {
             return Route::To(account);
         }
-        let mut shares = self.shares_elsewhere(account).into_iter();
-        Route::To(match shares.find(|share| survey.can_stand_in(*share, Need::Money)) {
-            Some(share) if share == named => share,
-            Some(share) => match self.settled_at(share.home(), account, Instant::now() + patience).await {
-                Ok(_) => share,
-                // If the account does not exist, the name of its share may be that of somebody else's account (S1).
+        let mut remote_parts = self.parts_elsewhere(account).into_iter();
+        Route::To(match remote_parts.find(|remote_part| survey.can_stand_in(*remote_part, Need::Money)) {
+            Some(remote_part) if remote_part == named => remote_part,
+            Some(remote_part) => match self.settled_at(remote_part.home(), account, Instant::now() + patience).await {
+                Ok(_) => remote_part,
+                // If the account does not exist, the name of its remote part may be that of somebody else's account
+                // (S1).
                 Err(error) if error.code() == "unknown_account" => named,
                 // The site decides for other clients. The next one could pay the reference again.
                 Err(_) => account,
@@ -73,10 +74,10 @@ impl Client {
         })
     }
 
-    /// Returns true if an account may have shares. A drained home keeps the money of any other account.
-    async fn has_shares(&self, account: AccountId, survey: &Survey, patience: Duration) -> bool {
-        for share in self.shares_elsewhere(account) {
-            if self.may_exist(share, survey, patience).await {
+    /// Returns true if an account may have remote parts. A drained home keeps the money of any other account.
+    async fn has_remote_parts(&self, account: AccountId, survey: &Survey, patience: Duration) -> bool {
+        for remote_part in self.parts_elsewhere(account) {
+            if self.may_exist(remote_part, survey, patience).await {
                 return true;
             }
         }
@@ -92,7 +93,7 @@ impl Client {
         patience: Duration,
     ) -> Result<AccountId, ClientError> {
         let account = request.named;
-        if account.is_share() {
+        if account.is_remote_part() {
             return Ok(account);
         }
         let holders = self.parts_with(survey, (hold, account), Some(Known::Approved));
@@ -125,7 +126,7 @@ impl Client {
         let site = survey.able_sites().min_by_key(|site| *site != payer.home())?;
         for account in [payer, request.action.parts().1] {
             if let Ok(ReplyBody::Holds(holds)) = self.try_once(site, until, CallBody::Holds { account }).await {
-                return holds.iter().find(|open| open.id == hold && open.from.purse() == payer).map(|open| open.from);
+                return holds.iter().find(|open| open.id == hold && open.from.whole() == payer).map(|open| open.from);
             }
         }
         None
@@ -134,9 +135,10 @@ impl Client {
     /// Returns the part at the first site that can decide: the home, then the others by name. A silent site that may
     /// have the id does not stop a freeze, because a stolen card must not pay.
     async fn part_to_freeze(&self, account: AccountId, survey: &Survey, patience: Duration) -> AccountId {
-        let stand_in = self.shares_elsewhere(account).into_iter().find(|share| survey.can_stand_in(*share, Need::Log));
+        let stand_in =
+            self.parts_elsewhere(account).into_iter().find(|remote_part| survey.can_stand_in(*remote_part, Need::Log));
         match stand_in.filter(|_| !survey.can_decide(account.home(), Need::Log)) {
-            Some(share) if !self.is_other_account(share, Instant::now() + patience).await => share,
+            Some(remote_part) if !self.is_other_account(remote_part, Instant::now() + patience).await => remote_part,
             _ => account,
         }
     }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::client::{Client, ClientError, moment_after};
 use crate::ledger::{Details, Found, Verdict};
-use crate::types::{AccountId, AccountList, NoShare, NodeId};
+use crate::types::{AccountId, AccountList, NoPart, NodeId};
 
 /// The payments that a search or a cancellation is about. The same id may be used with several accounts, and by several
 /// sites of one account.
@@ -25,7 +25,7 @@ pub(crate) enum Payer {
 
 impl From<AccountId> for Payer {
     fn from(account: AccountId) -> Self {
-        if account.is_share() { Self::Part(account) } else { Self::Account(account) }
+        if account.is_remote_part() { Self::Part(account) } else { Self::Account(account) }
     }
 }
 
@@ -34,7 +34,7 @@ impl Payer {
     ///
     /// # Errors
     /// The site can spend nothing of the account.
-    pub(crate) fn new(account: AccountId, site: Option<NodeId>) -> Result<Self, NoShare> {
+    pub(crate) fn new(account: AccountId, site: Option<NodeId>) -> Result<Self, NoPart> {
         match site {
             Some(site) => account.at(site).map(Self::Part),
             None => Ok(account.into()),
@@ -42,7 +42,7 @@ impl Payer {
     }
 
     /// Like [`Payer::new`], for each account of a list.
-    pub(crate) fn of_list(accounts: &AccountList, site: Option<NodeId>) -> Result<Vec<Self>, NoShare> {
+    pub(crate) fn of_list(accounts: &AccountList, site: Option<NodeId>) -> Result<Vec<Self>, NoPart> {
         accounts.iter().map(|account| Self::new(account, site)).collect()
     }
 
@@ -58,23 +58,23 @@ impl Payer {
     pub(crate) fn includes(self, account: AccountId) -> bool {
         match self {
             Self::Any => true,
-            Self::Account(whole) => account == whole || account.purse() == whole,
+            Self::Account(whole) => account == whole || account.whole() == whole,
             Self::Part(part) => account == part,
         }
     }
 
     /// Returns true if `found` is an approved payment with a reference that another part may have made in place of this
-    /// share (S10).
+    /// remote part (S10).
     pub(in crate::client) fn is_replaced_in(self, found: &Found) -> bool {
         let Self::Part(part) = self else { return false };
-        let is_other_part = part.is_share() && found.from != part && found.from.purse() == part.purse();
+        let is_other_part = part.is_remote_part() && found.from != part && found.from.whole() == part.whole();
         let is_order = found.details.as_ref().is_some_and(Details::is_invoice);
         is_other_part && is_order && matches!(found.verdict, Verdict::Approved(_))
     }
 }
 
-/// Returns the accounts from which an account can pay at these sites: the account itself and its shares, existing
-/// or not. Some names have no shares.
+/// Returns the accounts from which an account can pay at these sites: the account itself and its remote parts, existing
+/// or not. Some names have no remote parts.
 #[doc(hidden)]
 pub fn parts_at(account: AccountId, sites: impl IntoIterator<Item = NodeId>) -> BTreeSet<AccountId> {
     sites.into_iter().filter_map(|site| account.at(site).ok()).chain([account]).collect()
@@ -82,7 +82,7 @@ pub fn parts_at(account: AccountId, sites: impl IntoIterator<Item = NodeId>) -> 
 
 impl Client {
     /// Returns the accounts that this payer can have paid from. Sites that have left the bank count, because their
-    /// heirs pay from their shares.
+    /// heirs pay from their remote parts.
     pub(in crate::client) fn parts_of(&self, payer: Payer) -> BTreeSet<AccountId> {
         match payer {
             Payer::Any => BTreeSet::new(),
@@ -93,9 +93,9 @@ impl Client {
         }
     }
 
-    /// Returns the shares of an account at the other nodes of the bank, existing or not, in the order of the nodes'
-    /// names. Empty if the bank never had the home of the account.
-    pub(super) fn shares_elsewhere(&self, account: AccountId) -> Vec<AccountId> {
+    /// Returns the remote parts of an account at the other nodes of the bank, existing or not, in the order of the
+    /// nodes' names. Empty if the bank never had the home of the account.
+    pub(super) fn parts_elsewhere(&self, account: AccountId) -> Vec<AccountId> {
         let (nodes, home) = (self.directory.homes(), self.directory.serving_node(account.home()));
         let is_other = |site: &&NodeId| **site != home && self.directory.serving_node(**site) == **site;
         let others = nodes.keys().filter(is_other).filter(|_| nodes.contains_key(&home));

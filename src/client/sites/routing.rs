@@ -27,7 +27,7 @@ impl CheckedLeg {
         match (self.instead_of, details.from_hold) {
             _ if self.manner.is_alone || self.is_pinned => None,
             (Some(hold), _) => Some(SiteRequestKind::EndOfHold(hold)),
-            (None, Some(hold)) => (!from.is_share()).then_some(SiteRequestKind::EndOfHold(hold)),
+            (None, Some(hold)) => (!from.is_remote_part()).then_some(SiteRequestKind::EndOfHold(hold)),
             _ if details.until_ms.is_some() => Some(SiteRequestKind::Hold),
             _ => self.is_order_at_site().then_some(SiteRequestKind::Order),
         }
@@ -171,8 +171,8 @@ impl Client {
         requests.iter().copied().rev().max_by_key(|request| (known(request), has_hold(request)))
     }
 
-    /// Adds the payer to the result of a leg. If the account in the name of its share does not exist, sends the leg as it
-    /// is: that name is then an ordinary account of its node (S1).
+    /// Adds the payer to the result of a leg. If the account in the name of its remote part does not exist, sends the
+    /// leg as it is: that name is then an ordinary account of its node (S1).
     async fn or_as_named(
         &self,
         leg: &CheckedLeg,
@@ -182,7 +182,7 @@ impl Client {
         let (named, routed) = (leg.payment.from, leg.at_site_of(part).payment.from);
         let receipt = result?.or_by(routed);
         if let Outcome::Refused(Reason::UnknownAccount { account, .. }) = receipt.outcome
-            && (account, true) == (named.purse(), leg.is_order_at_site() && leg.is_ordinary())
+            && (account, true) == (named.whole(), leg.is_order_at_site() && leg.is_ordinary())
             && routed != named
         {
             let as_named = self.deliver(std::slice::from_ref(leg), delivery).await.pop();
@@ -195,12 +195,12 @@ impl Client {
 /// Returns true if a group has a reference and names a site, and the home of its payers could make it as well. A group
 /// that pays into a part at that site may spend the money there.
 fn is_group_at_site(legs: &[CheckedLeg]) -> bool {
-    let home = legs[0].payment.from.purse().home();
+    let home = legs[0].payment.from.whole().home();
     let can_move = |leg: &CheckedLeg| {
         let is_payment = !leg.is_refund() && !leg.payment.details.has_terms() && !leg.manner.is_alone;
-        is_payment && leg.transfers().all(|Transfer(_, from, ..)| from.is_share() && from.purse().home() == home)
+        is_payment && leg.transfers().all(|Transfer(_, from, ..)| from.is_remote_part() && from.whole().home() == home)
     };
     let is_spent =
-        |payee: AccountId| payee.is_share() && legs.iter().flat_map(CheckedLeg::payers).any(|one| one == payee);
+        |payee: AccountId| payee.is_remote_part() && legs.iter().flat_map(CheckedLeg::payers).any(|one| one == payee);
     legs.iter().any(CheckedLeg::is_order_at_site) && legs.iter().all(|leg| can_move(leg) && !is_spent(leg.payment.to))
 }

@@ -100,10 +100,11 @@ impl Survey {
         }
     }
 
-    /// Returns true if the site of a share can decide now, and its program can do that in place of the account's home.
-    pub(super) fn can_stand_in(&self, share: AccountId, need: Need) -> bool {
-        let version = if share.is_extended() { READS_EXTENDED } else { STANDS_IN };
-        self.can_decide(share.home(), need) && self.reports[&share.home()].version >= version
+    /// Returns true if the site of a remote part can decide now, and its program can do that in place of the account's
+    /// home.
+    pub(super) fn can_stand_in(&self, remote_part: AccountId, need: Need) -> bool {
+        let version = if remote_part.is_extended() { READS_EXTENDED } else { STANDS_IN };
+        self.can_decide(remote_part.home(), need) && self.reports[&remote_part.home()].version >= version
     }
 
     /// Returns the sites that can decide now, by name. Only these answer all reads: the others wait for their stores.

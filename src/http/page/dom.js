@@ -159,7 +159,7 @@ export function entryText(entry) {
     return entry.hold ? `${ends}: ${sum(entry.hold_text, entry)} held` : `${ends} ${sum(entry.amount_text, entry)}${entry.debt ? ` (${entry.debt})` : ''}`;
 }
 
-/** The account of which `alice..A@B` is a share. */
+/** The account of which `alice..A@B` is a remote part. */
 export const wholeOf = (account) => account.replace(/^(.+)\.\.([^@]+)@.+$/, (_, name, home) => (name === home ? home : `${name}@${home}`));
 
 /** The account's page. */

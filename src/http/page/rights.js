@@ -2,7 +2,7 @@
 // The rights of the reader. The page offers only what the node would allow.
 
 /**
- * Returns the name and the home of an account. A site's share counts as its account.
+ * Returns the name and the home of an account. A site's part counts as its account.
  * @param {string} account
  */
 export const nameAndHome = (account) => account.replace(/^(.+)\.\.([^@]+)@.+$/, '$1@$2').replace(/^[^@]+$/, '$&@$&').split('@');

@@ -1,7 +1,7 @@
 //! Advances (A5). A site that decides alone pays what a customer lacks out of its *float*, if its chain shows that she
 //! has the money elsewhere. She owes it to the float from then on, and `repay.rs` collects it.
 //!
-//! A *purse* is an account with its shares, and each of these is a *part*.
+//! A *part* is the money of an account at one site.
 
 pub(super) mod repay;
 
@@ -46,8 +46,8 @@ impl Floats {
 pub(crate) enum FloatFault {
     #[error("this node has no such account; open it, and pay money into it")]
     Missing,
-    #[error("it is a share; name an account of this node")]
-    Share,
+    #[error("it is a part of another account; name an account of this node")]
+    RemotePart,
     #[error("it is frozen or closed; reopen it")]
     NotOpen,
     #[error("{0} is the float of the same unit; give --advance once for each unit")]
@@ -72,8 +72,8 @@ impl Home {
         let is_sale = leg.price.is_fixed() && details.refund_of.is_none() && !details.has_terms();
         let setting = self.float_of(request.from).filter(|_| is_sale && leg.allowance.may_borrow)?;
         let (float, limit) = (setting.account(), self.check_float(setting).ok()?);
-        let purses = || parts.iter().map(|part| self.bank.purse_of(part.request.from));
-        if purses().any(|purse| purse == float || purse == self.bank.purse_of(request.to)) {
+        let wholes = || parts.iter().map(|part| self.bank.whole_of(part.request.from));
+        if wholes().any(|whole| whole == float || whole == self.bank.whole_of(request.to)) {
             return None;
         }
         let here = |payer| self.spendable(payer).unwrap_or_default();
@@ -94,12 +94,12 @@ impl Home {
 
     /// Returns how much a payer may borrow: what it has at other sites by this site's chain, within the limit.
     fn credit_of(&self, payer: AccountId, float: AccountId, limit: Amount) -> Amount {
-        let purse = self.bank.purse_of(payer);
+        let whole = self.bank.whole_of(payer);
         // An heir is the home of several parts.
-        let owed = sum(self.usable_parts(purse).map(|(part, _)| self.own_debts().between(part, float)));
+        let owed = sum(self.usable_parts(whole).map(|(part, _)| self.own_debts().between(part, float)));
         let here = self.spendable(payer).unwrap_or_default();
-        let elsewhere = self.purse_spendable(purse, &BTreeSet::new()).checked_sub(here);
-        self.bank.balance(purse).and(elsewhere).min(limit.checked_sub(owed)).unwrap_or_default()
+        let elsewhere = self.whole_spendable(whole, &BTreeSet::new()).checked_sub(here);
+        self.bank.balance(whole).and(elsewhere).min(limit.checked_sub(owed)).unwrap_or_default()
     }
 
     /// Appends an advance. `together` is the size of the group that begins with it, or 0.
@@ -118,7 +118,7 @@ impl Home {
         let account = float.account();
         match self.float_of(account).filter(|first| *first != float) {
             _ if self.spendable(account).is_none() => Err(FloatFault::Missing),
-            _ if self.bank.share_of(account).is_some() => Err(FloatFault::Share),
+            _ if self.bank.whole_of_remote_part(account).is_some() => Err(FloatFault::RemotePart),
             _ if !self.state_of(account).is_open() => Err(FloatFault::NotOpen),
             Some(first) => Err(FloatFault::Second(first.account())),
             None => {

@@ -52,7 +52,7 @@ impl Home {
                 let payer = self.book.append_transfer(operation, places, amount, is_home_of_both)?;
                 let is_rebalancing = (payer.is_shared || is_new)
                     && !is_home_of_both
-                    && self.bank.purse_of(*from) == self.bank.purse_of(*to);
+                    && self.bank.whole_of(*from) == self.bank.whole_of(*to);
                 if is_new {
                     self.memory.opening_approved(operation, seq);
                 } else {
@@ -67,7 +67,7 @@ impl Home {
             Action::Open { account } if self.can_open(account) => {
                 self.book.append_opening(operation, account, &self.bank);
                 self.memory.opening_approved(operation, seq);
-                if account.is_share() {
+                if account.is_remote_part() {
                     self.cache_state(account);
                 }
             }

@@ -1,9 +1,9 @@
-//! Moves money between an account and its shares at other sites (S4 to S9).
+//! Moves money between an account and its parts at other sites (S4 to S9).
 //!
 //! Each site approves payments from its own part. A home that is short of money asks the others, and they send ordinary
 //! transfers, which can be spent once a block holds them.
 //!
-//! A *purse* is an account with its shares, and each of these is a *part*. A *site* is the node that is the home of a
+//! A *part* is the money of an account at one site. A *site* is the node that is the home of a
 //! part. A *collection* gets the unsettled logs of all nodes for the next block.
 
 mod all_sites;
@@ -29,7 +29,7 @@ const PAYMENTS_IN_RESERVE: u64 = 8;
 /// The missing amount in a request by a site that empties a frozen account (L18). No other request gets money of one.
 const WHOLE_PART: Amount = Amount::new(u64::MAX);
 
-/// A request for money from another part of the same purse. It reveals nothing that must be durable first.
+/// A request for money from another part of the same account. It reveals nothing that must be durable first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Lack {
     /// The account that is short.
@@ -45,22 +45,23 @@ pub struct Lack {
 }
 
 impl Home {
-    /// Marks the parts of a purse as shared, if there are several.
-    pub(super) fn mark_shared_purse(&mut self, account: AccountId) {
+    /// Marks the parts of an account as shared, if there are several.
+    pub(super) fn mark_parts_shared(&mut self, account: AccountId) {
         let parts: Vec<_> = self.bank.parts_of(account).collect();
         if parts.len() > 1 {
             parts.into_iter().for_each(|(_, at)| self.book.mark_shared(at));
         }
     }
 
-    /// Marks the parts of all purses as shared.
-    pub(super) fn mark_shared_purses(&mut self) {
+    /// Marks the parts of all accounts as shared.
+    pub(super) fn mark_all_parts_shared(&mut self) {
         let accounts = self.bank.balances().names();
-        let shares: Vec<_> = accounts.filter(|account| self.bank.share_of(*account).is_some()).collect();
-        shares.into_iter().for_each(|share| self.mark_shared_purse(share));
+        let remote_parts: Vec<_> =
+            accounts.filter(|account| self.bank.whole_of_remote_part(*account).is_some()).collect();
+        remote_parts.into_iter().for_each(|remote_part| self.mark_parts_shared(remote_part));
     }
 
-    /// Returns true if the purse of this account has other parts.
+    /// Returns true if this account has other parts.
     pub(super) fn is_shared(&self, account: AccountId) -> bool {
         self.own_place(account).is_some_and(|at| self.book.is_shared(at))
     }
@@ -73,9 +74,9 @@ impl Home {
         saturating_sub(*self.bank.balances().at(at), self.bank.marks().held_of(account))
     }
 
-    /// Returns what the whole purse can spend, without the homes that were not heard. Includes money that this home
+    /// Returns what the whole account can spend, without the homes that were not heard. Includes money that this home
     /// gave and that no block holds yet (S7), and is less by the debts of the parts (A6).
-    pub(super) fn purse_spendable(&self, account: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
+    pub(super) fn whole_spendable(&self, account: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
         let (mut free, mut owed) = (Amount::ZERO, Amount::ZERO);
         for (part, at) in self.usable_parts(account) {
             free = sum([free, self.book.rebalanced(part)]);
@@ -87,14 +88,14 @@ impl Home {
     }
 
     /// Returns the payments that wait for money of this account, the smallest id first. Leaves out those that the whole
-    /// purse cannot cover: no money is kept for them.
+    /// account cannot cover: no money is kept for them.
     fn waiting_payments(&self, account: AccountId) -> Vec<(TransferId, Amount)> {
-        let mut left = self.purse_spendable(account, &BTreeSet::new());
+        let mut left = self.whole_spendable(account, &BTreeSet::new());
         let is_covered = |(_, amount): &(_, Amount)| left.checked_sub(*amount).inspect(|rest| left = *rest).is_some();
         self.pending.needs_of(account).filter(is_covered).collect()
     }
 
-    /// Asks the other parts of each purse for money that pending payments lack (S5). Parts at this home send it at
+    /// Asks the other parts of each account for money that pending payments lack (S5). Parts at this home send it at
     /// once.
     pub(super) fn request_funds(&mut self, step: &mut Step) {
         if self.is_ready() && !self.is_paused() && !self.is_draining() {
@@ -118,7 +119,7 @@ impl Home {
         }
     }
 
-    /// Asks the other parts of the purse for what the waiting payments of `to` lack. Returns true if a part at this
+    /// Asks the other parts of the account for what the waiting payments of `to` lack. Returns true if a part at this
     /// home sent money at once.
     fn request_funds_for(&mut self, to: AccountId, step: &mut Step) -> bool {
         let waiting = self.waiting_payments(to);
@@ -131,7 +132,7 @@ impl Home {
         false
     }
 
-    /// Asks the other parts of a purse for the missing amount, and for what `to` owes (A6): each for a part of it if
+    /// Asks the other parts of an account for the missing amount, and for what `to` owes (A6): each for a part of it if
     /// `is_split` is set, otherwise each for all of it.
     ///
     /// Returns true if an account of this home sent money at once.
@@ -168,9 +169,9 @@ impl Home {
     /// (S8).
     #[inline]
     pub(super) fn request_funds_early(&self, step: &mut Step, paid: &Request, accounts: TransferAccounts) {
-        // Money that a client moves to another part of the purse must not come back.
+        // Money that a client moves to another part of the account must not come back.
         if accounts.from.is_some_and(|from| self.book.is_shared(from))
-            && self.bank.purse_of(paid.from) != self.bank.purse_of(paid.to)
+            && self.bank.whole_of(paid.from) != self.bank.whole_of(paid.to)
         {
             self.request_reserve(step, paid);
         }
@@ -237,7 +238,7 @@ impl Home {
         had_funds
     }
 
-    /// Appends a transfer that no client has requested: between parts of a purse, or between a part and a float.
+    /// Appends a transfer that no client has requested: between parts of an account, or between a part and a float.
     pub(super) fn append_own_transfer(
         &mut self,
         step: &mut Step,
@@ -267,7 +268,7 @@ impl Home {
     }
 
     /// Decides the requests for money that arrived before the block that was just applied. A site asks as soon as it
-    /// knows that its share is opened, and other nodes may learn that a moment later (S6).
+    /// knows that its remote part is opened, and other nodes may learn that a moment later (S6).
     pub(super) fn decide_early_lacks(&mut self, step: &mut Step) {
         for (by, lack) in std::mem::take(&mut self.early_lacks) {
             if self.is_ready() && !self.is_paused() {
@@ -281,9 +282,9 @@ impl Home {
     /// Payments with smaller ids go first. Of equal ids, the payment at the smaller home does. Returns false if there
     /// is nothing to give.
     fn send_requested_funds(&mut self, step: &mut Step, by: NodeId, Lack { to, from, lacks, id, .. }: Lack) -> bool {
-        let is_one_purse = from != to && self.bank.purse_of(from) == self.bank.purse_of(to);
+        let is_one_account = from != to && self.bank.whole_of(from) == self.bank.whole_of(to);
         let available = self.spendable(from).unwrap_or_default();
-        if available == Amount::ZERO || !is_one_purse || !self.has_room() || self.bank.balance(to).is_none() {
+        if available == Amount::ZERO || !is_one_account || !self.has_room() || self.bank.balance(to).is_none() {
             return false;
         }
         // The site that asks has missed the freeze, and would spend the money (L9).
@@ -313,12 +314,12 @@ impl Home {
         derive_id(self.me, seq, payment.unix_ms().min(self.clock.newest_ms()))
     }
 
-    /// Opens this site's share of an account, for a payment (S4). Returns true if the share will exist.
-    pub(super) fn open_share(&mut self, step: &mut Step, payment: TransferId, account: AccountId) -> bool {
+    /// Opens this site's part of an account, for a payment (S4). Returns true if the remote part will exist.
+    pub(super) fn open_part(&mut self, step: &mut Step, payment: TransferId, account: AccountId) -> bool {
         if self.book.is_opening(account) {
             return true;
         }
-        if self.bank.share_of(account).is_none() || !self.can_open(account) {
+        if self.bank.whole_of_remote_part(account).is_none() || !self.can_open(account) {
             return false;
         }
         if !self.has_room() {
@@ -346,7 +347,7 @@ fn derive_id(home: NodeId, seq: Seq, unix_ms: u64) -> TransferId {
     TransferId::from_parts(unix_ms, random)
 }
 
-/// Returns true if a home made this entry without a request (S9): a transfer within a purse, an advance, a
+/// Returns true if a home made this entry without a request (S9): a transfer within an account, an advance, a
 /// repayment, the end of a hold, or a repeated freeze.
 pub(crate) fn is_of_home(Entry { origin, seq, operation }: &Entry) -> bool {
     operation.is_hold_expiry() || operation.id == derive_id(*origin, *seq, operation.id.unix_ms())

@@ -97,7 +97,7 @@ impl Sites {
             for (Entry { seq, operation, .. }, _, paid) in block.entries() {
                 let (from, to, amount) = operation.parts();
                 let is_same = paid.is_some_and(|paid| paid.reference == details.reference);
-                if is_same && bank.purse_of(from) == bank.purse_of(request.from) {
+                if is_same && bank.whole_of(from) == bank.whole_of(request.from) {
                     uses.push(Used { id: operation.id, from, to, amount, seq, height: Some(block.height()) });
                 }
             }

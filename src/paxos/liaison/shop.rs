@@ -10,8 +10,8 @@ use crate::paxos::roles::{RoleMessage, Step, ToLiaison};
 use crate::paxos::{CollectionOutcome, Prepare};
 use crate::types::{Amount, Ballot, CollectionNumber, Epoch, Height, NodeId};
 
-/// Number of settlements for an order that ask only the sites with its money: one opens the share, one brings the money,
-/// and one is in reserve.
+/// Number of settlements for an order that ask only the sites with its money: one opens the remote part, one brings the
+/// money, and one is in reserve.
 const GATHERINGS_MAX: u32 = 3;
 
 /// Number of silent repetitions after which a shop turns to the next voter. It doubles with each turn, because the voter

@@ -42,8 +42,8 @@ pub(super) struct ChainIndex {
     /// The accounts by their numbers.
     pub(super) accounts: Accounts<Account>,
     pub(super) replacements: Replacements,
-    /// True if a share has used a reference. Until then, no order is paid at two sites.
-    pub(super) has_references_of_shares: bool,
+    /// True if a remote part has used a reference. Until then, no order is paid at two sites.
+    pub(super) has_references_of_remote_parts: bool,
     pub(super) zones: ZoneMap,
     pub(super) sorted: SortedAccounts,
     pub(super) summaries: Summaries,
@@ -82,7 +82,7 @@ impl ChainIndex {
             nodes,
             accounts,
             replacements,
-            has_references_of_shares: false,
+            has_references_of_remote_parts: false,
             zones,
             sorted,
             summaries: Summaries::default(),
@@ -176,7 +176,7 @@ impl ChainIndex {
     /// Empties the tables in memory.
     fn forget_rows(&mut self) {
         (self.accounts, self.replacements, self.zones, self.sorted) = Default::default();
-        (self.last_snapshot, self.has_references_of_shares) = Default::default();
+        (self.last_snapshot, self.has_references_of_remote_parts) = Default::default();
         self.summaries = Summaries::default();
         // A table that grows step by step leaves gaps in the heap.
         self.accounts = Accounts::with_room_for(self.genesis.balances().len());

@@ -48,7 +48,7 @@ impl<'a> PaymentFilter<'a> {
     }
 
     /// Returns a transfer as a payment without details if its accounts meet the query, and the client may see it.
-    /// `whole_of` returns the account that a share belongs to.
+    /// `whole_of` returns the account that a remote part belongs to.
     pub(crate) fn payment(
         &self,
         Candidate { id, debited, credited, amount, time_ms }: Candidate,

@@ -14,7 +14,7 @@ use crate::types::{AccountId, Hasher, Height, Seq};
 
 /// Returns the hash of a key, which is the same for all parts of an account.
 fn hash_of(account: AccountId, key: &str) -> u128 {
-    let hash = Hasher::new("paxbank index key 1").text(&account.purse().to_string()).text(key).finish();
+    let hash = Hasher::new("paxbank index key 1").text(&account.whole().to_string()).text(key).finish();
     hash.as_bytes().first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes))
 }
 
@@ -35,9 +35,9 @@ impl ChainIndex {
         }
     }
 
-    /// Returns the first entry for which an account used a key, or else another part of its purse.
+    /// Returns the first entry for which an account used a key, or else another of its parts.
     pub(super) fn find_key(&self, account: AccountId, key: &str) -> io::Result<Option<Used>> {
-        let (hash, parts, mut uses) = (hash_of(account, key), self.purse_accounts(account), Vec::new());
+        let (hash, parts, mut uses) = (hash_of(account, key), self.parts_of(account), Vec::new());
         let name = |number: u32| self.accounts.nth(number as usize).map(|(name, _)| name);
         let _ = self.keys.search(SearchKey::Row(hash).hash(), u64::MAX, &mut |position| {
             if let Row::Key(row) = self.rows_at(position, 1)?[0]

@@ -160,7 +160,7 @@ fn add_block(index: &mut ChainIndex, genesis: Hash, actions: &[(Action, &str)]) 
 }
 
 #[test]
-fn n1_a_payment_out_of_a_share_is_one_of_its_account_and_moves_between_parts_are_none() {
+fn n1_a_payment_out_of_a_remote_part_is_one_of_its_account_and_moves_between_parts_are_none() {
     let directory = TempDir::new().unwrap();
     let (mut index, genesis) = index_of(&directory, ["alice@A", "alice..A@B", "bob..A@B", "shop@B"].map(account));
     let pay = |from, to| Action::Transfer { from: account(from), to: account(to), amount: Amount::new(1) };
@@ -226,7 +226,7 @@ fn all_names(index: &mut ChainIndex, prefix: &str, reader: &Reader) -> Vec<Accou
 }
 
 #[test]
-fn accounts_are_listed_by_prefix_and_rights_without_shares_and_hidden_ones_cost_nearly_nothing() {
+fn accounts_are_listed_by_prefix_and_rights_without_remote_parts_and_hidden_ones_cost_nearly_nothing() {
     let cards = (0..900).map(|number| account(&format!("card-{number}@{}", ["A", "B", "C"][number % 3])));
     let others = ["A", "car@B", "shop@B", "old..A@B", "tips..A@B"].map(account);
     let mut accounts: Vec<_> = cards.chain(others).collect();
@@ -244,7 +244,7 @@ fn accounts_are_listed_by_prefix_and_rights_without_shares_and_hidden_ones_cost_
             // B opens `old@A` too, because the index does not check homes.
             add_block(&mut index, genesis, &opened.map(|account| (Action::Open { account }, "")));
             accounts.retain(|known| *known != account("old..A@B"));
-            accounts.extend(opened.into_iter().filter(|account| !account.is_share()));
+            accounts.extend(opened.into_iter().filter(|account| !account.is_remote_part()));
         }
         accounts.sort();
         for (reader, prefix) in

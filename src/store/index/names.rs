@@ -1,8 +1,8 @@
 //! Lists the names of accounts.
 //!
 //! A search skips each range of names that it must not list in one step. Its work depends on the length of the page
-//! and on the rights of the client, and not on the number of accounts. A *share* is the part of an account's money that
-//! another node can spend. Shares are not listed.
+//! and on the rights of the client, and not on the number of accounts. A *remote part* is the money of an account that
+//! another node can spend. Remote parts are not listed.
 
 use super::book::ChainIndex;
 use crate::types::AccountId;
@@ -13,17 +13,17 @@ use crate::wire::lists::page_len;
 pub(crate) trait ReadAccess: Send {
     fn may_read(&self, account: AccountId) -> bool;
 
-    /// Returns true if the client certainly has the same rights on two accounts that are no shares, and on all such
-    /// accounts between them.
+    /// Returns true if the client certainly has the same rights on two accounts that are no remote parts, and on all
+    /// such accounts between them.
     fn treats_alike(&self, one: AccountId, other: AccountId) -> bool;
 }
 
-/// The numbers of the accounts in account order, without shares. The first list sorts them, so that a node which is
-/// never asked for one does no work for it.
+/// The numbers of the accounts in account order, without remote parts. The first list sorts them, so that a node which
+/// is never asked for one does no work for it.
 #[derive(Default)]
 pub(super) struct SortedAccounts {
     numbers: Vec<u32>,
-    /// Number of accounts and shares at the last sort.
+    /// Number of accounts and parts at the last sort.
     known: usize,
 }
 
@@ -48,11 +48,11 @@ impl ChainIndex {
             } else if !first.name().starts_with(prefix) {
                 self.skip_while(rest, is_of_home)
             } else if self.whole_of(first) != first {
-                // `first` has become a share since the sort: an earlier release opened its account later.
+                // `first` has become a remote part since the sort: an earlier release opened its account later.
                 &rest[1..]
             } else if !access.may_read(first) {
-                // An account with the name of a share may have other rights than its neighbours.
-                self.skip_while(&rest[1..], |account| !first.is_share() && access.treats_alike(first, account))
+                // An account with the name of a remote part may have other rights than its neighbours.
+                self.skip_while(&rest[1..], |account| !first.is_remote_part() && access.treats_alike(first, account))
             } else if accounts.len() < page_len(query.count) {
                 accounts.push(first);
                 &rest[1..]
@@ -94,9 +94,9 @@ impl ChainIndex {
         self.accounts.nth(number as usize).expect("accounts are never removed").0
     }
 
-    /// Returns the account that a share belongs to. Any other account belongs to itself (S1).
+    /// Returns the account that a remote part belongs to. Any other account belongs to itself (S1).
     pub(super) fn whole_of(&self, account: AccountId) -> AccountId {
-        Some(account.purse())
+        Some(account.whole())
             .filter(|whole| *whole == account || self.accounts.number(*whole).is_some())
             .unwrap_or(account)
     }

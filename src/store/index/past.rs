@@ -68,10 +68,10 @@ pub(super) struct BalanceScan {
 }
 
 impl ChainIndex {
-    /// Returns the newest entry of each account that a query covers: the account, and for all sites its shares. Empty
-    /// if the account does not exist.
+    /// Returns the newest entry of each account that a query covers: the account, and for all sites its remote parts.
+    /// Empty if the account does not exist.
     fn newest(&self, query: &StatementQuery) -> Vec<Cursor> {
-        let mut names = if query.is_whole { self.purse_accounts(query.account) } else { Vec::new() };
+        let mut names = if query.is_whole { self.parts_of(query.account) } else { Vec::new() };
         if names.first() != Some(&query.account) {
             names = vec![query.account];
         }
@@ -117,12 +117,13 @@ impl ChainIndex {
         }
     }
 
-    /// Returns the existing accounts of the purse of `account`: its main account, and its shares at other nodes.
-    pub(super) fn purse_accounts(&self, account: AccountId) -> Vec<AccountId> {
+    /// Returns the existing parts of `account`: itself, and its parts at other nodes.
+    pub(super) fn parts_of(&self, account: AccountId) -> Vec<AccountId> {
         let exists = |account: &AccountId| self.accounts.number(*account).is_some();
         let whole = self.whole_of(account);
-        let shares = self.nodes.iter().filter(|node| **node != whole.home()).filter_map(|node| whole.at(*node).ok());
-        std::iter::once(whole).chain(shares).filter(exists).collect()
+        let remote_parts =
+            self.nodes.iter().filter(|node| **node != whole.home()).filter_map(|node| whole.at(*node).ok());
+        std::iter::once(whole).chain(remote_parts).filter(exists).collect()
     }
 
     /// Returns the next page after at most `reads` entries, or `None` if the account does not exist.

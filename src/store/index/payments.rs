@@ -123,18 +123,18 @@ impl Search<'_> {
         Ok(self.examine(position, rows.entry(), || rows.details()))
     }
 
-    /// Returns the newest entry of an account, and of each of its shares.
+    /// Returns the newest entry of an account, and of each of its remote parts.
     fn newest_entries(&self, account: AccountId) -> Vec<NextEntry> {
         let newest = |part| {
             let account = self.index.accounts.number(part)?;
             let (_, entries) = self.index.accounts.nth(account as usize)?;
             Some(NextEntry { position: entries.last(), number: entries.entries(), account })
         };
-        self.index.purse_accounts(account).into_iter().filter_map(newest).collect()
+        self.index.parts_of(account).into_iter().filter_map(newest).collect()
     }
 
-    /// Examines the entries of an account and its shares. Skips spans that an earlier page has, and those of other
-    /// periods.
+    /// Examines the entries of an account and its remote parts. Skips spans that an earlier page has, and those of
+    /// other periods.
     fn search_entries(&mut self, mut parts: Vec<NextEntry>) -> Searched {
         while let Some(next) = parts.iter_mut().filter(|part| part.number > 0).max() {
             let NextEntry { position, number, account } = *next;

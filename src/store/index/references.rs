@@ -43,7 +43,7 @@ impl SearchKey<'_> {
         let of_id = |account: u32, id: TransferId| xxh3_64_with_seed(&id.to_bytes(), account.into());
         match self {
             Self::Use(payer, reference) => {
-                let account = payer.purse();
+                let account = payer.whole();
                 KeyHash::filtered(of_texts(&[account.home().as_str(), account.name(), reference]))
             }
             Self::Reference(reference) => KeyHash::unfiltered(of_texts(&[reference])),
@@ -89,7 +89,7 @@ impl ChainIndex {
         details: &Details,
     ) -> io::Result<()> {
         if let Some(reference) = details.reference_key() {
-            self.has_references_of_shares |= payer.is_share();
+            self.has_references_of_remote_parts |= payer.is_remote_part();
             self.keys.add(SearchKey::Use(payer, &reference).hash(), position);
             self.keys.add(SearchKey::Reference(&reference).hash(), position);
         }
@@ -123,17 +123,19 @@ impl ChainIndex {
 
     /// Returns the payment for which an account used a reference, or else the first of another of its parts (S10).
     pub(super) fn find_use(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {
-        Ok(self.uses(account, reference)?.min_by_key(|used| (used.from != account, used.height, used.from.is_share())))
+        Ok(self
+            .uses(account, reference)?
+            .min_by_key(|used| (used.from != account, used.height, used.from.is_remote_part())))
     }
 
     /// Records an entry whose keys are not added yet in `paid_twice` if another site has used its reference for the same
     /// account. A payment with several payers is recorded once.
     pub(super) fn check_paid_twice(&mut self, id: TransferId, from: AccountId, details: &Details) -> io::Result<()> {
-        let has_other_sites = self.has_references_of_shares || from.is_share();
+        let has_other_sites = self.has_references_of_remote_parts || from.is_remote_part();
         let Some(reference) = details.reference.as_ref().filter(|_| has_other_sites) else { return Ok(()) };
         let others = self.uses(from, reference)?.filter(|used| used.from != from);
         let Some(other) = others.min_by_key(|used| used.height) else { return Ok(()) };
-        let twice = PaidTwice { account: from.purse(), reference: reference.clone(), ids: [other.id, id] };
+        let twice = PaidTwice { account: from.whole(), reference: reference.clone(), ids: [other.id, id] };
         let is_same_payment = |last: &PaidTwice| (last.ids[1], &last.reference) == (id, reference);
         if !self.paid_twice.last().is_some_and(is_same_payment) {
             self.paid_twice.push(twice);
@@ -196,12 +198,12 @@ impl ChainIndex {
     /// Returns the refunds of an account to `payer` for the payments with this id.
     fn refunds(&self, account: u32, (payer, payment): (AccountId, TransferId)) -> io::Result<Vec<DetailedPayment>> {
         let mut refunds = Vec::new();
-        // The refund may go to another of the payer's accounts (the main account or a share) than the one that paid.
-        let payers: Vec<_> =
-            self.purse_accounts(payer).into_iter().filter_map(|part| self.accounts.number(part)).collect();
+        // The refund may go to another of the payer's accounts (the main account or a remote part) than the one that
+        // paid.
+        let payers: Vec<_> = self.parts_of(payer).into_iter().filter_map(|part| self.accounts.number(part)).collect();
         self.follow(SearchKey::Refund(account, payment), |entry| {
             let [from, to] = entry.sides.map(|side| side.account);
-            let has_replaced = |(new, _)| self.replacements.replaced_by(new).contains(&payer.purse());
+            let has_replaced = |(new, _)| self.replacements.replaced_by(new).contains(&payer.whole());
             let is_for_payer = || match entry.row.replaces {
                 true => self.accounts.nth(to as usize).is_some_and(has_replaced),
                 false => payers.contains(&to),
@@ -222,7 +224,7 @@ impl ChainIndex {
         let settled = self.accounts.number(part.to).map(|payee| self.refunds(payee, (part.from, *id))).transpose()?;
         let settled = settled.into_iter().flatten().filter(|refund| !recent_refunds.contains_key(&refund.row.seq));
         let refunded = sum(settled.map(|refund| refund.amount).chain(recent_refunds.values().copied()));
-        if refunded == Amount::ZERO || self.purse_accounts(part.from).len() < 2 {
+        if refunded == Amount::ZERO || self.parts_of(part.from).len() < 2 {
             return Ok(refunded);
         }
         let by_others = self.amount_paid(part.from, part.to, *id)?.checked_sub(part.amount).unwrap_or_default();
@@ -231,7 +233,7 @@ impl ChainIndex {
 
     /// Returns the sum that all parts of `payee` refunded to `payer` for the payments with this id.
     pub(super) fn refunded_by(&self, payee: AccountId, payer: AccountId, payment: TransferId) -> io::Result<Amount> {
-        let parts = self.purse_accounts(payee).into_iter().filter_map(|part| self.accounts.number(part));
+        let parts = self.parts_of(payee).into_iter().filter_map(|part| self.accounts.number(part));
         let sums = parts.map(|part| Ok(self.refunded(part, (payer, payment), payment)?.0));
         Ok(sum(sums.collect::<io::Result<Vec<_>>>()?))
     }
@@ -239,7 +241,7 @@ impl ChainIndex {
     /// Returns the payments that an account got from `payer` under one id, and the sum of its refunds. If there are
     /// none, returns those of an account that `payer` has replaced.
     ///
-    /// There is more than one payment if several sites (nodes with a share of the payer) approved the same id.
+    /// There is more than one payment if several sites (nodes with a remote part of the payer) approved the same id.
     pub(super) fn find_payment(
         &self,
         account: AccountId,

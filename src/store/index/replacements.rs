@@ -12,12 +12,12 @@ pub(super) struct Replacements(BTreeMap<AccountId, Vec<AccountId>>);
 
 impl Replacements {
     pub(super) fn add(&mut self, old: AccountId, new: AccountId) {
-        self.0.entry(new.purse()).or_default().push(old.purse());
+        self.0.entry(new.whole()).or_default().push(old.whole());
     }
 
     /// Returns the accounts that `account` has replaced, the latest first, and then those that these had replaced.
     pub(super) fn replaced_by(&self, account: AccountId) -> Vec<AccountId> {
-        let (mut found, mut seen, mut next) = (vec![account.purse()], BTreeSet::from([account.purse()]), 0);
+        let (mut found, mut seen, mut next) = (vec![account.whole()], BTreeSet::from([account.whole()]), 0);
         while let Some(new) = found.get(next).copied() {
             found.extend(self.0.get(&new).into_iter().flatten().rev().filter(|old| seen.insert(**old)));
             next += 1;

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use super::sums::SumsRow;
 use crate::ledger::details::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
 use crate::ledger::{DebtMark, Details};
-use crate::types::{AccountId, Amount, Hash, Height, NodeId, SHARE_NAME_BYTES_MAX, Seq, TransferId};
+use crate::types::{AccountId, Amount, Hash, Height, NodeId, PART_NAME_BYTES_MAX, Seq, TransferId};
 
 pub(super) const ROW_BYTES: usize = 72;
 
@@ -220,7 +220,7 @@ impl Row {
             }
             Self::Name(account) => {
                 to.number::<1>(NAME);
-                to.account::<SHARE_NAME_BYTES_MAX>(Some(*account), nodes);
+                to.account::<PART_NAME_BYTES_MAX>(Some(*account), nodes);
             }
             Self::Transfer { id, height, amount, sides, time_ms } => {
                 return encode_transfer((*id, *time_ms), *height, *amount, sides);
@@ -295,7 +295,7 @@ impl Row {
                 let id = (height > Height(0)).then_some(id);
                 Self::Account { account, id, height, balance: from.amount(), time_ms: from.number::<6>() }
             }
-            NAME => Self::Name(from.account::<SHARE_NAME_BYTES_MAX>(nodes)?),
+            NAME => Self::Name(from.account::<PART_NAME_BYTES_MAX>(nodes)?),
             TRANSFER => {
                 let (id, height, amount) = (from.id(), Height(from.number::<5>()), from.amount());
                 let sides = [from.side()?, from.side()?];
@@ -462,14 +462,14 @@ mod tests {
         let home: NodeId = "n".repeat(16).parse().unwrap();
         let nodes = ["A".parse().unwrap(), home];
         let account = AccountId::new(&"a".repeat(32), home).ok();
-        let share = AccountId::new(&"a".repeat(46), home).unwrap().at(nodes[0]).unwrap();
+        let remote_part = AccountId::new(&"a".repeat(46), home).unwrap().at(nodes[0]).unwrap();
         let (id, height, amount) = (u128::MAX.into(), Height((1 << 40) - 1), Amount::new(u64::MAX));
         let side = Side { account: u32::MAX, balance: amount, previous: (1 << 40) - 1 };
         let (latest_ms, tip) = ((1 << 48) - 1, Hash::from_bytes([7; 32]));
         let rows = [
             Row::Head { bank: tip },
             Row::Account { account, id: None, height: Height(0), balance: amount, time_ms: 0 },
-            Row::Name(share),
+            Row::Name(remote_part),
             Row::Account { account: None, id: Some(id), height, balance: Amount::ZERO, time_ms: latest_ms },
             Row::Transfer { id, height, amount, sides: [side, Side { account: 0, ..side }], time_ms: latest_ms },
             Row::Supply { id, height, amount, side, time_ms: latest_ms },

@@ -45,7 +45,7 @@ struct SnapshotHead {
     accounts_len: usize,
     zones: ZoneMap,
     replacements: Replacements,
-    has_references_of_shares: bool,
+    has_references_of_remote_parts: bool,
 }
 
 /// The facts that the next snapshot builds on.
@@ -69,7 +69,7 @@ impl ChainIndex {
             accounts_len: self.accounts.len(),
             zones: self.zones.clone(),
             replacements: self.replacements.clone(),
-            has_references_of_shares: self.has_references_of_shares,
+            has_references_of_remote_parts: self.has_references_of_remote_parts,
         };
         Some(Snapshot { head, accounts: self.accounts.clone(), chunk_sums: self.last_snapshot.chunk_sums.clone() })
     }
@@ -92,7 +92,7 @@ impl ChainIndex {
         self.rows.check_when_read(head.seal.end, &chunk_sums).ok()?;
         self.last_snapshot = LastSnapshot { rows: head.seal.end, chunk_sums: Mutex::new(chunk_sums).into() };
         (self.accounts, self.zones, self.replacements) = (accounts, head.zones, head.replacements);
-        self.has_references_of_shares = head.has_references_of_shares;
+        self.has_references_of_remote_parts = head.has_references_of_remote_parts;
         Some(head.seal)
     }
 }

@@ -282,21 +282,21 @@ fn payments_are_found_by_reference_with_their_refunded_amounts() {
 }
 
 #[test]
-fn payments_with_one_id_are_summed_for_refunds_only_across_the_payers_own_shares() {
+fn payments_with_one_id_are_summed_for_refunds_only_across_the_payers_own_remote_parts() {
     let directory = tempfile::tempdir().unwrap();
     let chain = RandomChain::new(1, 6);
     let account = |text: &str| text.parse::<AccountId>().unwrap();
-    // The last account has two dots in its name, but is not a share, because there is no account `z@C`.
-    let (shop, payer, share, other) = (account("c1@B"), account("c0@A"), account("c0..A@C"), account("z..C@A"));
+    // The last account has two dots in its name, but is not a remote part, because there is no account `z@C`.
+    let (shop, payer, remote_part, other) = (account("c1@B"), account("c0@A"), account("c0..A@C"), account("z..C@A"));
     let open = |id: u128, account| Operation { id: id.into(), action: Action::Open { account } };
     let pay = |id: u128, from, to, amount| {
         let action = Action::Transfer { from, to, amount: Amount::new(amount) };
         Operation { id: id.into(), action }
     };
     let blocks = [
-        vec![("A", vec![open(1, other)]), ("C", vec![open(2, share)])],
-        vec![("A", vec![pay(3, payer, share, 50), pay(4, payer, other, 50)])],
-        vec![("A", vec![pay(7, payer, shop, 5), pay(7, other, shop, 11)]), ("C", vec![pay(7, share, shop, 3)])],
+        vec![("A", vec![open(1, other)]), ("C", vec![open(2, remote_part)])],
+        vec![("A", vec![pay(3, payer, remote_part, 50), pay(4, payer, other, 50)])],
+        vec![("A", vec![pay(7, payer, shop, 5), pay(7, other, shop, 11)]), ("C", vec![pay(7, remote_part, shop, 3)])],
         vec![("B", vec![pay(8, shop, payer, 6), pay(9, shop, other, 10)])],
     ];
     let (mut tip, mut settled) = (chain.tip(), Vec::new());
@@ -316,14 +316,14 @@ fn payments_with_one_id_are_summed_for_refunds_only_across_the_payers_own_shares
     index.add(&settled).unwrap();
     let paid = |payer, refund: u128| index.find_payment(shop, (payer, 7.into()), refund.into()).unwrap();
     let both = |by, by_this| Some(Paid { by, amount: Amount::new(8), refunded: Amount::new(6), by_this });
-    assert_eq!((paid(payer, 8), paid(share, 9)), (both(payer, true), both(share, false)));
+    assert_eq!((paid(payer, 8), paid(remote_part, 9)), (both(payer, true), both(remote_part, false)));
     let (amount, refunded) = (Amount::new(11), Amount::new(10));
     assert_eq!(paid(other, 9), Some(Paid { by: other, amount, refunded, by_this: true }));
     assert_eq!(paid(account("c3@A"), 9), None);
 }
 
 #[test]
-fn s11_a_reference_belongs_to_the_whole_purse_and_a_second_site_that_used_it_is_reported() {
+fn s11_a_reference_belongs_to_the_whole_account_and_a_second_site_that_used_it_is_reported() {
     let directory = tempfile::tempdir().unwrap();
     let (chain, path) = (RandomChain::new(1, 3), directory.path().join("index"));
     let [card, shop, other] = ["c0@A", "c1@B", "c2@C"].map(|name| name.parse::<AccountId>().unwrap());

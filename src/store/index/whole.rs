@@ -1,8 +1,9 @@
 //! The statement of an account at all sites (S12): the entries of its parts in the order of the chain, without the
 //! transfers between them.
 //!
-//! A *part* is the account itself or one of its shares, and a *position* is the number of a row in the file. The number
-//! of an entry is the count of all entries of all parts up to it. Unlike a position, it is the same at every node.
+//! A *part* is the account itself or one of its remote parts, and a *position* is the number of a row in the file. The
+//! number of an entry is the count of all entries of all parts up to it. Unlike a position, it is the same at every
+//! node.
 
 use std::io;
 
@@ -101,8 +102,8 @@ fn entry_count(cursors: &[Cursor]) -> u64 {
     cursors.iter().map(|cursor| cursor.at.number).sum()
 }
 
-/// Returns true if an entry of `part` is a transfer between parts or of 0, or the opening of an empty share. The first of
-/// `parts` is the account itself.
+/// Returns true if an entry of `part` is a transfer between parts or of 0, or the opening of an empty remote part. The
+/// first of `parts` is the account itself.
 fn is_internal(entry: &StatementEntry, part: AccountId, parts: &[AccountId]) -> bool {
     match entry.other {
         Some(other) => parts.contains(&other) || super::past::is_payment_of_nothing(entry),

@@ -55,7 +55,7 @@ fn s12_a_whole_statement_has_the_entries_of_all_sites_and_no_transfers_between_t
         assert_eq!(found, within.cloned().collect::<Vec<_>>(), "{from_ms}..{to_ms}");
         assert_eq!(balance, parts.iter().map(|part| chain.sum(*part, to_ms)).sum::<i128>(), "before {to_ms}");
     }
-    // A share, and an ordinary account with the name of one, have their own entries only.
+    // A remote part, and an ordinary account with the name of one, have their own entries only.
     for account in [parts[1], "bob..A@B".parse().unwrap()] {
         let (found, _) = read_statement(&index, StatementQuery { is_whole: true, ..StatementQuery::new(account) });
         assert!(found.iter().eq(chain.entries[&account].iter().rev()), "{account}");

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use prefetch_index::prefetch_index;
 
-use super::{AccountId, Name, NodeId, SHARE_NAME_BYTES_MAX};
+use super::{AccountId, Name, NodeId, PART_NAME_BYTES_MAX};
 
 /// Number of a name's bytes that a [`PackedName`] contains.
 const START_BYTES: usize = 16;
@@ -15,7 +15,7 @@ const START_BYTES: usize = 16;
 /// The unit in which the rest of a name is stored and compared.
 type Word = [u8; 8];
 
-const REST_WORDS_MAX: usize = (SHARE_NAME_BYTES_MAX - START_BYTES) / size_of::<Word>();
+const REST_WORDS_MAX: usize = (PART_NAME_BYTES_MAX - START_BYTES) / size_of::<Word>();
 
 /// Number of names that are loaded from scattered positions together.
 const PREFETCHED: usize = 32;
@@ -73,7 +73,7 @@ impl NamePacker {
     /// Returns the account.
     #[inline]
     pub(crate) fn unpack(&self, packed: &PackedName) -> AccountId {
-        let mut name = [0; SHARE_NAME_BYTES_MAX];
+        let mut name = [0; PART_NAME_BYTES_MAX];
         name[..START_BYTES].copy_from_slice(&packed.start);
         if is_full(&packed.start) {
             let rest = self.rest(packed).as_flattened();
@@ -141,10 +141,10 @@ mod tests {
 
     #[test]
     fn names_of_all_lengths_are_unpacked_matched_and_ordered_like_accounts() {
-        let names = (1..=SHARE_NAME_BYTES_MAX).flat_map(|length| ["a", "b"].map(|end| "a".repeat(length - 1) + end));
+        let names = (1..=PART_NAME_BYTES_MAX).flat_map(|length| ["a", "b"].map(|end| "a".repeat(length - 1) + end));
         let at_homes = |name: String| ["B", "A"].map(|home| AccountId::of_parts(&[&name], home.parse().unwrap()));
         let accounts: Vec<_> = names.flat_map(at_homes).flatten().collect();
-        assert_eq!(accounts.len(), 4 * SHARE_NAME_BYTES_MAX);
+        assert_eq!(accounts.len(), 4 * PART_NAME_BYTES_MAX);
         let mut packer = NamePacker::default();
         let mut packed: Vec<_> = accounts.iter().rev().map(|account| packer.pack(account)).collect();
         packed.reverse();

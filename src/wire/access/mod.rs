@@ -1,7 +1,8 @@
 //! Identities, TLS, and the rights of clients.
 //!
 //! - [`Identity`]: the key and certificate of a [`Party`], for clients and nodes.
-//! - [`Rights`]: what each client may do. [`OrdinaryAccounts`]: accounts that only look like shares, for these rights.
+//! - [`Rights`]: what each client may do. [`OrdinaryAccounts`]: accounts that only look like remote parts, for these
+//!   rights.
 //! - [`Credentials`]: the identity and the rights of a node.
 //! - [`Access`]: a node's current credentials, with which it accepts and dials connections.
 //!

@@ -1,6 +1,7 @@
-//! The facts about a bank that the checks of calls depend on: its level, its units, and the accounts that must not be mistaken for shares.
+//! The facts about a bank that the checks of calls depend on: its level, its units, and the accounts that must not be
+//! mistaken for remote parts.
 //!
-//! A share is the part of an account's money that another node, its site, can spend on its own.
+//! A remote part is the money of an account that another node, its site, can spend on its own.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use tokio::sync::watch;
 use crate::ledger::Bank;
 use crate::types::{AccountId, UnitTable};
 
-/// Ordinary accounts that have names of shares (S1), which earlier releases opened, and the units of their bank.
+/// Ordinary accounts that have names of remote parts (S1), which earlier releases opened, and the units of their bank.
 ///
 /// Rights are checked before the bank is asked, and a name alone does not show whose money it is. So the ledger keeps
 /// these facts up to date for them. All clones share them.
@@ -34,14 +35,14 @@ impl OrdinaryAccounts {
         self.level.load(Ordering::Relaxed)
     }
 
-    /// Returns the account whose rights apply. For a share, this is the account that it belongs to (its purse).
-    pub(crate) fn purse_of(&self, account: AccountId) -> AccountId {
-        let is_ordinary = account.is_share() && self.accounts.borrow().contains(&account);
-        if is_ordinary { account } else { account.purse() }
+    /// Returns the account whose rights apply. For a remote part, this is the account that it belongs to.
+    pub(crate) fn whole_of(&self, account: AccountId) -> AccountId {
+        let is_ordinary = account.is_remote_part() && self.accounts.borrow().contains(&account);
+        if is_ordinary { account } else { account.whole() }
     }
 
     /// Adds those of a bank's accounts that were opened after the first `known`, and removes accounts that have become
-    /// shares. Returns how many accounts are known now.
+    /// remote parts. Returns how many accounts are known now.
     pub(crate) fn update(&self, bank: &Bank, known: usize) -> usize {
         self.level.store(bank.level(), Ordering::Relaxed);
         if *self.units() != *bank.units() {
@@ -49,7 +50,8 @@ impl OrdinaryAccounts {
         }
         let accounts = bank.balances();
         if accounts.len() > known {
-            let is_ordinary = |account: &AccountId| account.is_share() && bank.share_of(*account).is_none();
+            let is_ordinary =
+                |account: &AccountId| account.is_remote_part() && bank.whole_of_remote_part(*account).is_none();
             let opened = (known..accounts.len()).filter_map(|number| accounts.nth(number)).map(|(account, _)| account);
             let opened: Vec<_> = opened.filter(is_ordinary).collect();
             self.accounts.send_if_modified(|all| {

@@ -108,7 +108,7 @@ impl Grants {
     }
 
     /// Returns true if the client may read this account. Assumes that the bank has no ordinary accounts, which are
-    /// named like a share but are none.
+    /// named like a remote part but are none.
     pub fn may_read(&self, account: AccountId) -> bool {
         self.may_read_in(&OrdinaryAccounts::default(), account)
     }
@@ -124,7 +124,7 @@ impl Grants {
     }
 
     /// Returns true if no pattern for reading begins or ends between two accounts. Then the client may read all accounts
-    /// from one to the other, or none, except for shares.
+    /// from one to the other, or none, except for remote parts.
     pub(crate) fn reads_alike(&self, one: AccountId, other: AccountId) -> bool {
         let granted = self.read.iter().chain(&self.debit);
         let mut patterns = granted.flat_map(|accounts| accounts.excepted().iter().chain([accounts]));
@@ -137,7 +137,7 @@ impl Grants {
         self.read.iter().any(Accounts::is_all)
     }
 
-    /// Checks that the client may make this call, in a bank where each account with the name of a share is one.
+    /// Checks that the client may make this call, in a bank where each account with the name of a remote part is one.
     ///
     /// # Errors
     /// The missing right.

@@ -31,7 +31,7 @@ fn patterns_match_accounts_by_name_or_prefix() {
 }
 
 #[test]
-fn s3_a_share_counts_as_its_account_and_an_ordinary_account_as_itself() {
+fn s3_a_remote_part_counts_as_its_account_and_an_ordinary_account_as_itself() {
     let genesis = |opening: &[&str]| {
         let opening = opening.iter().map(|name| (name.parse().unwrap(), Amount::new(1)));
         Genesis::new(["A", "B", "C"].map(|node| node.parse().unwrap()), opening).unwrap()
@@ -44,7 +44,7 @@ fn s3_a_share_counts_as_its_account_and_an_ordinary_account_as_itself() {
         let accounts = if text.is_empty() { vec![all] } else { accounts(&[text]) };
         any_covers(&accounts, account.parse().unwrap(), &ordinary)
     };
-    for (text, share, other) in [
+    for (text, remote_part, other) in [
         ("alice@A", true, false),
         ("*@A", true, false),
         ("alice..A@B", true, false),
@@ -55,10 +55,10 @@ fn s3_a_share_counts_as_its_account_and_an_ordinary_account_as_itself() {
         ("alice..*@B", false, false),
         ("", false, true),
     ] {
-        assert_eq!((granted(text, "alice..A@B"), granted(text, "bob..A@B")), (share, other), "{text}");
+        assert_eq!((granted(text, "alice..A@B"), granted(text, "bob..A@B")), (remote_part, other), "{text}");
     }
     ordinary.update(&Bank::new(&genesis(&["alice@A", "alice..A@B", "bob..A@B", "bob@A"])), 3);
-    assert!(granted("bob@A", "bob..A@B") && !granted("*@B", "bob..A@B"), "it has become a share");
+    assert!(granted("bob@A", "bob..A@B") && !granted("*@B", "bob..A@B"), "it has become a remote part");
 }
 
 #[test]

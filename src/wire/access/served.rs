@@ -186,7 +186,7 @@ impl Access {
         Self { credentials, ordinary, secured_peers }
     }
 
-    /// The accounts that rights must not take for shares.
+    /// The accounts that rights must not take for remote parts.
     pub(crate) fn ordinary(&self) -> &OrdinaryAccounts {
         &self.ordinary
     }

@@ -87,7 +87,7 @@ pub enum CallBody {
         within_ms: u64,
     },
     /// Freezes, closes or reopens an account of this home. Answered by [`ReplyBody::Outcomes`](super::ReplyBody::Outcomes) with one outcome, whose index
-    /// is 0. Version 5. From version 6 on, a node also freezes and reopens its share of another node's account.
+    /// is 0. Version 5. From version 6 on, a node also freezes and reopens its remote part of another node's account.
     Set {
         /// Id of the request, kept through retries.
         id: TransferId,
@@ -357,7 +357,7 @@ pub enum CallBody {
     },
     /// Asks whether an account of this home has used a key. Answered by [`ReplyBody::Used`](super::ReplyBody::Used). Version 8.
     Used {
-        /// The account, or its share at this site.
+        /// The account, or its part at this site.
         account: AccountId,
         /// A reference with its kind, or the key of an order.
         key: Details,

@@ -5,7 +5,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{AccountsPage, Balance, Condition, Failure, GenesisPage, Hold, HoldPage, Known, MemberStatus, Outcome, PaymentsPage, Referred, ReportPage, SentMessage, StatementPage, Status, TurnoverPage, Welcome};
+use super::{
+    AccountsPage, Balance, Condition, Failure, GenesisPage, Hold, HoldPage, Known, MemberStatus, Outcome, PaymentsPage,
+    Referred, ReportPage, SentMessage, StatementPage, Status, TurnoverPage, Welcome,
+};
 use crate::ledger::{Block, DebtsPage, Entry, Extras, Found, Operation, WholeBalance};
 use crate::types::{Amount, Height, NodeId, Seq, TransferId};
 

@@ -234,14 +234,14 @@ impl Books {
                 .extend(details.reference.filter(|text| text.starts_with("R-")).map(|text| (account, text)));
             match entry.operation.action {
                 Action::Transfer { from, to, amount } => {
-                    *books.balances.entry(from.purse()).or_default() -= i128::from(amount.units());
-                    *books.balances.entry(to.purse()).or_default() += i128::from(amount.units());
+                    *books.balances.entry(from.whole()).or_default() -= i128::from(amount.units());
+                    *books.balances.entry(to.whole()).or_default() += i128::from(amount.units());
                 }
                 Action::Hold { amount: Amount::ZERO, .. } => {}
                 Action::Hold { from, to, amount } => {
                     holds.insert((from, Some(entry.operation.id)), (from, to, amount, details.until_ms));
                 }
-                Action::Open { account } => _ = books.balances.entry(account.purse()).or_default(),
+                Action::Open { account } => _ = books.balances.entry(account.whole()).or_default(),
                 Action::Set { account, state } => _ = books.states.insert(account, state),
             }
         }

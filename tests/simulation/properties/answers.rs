@@ -162,7 +162,7 @@ fn r10_only_old_ids_expire(record: &Record, request: &Request) -> CheckResult {
     let is_in_genesis = record.genesis.opening().contains_key(&request.from);
     let newer = |(account, largest): (&AccountId, &TransferId)| {
         let shared = !is_in_genesis && account.home() == home && !record.genesis.opening().contains_key(account);
-        let is_at_other_site = *account != request.from && account.purse() == request.from.purse();
+        let is_at_other_site = *account != request.from && account.whole() == request.from.whole();
         ((*account == request.from || shared) && *largest > request.id)
             || (is_at_other_site && largest.unix_ms() >= request.id.unix_ms())
     };

@@ -242,7 +242,7 @@ impl Inquiry {
 
 fn row(id: TransferId, [from, to]: [AccountId; 2], amount: Amount, details: &Details) -> Row {
     let reference = details.reference.as_deref().map(str::to_owned);
-    Row { id, from: from.purse(), to: to.purse(), amount: amount.units(), reference }
+    Row { id, from: from.whole(), to: to.whole(), amount: amount.units(), reference }
 }
 
 fn ids(executions: &[Execution]) -> BTreeSet<TransferId> {

@@ -52,7 +52,7 @@ impl Facts {
             let (details, id) = (details.cloned().unwrap_or_default(), operation.id);
             let leg = legs.iter().find(|leg| leg.id == Some(id) || details.note.as_deref() == Some(&leg.name));
             let Some(leg) = leg else { continue };
-            let (from, to, amount) = (from.purse(), to.purse(), amount.units());
+            let (from, to, amount) = (from.whole(), to.whole(), amount.units());
             let executions = facts.by_leg.entry(leg.name.clone()).or_default();
             let follows = previous.replace((&leg.name, origin, seq.next())) == Some((&leg.name, origin, seq));
             // The entries of a refund have an id each, and only the first has the reference.

@@ -60,7 +60,7 @@ fn check_redb_file(path: &Path, findings: &mut CheckResults) {
             findings.ok(&subject, message);
             let named = RedbStore::open(path).and_then(|mut store| opened_by_clients(&mut store, &audit));
             for account in named.unwrap_or_default() {
-                let message = format!("{account} is what {} can spend of {}", account.home(), account.purse());
+                let message = format!("{account} is what {} can spend of {}", account.home(), account.whole());
                 let advice = "whoever may spend that account may spend this one: if it belongs to somebody else, pay it out to \
                               an account with another name";
                 findings.warning(&subject, message, advice);
@@ -201,12 +201,12 @@ mod machine {
     pub(super) fn check_file_access(_: &str, _: &Path, _: &mut CheckResults) {}
 }
 
-/// Returns the shares that were opened by a client, and not by a home. They may have been ordinary accounts of other
-/// customers (S1).
+/// Returns the remote parts that were opened by a client, and not by a home. They may have been ordinary accounts of
+/// other customers (S1).
 fn opened_by_clients(store: &mut dyn Store, audit: &Audit) -> Result<BTreeSet<AccountId>, StoreError> {
     let bank = &audit.home.bank;
     let accounts = bank.balances().names();
-    let mut found: BTreeSet<_> = accounts.filter(|account| bank.share_of(*account).is_some()).collect();
+    let mut found: BTreeSet<_> = accounts.filter(|account| bank.whole_of_remote_part(*account).is_some()).collect();
     let mut next = Height(1);
     while !found.is_empty() && next <= bank.height() {
         for block in read_blocks(store, next, bank.height(), READ_BYTES_MAX)? {

@@ -107,6 +107,6 @@ fn check_units(lost: &UnitTable, present: &UnitTable) -> Result<(), Failure> {
 fn entry_json(loss: &Loss) -> Option<EntryJson> {
     let Loss::Entry(entry, details) = loss else { return None };
     let action = entry.operation.action;
-    let is_move = is_of_home(entry) && action.is_within_a_purse() && !matches!(action, Action::Set { .. });
+    let is_move = is_of_home(entry) && action.is_within_an_account() && !matches!(action, Action::Set { .. });
     (!is_move).then(|| EntryJson::new(entry, None, Some(details).filter(|details| !details.is_empty())))
 }

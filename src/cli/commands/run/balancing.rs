@@ -88,7 +88,7 @@ impl LineFlags {
             return Ok(Vec::new());
         }
         let [payers, payees] = line.lists.take().map_or_else(|| [(*from).into(), (*to).into()], |lists| *lists);
-        let site = self.at.filter(|_| !from.is_share()).or(self.alone.then(|| from.home()));
+        let site = self.at.filter(|_| !from.is_remote_part()).or(self.alone.then(|| from.home()));
         let details = line.details.clone().unwrap_or_default();
         let leg = OneLeg {
             site,

@@ -126,7 +126,7 @@ impl Checked {
         shown: &str,
     ) -> Result<(), Failure> {
         for (number, Triplet { from, to, amount }) in &self.doubtful {
-            let is_alike = &|paid: &Referred| (paid.from.purse(), paid.to, paid.amount) == (from.purse(), *to, *amount);
+            let is_alike = &|paid: &Referred| (paid.from.whole(), paid.to, paid.amount) == (from.whole(), *to, *amount);
             let payment = DoubtfulPayment { number, home: from.home(), reference: &str::to_owned, is_alike };
             payment.check(client, within, shown).await?;
         }

@@ -155,7 +155,7 @@ impl Replay<'_> {
     fn refunded_payment(&self, refund: &LostApproval) -> Option<&Repeated> {
         let payments = self.repeated(refund.details.refund_of?).filter(|payment| payment.parts[0].to == refund.from());
         // Several accounts may have used the id. The refund may also go to an account that has replaced the payer.
-        payments.max_by_key(|payment| payment.parts.iter().any(|part| part.from.purse() == refund.to().purse()))
+        payments.max_by_key(|payment| payment.parts.iter().any(|part| part.from.whole() == refund.to().whole()))
     }
 
     fn remember(&mut self, approval: &LostApproval, end: &RowEnd) {
@@ -189,7 +189,7 @@ impl Replay<'_> {
     /// Returns the payers of a payment, or of the payment that a row refunds, if there are several.
     fn payers_of(&self, row: &LostApproval) -> Option<AccountList> {
         let payers: Vec<_> = match self.refunded_payment(row) {
-            Some(payment) => payment.parts.iter().map(|part| part.from.purse()).collect(),
+            Some(payment) => payment.parts.iter().map(|part| part.from.whole()).collect(),
             None if row.details.refund_of.is_some() => row.parts.iter().map(|part| part.to).collect(),
             None => row.parts.iter().map(|part| part.from).collect(),
         };

@@ -76,6 +76,6 @@ pub(crate) struct DebtJson {
 
 impl From<&Debt> for DebtJson {
     fn from(&Debt { account, amount, .. }: &Debt) -> Self {
-        Self { account: account.purse(), part: account, amount, amount_text: Digits(amount) }
+        Self { account: account.whole(), part: account, amount, amount_text: Digits(amount) }
     }
 }

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{Incarnation, AccountId, Amount, FurtherUnit, Hash, Height, NodeId, Unit, UnitTable};
 use crate::ledger::level::{LEVELS, versions_of};
 use crate::ledger::{Block, BlockError, Extras, Genesis, LEVEL_NEWEST, Run};
+use crate::types::{AccountId, Amount, FurtherUnit, Hash, Height, Incarnation, NodeId, Unit, UnitTable};
 use change::{AddLine, RemoveLine, ReplaceLine, RestoreLine, SupplyLine, VotersLine};
 use entry::EntryLine;
 
@@ -204,4 +204,3 @@ impl TryFrom<String> for StoreId {
             .map_err(|_| format!("{text:?} is not the id of a store"))
     }
 }
-

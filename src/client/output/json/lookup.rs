@@ -72,7 +72,7 @@ impl OutcomeJson {
 
     /// Combines the answers of all nodes into the outcome of an id.
     ///
-    /// A site is a node that can pay out of an account, and a purse is an account with its shares at all sites.
+    /// A site is a node that can pay out of an account.
     ///
     /// Sites decide independently, so one approval counts more than the refusals of other sites, and refusals are only
     /// final if every site has responded. A retry gets the refusal of whichever site has decided (S10). But the home
@@ -89,10 +89,11 @@ impl OutcomeJson {
             Verdict::Refused(_) if found.cause == Some(Cause::NotFrozen) => 5,
             Verdict::Refused(_) => 2,
         };
-        let is_final = |found: &Found| rank(found) < 4 || !found.from.is_share() || matches!(payer, Payer::Part(_));
+        let is_final =
+            |found: &Found| rank(found) < 4 || !found.from.is_remote_part() || matches!(payer, Payer::Part(_));
         let mut found: Vec<_> = findings.found.iter().collect();
-        found.sort_by_key(|found| (found.from.purse(), rank(found), found.from.is_share()));
-        found.dedup_by(|other, first| other.from.purse() == first.from.purse() && rank(other) > 0);
+        found.sort_by_key(|found| (found.from.whole(), rank(found), found.from.is_remote_part()));
+        found.dedup_by(|other, first| other.from.whole() == first.from.whole() && rank(other) > 0);
         found.retain(|found| findings.first_entry_with(found) == *found);
         // An id that was cancelled before it was used may belong to another account.
         let (unseen, seen): (Vec<_>, Vec<_>) = found.into_iter().partition(|found| found.was_never_seen());

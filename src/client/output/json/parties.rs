@@ -1,4 +1,4 @@
-//! The accounts and sites behind the names of shares.
+//! The accounts and sites behind the names of remote parts.
 
 use serde::Serialize;
 
@@ -24,12 +24,12 @@ pub(crate) struct PartiesJson {
 
 impl PartiesJson {
     pub(super) fn new(from: Option<AccountId>, to: Option<AccountId>) -> Self {
-        let ((from_account, at), (to_account, to_at)) = (split_share(from), split_share(to));
+        let ((from_account, at), (to_account, to_at)) = (split_part(from), split_part(to));
         Self { from_account, at, to_account, to_at }
     }
 }
 
-/// Returns the account and the site of a share, and nothing for any other account.
-pub(super) fn split_share(part: Option<AccountId>) -> (Option<AccountId>, Option<NodeId>) {
-    part.filter(|part| part.is_share()).map(|share| (share.purse(), share.home())).unzip()
+/// Returns the account and the site of a remote part, and nothing for any other account.
+pub(super) fn split_part(part: Option<AccountId>) -> (Option<AccountId>, Option<NodeId>) {
+    part.filter(|part| part.is_remote_part()).map(|remote_part| (remote_part.whole(), remote_part.home())).unzip()
 }

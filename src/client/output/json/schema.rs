@@ -69,7 +69,7 @@ schemas! {
     AccountId, "Account", text(
         "^([A-Za-z0-9_.:-]{1,64}@)?[A-Za-z0-9_.-]{1,16}$", "A",
         "An account and its home. `A` stands for `A@A`, the account of node A. The name has up to 46 bytes; \
-         only that of a share is longer.",
+         only that of a part is longer.",
     );
     AccountList, "OneOrSeveralAccounts", accounts();
     NodeId, "Node", text("^[A-Za-z0-9_.-]{1,16}$", "A", "The name of a node.");

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::fields::DetailsJson;
-use super::parties::{PartiesJson, split_share};
+use super::parties::{PartiesJson, split_part};
 use super::{Digits, UnitJson, time};
 use crate::client::{self, Findings, Referred};
 use crate::ledger::DebtMark;
@@ -76,7 +76,7 @@ pub(crate) struct StatementEntryJson {
 impl StatementEntryJson {
     pub(crate) fn new(account: AccountId, entry: &client::StatementEntry) -> Self {
         let DetailsJson { reference, note, refund_of } = DetailsJson::of(entry.details.as_ref());
-        let (other_account, other_at) = split_share(entry.other);
+        let (other_account, other_at) = split_part(entry.other);
         Self {
             number: entry.number,
             height: entry.height,

@@ -43,10 +43,10 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
         Cause::NotEmpty => "the account has money, or money is held out of it or for it, or it owes or is owed an advance; pay it out, charge or release the holds, and pay the debts first".to_owned(),
         Cause::Together => "another one that was to be made together with it is refused".to_owned(),
         Cause::NameOfShare => {
-            format!("{}, and this name is reserved for its shares; choose a name without two dots", reason_text(reason))
+            format!("{}, and this name is reserved for its parts; choose a name without two dots", reason_text(reason))
         }
         Cause::NameTaken => {
-            "there is an account named NAME..NODE that would become a share of this one; choose another name".to_owned()
+            "there is an account named NAME..NODE that would become a part of this one; choose another name".to_owned()
         }
         Cause::OtherUnit => "the two accounts count in different units; an exchange is two payments that are made together".to_owned(),
         Cause::OverLimit => "it is more than this client may transfer at a time (`most` in the access file)".to_owned(),

@@ -64,7 +64,7 @@ impl PeriodTally {
         let time_ms = time_ms.unwrap_or(entry.operation.id.unix_ms());
         match entry.operation.action {
             Action::Open { account } => drop(self.opened.insert(account)),
-            Action::Transfer { from, to, amount } if self.purse_of(from) != self.purse_of(to) => {
+            Action::Transfer { from, to, amount } if self.whole_of(from) != self.whole_of(to) => {
                 self.book(from, time_ms, -i128::from(amount.units()), booking);
                 self.book(to, time_ms, amount.units().into(), booking);
             }
@@ -77,20 +77,20 @@ impl PeriodTally {
         self.by_account.entry(account).or_default().book(&self.period_ms, time_ms, amount, booking);
     }
 
-    /// Returns the purse of a share: the account of whose money the share is one site's part. An account with the name
-    /// of a share is one only if that account exists (S1).
-    fn purse_of(&self, account: AccountId) -> AccountId {
-        Some(account.purse()).filter(|whole| self.opened.contains(whole)).unwrap_or(account)
+    /// Returns the account that a remote part belongs to. An account with the name
+    /// of a remote part is one only if that account exists (S1).
+    fn whole_of(&self, account: AccountId) -> AccountId {
+        Some(account.whole()).filter(|whole| self.opened.contains(whole)).unwrap_or(account)
     }
 
     /// Returns the lines of one of these units that have any sums, and meet the query.
     pub(super) fn lines(&self, query: &ReportQuery, units: &UnitTable, unit: Unit) -> Vec<ReportLine> {
         let is_wanted = |account: AccountId| {
-            units.of(account) == unit && query.site.is_none_or(|site| site == self.purse_of(account).home())
+            units.of(account) == unit && query.site.is_none_or(|site| site == self.whole_of(account).home())
         };
         let mut by_name: BTreeMap<String, PeriodSums> = BTreeMap::new();
         for (account, sums) in self.by_account.iter().filter(|(account, _)| is_wanted(**account)) {
-            let account = self.purse_of(*account);
+            let account = self.whole_of(*account);
             let name = if query.by_site {
                 account.home().to_string()
             } else {

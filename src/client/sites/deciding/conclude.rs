@@ -60,7 +60,7 @@ fn may_be_contradicted(receipt: &Receipt, part: AccountId) -> bool {
         (_, Some(Cause::MoreThanHeld)) => false,
         (_, Some(Cause::Cancelled | Cause::NotHeld)) => true,
         // A site other than the home only gets a request that no further site can have.
-        (Outcome::Refused(Reason::InsufficientFunds { .. }), _) => !part.is_share(),
+        (Outcome::Refused(Reason::InsufficientFunds { .. }), _) => !part.is_remote_part(),
         // All sites refuse a malformed request, and one for an account that does not exist.
         _ => has_expired(receipt),
     }

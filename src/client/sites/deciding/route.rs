@@ -58,7 +58,7 @@ impl Client {
         let parts = parts.into_iter().filter(|part| !request.avoids(*part, survey));
         let answers = parts.filter_map(|part| Some((survey.known(id, part)?, part)));
         // The home wins a tie, but a site that stood in has refused before the home did.
-        let best = answers.max_by_key(|(known, part)| (*known, part.is_share() == (*known == Known::Refused)));
+        let best = answers.max_by_key(|(known, part)| (*known, part.is_remote_part() == (*known == Known::Refused)));
         best.filter(|(known, _)| *known > Known::Forgotten)
     }
 }

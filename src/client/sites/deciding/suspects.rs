@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::SiteRequest;
-use crate::client::reading::reads::{MoreAnswers, is_impossible_share};
+use crate::client::reading::reads::{MoreAnswers, is_impossible_part};
 use crate::client::sites::survey::Survey;
 use crate::client::{Client, ClientError, Payer, Receipt};
 use crate::ledger::{Found, Verdict};
@@ -26,7 +26,7 @@ impl Client {
     }
 
     /// Returns the parts that may have made a request without saying so: their sites are silent, or have forgotten ids
-    /// of that age. A share that is in no block has never had money.
+    /// of that age. A remote part that is in no block has never had money.
     pub(in crate::client) async fn suspects(
         &self,
         request: SiteRequest,
@@ -38,7 +38,7 @@ impl Client {
         let mut suspects = self.parts_with(survey, (id, request.account()), Some(Known::Approved));
         suspects.retain(|part| request.avoids(*part, survey));
         for part in parts.concat() {
-            if !part.is_share() || self.may_exist(part, survey, patience).await {
+            if !part.is_remote_part() || self.may_exist(part, survey, patience).await {
                 suspects.push(part);
             }
         }
@@ -49,7 +49,7 @@ impl Client {
     pub(in crate::client) async fn may_exist(&self, account: AccountId, survey: &Survey, patience: Duration) -> bool {
         let sites: Vec<_> = survey.able_sites().filter(|_| !patience.is_zero()).collect();
         let until = Instant::now() + patience;
-        let is_missing = |error: ClientError| error.code() == "unknown_account" || is_impossible_share(account, &error);
+        let is_missing = |error: ClientError| error.code() == "unknown_account" || is_impossible_part(account, &error);
         for site in &sites {
             if !self.settled_at(*site, account, until).await.is_err_and(is_missing) {
                 return true;

@@ -123,7 +123,8 @@ impl Home {
         let pause_ms = if ask_from.is_some() { ASK_FOR_REST_MS } else { ASK_EVERY_MS };
         (self.repayments.ask_from, self.repayments.ask_at_ms) = (ask_from, now.0.saturating_add(pause_ms));
         for part in parts {
-            // Other sites give nothing to a share that no block has. A thief may have caused the debt of a frozen card.
+            // Other sites give nothing to a remote part that no block has. A thief may have caused the debt of a frozen
+            // card.
             if self.own_place(part).is_some() && self.state_of(part).is_open() {
                 // Each site is asked for all of it, because the richest one may be down.
                 self.request_from_parts(step, (part, Amount::ZERO), (self.id_of_now(), Amount::ZERO), false);

@@ -11,7 +11,7 @@ use crate::ledger::{
 };
 use crate::types::{Height, Seq};
 
-/// The share of ann at A. She has 50 at B.
+/// The remote part of ann at A. She has 50 at B.
 const ANN: &str = "ann..B@A";
 
 fn account(text: &str) -> AccountId {
@@ -20,8 +20,8 @@ fn account(text: &str) -> AccountId {
 
 fn genesis() -> Genesis {
     let opening = [("A", 100), ("float@A", 30), ("shop@A", 0), ("ann@B", 50), ("bob@B", 50), ("poor@B", 8)];
-    let shares = [("float..A@B", 90)];
-    let opening = opening.into_iter().chain(shares).map(|(name, amount)| (account(name), Amount::new(amount)));
+    let remote_parts = [("float..A@B", 90)];
+    let opening = opening.into_iter().chain(remote_parts).map(|(name, amount)| (account(name), Amount::new(amount)));
     Genesis::new(["A", "B", "C"].map(node), opening).unwrap()
 }
 
@@ -258,7 +258,7 @@ fn a6_held_money_stays_held_and_repays_when_it_is_free() {
 fn a6_a_site_without_floats_collects_after_a_restart() {
     let mut site = Site::new();
     assert!(site.sells(ANN, 7));
-    assert!(site.asks_at(0).is_empty(), "no block has the share");
+    assert!(site.asks_at(0).is_empty(), "no block has the remote part");
     site.settle(&[]);
     assert!(site.sells(ANN, 5));
     site.restart();

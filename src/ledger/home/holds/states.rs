@@ -1,6 +1,6 @@
 //! Frozen and closed accounts (L8, L9).
 //!
-//! The *parts* of an account are the account itself and its shares at other nodes (*sites*). Each site sets the state
+//! The *parts* of an account are the account itself and its parts at other nodes (*sites*). Each site sets the state
 //! of its own part, so the order in which entries of different sites arrive does not matter.
 
 use std::collections::BTreeSet;
@@ -15,11 +15,12 @@ use crate::types::{AccountId, Amount, TransferId};
 impl Home {
     /// Returns the state of an account, including changes that are only in the log of this node.
     ///
-    /// An account is frozen while one of its parts is. A share has the state of its account, also before it is opened.
+    /// An account is frozen while one of its parts is. A remote part has the state of its account, also before it is
+    /// opened.
     pub fn state_of(&self, account: AccountId) -> AccountState {
-        let purse = self.bank.purse_of(account);
-        let mut parts = self.bank.watermarks().keys().filter_map(|site| purse.at(*site).ok());
-        match self.holds.state(purse) {
+        let whole = self.bank.whole_of(account);
+        let mut parts = self.bank.watermarks().keys().filter_map(|site| whole.at(*site).ok());
+        match self.holds.state(whole) {
             AccountState::Open if parts.any(|part| self.is_frozen_part(part)) => AccountState::Frozen,
             state => state,
         }
@@ -36,7 +37,7 @@ impl Home {
         parts.into_iter().for_each(|(_, at)| self.book.set_state(at, state));
     }
 
-    /// Freezes, closes or reopens an account, or freezes or reopens this site's share of one.
+    /// Freezes, closes or reopens an account, or freezes or reopens this site's part of one.
     pub fn set(
         &mut self,
         ticket: Ticket,
@@ -48,7 +49,7 @@ impl Home {
 
     pub(in crate::ledger::home) fn decide_state(&mut self, step: &mut Step, ticket: Ticket, order: &AccountOrder) {
         self.end_holds(step);
-        match self.bank.share_of(order.account()) {
+        match self.bank.whole_of_remote_part(order.account()) {
             _ if !self.has_terms() => step.actions.reply(ticket, Answer::NotReady),
             Some(whole) if order.state() == Some(AccountState::Closed) => {
                 step.actions.reply(ticket, self.not_home(whole))
@@ -62,7 +63,7 @@ impl Home {
     }
 
     /// Remembers the freezes of this home that a node of release 0.3.0 forgets with this block (L9). Such a node gives
-    /// a new share the state of the account's own part, and the whole purse the state of the last entry.
+    /// a new remote part the state of the account's own part, and the whole account the state of the last entry.
     pub(in crate::ledger::home) fn find_freezes_to_repeat(&mut self, block: &Block) {
         // No such node reads a higher level, and a lower one has no freezes.
         if self.bank.level() != LEVEL_WITH_UNIT || self.holds.open().states().next().is_none() {
@@ -70,7 +71,7 @@ impl Home {
         }
         for operation in block.runs().iter().filter(|run| run.origin != self.me).flat_map(|run| &run.operations) {
             let account = match operation.action {
-                Action::Open { account } if self.holds.state(self.bank.purse_of(account)).is_open() => account,
+                Action::Open { account } if self.holds.state(self.bank.whole_of(account)).is_open() => account,
                 Action::Set { account, state: AccountState::Open } => account,
                 _ => continue,
             };
@@ -103,17 +104,17 @@ impl Home {
         account: AccountId,
     ) -> Option<Grounds> {
         let refused = |cause| Grounds { reason: self.legacy_reason(account), cause: Some(cause) };
-        if self.bank.share_of(account).is_some() {
+        if self.bank.whole_of_remote_part(account).is_some() {
             // Clients ask all sites to reopen an account. Only those that have frozen it need an entry.
             let changes_nothing = state.is_open() && !self.is_frozen_part(account);
             return changes_nothing.then(|| refused(Cause::NotFrozen).without_balance());
         }
         if self.own_usable_place(account).is_none() {
-            return Some(Reason::UnknownAccount { height: self.bank.height(), account: account.purse() }.into());
+            return Some(Reason::UnknownAccount { height: self.bank.height(), account: account.whole() }.into());
         }
         // A payee who closes the account could no longer charge what is held for it.
         let has_money =
-            || self.purse_spendable(account, &BTreeSet::new()) > Amount::ZERO || !self.holds_about(account).is_empty();
+            || self.whole_spendable(account, &BTreeSet::new()) > Amount::ZERO || !self.holds_about(account).is_empty();
         (state == AccountState::Closed && (has_money() || self.has_debts(account))).then(|| refused(Cause::NotEmpty))
     }
 }

@@ -38,17 +38,20 @@ fn l9_a_freeze_counts_at_its_site_at_once_and_at_the_others_with_its_block() {
 #[test]
 fn l9_a_home_that_reopens_while_it_is_cut_off_undoes_no_freeze_of_another_site() {
     // A block orders its entries by the names of their origins.
-    for (home, card, share) in [("A", "card@A", "card..A@B"), ("C", "card@C", "card..C@B")] {
+    for (home, card, remote_part) in [("A", "card@A", "card..A@B"), ("C", "card@C", "card..C@B")] {
         for blocks in [&[&[home, "B"][..]][..], &[&[home], &["B"]], &[&["B"], &[home]]] {
-            Sites::run(&[(card, 30), (share, 30)], |sites| {
+            Sites::run(&[(card, 30), (remote_part, 30)], |sites| {
                 assert_eq!(set(sites, home, (1, card, Frozen)), "approved");
                 sites.settle(&[home]);
                 sites.catch_up("B");
-                assert_eq!([set(sites, home, (2, card, Open)), set(sites, "B", (3, share, Frozen))], ["approved"; 2]);
+                assert_eq!(
+                    [set(sites, home, (2, card, Open)), set(sites, "B", (3, remote_part, Frozen))],
+                    ["approved"; 2]
+                );
                 for (id, logs) in (4..).zip(blocks) {
                     sites.settle(logs);
                     sites.catch_up("B");
-                    assert_eq!(pay(sites, "B", id, share), "frozen", "{blocks:?}");
+                    assert_eq!(pay(sites, "B", id, remote_part), "frozen", "{blocks:?}");
                 }
                 sites.catch_up(home);
                 assert_eq!(pay(sites, home, 9, card), "frozen", "{blocks:?}");
@@ -58,7 +61,7 @@ fn l9_a_home_that_reopens_while_it_is_cut_off_undoes_no_freeze_of_another_site()
 }
 
 #[test]
-fn l9_a_site_without_a_share_opens_one_for_the_freeze_and_repeats_its_answer() {
+fn l9_a_site_without_a_remote_part_opens_one_for_the_freeze_and_repeats_its_answer() {
     Sites::run(&[("card@A", 30)], |sites| {
         for _ in 0..2 {
             assert_eq!(set(sites, "B", (1, "card..A@B", Frozen)), "approved");
@@ -77,7 +80,7 @@ fn l9_a_site_without_a_share_opens_one_for_the_freeze_and_repeats_its_answer() {
 }
 
 #[test]
-fn l9_a_freeze_refuses_the_payment_that_waits_for_its_share_and_outlasts_the_opening() {
+fn l9_a_freeze_refuses_the_payment_that_waits_for_its_remote_part_and_outlasts_the_opening() {
     Sites::run(&[("card@A", 30)], |sites| {
         assert_eq!(pay(sites, "B", 1, "card..A@B"), "", "it waits");
         let opening = sites.running("B").offer();
@@ -126,7 +129,7 @@ fn log_of_b_after(sites: &mut Sites, site: &str, action: Action) -> Vec<Action> 
     sites.at("B").log().map(|operation| operation.action).collect()
 }
 
-/// Runs a test in a bank in which B has frozen a card of A, and C has no share of it.
+/// Runs a test in a bank in which B has frozen a card of A, and C has no remote part of it.
 fn with_card_that_b_froze(test: impl Fn(&mut Sites)) {
     Sites::run(&[("card@A", 30)], |sites| {
         assert_eq!(set(sites, "B", (1, "card..A@B", Frozen)), "approved");

@@ -167,8 +167,8 @@ fn restarted(home: &Home) -> Home {
 }
 
 #[test]
-fn l8_opening_a_share_keeps_the_state_that_the_heir_gave_its_account() {
-    let (alice, share) = (account("alice@C"), account("alice..C@A"));
+fn l8_opening_a_remote_part_keeps_the_state_that_the_heir_gave_its_account() {
+    let (alice, remote_part) = (account("alice@C"), account("alice..C@A"));
     let set = |home: &mut Home, id: u128, state| {
         let response = answer(&home.set(ticket(0), (id.into(), alice, state), Wait::Local));
         assert!(matches!(response, Some(Answer::Approved(_))), "{response:?}");
@@ -193,7 +193,7 @@ fn l8_opening_a_share_keeps_the_state_that_the_heir_gave_its_account() {
         settle(&mut home, 1, None);
         for step in 0..4 {
             match step {
-                0 => drop(home.open(ticket(0), Opening { id: 11.into(), account: share, wait: Wait::Local })),
+                0 => drop(home.open(ticket(0), Opening { id: 11.into(), account: remote_part, wait: Wait::Local })),
                 1 => set(&mut home, 12, state),
                 2 => settle(&mut home, 1, None),
                 _ => settle(&mut home, 0, Some("alice..C@B")),
@@ -203,7 +203,7 @@ fn l8_opening_a_share_keeps_the_state_that_the_heir_gave_its_account() {
             }
         }
         assert_eq!((home.log().len(), home.state_of(alice)), (1, state));
-        for (id, from) in [(13, alice), (14, share)] {
+        for (id, from) in [(13, alice), (14, remote_part)] {
             let payment =
                 Request { id: id.into(), from, to: account("x@B"), amount: Amount::new(30), wait: Wait::Local };
             let response = answer(&home.submit([(ticket(0), payment)]));

@@ -40,7 +40,7 @@ impl Home {
         let Some(last) = last else { return Some(Demand::OwnLog) };
         let is_within_reach = |need: &Need| {
             self.spendable(need.account).unwrap_or_default() < need.amount
-                && need.amount <= self.purse_spendable(need.account, &self.unlinked)
+                && need.amount <= self.whole_spendable(need.account, &self.unlinked)
         };
         let oldest = self.pending.oldest_if_all_need(is_within_reach);
         Some(oldest.map_or(Demand::AllLogs(last), |oldest| Demand::Money { oldest, last }))

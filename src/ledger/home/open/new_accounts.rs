@@ -32,25 +32,25 @@ impl Home {
         self.in_chain(accounts.from).map(|_| payer)
     }
 
-    /// Returns true for a share that no block has yet. Other sites give nothing to such a share.
-    pub(in crate::ledger::home) fn opens_share(&self, payer: AccountId) -> bool {
-        payer.is_share() && self.bank.balances().place(payer).is_none()
+    /// Returns true for a remote part that no block has yet. Other sites give nothing to such a remote part.
+    pub(in crate::ledger::home) fn opens_part(&self, payer: AccountId) -> bool {
+        payer.is_remote_part() && self.bank.balances().place(payer).is_none()
     }
 
-    /// Returns the parts of the purse that `account` belongs to, including new ones, with their positions.
+    /// Returns the parts of the account that `account` belongs to, including new ones, with their positions.
     pub(in crate::ledger::home) fn usable_parts(&self, account: AccountId) -> impl Iterator<Item = (AccountId, Place)> {
-        let purse = self.bank.purse_of(account);
-        let has_new_shares = self.book.has_openings() && self.bank.balance(purse).is_some();
-        let sites = self.bank.watermarks().keys().filter(move |_| has_new_shares);
-        let names = std::iter::once(purse).chain(sites.filter_map(move |site| purse.at(*site).ok()));
+        let whole = self.bank.whole_of(account);
+        let has_new_parts = self.book.has_openings() && self.bank.balance(whole).is_some();
+        let sites = self.bank.watermarks().keys().filter(move |_| has_new_parts);
+        let names = std::iter::once(whole).chain(sites.filter_map(move |site| whole.at(*site).ok()));
         self.bank.parts_of(account).chain(names.filter_map(|part| Some((part, self.book.new_place(part)?))))
     }
 
-    /// Opens this site's share of an account if a payment names it as payee (A4).
+    /// Opens this site's part of an account if a payment names it as payee (A4).
     pub(in crate::ledger::home) fn open_payee(&mut self, step: &mut Step, &Request { id, from, to, .. }: &Request) {
-        let has_payer = || self.own_usable_place(from).is_some() || self.bank.share_of(from).is_some();
-        if to.is_share() && self.usable_place(to).is_none() && has_payer() && self.open_share(step, id, to) {
-            // Until a block has the share, balances at other nodes lack its money (S12).
+        let has_payer = || self.own_usable_place(from).is_some() || self.bank.whole_of_remote_part(from).is_some();
+        if to.is_remote_part() && self.usable_place(to).is_none() && has_payer() && self.open_part(step, id, to) {
+            // Until a block has the remote part, balances at other nodes lack its money (S12).
             step.settle = true;
         }
     }

@@ -94,7 +94,7 @@ fn a3_an_account_whose_unit_may_still_change_waits_for_its_block() {
 }
 
 #[test]
-fn a4_a_top_up_opens_the_share_which_has_the_state_of_its_account() {
+fn a4_a_top_up_opens_the_remote_part_which_has_the_state_of_its_account() {
     Sites::run(ACCOUNTS, |sites| {
         let close = (1.into(), account("old-1@A"), AccountState::Closed);
         assert_eq!(outcomes(&sites.at("A").set(ticket(0), close, Wait::Local)), ["approved"]);

@@ -131,7 +131,7 @@ fn home_of(accounts: &[&str], log: Vec<Operation>) -> Home {
 }
 
 #[test]
-fn s1_names_with_two_dots_are_only_for_shares() {
+fn s1_names_with_two_dots_are_only_for_remote_parts() {
     let mut home = home_of(&["alice@B", "bob..A@B"], vec![operation(1, "dora..A@A")]);
     let refusals = [
         ("tips..eu@A", "tips@eu", Cause::NameOfShare),
@@ -150,17 +150,20 @@ fn s1_names_with_two_dots_are_only_for_shares() {
 }
 
 #[test]
-fn s1_an_account_becomes_a_share_whichever_of_the_two_was_opened_first() {
+fn s1_an_account_becomes_a_remote_part_whichever_of_the_two_was_opened_first() {
     // An earlier release has approved this opening.
     let mut home = home_of(&["B"], vec![operation(1, "erin..B@A")]);
     drop(home.apply(&block(&home, None)));
-    let share = account("erin..B@A");
-    assert_eq!((home.bank().share_of(share), home.is_shared(share)), (None, false));
+    let remote_part = account("erin..B@A");
+    assert_eq!((home.bank().whole_of_remote_part(remote_part), home.is_shared(remote_part)), (None, false));
     drop(home.apply(&block(&home, Some(operation(2, "erin@B")))));
     let restarted = HomeStart { bank: home.bank().clone(), ..start() };
     let (restarted, _) = Home::new(node("A"), 2, HomeLimits::default(), restarted).unwrap();
     for home in [home, restarted] {
-        assert_eq!((home.bank().share_of(share), home.is_shared(share)), (Some(account("erin@B")), true));
+        assert_eq!(
+            (home.bank().whole_of_remote_part(remote_part), home.is_shared(remote_part)),
+            (Some(account("erin@B")), true)
+        );
     }
 }
 

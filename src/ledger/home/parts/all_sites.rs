@@ -39,9 +39,9 @@ impl Home {
     }
 
     /// Returns the first `count` holds after `after` that an account pays or gets at any site, by payer and id. For a
-    /// share, returns those of its site only.
+    /// remote part, returns those of its site only.
     pub fn holds_after(&self, account: AccountId, after: Option<HoldId>, count: usize) -> Vec<(HoldId, Held)> {
-        let is_wanted = |part: &AccountId| *part == account || self.bank.share_of(account).is_none();
+        let is_wanted = |part: &AccountId| *part == account || self.bank.whole_of_remote_part(account).is_none();
         let mut holds = BTreeMap::new();
         for part in self.usable_parts(account).map(|(part, _)| part).filter(is_wanted) {
             let settled = self.bank.marks().holds_after(part, after).filter(|((from, _), _)| !self.is_home_of(*from));

@@ -9,7 +9,7 @@ fn account(text: &str) -> AccountId {
     text.parse().unwrap()
 }
 
-/// Returns home A, where alice has 40. Her shares have 50 at B and nothing at C.
+/// Returns home A, where alice has 40. Her remote parts have 50 at B and nothing at C.
 fn home() -> Home {
     home_with(&[("B", 100), ("alice@A", 40), ("alice..A@B", 50), ("alice..A@C", 0), ("bob@A", 10), ("shop@A", 0)])
 }
@@ -94,7 +94,7 @@ fn s8_a_site_with_little_left_asks_the_richest_other_one_unless_that_has_much_le
 }
 
 #[test]
-fn s8_a_transfer_within_the_purse_asks_for_nothing_ahead() {
+fn s8_a_transfer_within_the_account_asks_for_nothing_ahead() {
     let (from, to, amount) = (account("alice@A"), account("alice..A@B"), Amount::new(40));
     let effects = home().submit([(ticket(0), Request { id: 1.into(), from, to, amount, wait: Wait::Local })]);
     assert!(matches!(answer(&effects), Some(Answer::Approved(_))) && !asks_for_funds(&effects));
@@ -126,7 +126,7 @@ fn s6_a_home_sends_the_missing_amount_or_half_of_its_part() {
 }
 
 #[test]
-fn s6_a_request_that_overtakes_the_opening_of_its_share_waits_for_one_block() {
+fn s6_a_request_that_overtakes_the_opening_of_its_remote_part_waits_for_one_block() {
     let left_after = |blocks: &[&str]| {
         let mut home = home_with(&[("alice@A", 40)]);
         assert_eq!(given(&mut home, lack(0, 30, 1)), 0);
@@ -170,11 +170,11 @@ fn s6_payments_with_smaller_ids_go_first() {
     assert_eq!(given(&mut parked(), lack(0, 30, 5)), 0, "of equal ids, that of the smaller home");
     let mut hopeless = home();
     drop(pay(&mut hopeless, 5, "alice@A", 700));
-    assert_eq!(given(&mut hopeless, lack(0, 30, 6)), 30, "nothing is kept for what the purse cannot cover");
+    assert_eq!(given(&mut hopeless, lack(0, 30, 6)), 30, "nothing is kept for what the account cannot cover");
 }
 
 #[test]
-fn s6_nothing_is_given_to_another_purse_or_by_a_home_that_decides_nothing() {
+fn s6_nothing_is_given_to_another_account_or_by_a_home_that_decides_nothing() {
     assert_eq!(given(&mut home(), Lack { to: account("bob@A"), ..lack(0, 30, 1) }), 0);
     assert_eq!(given(&mut home(), Lack { from: account("bob@A"), ..lack(0, 30, 1) }), 0);
     assert_eq!(given(&mut home(), Lack { to: account("alice@A"), ..lack(0, 30, 1) }), 0);
@@ -198,7 +198,7 @@ fn s7_a_payment_is_refused_after_a_limited_number_of_requests_for_funds() {
 }
 
 #[test]
-fn s7_a_refusal_names_what_the_whole_purse_has() {
+fn s7_a_refusal_names_what_the_whole_account_has() {
     let mut home = home();
     drop(pay(&mut home, 1, "alice@A", 91));
     let effects = home.collection_done(1, Some(&[node("C")].into()));
@@ -208,7 +208,7 @@ fn s7_a_refusal_names_what_the_whole_purse_has() {
 }
 
 #[test]
-fn s7_unsettled_money_sent_to_another_site_counts_for_the_purse() {
+fn s7_unsettled_money_sent_to_another_site_counts_for_the_account() {
     let mut home = home();
     assert_eq!(given(&mut home, lack(0, 30, 1)), 30);
     drop(pay(&mut home, 2, "alice@A", 65));
@@ -314,7 +314,7 @@ fn a_drain_stops_when_no_client_waits_for_it() {
 }
 
 #[test]
-fn s4_a_first_payment_opens_the_share_once() {
+fn s4_a_first_payment_opens_the_remote_part_once() {
     let mut home = home();
     drop(pay(&mut home, 1, "B..B@A", 1));
     drop(pay(&mut home, 2, "B..B@A", 1));

@@ -4,8 +4,8 @@
 //! two agree, it pays. Otherwise it asks the other sites for the difference, until a collection shows that no more will
 //! come, or the patience of the order ends.
 //!
-//! A *site* is a node at which an account or one of its shares can be spent. A *collection* gets the unsettled logs of
-//! all nodes for the next block.
+//! A *site* is a node at which an account or one of its remote parts can be spent. A *collection* gets the unsettled
+//! logs of all nodes for the next block.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -184,7 +184,7 @@ impl Home {
             out_of_reach: self.left_out_of_reach(divided, division, position, silent),
         };
         let legs: Vec<_> = divided.bills.iter().enumerate().map(planned).collect();
-        // The share of a payer may have to be opened first.
+        // The remote part of a payer may have to be opened first.
         let room = |(request, _): &(Request, Details)| 1 + usize::from(self.spendable(request.from).is_none());
         let entries = advances.len() + legs.iter().flat_map(|leg| &leg.entries).map(room).sum::<usize>();
         if self.book.len() + entries > self.limits.log_entries_max {
@@ -195,19 +195,19 @@ impl Home {
 
     /// Returns what a payer can spend here, if the other sites that were heard send their money.
     pub(super) fn reachable(&self, payer: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
-        self.purse_spendable(payer, not_heard).max(self.spendable(payer).unwrap_or_default())
+        self.whole_spendable(payer, not_heard).max(self.spendable(payer).unwrap_or_default())
     }
 
     /// Returns the first payer that does not exist at any site, or else the first payee that does not exist.
     fn find_missing(&self, bill: &Bill<'_>) -> Option<AccountId> {
         let requests = || bill.parts.iter().map(|part| &part.request);
         let payer =
-            requests().map(|one| one.from).find(|payer| self.usable_place(self.bank.purse_of(*payer)).is_none());
+            requests().map(|one| one.from).find(|payer| self.usable_place(self.bank.whole_of(*payer)).is_none());
         let payee = requests().map(|one| one.to).find(|payee| self.usable_place(*payee).is_none());
-        // This site has opened the payee's share, unless the account of that share is missing (A4).
+        // This site has opened the payee's remote part, unless the account of that remote part is missing (A4).
         payer
-            .map(|payer| payer.purse())
-            .or(payee.map(|payee| if self.is_home_of(payee) { payee.purse() } else { payee }))
+            .map(|payer| payer.whole())
+            .or(payee.map(|payee| if self.is_home_of(payee) { payee.whole() } else { payee }))
     }
 
     /// Returns the money at other sites of those payers of a leg that pay less than they would with it.
@@ -272,7 +272,7 @@ impl Home {
         let others = || self.bank.nodes().filter(|node| *node != self.me).collect();
         let not_heard = not_heard.cloned().unwrap_or_else(others);
         let payers: BTreeSet<_> = bill.parts.iter().map(|part| part.request.from).collect();
-        let at_all_sites = sum(payers.into_iter().map(|payer| self.purse_spendable(payer, &BTreeSet::new())));
+        let at_all_sites = sum(payers.into_iter().map(|payer| self.whole_spendable(payer, &BTreeSet::new())));
         let reason = Reason::InsufficientFunds { height: self.bank.height(), spendable, not_heard };
         Grounds { reason, cause: Some(Cause::CutOff(at_all_sites)) }
     }

@@ -355,7 +355,7 @@ fn l14_a_site_pays_its_own_part_if_the_others_are_silent() {
 }
 
 #[test]
-fn l14_the_first_payment_at_a_site_opens_the_share() {
+fn l14_the_first_payment_at_a_site_opens_the_remote_part() {
     let mut till = Till::new();
     assert_eq!(till.pay(&up_to(1, "bob..B@A", 20)), WAITS);
     assert_eq!(told(&till.collect(&[])), WAITS);
@@ -392,7 +392,7 @@ fn a2_nothing_that_is_decided_alone_waits_for_a_line_that_is_down() {
 }
 
 #[test]
-fn a2_a_price_that_the_whole_purse_lacks_claims_no_money() {
+fn a2_a_price_that_the_whole_account_lacks_claims_no_money() {
     let mut till = Till::new();
     assert_eq!(till.pay(&alone(1, "alice@A", 91)), WAITS);
     assert_eq!(till.gives(), 40);
@@ -442,7 +442,7 @@ fn l15_a_payer_that_pays_nothing_knows_the_id_and_the_reference() {
     let mut till = Till::at_level(LEVEL_FIFTH);
     let effects = till.send(&[fixed(1, "card@A,alice@A,bob..B@A", 5).for_order(1)], false);
     assert_eq!(replies(&effects).next().unwrap().split().unwrap().parts.len(), 1);
-    assert_eq!(till.log()[1..], ["card 5", "alice 0", "bob..B 0"], "the share is opened first");
+    assert_eq!(till.log()[1..], ["card 5", "alice 0", "bob..B 0"], "the remote part is opened first");
     for is_restarted in [false, true] {
         assert!(is_approved(&told(&till.home.cancel(ticket(0), account("alice@A"), 1.into()))), "{is_restarted}");
         for other in [fixed(2, "alice@A", 5), up_to(2, "alice@A", 5)] {

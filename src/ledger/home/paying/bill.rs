@@ -180,7 +180,7 @@ impl Home {
         let mut details = details.clone();
         let may_empty = leg.allowance.may_empty.contains(&request.from) && details.until_ms.is_none();
         if may_empty && self.state_of(request.from) == AccountState::Frozen {
-            details.replaces = Some(Box::new(self.bank.purse_of(request.from)));
+            details.replaces = Some(Box::new(self.bank.whole_of(request.from)));
         }
         let held = details.from_hold.and_then(|id| self.open_hold((request.from, id))).map(|held| held.amount);
         let amount = held.map_or(request.amount, |held| held.min(request.amount));
@@ -192,16 +192,16 @@ impl Home {
         if grounds.cause != Some(Cause::Closed) || self.state_of(refund.to) != AccountState::Closed {
             return grounds;
         }
-        Grounds { reason: Reason::UnknownAccount { height: self.bank.height(), account: refund.to.purse() }, ..grounds }
+        Grounds { reason: Reason::UnknownAccount { height: self.bank.height(), account: refund.to.whole() }, ..grounds }
     }
 
     /// Returns the money of an account at all sites, with this home's unsettled payments to its parts elsewhere. Without
     /// these, two requests that share a collection would both fill the account.
     fn total_with_credits(&self, account: AccountId) -> Amount {
-        let purse = self.bank.purse_of(account);
+        let whole = self.bank.whole_of(account);
         let credits = self.log().filter_map(|operation| match operation.action {
-            Action::Transfer { from, to, amount } if to.purse() == account.purse() && !self.is_home_of(to) => {
-                (self.bank.purse_of(to) == purse && self.bank.purse_of(from) != purse).then_some(amount)
+            Action::Transfer { from, to, amount } if to.whole() == account.whole() && !self.is_home_of(to) => {
+                (self.bank.whole_of(to) == whole && self.bank.whole_of(from) != whole).then_some(amount)
             }
             _ => None,
         });
@@ -216,10 +216,10 @@ impl Home {
         mut has: impl FnMut(AccountId) -> Amount,
     ) -> Division {
         let mut division = Division::default();
-        // The credits and the debits of each purse, for later bills that fill it.
+        // The credits and the debits of each account, for later bills that fill it.
         let mut turnover: BTreeMap<AccountId, [Amount; 2]> = BTreeMap::new();
         for (position, bill) in bills.iter().enumerate() {
-            let filled = turnover.get(&self.bank.purse_of(bill.leg.payment.request.to));
+            let filled = turnover.get(&self.bank.whole_of(bill.leg.payment.request.to));
             let [price, least] = bill.price(filled.copied().unwrap_or_default());
             let (mut left, mut amounts) = (price, Vec::with_capacity(bill.parts.len()));
             for BillPart { request: Request { id, from, to, amount: most, .. }, details, held } in &bill.parts {
@@ -241,7 +241,7 @@ impl Home {
                         update(*to, &mut |free| sum([free, amount]));
                     }
                     for (side, account) in [*to, *from].into_iter().enumerate() {
-                        let sums = turnover.entry(self.bank.purse_of(account)).or_default();
+                        let sums = turnover.entry(self.bank.whole_of(account)).or_default();
                         sums[side] = sum([sums[side], amount]);
                     }
                 }

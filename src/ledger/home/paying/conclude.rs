@@ -59,16 +59,16 @@ impl Home {
         (deadline, Deadline(now.saturating_add(patience_ms.min(deadline.0.saturating_sub(now) / 2))))
     }
 
-    /// Records the money that a pending order needs, and opens the shares that are to get it (S4).
+    /// Records the money that a pending order needs, and opens the remote parts that are to get it (S4).
     fn wait_for(&mut self, step: &mut Step, number: ArrivalNumber, needs: &[Need]) {
         let Some(pending) = self.pending.get(number) else { return };
         // The collection may bring money to the first payer.
         let Request { id, from, .. } = pending.order.legs[0].payment.request;
         let first = needs.is_empty().then_some((id, from));
         for (id, account) in needs.iter().map(|need| (need.id, need.account)).chain(first) {
-            if self.opens_share(account) {
-                self.open_share(step, id, account);
-                self.pending.note_new_share(number);
+            if self.opens_part(account) {
+                self.open_part(step, id, account);
+                self.pending.note_new_part(number);
             }
         }
         self.pending.set_needs(number, needs);
@@ -108,19 +108,19 @@ impl Home {
             Attempt::Waits(needs) => {
                 self.wait_for(step, number, &needs);
                 if let Some(not_heard) = not_heard {
-                    // Other sites give nothing to a share that no block has.
-                    let has_asked = !needs.iter().any(|need| self.opens_share(need.account));
+                    // Other sites give nothing to a remote part that no block has.
+                    let has_asked = !needs.iter().any(|need| self.opens_part(need.account));
                     self.pending.note_collection(number, not_heard, has_asked);
                 }
             }
             // The next block makes room.
             Attempt::NotNow(answer) if answer != Answer::NotReady => {}
             attempt => {
-                let Some(PendingOrder { order, waiters, has_new_share, .. }) = self.pending.remove(number) else {
+                let Some(PendingOrder { order, waiters, has_new_part, .. }) = self.pending.remove(number) else {
                     return;
                 };
                 // The customer may never come back to this site, so it asks for no more money (S8).
-                self.conclude_asking(step, (&order, &waiters), attempt, !has_new_share);
+                self.conclude_asking(step, (&order, &waiters), attempt, !has_new_part);
             }
         }
     }
@@ -182,7 +182,7 @@ impl Home {
         let entries = || plan.legs.iter().flat_map(|leg| &leg.entries);
         for (request, _) in entries() {
             if self.spendable(request.from).is_none() {
-                self.open_share(step, request.id, request.from);
+                self.open_part(step, request.id, request.from);
             }
         }
         let count = plan.advances.len() + entries().count();

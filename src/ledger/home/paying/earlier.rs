@@ -191,7 +191,7 @@ impl Home {
     /// any other request.
     fn recognize_paid(&mut self, leg: &Leg, entries: Vec<PaymentPart>) -> Recognized {
         let part_for = |entry: &PaymentPart| {
-            leg.parts().find(|part| (part.request.from.purse(), part.request.to) == (entry.from.purse(), entry.to))
+            leg.parts().find(|part| (part.request.from.whole(), part.request.to) == (entry.from.whole(), entry.to))
         };
         let first = part_for(&entries[0]).filter(|_| entries.iter().all(|entry| part_for(entry).is_some()));
         let earlier = first.and_then(|first| self.recognize_request(&as_entry(leg, first, entries[0].amount)));
@@ -209,7 +209,7 @@ impl Home {
     /// Returns the amount with which the refusal of a leg is remembered for one payer. A retry must have the same.
     pub(super) fn refused_amount(&self, leg: &Leg, Described { request, .. }: &Described) -> Amount {
         let remembered = || self.memory.find_own(self.bank.balances(), (request.id, request.from));
-        let spendable = || self.purse_spendable(request.from, &[].into()).max(Amount::new(1));
+        let spendable = || self.whole_spendable(request.from, &[].into()).max(Amount::new(1));
         match leg.price {
             Price::Fixed if !leg.is_record => request.amount,
             Price::Fixed | Price::FillTo => request.amount.max(Amount::new(1)),

@@ -35,8 +35,8 @@ pub(in crate::ledger::home) struct PendingOrder {
     pub(super) last_not_heard: Option<BTreeSet<NodeId>>,
     /// Number of collections after which other nodes had money for the order, but had not sent it.
     pub(super) failed_rebalances: usize,
-    /// True if a share that pays was in no block while the order waited.
-    pub(super) has_new_share: bool,
+    /// True if a remote part that pays was in no block while the order waited.
+    pub(super) has_new_part: bool,
 }
 
 /// All pending orders of a node, and all clients that wait for an answer.
@@ -78,7 +78,7 @@ impl PendingOrders {
             self.reserved.reserve(part);
         }
         self.by_patience.extend((patience < Deadline::NEVER).then_some((patience, number)));
-        let (waiters, needs, last_not_heard, failed_rebalances, has_new_share) = Default::default();
+        let (waiters, needs, last_not_heard, failed_rebalances, has_new_part) = Default::default();
         let pending = PendingOrder {
             order,
             waiters,
@@ -87,7 +87,7 @@ impl PendingOrders {
             needs,
             last_not_heard,
             failed_rebalances,
-            has_new_share,
+            has_new_part,
         };
         self.orders.insert(number, pending);
         self.tighten_deadline(number, deadline);
@@ -122,8 +122,8 @@ impl PendingOrders {
         self.by_need.extend(needs.iter().map(|need| ((need.account, need.id), (number, need.amount))));
     }
 
-    pub(super) fn note_new_share(&mut self, number: ArrivalNumber) {
-        self.orders.entry(number).and_modify(|pending| pending.has_new_share = true);
+    pub(super) fn note_new_part(&mut self, number: ArrivalNumber) {
+        self.orders.entry(number).and_modify(|pending| pending.has_new_part = true);
     }
 
     /// Records a collection after which an order still waits. `has_asked` is true if the other sites could have sent its

@@ -126,13 +126,14 @@ impl Home {
             return Err(Objection::NotNow(Answer::Busy));
         }
         // The memory has the horizon of an inherited account only once the chain has that account.
-        let is_new = self.in_chain(accounts.from).is_none() && (accounts.from.is_some() || request.from.is_share());
+        let is_new =
+            self.in_chain(accounts.from).is_none() && (accounts.from.is_some() || request.from.is_remote_part());
         if is_new && self.may_be_refused_by_previous_home(request.from, request.id) {
             return Err(Objection::NotNow(Answer::Expired));
         }
         if let Some(account) = missing_accounts(request, accounts).find(|account| !self.may_be_opened(*account)) {
-            // Clients do not know shares, so the refusal names the account of a share.
-            let account = if account == request.from { account.purse() } else { account };
+            // Clients do not know remote parts, so the refusal names the account of a remote part.
+            let account = if account == request.from { account.whole() } else { account };
             return Err(Objection::Refused(Reason::UnknownAccount { height: self.bank.height(), account }.into()));
         }
         if self.has_room() { Ok(()) } else { Err(Objection::NotNow(Answer::Busy)) }
@@ -144,10 +145,10 @@ impl Home {
             // Even if its node is unknown: the next blocks may add nodes.
             return true;
         }
-        // A share is opened by the first payment out of it, if its account exists.
-        let purse = account.purse();
-        let can_open_share = || self.bank.balances().place(purse).is_some() || self.may_be_opened(purse);
-        self.book.is_opening(account) || purse != account && can_open_share()
+        // A remote part is opened by the first payment out of it, if its account exists.
+        let whole = account.whole();
+        let can_open_part = || self.bank.balances().place(whole).is_some() || self.may_be_opened(whole);
+        self.book.is_opening(account) || whole != account && can_open_part()
     }
 
     /// Returns true if a node that has left the bank may have refused this id, when it was the home of the account.

@@ -230,7 +230,7 @@ fn u1_a_word_is_named_once_and_only_before_its_first_account() {
 }
 
 #[test]
-fn u1_an_account_named_like_the_word_and_its_share_keep_the_own_unit() {
+fn u1_an_account_named_like_the_word_and_its_remote_part_keep_the_own_unit() {
     let mut home = home();
     let opening = block_with(home.bank(), "B", &[Action::Open { account: account("pts..A@B") }]);
     apply(&mut home, &opening);

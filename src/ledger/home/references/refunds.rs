@@ -89,8 +89,8 @@ impl Home {
 
     /// Returns the payments that a refund names: those in the index, and those that this home has approved since.
     pub(super) fn find_refundable(&self, Described { request, details, past, .. }: &Described) -> Option<Paid> {
-        let (id, payer) = (details.refund_of?, self.bank.purse_of(details.refunded_payer(request.to)));
-        let indexed = past.paid.filter(|paid| self.bank.purse_of(paid.by) == payer);
+        let (id, payer) = (details.refund_of?, self.bank.whole_of(details.refunded_payer(request.to)));
+        let indexed = past.paid.filter(|paid| self.bank.whole_of(paid.by) == payer);
         let own = self.usable_parts(payer).filter(|(part, _)| self.is_home_of(*part));
         let recent = sum(own.filter_map(|(part, _)| self.paid_above(past.reached, (id, part), request.from)));
         let none = Paid { by: payer, amount: Amount::ZERO, refunded: Amount::ZERO, by_this: false };

@@ -1,9 +1,9 @@
-//! References that other sites have used (S10). A reference belongs to a whole *purse*: an account, and its shares at
+//! References that other sites have used (S10). A reference belongs to a whole account: itself, and its parts at
 //! other nodes (*sites*).
 //!
 //! The index has the settled payments of all sites, but is about a second behind the chain. This file closes that gap.
-//! Payments out of shares rarely have a reference, so every node remembers them. For the many payments of the homes
-//! themselves, it only remembers the last block that had one, and waits for the index.
+//! Payments out of remote parts rarely have a reference, so every node remembers them. For the many payments of the
+//! homes themselves, it only remembers the last block that had one, and waits for the index.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,15 +14,15 @@ use crate::ledger::past::{Described, Past, Used};
 use crate::ledger::{Answer, Bank, Block};
 use crate::types::{AccountId, Height, NodeId};
 
-/// The account of a purse, and a canonical reference.
-type PurseReference = (AccountId, Box<str>);
+/// A whole account, and a canonical reference.
+type AccountReference = (AccountId, Box<str>);
 
 /// The payments with references that are not those of an account at its own home.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::ledger::home) struct SiteReferences {
-    /// The latest settled payments out of shares.
-    by_reference: BTreeMap<PurseReference, Used>,
-    oldest_first: VecDeque<PurseReference>,
+    /// The latest settled payments out of remote parts.
+    by_reference: BTreeMap<AccountReference, Used>,
+    oldest_first: VecDeque<AccountReference>,
     /// The height above which all of them are here.
     since: Height,
     /// For each other home, the last block in which one of its own accounts used a reference.
@@ -30,7 +30,7 @@ pub(in crate::ledger::home) struct SiteReferences {
 }
 
 impl SiteReferences {
-    fn add(&mut self, key: PurseReference, used: Used) {
+    fn add(&mut self, key: AccountReference, used: Used) {
         if self.by_reference.contains_key(&key) {
             return;
         }
@@ -55,7 +55,7 @@ impl SiteReferences {
         (account, reference): (AccountId, &str),
         past: &Past,
     ) -> Result<Option<Used>, Answer> {
-        let whole = bank.share_of(account);
+        let whole = bank.whole_of_remote_part(account);
         let last_use = whole.and_then(|whole| self.last_use.get(&bank.home_of(whole)));
         match self.get(whole.unwrap_or(account), reference) {
             Some(used) => Ok(Some(*used)),
@@ -80,15 +80,15 @@ impl Home {
                 if !details.uses_reference(amount) {
                     continue;
                 }
-                let (purse, used) =
-                    (self.bank.purse_of(from), Used { id, from, to, amount, seq, height: Some(height) });
-                if purse == from {
+                let (whole, used) =
+                    (self.bank.whole_of(from), Used { id, from, to, amount, seq, height: Some(height) });
+                if whole == from {
                     home_has_paid = true;
                 } else if let Some(reference) = details.reference_key() {
-                    self.references.of_sites.add((purse, reference.into()), used);
+                    self.references.of_sites.add((whole, reference.into()), used);
                 }
                 if self.pending.reserved().has_reference(from, details) {
-                    awaited.extend(details.reference_key().map(|reference| ((purse, reference.into()), used)));
+                    awaited.extend(details.reference_key().map(|reference| ((whole, reference.into()), used)));
                 }
             }
             if home_has_paid {
@@ -101,9 +101,9 @@ impl Home {
     }
 
     /// Ends the pending orders with a reference that another site has paid. Their clients get the answer to a retry.
-    fn answer_paid_elsewhere(&mut self, step: &mut Step, paid: &BTreeMap<PurseReference, Used>) {
+    fn answer_paid_elsewhere(&mut self, step: &mut Step, paid: &BTreeMap<AccountReference, Used>) {
         let find = |bank: &Bank, part: &Described| {
-            paid.get(&(bank.purse_of(part.request.from), part.reference_key()?.into())).copied()
+            paid.get(&(bank.whole_of(part.request.from), part.reference_key()?.into())).copied()
         };
         for number in self.pending.numbers_with(|part| find(&self.bank, part).is_some()) {
             let Some(PendingOrder { order, waiters, .. }) = self.pending.remove(number) else { continue };

@@ -185,8 +185,8 @@ impl ChainIndex {
             word,
         };
         self.summaries.owners.resize(self.accounts.len(), None);
-        // An ordinary account with the name of a share can still become one (S1).
-        self.summaries.owners[part as usize] = Some(owner).filter(|_| !whole.is_share());
+        // An ordinary account with the name of a remote part can still become one (S1).
+        self.summaries.owners[part as usize] = Some(owner).filter(|_| !whole.is_remote_part());
         Some(owner)
     }
 }

@@ -36,7 +36,7 @@ fn units() -> UnitTable {
     UnitTable::default().with([FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap())]).unwrap()
 }
 
-/// Returns a chain with two busy accounts, shares, and accounts of the unit `pts`.
+/// Returns a chain with two busy accounts, remote parts, and accounts of the unit `pts`.
 fn shops() -> RandomChain {
     let named = ["shop@A", "shop@B", "shop..A@B", "c1..A@C", "pts-1@A", "pts-2@B", "x-1@A", "x-2@A"].map(str::to_owned);
     let names = named.into_iter().chain((1..30).map(|number| format!("c{number}@A")));
@@ -77,7 +77,7 @@ fn trade(chain: &mut RandomChain, hours: Range<u64>, entries: usize, is_late: bo
 fn transfers(chain: &RandomChain) -> impl Iterator<Item = (AccountId, AccountId, i128, u64, Details)> {
     chain.blocks.iter().flat_map(|block| block.entries()).filter_map(|(entry, time_ms, details)| {
         let Action::Transfer { from, to, amount } = entry.operation.action else { return None };
-        let (from, to, details) = (from.purse(), to.purse(), details.cloned().unwrap_or_default());
+        let (from, to, details) = (from.whole(), to.whole(), details.cloned().unwrap_or_default());
         (from != to).then(|| (from, to, amount.units().into(), time_ms.unwrap(), details))
     })
 }
@@ -114,7 +114,7 @@ fn a_report_has_the_entries_of_its_height_whenever_they_were_settled() {
     let periods = [0..0, 0..u64::MAX, 7 * HOUR_MS + 1..9 * HOUR_MS, 40 * HOUR_MS..50 * HOUR_MS, 99 * HOUR_MS..u64::MAX];
     let expected = periods.map(|period_ms| {
         let mut lines = BTreeMap::<_, PeriodSums>::new();
-        chain.accounts.iter().for_each(|part| lines.entry(part.purse()).or_default().before += 1_000);
+        chain.accounts.iter().for_each(|part| lines.entry(part.whole()).or_default().before += 1_000);
         for (from, to, amount, time_ms, details) in transfers(&chain) {
             let booking = details.debt.map_or(Booking::Settled, |_| Booking::Debt);
             lines.entry(from).or_default().book(&period_ms, time_ms, -amount, booking);

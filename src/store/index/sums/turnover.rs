@@ -179,7 +179,7 @@ impl ChainIndex {
     }
 
     fn newest_entries_of_parts(&self, account: u32) -> Vec<Cursor> {
-        let parts = self.accounts.nth(account as usize).into_iter().flat_map(|(name, _)| self.purse_accounts(name));
+        let parts = self.accounts.nth(account as usize).into_iter().flat_map(|(name, _)| self.parts_of(name));
         parts.filter_map(|part| self.newest_entry(self.accounts.number(part)?)).collect()
     }
 

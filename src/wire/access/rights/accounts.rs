@@ -99,11 +99,11 @@ impl Accounts {
 
     /// Returns true if the pattern covers an account, in grants and in exceptions.
     ///
-    /// A share counts as its account, and not as one of its site's own accounts. Its full name means the share alone.
-    /// (A share is the part of an account's money that another node, its site, can spend.)
+    /// A remote part counts as its account, and not as one of its site's own accounts. Its full name means the remote
+    /// part alone. (A remote part is the money of an account that another node, its site, can spend.)
     fn covers(&self, account: AccountId, ordinary: &OrdinaryAccounts) -> bool {
         let is_named = !self.is_prefix && self.home.is_some() && self.matches_name(account);
-        (is_named || self.matches_name(ordinary.purse_of(account))) && !any_covers(&self.except, account, ordinary)
+        (is_named || self.matches_name(ordinary.whole_of(account))) && !any_covers(&self.except, account, ordinary)
     }
 
     fn matches_name(&self, account: AccountId) -> bool {

@@ -51,7 +51,7 @@ fn is_needed(entry: &Entry, details: &Details) -> bool {
         Action::Transfer { amount: Amount::ZERO, .. } => details.reference.is_some() || details.replaces.is_some(),
         // A later payment may need the money before the new home ends the hold by itself (L4).
         _ if entry.operation.is_hold_expiry() => true,
-        // Homes move money, open shares and collect debts by themselves. A repeated sale needs no advance.
+        // Homes move money, open remote parts and collect debts by themselves. A repeated sale needs no advance.
         _ => !is_of_home(entry),
     }
 }
@@ -117,15 +117,15 @@ fn postpone_restrictions(approvals: Vec<LostApproval>) -> Vec<LostApproval> {
         if approval.group.is_none() || approval.group != end_of_group.0 {
             end_of_group = (approval.group.clone(), index);
         }
-        let (account, mut behind) = (approval.from().purse(), None);
+        let (account, mut behind) = (approval.from().whole(), None);
         match approval.kind {
             ApprovalKind::Pay | ApprovalKind::Hold => {
                 for part in &approval.parts {
                     // The hold of a frozen account can still be charged.
                     if approval.details.from_hold.is_none() {
-                        last_debit.entry(part.from.purse()).or_insert(end_of_group.1);
+                        last_debit.entry(part.from.whole()).or_insert(end_of_group.1);
                     }
-                    last_credit.entry(part.to.purse()).or_insert(end_of_group.1);
+                    last_credit.entry(part.to.whole()).or_insert(end_of_group.1);
                 }
             }
             ApprovalKind::Set(AccountState::Frozen) => behind = last_debit.get(&account).copied(),
@@ -137,7 +137,7 @@ fn postpone_restrictions(approvals: Vec<LostApproval>) -> Vec<LostApproval> {
                 last_credit.remove(&account);
             }
             // The payee may have to refund a surplus.
-            ApprovalKind::PayOut => _ = last_debit.entry(approval.to().purse()).or_insert(index),
+            ApprovalKind::PayOut => _ = last_debit.entry(approval.to().whole()).or_insert(index),
             ApprovalKind::Release | ApprovalKind::Open | ApprovalKind::Supply => {}
         }
         placed.push(((behind.unwrap_or(index), behind.is_some(), index), approval));

@@ -161,7 +161,7 @@ impl Replay<'_> {
             let reference = Some(format!("surplus {} of {paid_as}", index + 1).into());
             let details = Details { reference, refund_of: Some(paid_as), ..Details::default() };
             let refund =
-                Payment::new(self.client.new_id_for(part.to), part.to, part.from.purse(), surplus).with(details);
+                Payment::new(self.client.new_id_for(part.to), part.to, part.from.whole(), surplus).with(details);
             match self.pay(std::slice::from_ref(&refund)).await.pop() {
                 Some(Ok(refunded)) if refunded.is_approved() => {
                     receipt.paid = receipt.paid.and_then(|paid| paid.checked_sub(surplus));

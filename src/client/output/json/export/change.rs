@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{StoreId, BlockLine};
+use super::{BlockLine, StoreId};
 use crate::ledger::{Addition, Change, Election, Removal, Replacement, Restoration, Supply};
 use crate::types::{AccountId, Amount, Hash, Height, Incarnation, NodeId, TransferId};
 

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{StoreId};
-use crate::client::output::json::fields::{ActionFields};
+use super::StoreId;
+use crate::client::output::json::fields::ActionFields;
 use crate::ledger::{AccountState, DebtMark, Details, Entry, Operation, OrderKey, ReferenceKind};
 use crate::types::{AccountId, Amount, Incarnation, NodeId, Seq, TransferId};
 

@@ -35,7 +35,7 @@ impl OutcomeJson {
         self
     }
 
-    /// Replaces the payer, and names the accounts and sites of shares.
+    /// Replaces the payer, and names the accounts and sites of remote parts.
     pub(crate) fn paid_by(self, from: Option<AccountId>) -> Self {
         Self { from, parties: PartiesJson::new(from, self.to), ..self }
     }
