@@ -142,7 +142,7 @@ pub struct TcpNetwork {
     tasks: Vec<Task>,
     /// Credentials to check peers. Without them, the name in a peer's HELLO is trusted.
     access: Option<Access>,
-    sent: sent::Sent,
+    sent: sent::SentLog,
     /// The clients that wait for a shop to dial.
     calls: BTreeMap<CallTicket, oneshot::Sender<TcpStream>>,
     /// One permit for each further connection that this shop may dial for a client now.
@@ -206,7 +206,7 @@ impl TcpNetwork {
             lines: LogLimiter::default(),
             tasks: Vec::new(),
             access: None,
-            sent: sent::Sent::default(),
+            sent: sent::SentLog::default(),
             calls: BTreeMap::new(),
             call_backs: Arc::new(Semaphore::new(calls::CALL_BACKS_MAX)),
             client_listener: None,

@@ -26,7 +26,7 @@ use super::task::next_turn;
 use crate::actors::advice::store_error_text;
 use crate::ledger::effect::{HaltReason, Record, Urgency};
 use crate::store::{DamagedBlocks, Head, Journal, Plan, StoreError, StoreFuture, StoreHost};
-use search::Search;
+use search::StoreSearch;
 
 /// Delays of Persistence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +72,7 @@ pub struct PersistenceActor {
     /// The message for the operator while the store accepts no writes.
     trouble: Option<String>,
     /// Notices if the store was deleted or moved.
-    search: Search,
+    search: StoreSearch,
     /// Damaged blocks in the store, which the node can run without.
     damaged: DamagedBlocks,
     halted: bool,
@@ -127,7 +127,7 @@ impl PersistenceActor {
             writes_before_read: 0,
             failures: 0,
             trouble: None,
-            search: Search::default(),
+            search: StoreSearch::default(),
             halted: false,
         }
     }

@@ -28,7 +28,7 @@ use super::Watched;
 use super::answer::{Failed, NumberParam, Problem, Problems};
 use super::clients::{HttpCaller, wait_for_slot};
 use super::feed::{BlockFeed, Numbered, POLL_INTERVAL, READ_TIMEOUT};
-use super::place::Mark;
+use super::place::BankMark;
 use crate::client::json::StatementEntryJson;
 use crate::types::{AccountId, Height};
 use crate::wire::client::{CallBody, State, StatementQuery};
@@ -46,13 +46,13 @@ const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) struct Streams {
     slots: Arc<Semaphore>,
     feed: BlockFeed,
-    mark: Mark,
+    mark: BankMark,
     monitor: Watched,
 }
 
 impl Streams {
     pub(super) fn new(monitor: Watched) -> Self {
-        let mark = Mark::of(monitor().cluster());
+        let mark = BankMark::of(monitor().cluster());
         Self { slots: Arc::new(Semaphore::new(STREAMS_MAX)), feed: BlockFeed::new(monitor.clone()), mark, monitor }
     }
 
@@ -68,7 +68,7 @@ impl Streams {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct After {
+pub(super) struct StreamQuery {
     /// The last event that the client knows; 0 for all events [default: only new events].
     #[param(value_type = u64, required = false)]
     after: Option<NumberParam>,
@@ -101,7 +101,7 @@ struct LastEvent {
 }
 
 /// Returns the position after which the stream begins, or `None` if the client names none.
-fn last_event(request: &HttpRequest, after: &After) -> Result<Option<u64>, Problem> {
+fn last_event(request: &HttpRequest, after: &StreamQuery) -> Result<Option<u64>, Problem> {
     Ok(match request.headers().get(&LAST) {
         None => after.after.map(|after| after.0),
         Some(last) => {
@@ -125,7 +125,7 @@ fn of_another_bank(last: u64) -> Problem {
 /// stream continues after that event, without gaps or duplicates.
 #[utoipa::path(
     tag = "chain",
-    params(After, LastEvent),
+    params(StreamQuery, LastEvent),
     responses(
         (status = 200, description = "Events named `block` and `position`.", body = Event, content_type = "text/event-stream"),
         (status = 410, description = "This bank has no such event: it was restored.", body = Failed),
@@ -137,16 +137,16 @@ pub(super) async fn follow_blocks(
     caller: HttpCaller,
     server_state: web::Data<ServerState>,
     request: HttpRequest,
-    after: web::Query<After>,
+    after: web::Query<StreamQuery>,
 ) -> Result<HttpResponse, Problem> {
     let source = Source::new(server_state, caller).await?;
     let last = match last_event(&request, &after)? {
-        Some(position) => source.number_at(position, Subject::Blocks).await?,
+        Some(position) => source.number_at(position, StreamSubject::Blocks).await?,
         None => source.server_state.streams.feed.height().await?,
     };
     // A caller without the right to read the chain gets an error instead of a stream.
-    source.caller.check(&Subject::Blocks.ask())?;
-    source.stream(last, Subject::Blocks).await
+    source.caller.check(&StreamSubject::Blocks.ask())?;
+    source.stream(last, StreamSubject::Blocks).await
 }
 
 /// Streams the entries of one account as they are settled.
@@ -157,7 +157,7 @@ pub(super) async fn follow_blocks(
     tag = "accounts",
     params(
         ("account" = AccountId, Path, description = "The account."),
-        After,
+        StreamQuery,
         LastEvent,
     ),
     responses(
@@ -172,25 +172,25 @@ pub(super) async fn follow_account(
     server_state: web::Data<ServerState>,
     request: HttpRequest,
     account: web::Path<AccountId>,
-    after: web::Query<After>,
+    after: web::Query<StreamQuery>,
 ) -> Result<HttpResponse, Problem> {
     let source = Source::new(server_state, caller).await?;
     let (newest, _) = source.newest_entry(*account).await?;
     let last = match last_event(&request, &after)? {
-        Some(position) => source.number_at(position, Subject::Account(*account)).await?,
+        Some(position) => source.number_at(position, StreamSubject::Account(*account)).await?,
         None => newest,
     };
-    source.stream(last, Subject::Account(*account)).await
+    source.stream(last, StreamSubject::Account(*account)).await
 }
 
 /// The subject of a stream.
 #[derive(Clone, Copy)]
-enum Subject {
+enum StreamSubject {
     Blocks,
     Account(AccountId),
 }
 
-impl Subject {
+impl StreamSubject {
     /// Returns a question that the reader of the stream must be allowed to ask.
     fn ask(self) -> CallBody {
         match self {
@@ -210,7 +210,7 @@ struct Source {
 /// An open stream.
 struct OpenStream {
     source: Source,
-    of: Subject,
+    of: StreamSubject,
     /// Number of the last event that the client has, or that waits in `ready`.
     last: u64,
     /// True if this bank has the event `last`. False if that is not known yet.
@@ -266,12 +266,12 @@ impl Source {
     /// has none.
     ///
     /// A node that was cut off may learn of an event later than the client that names it.
-    async fn has_event(&self, last: u64, of: Subject) -> Result<bool, Problem> {
+    async fn has_event(&self, last: u64, of: StreamSubject) -> Result<bool, Problem> {
         let (streams, began) = (&self.server_state.streams, Instant::now());
         loop {
             let newest = match of {
-                Subject::Blocks => streams.feed.height().await?,
-                Subject::Account(account) => self.newest_entry(account).await?.0,
+                StreamSubject::Blocks => streams.feed.height().await?,
+                StreamSubject::Account(account) => self.newest_entry(account).await?.0,
             };
             match last <= newest {
                 true => return Ok(true),
@@ -282,7 +282,7 @@ impl Source {
         }
     }
 
-    async fn stream(self, last: u64, of: Subject) -> Result<HttpResponse, Problem> {
+    async fn stream(self, last: u64, of: StreamSubject) -> Result<HttpResponse, Problem> {
         let is_known = self.has_event(last, of).await?;
         let mut open = OpenStream {
             source: self,
@@ -311,8 +311,8 @@ impl OpenStream {
     fn position(&self) -> Bytes {
         let id = if self.is_known { self.source.server_state.streams.mark.position(self.last) } else { self.last };
         let field = match self.of {
-            Subject::Blocks => "height",
-            Subject::Account(_) => "number",
+            StreamSubject::Blocks => "height",
+            StreamSubject::Account(_) => "number",
         };
         event("position", id, &json!({ field: self.last }))
     }
@@ -339,8 +339,8 @@ impl OpenStream {
             }
             let feed = &self.source.server_state.streams.feed;
             let found = match self.of {
-                Subject::Blocks => feed.blocks(&self.source.caller, self.last).await,
-                Subject::Account(account) => match feed.height().await {
+                StreamSubject::Blocks => feed.blocks(&self.source.caller, self.last).await,
+                StreamSubject::Account(account) => match feed.height().await {
                     Ok(height) if height <= self.scanned_height => Ok(Vec::new()),
                     Ok(_) => self.source.entries(account, self.last).await.map(|found| {
                         found.unwrap_or_else(|height| {

@@ -65,7 +65,8 @@ pub(super) struct AccountPaging {
 
 /// A page of accounts.
 #[derive(Serialize, ToSchema)]
-pub(super) struct AccountList {
+#[schema(as = AccountList)]
+pub(super) struct AccountListJson {
     /// Height of the chain that the page covers.
     height: Height,
     /// The node that answered.
@@ -88,13 +89,13 @@ pub(super) struct AccountList {
 #[utoipa::path(
     tag = "accounts",
     params(AccountConditions, AccountPaging),
-    responses((status = 200, description = "A page of accounts.", body = AccountList), Problems)
+    responses((status = 200, description = "A page of accounts.", body = AccountListJson), Problems)
 )]
 #[get("/accounts")]
 pub(super) async fn list_accounts(
     caller: HttpCaller,
     params: Queries<AccountConditions, AccountPaging>,
-) -> Result<web::Json<AccountList>, Problem> {
+) -> Result<web::Json<AccountListJson>, Problem> {
     let Queries(conditions, AccountPaging { after, seen, count, within_ms }) = params;
     let all = conditions.query()?;
     let query = AccountsQuery { after, seen: Height(seen.0), count: check_count(count.unwrap_or(all.count))?, ..all };
@@ -103,7 +104,7 @@ pub(super) async fn list_accounts(
     let FromNode { node, told: page } = client.list_accounts(&query, within_ms.0).await?;
     let accounts = page.accounts.iter().map(ListedAccountJson::from).collect();
     let incomplete = GapsJson::of(node, page.gaps.as_ref());
-    Ok(web::Json(AccountList { height: page.height, node, incomplete, accounts, next: page.next }))
+    Ok(web::Json(AccountListJson { height: page.height, node, incomplete, accounts, next: page.next }))
 }
 
 /// Conditions of a list of payments.

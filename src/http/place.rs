@@ -11,9 +11,9 @@ const NUMBERS: u64 = 1_000_000_000_000;
 
 /// The part of a position that identifies the bank.
 #[derive(Clone, Copy)]
-pub(super) struct Mark(u64);
+pub(super) struct BankMark(u64);
 
-impl Mark {
+impl BankMark {
     /// Returns the mark of the bank with this id.
     pub(super) fn of(cluster: Hash) -> Self {
         Self(stream_mark(cluster))
@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn a_position_is_valid_only_in_its_own_bank_and_fits_in_53_bits() {
-        let [one, other] = [[7; 32], [8; 32]].map(|bytes| Mark::of(Hash::from_bytes(bytes)));
+        let [one, other] = [[7; 32], [8; 32]].map(|bytes| BankMark::of(Hash::from_bytes(bytes)));
         for number in [0, 1, 4_711, NUMBERS - 1] {
             let position = one.position(number);
             assert_eq!(
@@ -47,7 +47,7 @@ mod tests {
                 [Some(number), None, Some(number)]
             );
         }
-        assert!(Mark(STREAM_MARKS).position(NUMBERS - 1) < 1 << 53);
+        assert!(BankMark(STREAM_MARKS).position(NUMBERS - 1) < 1 << 53);
         assert_eq!(one.number(i64::MAX.unsigned_abs()), None);
     }
 }

@@ -24,7 +24,8 @@ use crate::wire::client::LIST_PAGE_MAX;
 /// The program that reads a table.
 #[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
-enum TableReader {
+#[schema(as = TableReader)]
+enum CsvConsumer {
     #[default]
     Programs,
     Excel,
@@ -39,7 +40,7 @@ pub(super) struct TableParams {
     /// The program that reads the table. `excel-semicolon` is for countries that write 1,5 instead of 1.5.
     #[serde(default, rename = "for")]
     #[param(inline, default = "programs")]
-    reader: TableReader,
+    reader: CsvConsumer,
     /// Time zone of the times in the table, such as `Europe/Berlin` [default: UTC].
     #[param(required = false)]
     zone: Option<String>,
@@ -53,9 +54,9 @@ impl TableParams {
     /// Returns the form of the table, and the zone of its times.
     pub(super) fn form(&self) -> Result<(Dialect, TimeZone), Problem> {
         let dialect = match self.reader {
-            TableReader::Programs => Dialect::Programs,
-            TableReader::Excel => Dialect::Excel,
-            TableReader::ExcelSemicolon => Dialect::ExcelSemicolon,
+            CsvConsumer::Programs => Dialect::Programs,
+            CsvConsumer::Excel => Dialect::Excel,
+            CsvConsumer::ExcelSemicolon => Dialect::ExcelSemicolon,
         };
         Ok((dialect, time_zone(self.zone.as_deref())?))
     }

@@ -29,7 +29,7 @@ use slots::Slots;
 #[derive(Clone)]
 pub struct Accounts<V> {
     /// Clones share the names until they add one.
-    names: Arc<Names>,
+    names: Arc<AccountNames>,
     /// The values by position. They are separate from the names, so that more of them fit into the cache.
     values: Vec<V>,
     /// The positions, in account order.
@@ -40,7 +40,7 @@ pub struct Accounts<V> {
 
 /// The accounts of a table.
 #[derive(Clone, Default)]
-struct Names {
+struct AccountNames {
     packer: NamePacker,
     by_place: Vec<PackedName>,
     by_hash: Slots,
@@ -48,7 +48,7 @@ struct Names {
     hasher: RandomState,
 }
 
-impl Names {
+impl AccountNames {
     #[inline]
     fn get(&self, place: Place) -> AccountId {
         self.packer.unpack(&self.by_place[place.index()])
@@ -127,7 +127,7 @@ impl<V> Accounts<V> {
         pairs: impl Iterator<Item = [&'a AccountId; 2]> + Clone,
         found: &mut Vec<Places>,
     ) {
-        let Names { by_place, by_hash, .. } = &*self.names;
+        let AccountNames { by_place, by_hash, .. } = &*self.names;
         let mut hashes = [[0; 2]; LOOKUP_BATCH];
         for ([from, to], hashes) in pairs.clone().zip(&mut hashes) {
             *hashes = [self.names.hash(from), self.names.hash(to)];
@@ -294,7 +294,7 @@ impl<V> Accounts<V> {
     pub(crate) fn with_room_for(count: usize) -> Self {
         let capacity = slots::capacity_for(count);
         let (by_place, by_hash) = (Vec::with_capacity(capacity), Slots::with_capacity(capacity));
-        let names = Arc::new(Names { by_place, by_hash, ..Names::default() });
+        let names = Arc::new(AccountNames { by_place, by_hash, ..AccountNames::default() });
         Self { names, values: Vec::with_capacity(capacity), ..Self::new() }
     }
 

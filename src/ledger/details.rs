@@ -12,7 +12,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use super::debts::DebtMark;
 use super::level::{LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
-use crate::types::codec::Reader;
+use crate::types::codec::ValueReader;
 use crate::types::{AccountId, Amount, Hasher, NoPart, NodeId, TransferId};
 use keys::{OrderKey, ReferenceKind, StoredKeys};
 
@@ -175,7 +175,7 @@ impl Details {
 
     /// Returns the lowest level of a chain that may contain the details.
     pub(crate) fn level(&self) -> u8 {
-        match Mark::of(self) {
+        match NodeMark::of(self) {
             _ if StoredKeys::of(self).is_some() => LEVEL_SIXTH,
             Some(_) => LEVEL_FIFTH,
             None if self.has_terms() => LEVEL_WITH_UNIT,
@@ -191,14 +191,15 @@ impl Details {
 
     /// Returns true if the details are the same. References may be spelled differently.
     pub(super) fn is_equivalent(&self, other: &Self) -> bool {
-        let others = |details: &Self| (details.note.clone(), details.refund_of, Terms::of(details));
+        let others = |details: &Self| (details.note.clone(), details.refund_of, StoredTerms::of(details));
         self.reference_key() == other.reference_key() && others(self) == others(other)
     }
 
     /// Returns an upper bound of the encoded length.
     pub(super) fn bytes_bound(&self) -> usize {
         let length = |text: &Option<Box<str>>| text.as_ref().map_or(0, |text| text.len());
-        let (terms, mark) = (if self.has_terms() { 40 } else { 0 }, Mark::of(self).map_or(0, Mark::bytes_bound));
+        let (terms, mark) =
+            (if self.has_terms() { 40 } else { 0 }, NodeMark::of(self).map_or(0, NodeMark::bytes_bound));
         let keys = StoredKeys::of(self).map_or(0, |_| 4 + StoredKeys::BYTES_MAX);
         24 + length(&self.reference) + length(&self.note) + terms + mark + keys
     }
@@ -208,7 +209,7 @@ impl Details {
             hasher.text(text.as_deref().unwrap_or_default());
         }
         let mut refund = self.refund_of.map(|id| id.to_bytes().to_vec()).unwrap_or_default();
-        let Terms(until_ms, from_hold, together, mark) = Terms::of(self);
+        let StoredTerms(until_ms, from_hold, together, mark) = StoredTerms::of(self);
         let keys = StoredKeys::of(self);
         let has_terms = self.has_terms() || keys.is_some();
         // A longer field than that of a refund announces more fields. Its last byte says if a mark and keys follow them.
@@ -219,14 +220,14 @@ impl Details {
             hasher.number(together.into());
         }
         match mark {
-            Some(Mark::Debt(mark)) => _ = hasher.text(mark.name()),
-            Some(Mark::Replaces { replaces }) => replaces.hash_into(hasher.text("replaces")),
+            Some(NodeMark::Debt(mark)) => _ = hasher.text(mark.name()),
+            Some(NodeMark::Replaces { replaces }) => replaces.hash_into(hasher.text("replaces")),
             None => {}
         }
         keys.into_iter().for_each(|keys| keys.hash_into(hasher));
     }
 
-    pub(crate) fn read(from: &mut Reader<'_>) -> Option<Self> {
+    pub(crate) fn read(from: &mut ValueReader<'_>) -> Option<Self> {
         from.row(3)?;
         let [reference, note] = [from.text()?, from.text()?].map(std::str::from_utf8);
         let refund_of = from.rows(18, |from| Some(u128::from_be_bytes(from.bytes()?).into()))?;
@@ -286,17 +287,22 @@ fn check_text(name: &'static str, text: &str, max: usize) -> Result<Option<Box<s
 /// The details that need format level 3: the end time of a hold or 0, the hold that ends, and the size of the group.
 /// A mark follows, if there is one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Terms(u64, Option<TransferId>, u32, #[serde(default, skip_serializing_if = "Option::is_none")] Option<Mark>);
+struct StoredTerms(
+    u64,
+    Option<TransferId>,
+    u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")] Option<NodeMark>,
+);
 
 /// A detail that only a node adds to an entry, which has one at most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
-enum Mark {
+enum NodeMark {
     Debt(DebtMark),
     Replaces { replaces: AccountId },
 }
 
-impl Mark {
+impl NodeMark {
     fn of(details: &Details) -> Option<Self> {
         details.debt.map(Self::Debt).or(details.replaces.as_deref().map(|old| Self::Replaces { replaces: *old }))
     }
@@ -306,9 +312,9 @@ impl Mark {
     }
 }
 
-impl Terms {
+impl StoredTerms {
     fn of(details: &Details) -> Self {
-        Self(details.until_ms.unwrap_or_default(), details.from_hold, details.together, Mark::of(details))
+        Self(details.until_ms.unwrap_or_default(), details.from_hold, details.together, NodeMark::of(details))
     }
 }
 
@@ -319,14 +325,14 @@ struct StoredDetails<Text>(
     Text,
     Text,
     Vec<TransferId>,
-    #[serde(default, skip_serializing_if = "Option::is_none")] Option<Terms>,
+    #[serde(default, skip_serializing_if = "Option::is_none")] Option<StoredTerms>,
     #[serde(default, skip_serializing_if = "Option::is_none")] Option<StoredKeys>,
 );
 
 impl Serialize for Details {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let keys = StoredKeys::of(self);
-        let terms = (self.has_terms() || keys.is_some()).then(|| Terms::of(self));
+        let terms = (self.has_terms() || keys.is_some()).then(|| StoredTerms::of(self));
         let [reference, note] = [&self.reference, &self.note].map(|text| text.as_deref().unwrap_or_default());
         StoredDetails(reference, note, self.refund_of.into_iter().collect(), terms, keys).serialize(serializer)
     }
@@ -343,11 +349,11 @@ impl<Text: AsRef<str>> TryFrom<StoredDetails<Text>> for Details {
             [id] => Some(id),
             _ => return Err(DetailsError::Refund),
         };
-        let Terms(until_ms, from_hold, together, mark) = terms.unwrap_or_default();
+        let StoredTerms(until_ms, from_hold, together, mark) = terms.unwrap_or_default();
         let StoredKeys(kind, order_key) = keys.unwrap_or_default();
         let (debt, replaces) = match mark {
-            Some(Mark::Debt(debt)) => (Some(debt), None),
-            Some(Mark::Replaces { replaces }) => (None, Some(Box::new(replaces))),
+            Some(NodeMark::Debt(debt)) => (Some(debt), None),
+            Some(NodeMark::Replaces { replaces }) => (None, Some(Box::new(replaces))),
             None => (None, None),
         };
         let until_ms = (until_ms > 0).then_some(until_ms);
@@ -398,7 +404,7 @@ mod tests {
             codec::encode_into(&mut bytes, &details);
             assert!(bytes.len() <= details.bytes_bound(), "{} bytes", bytes.len());
             assert_eq!(codec::decode::<Details>(&bytes).unwrap(), details);
-            assert_eq!(Reader::read(&bytes, Details::read), Some(details));
+            assert_eq!(ValueReader::read(&bytes, Details::read), Some(details));
         }
         let repaid = Details { debt: Some(DebtMark::Repayment), ..paid.clone().held_until(u64::MAX) };
         let longest_name = format!("{}@{}", "n".repeat(46), "N".repeat(16)).parse().unwrap();
@@ -418,7 +424,7 @@ mod tests {
         for wrong in [("a\nb".into(), "".into(), Vec::new()), ("".into(), "".into(), vec![1.into(), 2.into()])] {
             let mut bytes = Vec::new();
             codec::encode_into(&mut bytes, &StoredDetails::<String>(wrong.0, wrong.1, wrong.2, None, None));
-            assert!(codec::decode::<Details>(&bytes).is_err() && Reader::read(&bytes, Details::read).is_none());
+            assert!(codec::decode::<Details>(&bytes).is_err() && ValueReader::read(&bytes, Details::read).is_none());
         }
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::extras::Extras;
 use super::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_WITH_UNIT};
 use super::prefetch::prefetch_next_batch;
-use crate::types::codec::{Reader, Writer};
+use crate::types::codec::{ValueReader, ValueWriter};
 use crate::types::{AccountId, Amount, Hasher, NodeId, Seq, TransferId};
 
 /// The effect of an operation.
@@ -212,7 +212,7 @@ impl Operation {
     const BYTES_MIN: usize = 25;
 
     /// Reads an array of operations.
-    pub(crate) fn read_all(from: &mut Reader<'_>) -> Option<Vec<Self>> {
+    pub(crate) fn read_all(from: &mut ValueReader<'_>) -> Option<Vec<Self>> {
         from.rows(Self::BYTES_MIN, |from| {
             from.row(5)?;
             let kind = from.number()?.try_into().ok()?;
@@ -227,7 +227,7 @@ impl Operation {
     }
 
     /// Writes groups of operations as one array, with the bytes that serde gives it.
-    pub(crate) fn write_all(groups: &[Vec<Self>], to: &mut Writer<'_>) {
+    pub(crate) fn write_all(groups: &[Vec<Self>], to: &mut ValueWriter<'_>) {
         to.rows(groups.iter().map(Vec::len).sum(), TYPICAL_BYTES);
         for Self { id, action } in groups.iter().flatten() {
             prefetch_next_batch::<Self>(id);
@@ -322,7 +322,7 @@ impl Run {
     /// The smallest encoded size: the names of the fields.
     pub(super) const BYTES_MIN: usize = 24;
 
-    pub(super) fn read(from: &mut Reader<'_>) -> Option<Self> {
+    pub(super) fn read(from: &mut ValueReader<'_>) -> Option<Self> {
         from.begin(3)?;
         from.name("origin")?;
         let origin = NodeId::from_text(from.text()?)?;
@@ -332,7 +332,7 @@ impl Run {
         Some(Self { origin, first, operations: Operation::read_all(from)? })
     }
 
-    pub(super) fn write(&self, to: &mut Writer<'_>) {
+    pub(super) fn write(&self, to: &mut ValueWriter<'_>) {
         to.begin(3).name("origin").value(&self.origin).name("first").number(self.first.0);
         Operation::write_all(std::slice::from_ref(&self.operations), to.name("operations"));
     }

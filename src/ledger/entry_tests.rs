@@ -39,7 +39,7 @@ fn operations_of_all_kinds_and_lengths_have_the_same_bytes_with_serde_and_withou
         operations.extend(actions.map(|action| Operation { id: (1 << (2 * length)).into(), action }));
     }
     let mut written = Vec::new();
-    Operation::write_all(&[operations[..3].to_vec(), operations[3..].to_vec()], &mut Writer(&mut written));
+    Operation::write_all(&[operations[..3].to_vec(), operations[3..].to_vec()], &mut ValueWriter(&mut written));
     assert_eq!(written, rmp_serde::to_vec_named(&operations).unwrap());
-    assert_eq!(Reader::read(&written, Operation::read_all), Some(operations));
+    assert_eq!(ValueReader::read(&written, Operation::read_all), Some(operations));
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::details::Details;
 use super::level::{LEVEL_FIRST, LEVEL_WITH_EXTRAS};
-use crate::types::codec::Reader;
+use crate::types::codec::ValueReader;
 use crate::types::{Hasher, Seq};
 
 /// The room that details need in a block, as a number of entries.
@@ -283,7 +283,7 @@ impl Extras {
         16 + 15 * self.times.len() + self.details.iter().map(|(_, details)| 10 + details.bytes_bound()).sum::<usize>()
     }
 
-    pub(crate) fn read(from: &mut Reader<'_>) -> Option<Self> {
+    pub(crate) fn read(from: &mut ValueReader<'_>) -> Option<Self> {
         from.row(2)?;
         let times = from.rows(3, |from| {
             from.row(2)?;

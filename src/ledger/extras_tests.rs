@@ -11,7 +11,7 @@ fn round_trip(extras: &Extras) -> Extras {
     let mut bytes = Vec::new();
     codec::encode_into(&mut bytes, extras);
     assert!(bytes.len() <= extras.bytes_bound(), "{} bytes", bytes.len());
-    assert_eq!(Reader::read(&bytes, Extras::read).as_ref(), Some(extras));
+    assert_eq!(ValueReader::read(&bytes, Extras::read).as_ref(), Some(extras));
     codec::decode(&bytes).unwrap()
 }
 

@@ -24,7 +24,7 @@ pub(crate) use restoration::ENDED_STORE;
 use restoration::LastRestore;
 pub use restoration::Restoration;
 #[cfg(feature = "node")]
-pub(crate) use view::{Objection, View};
+pub(crate) use view::{MemberObjection, View};
 
 /// Number of seqs that a home skips when its store is replaced. Because of this gap, unsettled entries of the lost
 /// store can never be settled, even if a node still offers them.

@@ -170,7 +170,7 @@ impl Cluster {
     /// # Errors
     /// [`ClusterError::Halted`] or [`ClusterError::NotRunning`] if the node has stopped.
     pub async fn ready(&self, id: NodeId) -> Result<(), ClusterError> {
-        self.wait_for(id, Condition::Ready).await
+        self.wait_for(id, NodeCondition::Ready).await
     }
 
     /// Waits until each running node serves clients, and is connected to exactly the nodes that it can reach. A
@@ -183,7 +183,7 @@ impl Cluster {
             self.ready(id).await?;
             let mut peers = self.nodes();
             peers.retain(|peer| *peer != id && self.hears(id, *peer));
-            self.wait_for(id, Condition::Voters(peers)).await?;
+            self.wait_for(id, NodeCondition::Voters(peers)).await?;
         }
         Ok(())
     }
@@ -196,10 +196,10 @@ impl Cluster {
         if height == Height(0) || self.node(id)?.bank().await?.height >= height {
             return Ok(());
         }
-        self.wait_for(id, Condition::Applied(height)).await
+        self.wait_for(id, NodeCondition::Applied(height)).await
     }
 
-    async fn wait_for(&self, node: NodeId, condition: Condition) -> Result<(), ClusterError> {
+    async fn wait_for(&self, node: NodeId, condition: NodeCondition) -> Result<(), ClusterError> {
         self.node(node)?;
         let (reply_to, met) = oneshot::channel();
         self.board.do_send(WaitFor { node, condition, reply_to });
@@ -229,7 +229,7 @@ impl Cluster {
     }
 }
 
-enum Condition {
+enum NodeCondition {
     Ready,
     Voters(BTreeSet<NodeId>),
     Applied(Height),
@@ -244,11 +244,11 @@ struct NodeState {
 }
 
 impl NodeState {
-    fn meets(&self, condition: &Condition) -> Option<Result<(), HaltReason>> {
+    fn meets(&self, condition: &NodeCondition) -> Option<Result<(), HaltReason>> {
         let met = match condition {
-            Condition::Ready => self.ready,
-            Condition::Voters(peers) => self.voters == *peers,
-            Condition::Applied(height) => self.height >= *height,
+            NodeCondition::Ready => self.ready,
+            NodeCondition::Voters(peers) => self.voters == *peers,
+            NodeCondition::Applied(height) => self.height >= *height,
         };
         if met { Some(Ok(())) } else { self.halted.clone().map(Err) }
     }
@@ -268,7 +268,7 @@ struct EventBoard {
 #[rtype(result = "()")]
 struct WaitFor {
     node: NodeId,
-    condition: Condition,
+    condition: NodeCondition,
     reply_to: oneshot::Sender<Result<(), HaltReason>>,
 }
 

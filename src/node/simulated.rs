@@ -42,7 +42,7 @@ pub struct SimulatedListener {
 
 #[derive(actix::Message)]
 #[rtype(result = "()")]
-struct Accept(DuplexStream);
+struct AcceptConnection(DuplexStream);
 
 impl SimulatedListener {
     /// Starts the listener on the `LocalSet` of its node, with a new index.
@@ -66,7 +66,7 @@ impl SimulatedListener {
     /// Returns the client's end of a new connection.
     pub fn connect(listener: &Addr<Self>) -> DuplexStream {
         let (client, node) = tokio::io::duplex(BUFFER_BYTES);
-        listener.do_send(Accept(node));
+        listener.do_send(AcceptConnection(node));
         client
     }
 
@@ -81,10 +81,10 @@ impl Actor for SimulatedListener {
     type Context = Context<Self>;
 }
 
-impl Handler<Accept> for SimulatedListener {
+impl Handler<AcceptConnection> for SimulatedListener {
     type Result = ();
 
-    fn handle(&mut self, Accept(stream): Accept, ctx: &mut Context<Self>) {
+    fn handle(&mut self, AcceptConnection(stream): AcceptConnection, ctx: &mut Context<Self>) {
         let (socket, own) = (Socket::Simulated(stream), ctx.address());
         let connection = ClientConnection::over(self.service.clone(), socket, 0, own.clone().recipient());
         // A new index is built by its first question, which the filter must not answer.

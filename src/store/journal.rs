@@ -154,7 +154,7 @@ pub struct Journal {
 
 /// The content of a write while its records are collected.
 #[derive(Default)]
-struct Draft {
+struct WriteDraft {
     blocks: Vec<Arc<Block>>,
     /// Consecutive entries. They become a single record, although they may arrive in several groups.
     log: Option<(Seq, Vec<Vec<Operation>>)>,
@@ -228,7 +228,7 @@ impl Journal {
     /// If the records do not continue the earlier ones. This is a bug in the program, and must not reach the store.
     pub fn plan(&mut self, records: Vec<Record>) -> Plan {
         let before = self.head.clone();
-        let mut draft = Draft::default();
+        let mut draft = WriteDraft::default();
         for record in records {
             self.add_record(record, &mut draft);
         }
@@ -236,7 +236,7 @@ impl Journal {
     }
 
     /// Updates the head for one record, and adds the data that the record needs in the store to `draft`.
-    fn add_record(&mut self, record: Record, draft: &mut Draft) {
+    fn add_record(&mut self, record: Record, draft: &mut WriteDraft) {
         match record {
             Record::Log { first, operations } => self.add_log(first, operations, draft),
             Record::Extras { first, extras } => {
@@ -280,7 +280,7 @@ impl Journal {
         }
     }
 
-    fn add_log(&mut self, first: Seq, operations: Vec<Operation>, draft: &mut Draft) {
+    fn add_log(&mut self, first: Seq, operations: Vec<Operation>, draft: &mut WriteDraft) {
         assert_eq!(first, self.head.log_last.next(), "entries are numbered densely, and no seq is used twice (R7)");
         assert!(!operations.is_empty(), "a batch of no entries has no last seq");
         self.head.log_last = self.head.log_last.plus(operations.len() as u64);
@@ -289,7 +289,7 @@ impl Journal {
 
     /// Advances the head past a block: its tip, this node's entries that the block settles, and a vote that it makes
     /// obsolete.
-    fn add_block(&mut self, block: Arc<Block>, draft: &mut Draft) {
+    fn add_block(&mut self, block: Arc<Block>, draft: &mut WriteDraft) {
         assert_eq!(block.height(), self.head.height.next(), "blocks are applied in height order (R5)");
         assert_eq!(block.parent(), self.head.tip, "a block follows on the tip (R5)");
         if let Some(run) = block.run_of(self.me) {
@@ -332,8 +332,8 @@ impl Journal {
 
     /// Turns `draft` into one write: appends, the next part of a checkpoint, trims, and the new head. `before` is the
     /// head that the store has until this write.
-    fn build_plan(&mut self, before: &Head, draft: Draft) -> Plan {
-        let Draft { blocks, log, mut extras, refused, slot, horizons, mut fields } = draft;
+    fn build_plan(&mut self, before: &Head, draft: WriteDraft) -> Plan {
+        let WriteDraft { blocks, log, mut extras, refused, slot, horizons, mut fields } = draft;
         let mut appends = Vec::new();
         for block in blocks {
             let id = block.height().0;

@@ -15,7 +15,7 @@ use crate::ledger::effect::Slot;
 use crate::ledger::{
     Block, Checkpoint, Extras, Genesis, LEVEL_FIFTH, LEVEL_NEWEST, LEVEL_WITH_UNIT, Operation, Refusal,
 };
-use crate::types::codec::{self, Writer};
+use crate::types::codec::{self, ValueWriter};
 use crate::types::{Ballot, Hash, Hasher, Incarnation, NodeId, Seq, TransferId};
 
 /// The first format of each kind of record. [`Kind::newest`] returns the newest one.
@@ -295,7 +295,7 @@ fn log_level(groups: &[Vec<Operation>], extras: &Extras) -> u8 {
 
 fn log_as(key: &str, version: u8, first: Seq, groups: &[Vec<Operation>], extras: &Extras) -> Vec<u8> {
     encode_as(key, version, Kind::Log, |bytes| {
-        let mut to = Writer(bytes);
+        let mut to = ValueWriter(bytes);
         to.begin(if extras.is_blank() { 2 } else { 3 }).name("first").number(first.0);
         Operation::write_all(groups, to.name("operations"));
         if !extras.is_blank() {

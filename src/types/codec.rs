@@ -2,7 +2,7 @@
 //!
 //! - [`encode_into`] appends a value to bytes.
 //! - [`decode`] reads a value from untrusted bytes, or returns a [`DecodeError`].
-//! - `Reader` and `Writer` handle operations and outcomes without serde, because they come by the million.
+//! - `ValueReader` and `ValueWriter` handle operations and outcomes without serde, because they come by the million.
 //!
 //! Structs contain the names of their fields. So a changed order of fields cannot swap debit and credit.
 
@@ -15,8 +15,8 @@ mod markers;
 mod reader;
 mod writer;
 
-pub(crate) use reader::Reader;
-pub(crate) use writer::{Writer, append_padded};
+pub(crate) use reader::ValueReader;
+pub(crate) use writer::{ValueWriter, append_padded};
 
 /// Limit of nested values. No value of the project reaches it, and no stack overflows below it.
 const DEPTH_MAX: usize = 32;

@@ -66,8 +66,8 @@ impl Serialize for Hash {
 
 impl<'de> Deserialize<'de> for Hash {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Visitor;
-        impl serde::de::Visitor<'_> for Visitor {
+        struct HashVisitor;
+        impl serde::de::Visitor<'_> for HashVisitor {
             type Value = Hash;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -83,9 +83,9 @@ impl<'de> Deserialize<'de> for Hash {
             }
         }
         if deserializer.is_human_readable() {
-            deserializer.deserialize_str(Visitor)
+            deserializer.deserialize_str(HashVisitor)
         } else {
-            deserializer.deserialize_bytes(Visitor)
+            deserializer.deserialize_bytes(HashVisitor)
         }
     }
 }

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Hasher;
-use super::codec::{Writer, append_padded};
+use super::codec::{ValueWriter, append_padded};
 
 pub(crate) mod error;
 pub(crate) mod packed;
@@ -192,7 +192,7 @@ impl AccountId {
 
     /// Writes the account with the bytes that serde gives it.
     #[inline]
-    pub(crate) fn write(&self, to: &mut Writer<'_>) {
+    pub(crate) fn write(&self, to: &mut ValueWriter<'_>) {
         let (name, home) = (self.name.len(), self.home.0.len());
         if name == home && self.name.0.starts_with(&self.home.0.0) {
             return append_padded(to.text_of(home), &self.home.0.0, home);

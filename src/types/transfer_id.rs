@@ -83,8 +83,8 @@ impl Serialize for TransferId {
 
 impl<'de> Deserialize<'de> for TransferId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Visitor;
-        impl serde::de::Visitor<'_> for Visitor {
+        struct IdVisitor;
+        impl serde::de::Visitor<'_> for IdVisitor {
             type Value = TransferId;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -101,9 +101,9 @@ impl<'de> Deserialize<'de> for TransferId {
             }
         }
         if deserializer.is_human_readable() {
-            deserializer.deserialize_str(Visitor)
+            deserializer.deserialize_str(IdVisitor)
         } else {
-            deserializer.deserialize_bytes(Visitor)
+            deserializer.deserialize_bytes(IdVisitor)
         }
     }
 }

@@ -16,8 +16,8 @@ pub(crate) struct CallRow<'a> {
     /// Lowest version of the protocol that has the call.
     pub(crate) version: u32,
     pub(crate) right: Right<'a>,
-    pub(crate) audit: Audit<'a>,
-    pub(crate) route: Route<'a>,
+    pub(crate) audit: AuditLine<'a>,
+    pub(crate) route: CallHandler<'a>,
 }
 
 /// The right that a call needs, if the node has an access file.
@@ -49,7 +49,7 @@ pub(crate) enum Right<'a> {
 
 /// The line of a call in the audit log.
 #[derive(Clone, Copy)]
-pub(crate) enum Audit<'a> {
+pub(crate) enum AuditLine<'a> {
     /// No line: programs send the call all the time, and the answer reveals nothing of accounts.
     Never,
     /// A line with the name of the call.
@@ -60,7 +60,7 @@ pub(crate) enum Audit<'a> {
 
 /// The part of a node that handles a call.
 #[derive(Clone, Copy)]
-pub(crate) enum Route<'a> {
+pub(crate) enum CallHandler<'a> {
     /// The Ledger decides these transfers.
     Transfers(&'a [Transfer]),
     /// The Ledger decides these legs.
@@ -76,8 +76,8 @@ pub(crate) enum Route<'a> {
 impl CallBody {
     /// Returns the row of this call.
     pub(crate) fn row(&self) -> CallRow<'_> {
-        use Audit::{About, Name, Never};
-        use Route::{Lookup, Order, Question, Transfers};
+        use AuditLine::{About, Name, Never};
+        use CallHandler::{Lookup, Order, Question, Transfers};
         const FIRST: u32 = CLIENT_PROTOCOL_VERSION;
 
         let (name, version, right, audit, route) = match self {
@@ -97,7 +97,7 @@ impl CallBody {
                 let request = &transfers[..transfers.len().min(1)];
                 ("transfer", super::version::BALANCES, Right::Debit(transfers, &[]), Name, Transfers(request))
             }
-            Self::Order { legs, .. } => ("transfer", ORDERS, Right::Legs(legs), Name, Route::Legs(legs)),
+            Self::Order { legs, .. } => ("transfer", ORDERS, Right::Legs(legs), Name, CallHandler::Legs(legs)),
             Self::Cancel { id, account } => ("cancel", 3, Right::Cancel(*account), About(account), Order(*id)),
             Self::Open { id, account, .. } => ("open", FIRST, Right::Open(*account), About(account), Order(*id)),
             Self::Set { id, account, .. } => ("set", 5, Right::Freeze(*account), About(account), Order(*id)),
@@ -201,7 +201,7 @@ fn version_of_pay(details: &[(u32, Details)]) -> u32 {
     }
 }
 
-impl Route<'_> {
+impl CallHandler<'_> {
     /// Returns the number of requests that the Ledger decides, which is the weight of the call. `None` for calls that
     /// the connection answers.
     pub(crate) fn requests_len(self) -> Option<usize> {

@@ -44,7 +44,7 @@ pub use super::version::{
 };
 pub use super::welcome::Welcome;
 use crate::ledger::{Details, Request, Wait};
-use crate::types::codec::{DecodeError, Reader};
+use crate::types::codec::{DecodeError, ValueReader};
 use crate::types::{AccountId, Amount, TransferId};
 pub use call::CallBody;
 pub use reply::{LogEntry, Reply, ReplyBody};
@@ -95,7 +95,7 @@ impl Call {
 
 impl CallBody {
     /// Reads [`CallBody::Transfers`] or [`CallBody::Pay`] without serde, which is faster.
-    pub(super) fn read_transfers(from: &mut Reader<'_>) -> Option<Self> {
+    pub(super) fn read_transfers(from: &mut ValueReader<'_>) -> Option<Self> {
         from.begin(1)?;
         let has_deadline = match from.text()? {
             b"transfers" => false,
@@ -115,7 +115,7 @@ impl CallBody {
         let until_ms = if has_deadline { Some(from.name("until_ms").and_then(|()| from.number())?) } else { None };
         from.name("transfers")?;
         let transfers = from.rows(Transfer::BYTES_MIN, Transfer::read)?;
-        let detail = |from: &mut Reader<'_>| {
+        let detail = |from: &mut ValueReader<'_>| {
             from.row(2)?;
             Some((u32::try_from(from.number()?).ok()?, Details::read(from)?))
         };
@@ -148,7 +148,7 @@ impl Transfer {
     const BYTES_MIN: usize = 24;
 
     #[inline]
-    fn read(from: &mut Reader<'_>) -> Option<Self> {
+    fn read(from: &mut ValueReader<'_>) -> Option<Self> {
         from.row(4)?;
         let id = u128::from_be_bytes(from.bytes()?).into();
         let (debited, credited) = (AccountId::from_text(from.text()?)?, AccountId::from_text(from.text()?)?);

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::client::{CallBody, Outcome, ReplyBody};
 use crate::ledger::Fork;
-use crate::types::codec::{self, DecodeError, Reader};
+use crate::types::codec::{self, DecodeError, ValueReader};
 use crate::types::{FurtherUnit, NodeId};
 
 /// A [`Call`](super::client::Call) with all its fields.
@@ -54,11 +54,11 @@ impl CallFrame {
     /// # Errors
     /// As those of [`codec::decode`].
     pub fn from_bytes(frame: &[u8]) -> Result<Self, DecodeError> {
-        Reader::read(frame, Self::read_transfers).map_or_else(|| codec::decode(frame), Ok)
+        ValueReader::read(frame, Self::read_transfers).map_or_else(|| codec::decode(frame), Ok)
     }
 
     /// Reads a call of transfers without serde, which is faster.
-    fn read_transfers(from: &mut Reader<'_>) -> Option<Self> {
+    fn read_transfers(from: &mut ValueReader<'_>) -> Option<Self> {
         let fields = from.fields()?;
         from.name("tag")?;
         let tag = from.number()?;
@@ -84,11 +84,11 @@ impl ReplyFrame {
     /// # Errors
     /// As those of [`codec::decode`].
     pub fn from_bytes(frame: &[u8]) -> Result<Self, DecodeError> {
-        Reader::read(frame, Self::read_outcomes).map_or_else(|| codec::decode(frame), Ok)
+        ValueReader::read(frame, Self::read_outcomes).map_or_else(|| codec::decode(frame), Ok)
     }
 
     /// Reads a reply of plain outcomes without serde, which is faster.
-    fn read_outcomes(from: &mut Reader<'_>) -> Option<Self> {
+    fn read_outcomes(from: &mut ValueReader<'_>) -> Option<Self> {
         from.begin(2)?;
         from.name("tag")?;
         let tag = from.number()?;
@@ -103,7 +103,7 @@ impl ReplyFrame {
     pub(crate) fn frame(&self) -> Vec<u8> {
         super::frame::frame_with(|bytes| match &self.told {
             ReplyBody::Outcomes(outcomes) if self.further_units.is_empty() && self.earlier.is_empty() => {
-                let mut to = codec::Writer(bytes);
+                let mut to = codec::ValueWriter(bytes);
                 to.begin(2).name("tag").number(self.tag).name("told").begin(1);
                 Outcome::write_all(outcomes, to.name("outcomes"));
             }

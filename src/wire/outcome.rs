@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ledger::{Answer, Approval, Cause, Grounds, Split, Wait};
-use crate::types::codec::Reader;
+use crate::types::codec::ValueReader;
 #[cfg(feature = "node")]
-use crate::types::codec::Writer;
+use crate::types::codec::ValueWriter;
 use crate::types::{Amount, Height, NodeId, Seq, TransferId};
 
 /// Outcome of one transfer of a call. An array: index, kind, seq, height, and the grounds of a refusal, the id of an
@@ -142,7 +142,7 @@ impl Outcome {
 
     /// Writes an array of outcomes, with the bytes that serde gives it.
     #[cfg(feature = "node")]
-    pub(super) fn write_all(outcomes: &[Self], to: &mut Writer<'_>) {
+    pub(super) fn write_all(outcomes: &[Self], to: &mut ValueWriter<'_>) {
         to.rows(outcomes.len(), 16);
         for Self(index, kind, seq, height, more) in outcomes {
             to.row(5).number((*index).into()).number(*kind as u64);
@@ -155,7 +155,7 @@ impl Outcome {
     }
 
     /// Reads an array of outcomes whose last elements are empty.
-    pub(super) fn read_all(from: &mut Reader<'_>) -> Option<Vec<Self>> {
+    pub(super) fn read_all(from: &mut ValueReader<'_>) -> Option<Vec<Self>> {
         from.rows(6, |from| {
             from.row(5)?;
             let (index, kind) = (from.number()?.try_into().ok()?, u8::try_from(from.number()?).ok()?.try_into().ok()?);

@@ -102,12 +102,12 @@ struct HelloOptions {
 
 fn options_in(hello: &[u8]) -> Option<HelloOptions> {
     #[derive(Deserialize)]
-    struct First {
-        ask: Greeting,
+    struct FirstCall {
+        ask: FirstCallBody,
     }
     #[derive(Deserialize)]
-    struct Greeting {
+    struct FirstCallBody {
         hello: HelloOptions,
     }
-    codec::decode::<First>(hello).ok().map(|first| first.ask.hello)
+    codec::decode::<FirstCall>(hello).ok().map(|first| first.ask.hello)
 }

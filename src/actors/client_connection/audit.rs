@@ -12,7 +12,7 @@ use super::caller::Caller;
 use crate::ledger::{Answer, Cause};
 use crate::types::TransferId;
 use crate::types::text::printable;
-use crate::wire::calls::{Audit, CallRow};
+use crate::wire::calls::{AuditLine, CallRow};
 use crate::wire::client::{CallBody, Failure};
 
 /// Log target of the audit lines. A node writes them at every log level.
@@ -56,9 +56,9 @@ impl CallAudit {
     pub(super) fn of(identity: Rc<IntroducedClient>, ask: &CallBody) -> Option<Self> {
         let CallRow { name: call, audit, route, .. } = ask.row();
         let about = match audit {
-            Audit::Never => return None,
-            Audit::Name => None,
-            Audit::About(subject) => Some(printable(&subject.to_string())),
+            AuditLine::Never => return None,
+            AuditLine::Name => None,
+            AuditLine::About(subject) => Some(printable(&subject.to_string())),
         };
         let open = route.ids().map(Some).collect();
         let (approved, refused, paid_before) = Default::default();

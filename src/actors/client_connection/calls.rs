@@ -16,7 +16,7 @@ use super::older_clients::check_version;
 use super::orders::read_order;
 use super::questions::ClientQuestion;
 use super::socket::{CallReader, ReadResult};
-use super::units::KnownUnits;
+use super::units::CallerUnits;
 use super::{ClientConnection, OpenCall, WITHIN_MAX, failure};
 use crate::actors::counts::Counted;
 use crate::ledger::Wait;
@@ -86,7 +86,7 @@ impl ClientConnection {
     /// window. Returns false if no more calls are read from this client.
     fn handle_call(&mut self, call: CallFrame, room: OwnedSemaphorePermit, ctx: &mut Context<Self>) -> bool {
         let CallFrame { tag, ask, units_known } = call;
-        let known_units = KnownUnits::of_call(self.pulse.newest_version(), units_known);
+        let known_units = CallerUnits::of_call(self.pulse.newest_version(), units_known);
         if !self.pulse.greeted() {
             self.caller.set_token(self.pulse.token());
             self.introduced = IntroducedClient::of(&self.caller, self.from);
@@ -129,7 +129,7 @@ impl ClientConnection {
     }
 
     /// Checks that the client knows the names and units of the call's accounts, and that it has the right to the call.
-    fn admit(&self, ask: &CallBody, known_units: KnownUnits) -> Result<(), Failure> {
+    fn admit(&self, ask: &CallBody, known_units: CallerUnits) -> Result<(), Failure> {
         check_version(ask, self.pulse.newest_version())?;
         known_units.check_call(&self.service.ports.ordinary.units(), ask)?;
         self.caller.admit(ask)
@@ -153,7 +153,7 @@ impl ClientConnection {
     }
 
     /// Queues a question, which is answered outside this actor. Returns false if nobody answers any more.
-    fn queue(&mut self, tag: u64, ask: CallBody, known_units: KnownUnits, room: OwnedSemaphorePermit) -> bool {
+    fn queue(&mut self, tag: u64, ask: CallBody, known_units: CallerUnits, room: OwnedSemaphorePermit) -> bool {
         self.pulse.set_greeted();
         self.count_follower(&ask);
         if let Some(audit) = self.audit.take() {

@@ -7,7 +7,7 @@ use super::caller::Reads;
 use super::questions::{Answerer, PATIENCE, SEARCH, await_reply};
 use super::{failure, stopped};
 use crate::actors::message::ReadListed;
-use crate::store::index::{Names, Question, ReadAccess};
+use crate::store::index::{Question, ReadAccess, SortedNames};
 use crate::types::AccountId;
 use crate::wire::client::{
     AccountsPage, AccountsQuery, Failure, FailureCode, Gaps, PaymentsPage, PaymentsQuery, ReplyBody, StatementPage,
@@ -19,7 +19,7 @@ impl Answerer {
     pub(super) async fn accounts(&self, query: AccountsQuery, reads: Reads) -> Result<ReplyBody, Failure> {
         let (reply_to, names) = oneshot::channel();
         self.ask_index(Question::Accounts(query, Box::new(reads.clone()), reply_to)).await?;
-        let Names { accounts, has_more } = await_reply(names, SEARCH).await??;
+        let SortedNames { accounts, has_more } = await_reply(names, SEARCH).await??;
         let next = accounts.last().copied().filter(|_| has_more);
         let (reply_to, page) = oneshot::channel();
         let may_read = Box::new(move |remote_part| reads.may_read(remote_part));

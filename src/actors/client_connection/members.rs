@@ -12,7 +12,7 @@ use super::{Service, failure, stopped};
 use crate::actors::ledger::ProposeChange;
 use crate::actors::message::{AdminCommand, ChangeBank, Collected, ReadMembers};
 use crate::actors::network::ReadNewcomer;
-use crate::ledger::members::{Objection, View};
+use crate::ledger::members::{MemberObjection, View};
 use crate::ledger::voters::{NODES_EVER_MAX, NODES_MAX, SITES_MAX};
 use crate::ledger::{Addition, Change, Election, LEVEL_FIFTH, LEVEL_SIXTH, Members};
 use crate::types::shell::paxbank;
@@ -130,7 +130,7 @@ impl Service {
         };
         if view.members.voters().is_none() {
             return match address.as_deref().is_some_and(is_dial_out) {
-                true => Err(refusal(view, node, Objection::DialsOut(node))),
+                true => Err(refusal(view, node, MemberObjection::DialsOut(node))),
                 false => Ok(addition),
             };
         }
@@ -161,7 +161,7 @@ impl Service {
             true => failure(FailureCode::Busy, "another change of the bank came first; ask again"),
             false => {
                 let away = election.voters.intersection(&not_heard).copied().collect();
-                refusal(&view, self.node, Objection::VotersAway(away))
+                refusal(&view, self.node, MemberObjection::VotersAway(away))
             }
         })
     }
@@ -237,59 +237,66 @@ impl Service {
 }
 
 /// Returns the failure for a change of `node` that is not possible, with advice for the operator.
-fn refusal(View { me, nodes, members, .. }: &View<'_>, node: NodeId, objection: Objection) -> Failure {
+fn refusal(View { me, nodes, members, .. }: &View<'_>, node: NodeId, objection: MemberObjection) -> Failure {
     let is_temporary = matches!(
         objection,
-        Objection::NotSeen | Objection::NoNewStore | Objection::HeirAway(_) | Objection::VotersAway(_)
+        MemberObjection::NotSeen
+            | MemberObjection::NoNewStore
+            | MemberObjection::HeirAway(_)
+            | MemberObjection::VotersAway(_)
     );
     let text = match objection {
-        Objection::Belongs => {
+        MemberObjection::Belongs => {
             let replace = paxbank("members replace").arg(node);
             format!("the bank has a node {node} already; if it has lost its store, run {replace}")
         }
-        Objection::HasLeft => name_is_used_up(node),
-        Objection::Full if members.voters().is_some() => {
+        MemberObjection::HasLeft => name_is_used_up(node),
+        MemberObjection::Full if members.voters().is_some() => {
             format!("a bank has at most {SITES_MAX} nodes, and {NODES_EVER_MAX} with those that have left")
         }
-        Objection::Full => {
+        MemberObjection::Full => {
             format!(
                 "a bank has at most {NODES_MAX} nodes, or {SITES_MAX} once paxbank members voters has named its voters"
             )
         }
-        Objection::LastVoter => {
+        MemberObjection::LastVoter => {
             format!("{node} is the last voter, and cannot leave; name others first, with paxbank members voters")
         }
-        Objection::DialsOut(shop) => {
+        MemberObjection::DialsOut(shop) => {
             format!("{shop} runs with --dial-out, so it cannot vote; name others with paxbank members voters")
         }
-        Objection::VoterCount(count) => format!("name 1, 3, 5 or 7 voters, not {count}"),
-        Objection::VotersAway(away) => format!(
+        MemberObjection::VoterCount(count) => format!("name 1, 3, 5 or 7 voters, not {count}"),
+        MemberObjection::VotersAway(away) => format!(
             "the bank would stop, because most of the new voters do not answer ({}); start them, or name others",
             nodes_text(&away)
         ),
-        Objection::NotSeen => format!("{me} has not seen {node} recently; start it, and ask again"),
-        Objection::Unknown(stranger) => format!("the bank has no node {stranger}; it has {}", nodes_text(nodes)),
-        Objection::OwnHeir => format!("{node} cannot serve its own customers once it has left; name another heir"),
-        Objection::Runs => {
+        MemberObjection::NotSeen => format!("{me} has not seen {node} recently; start it, and ask again"),
+        MemberObjection::Unknown(stranger) => format!("the bank has no node {stranger}; it has {}", nodes_text(nodes)),
+        MemberObjection::OwnHeir => {
+            format!("{node} cannot serve its own customers once it has left; name another heir")
+        }
+        MemberObjection::Runs => {
             format!(
                 "{node} is still running (seen by {me}): ask {node} itself, so that it settles its transfers, or stop \
                  it permanently"
             )
         }
-        Objection::HeirAway(heir) => format!("{heir} is not reachable from {me}: start it, or name another heir"),
-        Objection::MajorityLost(lost) => format!(
+        MemberObjection::HeirAway(heir) => format!("{heir} is not reachable from {me}: start it, or name another heir"),
+        MemberObjection::MajorityLost(lost) => format!(
             "the stores of a majority are gone ({}), so nothing can be settled any more: stop all nodes, and give \
              paxbank restore --continue an export and all stores that are left",
             nodes_text(&lost)
         ),
-        Objection::NoPeer => format!("{me} cannot replace the store of {node}; ask another node that has it as a peer"),
-        Objection::HasItsStore => {
+        MemberObjection::NoPeer => {
+            format!("{me} cannot replace the store of {node}; ask another node that has it as a peer")
+        }
+        MemberObjection::HasItsStore => {
             format!("{node} is still running (seen by {me}): only a node that has lost its store can be replaced")
         }
-        Objection::OldStore => {
+        MemberObjection::OldStore => {
             format!("{node} is running with one of its earlier stores; start it with a new, empty one")
         }
-        Objection::NoNewStore => {
+        MemberObjection::NoNewStore => {
             format!("{me} has not seen a new store of {node} recently; start {node} with an empty store, and ask again")
         }
     };

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use super::caller::Reads;
 use super::search::traces_in;
-use super::units::{KnownUnits, ReplyEncoder};
+use super::units::{CallerUnits, ReplyEncoder};
 use super::{Service, failure, stopped, within};
 use crate::actors::advice::{join_reasons, store_error_text};
 use crate::actors::board::ReadStatus;
@@ -28,7 +28,7 @@ use crate::paxos::BlocksRequest;
 use crate::store::index::{self, PastQuery, Statement};
 use crate::store::{Head, StoreError};
 use crate::types::{AccountId, Height, Seq, TransferId};
-use crate::wire::calls::Route;
+use crate::wire::calls::CallHandler;
 use crate::wire::client::{
     CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, GenesisPage,
     LOG_PAGE_MAX, Levels, LogEntry, ORDERS, ReplyBody, State, StatementQuery, Status, TELLS_WALL_CLOCK, Welcome,
@@ -42,7 +42,7 @@ pub(super) struct ClientQuestion {
     pub(super) ask: CallBody,
     /// Newest version of the protocol that the client speaks.
     pub(super) client_version: u32,
-    pub(super) known_units: KnownUnits,
+    pub(super) known_units: CallerUnits,
     /// The client has sent payments or openings on this connection.
     pub(super) has_sent_orders: bool,
     /// Read access of the client.
@@ -253,7 +253,7 @@ impl Service {
             CallBody::Unit { unit, within_ms } => self.name_unit(unit, within(within_ms)).await,
             CallBody::FurtherUnit { further, within_ms } => self.add_unit(further, within(within_ms)).await,
             CallBody::Supply { to, total, within_ms } => {
-                self.supply(to, total, KnownUnits::ALL, within(within_ms)).await
+                self.supply(to, total, CallerUnits::ALL, within(within_ms)).await
             }
             CallBody::Members => self.members().await,
             CallBody::Sent { after } => match &self.ports.network {
@@ -320,7 +320,7 @@ impl Service {
 
     /// Returns true if the question is about the bank, and the other nodes have not admitted this node's new store yet.
     async fn is_lookup_before_admission(&self, ask: &CallBody) -> bool {
-        let is_lookup = matches!(ask.row().route, Route::Lookup);
+        let is_lookup = matches!(ask.row().route, CallHandler::Lookup);
         is_lookup && self.board_status().await.is_ok_and(|status| status.state == State::Baby)
     }
 

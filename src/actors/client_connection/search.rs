@@ -25,12 +25,12 @@ const SPAN_BLOCKS: u64 = 256;
 /// State that all searches of a node share.
 pub struct ChainSearches {
     permits: Semaphore,
-    by_first_height: Mutex<BTreeMap<Height, Span>>,
+    by_first_height: Mutex<BTreeMap<Height, IdSpan>>,
 }
 
 /// The ids in the blocks of a span that searches have read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Span {
+struct IdSpan {
     first: Height,
     /// The first block that no search has read.
     unread: Height,
@@ -38,7 +38,7 @@ struct Span {
     ids: Option<(TransferId, TransferId)>,
 }
 
-impl Span {
+impl IdSpan {
     fn new(first: Height) -> Self {
         Self { first, unread: first, ids: None }
     }
@@ -63,7 +63,7 @@ impl Default for ChainSearches {
 }
 
 impl ChainSearches {
-    fn spans(&self) -> MutexGuard<'_, BTreeMap<Height, Span>> {
+    fn spans(&self) -> MutexGuard<'_, BTreeMap<Height, IdSpan>> {
         self.by_first_height.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -87,7 +87,7 @@ impl Service {
     }
 
     async fn search_span(&self, id: TransferId, first: Height, last: Height) -> Result<Vec<Found>, Failure> {
-        let mut span = self.searches.spans().get(&first).copied().unwrap_or(Span::new(first));
+        let mut span = self.searches.spans().get(&first).copied().unwrap_or(IdSpan::new(first));
         let (mut from, mut found) = (span.start_for(id), Vec::new());
         while from <= last {
             let blocks = self.blocks(from, last).await?;
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn blocks_are_read_again_only_for_an_id_in_the_range_of_their_span() {
-        let mut span = Span::new(Height(257));
+        let mut span = IdSpan::new(Height(257));
         assert_eq!(span.start_for(20.into()), Height(257));
         span.add(Height(257), [30, 10].map(TransferId::from).into_iter());
         span.add(Height(258), std::iter::empty());

@@ -47,14 +47,14 @@ pub(super) fn unusable_unit(subject: impl std::fmt::Display, unit: Unit) -> Fail
 
 /// The units that a client knew when it made a call.
 #[derive(Clone, Copy)]
-pub(super) struct KnownUnits {
+pub(super) struct CallerUnits {
     client_version: u32,
     /// The number of further units that the client had been told when it parsed a person's amounts. `usize::MAX` if the
     /// call has no such amounts.
     further: usize,
 }
 
-impl KnownUnits {
+impl CallerUnits {
     /// The units of a program in this process.
     pub(super) const ALL: Self = Self { client_version: CLIENT_PROTOCOL_NEWEST, further: usize::MAX };
 

@@ -11,7 +11,7 @@ use super::questions::Answerer;
 use super::{Service, failure};
 use crate::ledger::payment_parts::RefundRelabeler;
 use crate::ledger::{Action, Details, Entry, Operation};
-use crate::store::index::{Candidate, PaymentFilter};
+use crate::store::index::{PaymentCandidate, PaymentFilter};
 use crate::types::{AccountId, Amount, Height, Seq};
 use crate::wire::client::{
     Failure, FailureCode, ListedPayment, PaymentCursor, PaymentsPage, PaymentsQuery, StatementEntry, StatementPage,
@@ -52,7 +52,7 @@ impl Answerer {
             let Action::Transfer { from: debited, to: credited, amount } = action else { return None };
             let details = filter.covers(time_ms, amount).then(|| details.cloned().unwrap_or_default());
             let details = details.filter(|details| filter.accepts(details))?;
-            let candidate = Candidate { id, debited, credited, amount, time_ms };
+            let candidate = PaymentCandidate { id, debited, credited, amount, time_ms };
             let payment = filter.payment(candidate, |part| ordinary.whole_of(part), &reads)?;
             Some(ListedPayment { height: Height(0), details, is_unsettled: true, ..payment })
         };

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use super::members::POLL_INTERVAL;
 use super::questions::await_reply;
-use super::units::KnownUnits;
+use super::units::CallerUnits;
 use super::{Service, failure, stopped};
 use crate::actors::ledger::{AddUnit, UseLevel};
 use crate::actors::message::{AccountView, AdminCommand, Collected};
@@ -246,7 +246,7 @@ impl Service {
         &self,
         to: AccountId,
         total: Amount,
-        known_units: KnownUnits,
+        known_units: CallerUnits,
         within: Duration,
     ) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;

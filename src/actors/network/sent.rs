@@ -19,12 +19,12 @@ pub struct ReadSent {
 }
 
 #[derive(Default)]
-pub(super) struct Sent {
+pub(super) struct SentLog {
     last: VecDeque<SentMessage>,
     number: u64,
 }
 
-impl Sent {
+impl SentLog {
     pub(super) fn record(&mut self, to: NodeId, message: &Message) {
         let Some(sent) = SentMessage::new(self.number + 1, wall_clock_ms(), to, message) else { return };
         self.number += 1;
@@ -57,8 +57,8 @@ mod tests {
 
     #[test]
     fn recent_messages_are_returned_once_and_all_again_after_a_restart() {
-        let (node, mut sent) = ("B".parse().unwrap(), Sent::default());
-        let numbers = |sent: &Sent, after| sent.after(after).iter().map(|sent| sent.number).collect::<Vec<_>>();
+        let (node, mut sent) = ("B".parse().unwrap(), SentLog::default());
+        let numbers = |sent: &SentLog, after| sent.after(after).iter().map(|sent| sent.number).collect::<Vec<_>>();
         assert_eq!(numbers(&sent, 0), Vec::<u64>::new());
         let most = SENT_MAX as u64;
         for height in 1..=most + 2 {

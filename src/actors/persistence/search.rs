@@ -9,7 +9,7 @@ use crate::actors::message::StoreMissing;
 
 /// The result of the last check.
 #[derive(Default)]
-pub(super) struct Search {
+pub(super) struct StoreSearch {
     home: Option<Recipient<StoreMissing>>,
     /// True if no other node has this node's chain.
     alone: bool,
@@ -18,7 +18,7 @@ pub(super) struct Search {
     missing: Option<String>,
 }
 
-impl Search {
+impl StoreSearch {
     pub(super) fn missing(&self) -> Option<&String> {
         self.missing.as_ref()
     }

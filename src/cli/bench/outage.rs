@@ -51,7 +51,7 @@ struct Outage {
 
 /// The sums of all floats.
 #[derive(Clone, Copy, Default)]
-struct Floats {
+struct FloatSums {
     advanced: u64,
     repaid: u64,
     owed: u64,
@@ -100,7 +100,7 @@ impl Shops {
     }
 
     /// Lets the customers shop through an outage, and waits until the floats have all that they can get back.
-    async fn run(&self, bank: &mut LocalBank, customers: usize) -> Result<Floats, Failure> {
+    async fn run(&self, bank: &mut LocalBank, customers: usize) -> Result<FloatSums, Failure> {
         let cards = try_join_all((0..customers).map(|number| self.sell_card(number))).await?;
         let (began, mut entropy) = (Instant::now(), Entropy::from_seed(1));
         let shopping =
@@ -220,8 +220,8 @@ impl Shops {
         }
     }
 
-    async fn read_floats(&self) -> Result<Floats, Failure> {
-        let mut sums = Floats::default();
+    async fn read_floats(&self) -> Result<FloatSums, Failure> {
+        let mut sums = FloatSums::default();
         for (client, shop) in self.tills.iter().filter(|_| self.has_floats) {
             let page = client.debts(float(shop.home()), None, 1, TIMEOUT).await?.told;
             sums.advanced += page.advanced.units();
@@ -232,7 +232,7 @@ impl Shops {
     }
 
     #[allow(clippy::cast_precision_loss, reason = "figures for people")]
-    fn report(&self, report: &mut BenchReport, Floats { advanced, repaid, owed: lost }: Floats) {
+    fn report(&self, report: &mut BenchReport, FloatSums { advanced, repaid, owed: lost }: FloatSums) {
         let (outage, sites) = (self.outage.borrow(), self.tills.len());
         let Outage { covered, approved, uncovered, ref answers, .. } = *outage;
         let (served, at) = (approved as f64 / covered.max(1) as f64, |quantile| answers.value_at_quantile(quantile));

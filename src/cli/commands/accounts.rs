@@ -3,7 +3,7 @@
 use clap::{Args, ValueEnum};
 use serde_json::Value;
 
-use super::listing::{Limit, ListPage, PagedList, RowForm};
+use super::listing::{ListLimit, ListPage, PagedList, RowForm};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::{Failure, Finished, Output};
@@ -47,7 +47,7 @@ pub(in crate::cli) struct ListAccounts {
     #[arg(long, value_name = "ACCOUNT")]
     after: Option<AccountId>,
     #[command(flatten)]
-    limit: Limit,
+    limit: ListLimit,
     #[command(flatten)]
     csv: CsvArgs,
     #[command(flatten)]

@@ -28,7 +28,7 @@ struct FormatLine {
 }
 
 /// Verified content of a whole file.
-pub(super) struct Archive {
+pub(super) struct VerifiedArchive {
     /// The genesis, with the cluster id after the last block.
     pub(super) genesis: Genesis,
     /// The chain of the file, and the state of the bank at its end.
@@ -37,7 +37,7 @@ pub(super) struct Archive {
     pub(super) entries: usize,
 }
 
-impl Archive {
+impl VerifiedArchive {
     /// Reads and verifies a file: every hash, parent, state and entry, the sum of all balances, and that nothing is
     /// missing at the end.
     ///

@@ -33,8 +33,8 @@ fn file() -> Vec<String> {
     lines
 }
 
-fn read(lines: &[String]) -> Result<Archive, Failure> {
-    Archive::read("bank", lines.join("\n").as_bytes())
+fn read(lines: &[String]) -> Result<VerifiedArchive, Failure> {
+    VerifiedArchive::read("bank", lines.join("\n").as_bytes())
 }
 
 fn fault(lines: &[String]) -> (u8, String) {
@@ -99,7 +99,7 @@ fn lines_that_are_missing_doubled_or_exchanged_are_found() {
     let strange = fault(&["(A, B, 4)".to_owned()]);
     assert!(strange.0 == 2 && strange.1.starts_with("bank is no exported chain"), "{strange:?}");
     for (text, number) in [(format!("{}\n{}", lines[0], &lines[1][..40]), 2), (lines[0][..40].to_owned(), 1)] {
-        let cut = Archive::read("bank", text.as_bytes()).map(drop).unwrap_err();
+        let cut = VerifiedArchive::read("bank", text.as_bytes()).map(drop).unwrap_err();
         let expected = format!("bank, line {number}: the file ends inside of this line: it was cut");
         assert_eq!((cut.status, cut.message), (5, expected));
     }
@@ -109,10 +109,10 @@ fn lines_that_are_missing_doubled_or_exchanged_are_found() {
 fn a_byte_order_mark_and_other_line_endings_are_accepted() {
     let text = format!("\u{feff}{}\n\n  \n", file().join("\n"));
     for saved in [text.clone(), text.replace('\n', "\r\n"), text.replace('\n', "\r")] {
-        let archive = Archive::read("bank", saved.as_bytes()).map_err(|failure| failure.message).unwrap();
+        let archive = VerifiedArchive::read("bank", saved.as_bytes()).map_err(|failure| failure.message).unwrap();
         assert_eq!(archive.replay.height(), Height(2));
     }
-    let packed = Archive::read("bank", &b"\x1f\x8b\x08\0"[..]).map(drop).unwrap_err();
+    let packed = VerifiedArchive::read("bank", &b"\x1f\x8b\x08\0"[..]).map(drop).unwrap_err();
     assert!(packed.status == 2 && packed.message.contains("gunzip"), "{}", packed.message);
 }
 

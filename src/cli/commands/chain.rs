@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::listing::{Layout, Listing};
+use super::listing::{ListFormat, Listing};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Output};
 use crate::client::Client;
@@ -62,7 +62,7 @@ pub(super) struct BlocksToPrint {
 
 impl BlocksToPrint {
     /// Prints the blocks page by page.
-    pub(super) async fn show(self, client: &Client, layout: Layout) -> Result<Finished, Failure> {
+    pub(super) async fn show(self, client: &Client, layout: ListFormat) -> Result<Finished, Failure> {
         let Self { node, from, to, within } = self;
         let mut pages = client.chain(node, from, to, within);
         let mut page = pages.next().await?;

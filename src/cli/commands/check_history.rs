@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::archive::Archive;
+use super::archive::VerifiedArchive;
 use super::run::shown;
 use super::verify::VerifyError;
 use super::{DeadlineArgs, NodesArgs};
@@ -91,7 +91,7 @@ impl CheckHistory {
         let (height, not_heard) = (found.chain.height(), found.not_heard.clone());
         let evidence = Evidence { chain: &found.chain, logs: found.logs, not_heard: found.not_heard };
         let witness = Witness::new(&history, evidence, &exempt);
-        let summary = Summary::of(lines, &history, &witness, height, not_heard);
+        let summary = CheckedCounts::of(lines, &history, &witness, height, not_heard);
         Ok(summary.finished(&witness.judge()))
     }
 }
@@ -107,7 +107,7 @@ fn opened(file: &Path) -> Result<Box<dyn BufRead>, Failure> {
 /// Reads the chain from an exported file, which has no logs.
 fn exported(file: &Path) -> Result<ChainAndLogs, Failure> {
     let mut chain = None;
-    let archive = Archive::read_each(&shown(file), opened(file)?, |genesis, block| {
+    let archive = VerifiedArchive::read_each(&shown(file), opened(file)?, |genesis, block| {
         chain.get_or_insert_with(|| Chain::new(genesis)).append(block).map_err(|fault| fault.to_string())
     })?;
     let chain = chain.unwrap_or_else(|| Chain::new(&archive.genesis));
@@ -194,7 +194,7 @@ async fn extend(client: &Client, chain: &mut Chain, node: NodeId, within: Durati
 
 /// Numbers of the checked calls, for the report.
 #[derive(Default)]
-struct Summary {
+struct CheckedCounts {
     lines: u64,
     approved: usize,
     settled: usize,
@@ -207,7 +207,7 @@ struct Summary {
     not_heard: BTreeSet<NodeId>,
 }
 
-impl Summary {
+impl CheckedCounts {
     fn of(lines: u64, history: &History, witness: &Witness<'_>, height: Height, not_heard: BTreeSet<NodeId>) -> Self {
         let mut summary = Self { lines, reads: history.reads.len(), height, not_heard, ..Self::default() };
         for (identity, story) in &history.stories {

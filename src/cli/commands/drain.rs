@@ -28,7 +28,7 @@ Exit status: 0 the move is settled, 2 wrong use, 3 the node could not do it in t
 /// Moves a site's parts of accounts to the other sites, before you stop its node.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
-pub(in crate::cli) struct Drain {
+pub(in crate::cli) struct DrainCommand {
     /// The node that is to be stopped.
     node: NodeId,
     #[command(flatten)]
@@ -37,7 +37,7 @@ pub(in crate::cli) struct Drain {
     nodes: NodesArgs,
 }
 
-impl Drain {
+impl DrainCommand {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let (client, node) = (self.nodes.client()?, self.node);
         let consequence = format!(

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::archive::Archive;
+use super::archive::VerifiedArchive;
 use super::forks::successor;
 use super::run::shown;
 use super::verify::VerifyError;
@@ -68,18 +68,18 @@ impl Import {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let name = shown(&self.file);
         let archive = match self.file.as_os_str() == "-" {
-            true => Archive::read(&name, stdin().lock())?,
+            true => VerifiedArchive::read(&name, stdin().lock())?,
             false => {
                 let opened = File::open(&self.file);
                 let cannot = |error| Failure::usage(format!("cannot read {name}: {error}; was it exported there?"));
-                Archive::read(&name, BufReader::new(opened.map_err(cannot)?))?
+                VerifiedArchive::read(&name, BufReader::new(opened.map_err(cannot)?))?
             }
         };
         let compared = if self.compare { Some(self.compare(&archive).await?) } else { None };
         Ok(finished(&name, &archive, compared.as_ref()))
     }
 
-    async fn compare(&self, archive: &Archive) -> Result<Compared, Failure> {
+    async fn compare(&self, archive: &VerifiedArchive) -> Result<Compared, Failure> {
         let options = ClientOptions { cluster: Some(archive.genesis.cluster()), ..ClientOptions::default() };
         let mut client = self.nodes.client_with(options)?;
         let mut answers = client.geneses(self.deadline.deadline).await;
@@ -165,8 +165,8 @@ impl Relation {
     }
 }
 
-fn finished(name: &str, archive: &Archive, compared: Option<&Compared>) -> Finished {
-    let Archive { genesis, replay, entries, .. } = archive;
+fn finished(name: &str, archive: &VerifiedArchive, compared: Option<&Compared>) -> Finished {
+    let VerifiedArchive { genesis, replay, entries, .. } = archive;
     let bank = replay.bank();
     bank.units().speak();
     let (height, tip, id) = (bank.height(), bank.tip(), genesis.cluster());

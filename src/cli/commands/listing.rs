@@ -13,7 +13,7 @@ use crate::wire::client::LIST_PAGE_MAX;
 
 /// Output format of a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Layout {
+pub(super) enum ListFormat {
     /// Text for people, with one item per line.
     Text,
     /// A JSON object with one item per line.
@@ -22,7 +22,7 @@ pub(super) enum Layout {
     JsonLine,
 }
 
-impl From<Output> for Layout {
+impl From<Output> for ListFormat {
     fn from(output: Output) -> Self {
         match output {
             Output::Human => Self::Text,
@@ -33,13 +33,13 @@ impl From<Output> for Layout {
 
 /// Maximum length of a list.
 #[derive(Args, Clone, Copy)]
-pub(super) struct Limit {
+pub(super) struct ListLimit {
     /// Print this many rows at most [default: all].
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
 }
 
-impl Limit {
+impl ListLimit {
     /// Returns the number of rows to ask for.
     fn page_len(self) -> u64 {
         self.limit.unwrap_or(u64::MAX).min(LIST_PAGE_MAX as u64)
@@ -63,12 +63,12 @@ pub(super) struct UnsettledArgs {
 /// Says on stderr why the answer of a node may lack entries. Returns the field for JSON, which has that instead.
 /// `unsettled` is the flag of the command, if it has one.
 pub(super) fn report_gaps(
-    layout: Layout,
+    layout: ListFormat,
     (node, gaps): (NodeId, Option<&Gaps>),
     unsettled: Option<UnsettledArgs>,
 ) -> Option<(&'static str, Value)> {
     let gaps = gaps?;
-    if layout == Layout::Text {
+    if layout == ListFormat::Text {
         let lacks_own = gaps.is_cut_off && unsettled.is_some_and(|unsettled| !unsettled.is_wanted);
         remark(format_args!("{}{}", gaps.text(node), if lacks_own { "; --unsettled includes its own" } else { "" }));
     }
@@ -111,7 +111,7 @@ impl PagedList {
     /// Prints all pages, up to the limit. `fetch` gets the cursor of the previous page and a number of rows.
     pub(super) async fn print<Form: RowForm, Cursor: Copy + Display>(
         self,
-        (layout, mut limit): (Layout, Limit),
+        (layout, mut limit): (ListFormat, ListLimit),
         fetch: impl AsyncFn(Option<Cursor>, u64) -> Result<ListPage<Form::Row, Cursor>, ClientError>,
         mut form: Form,
     ) -> Result<Finished, Failure> {
@@ -122,7 +122,7 @@ impl PagedList {
         loop {
             let is_last = !limit.take(page.rows.len()) || page.next.is_none();
             let needs_header = listing.count == 0 && (!page.rows.is_empty() || self.empty_text.is_none());
-            if layout == Layout::Text
+            if layout == ListFormat::Text
                 && needs_header
                 && let Some(header) = form.header(&page.rows, is_last)
             {
@@ -140,7 +140,7 @@ impl PagedList {
             };
         }
         let next = page.next.map(|next| next.to_string());
-        if let Some(next) = next.as_ref().filter(|_| layout == Layout::Text && listing.is_read()) {
+        if let Some(next) = next.as_ref().filter(|_| layout == ListFormat::Text && listing.is_read()) {
             remark(format_args!("{} {next}", self.more_text));
         }
         Ok(listing.end_with(&[("next", json!(next))], self.empty_text.unwrap_or_default()))
@@ -152,7 +152,7 @@ impl PagedList {
 /// As JSON, the result is a single object: `{"HEAD": ..., "ITEMS": [...]}`. If an item cannot be fetched, the object
 /// ends with an `error` field.
 pub(super) struct Listing {
-    layout: Layout,
+    layout: ListFormat,
     count: usize,
     /// Result of printing so far. A reader such as `head` may close the output early.
     printed: Printed,
@@ -160,9 +160,9 @@ pub(super) struct Listing {
 
 impl Listing {
     /// Prints the first fields of the object, and begins the array `items`.
-    pub(super) fn begin(layout: Layout, head: &[(&str, Value)], items: &str) -> Self {
+    pub(super) fn begin(layout: ListFormat, head: &[(&str, Value)], items: &str) -> Self {
         let mut listing = Self { layout, count: 0, printed: Printed::Yes };
-        if layout != Layout::Text {
+        if layout != ListFormat::Text {
             let head: String = head.iter().map(|(name, value)| format!("{}:{value},", json!(name))).collect();
             listing.print_line(&format!("{{{head}{}:[", json!(items)));
         }
@@ -170,7 +170,7 @@ impl Listing {
     }
 
     fn print_line(&mut self, text: &str) {
-        let end = if self.layout == Layout::JsonLine { "" } else { "\n" };
+        let end = if self.layout == ListFormat::JsonLine { "" } else { "\n" };
         self.print(&format!("{text}{end}"));
     }
 
@@ -191,8 +191,8 @@ impl Listing {
         let comma = if self.count == 0 { "" } else { "," };
         self.count += 1;
         match self.layout {
-            Layout::Text => self.print_line(&human()),
-            Layout::Json | Layout::JsonLine => self.print_line(&format!("{comma}{}", json())),
+            ListFormat::Text => self.print_line(&human()),
+            ListFormat::Json | ListFormat::JsonLine => self.print_line(&format!("{comma}{}", json())),
         }
     }
 
@@ -204,19 +204,19 @@ impl Listing {
     /// Like [`Self::end`], with more fields of the object that are known only now.
     pub(super) fn end_with(mut self, fields: &[(&str, Value)], empty_text: &str) -> Finished {
         match self.layout {
-            Layout::Json | Layout::JsonLine => {
+            ListFormat::Json | ListFormat::JsonLine => {
                 let fields: String = fields.iter().map(|(name, value)| format!(",{}:{value}", json!(name))).collect();
                 self.print(&format!("]{fields}}}\n"));
             }
-            Layout::Text if self.count == 0 => self.print_line(empty_text),
-            Layout::Text => {}
+            ListFormat::Text if self.count == 0 => self.print_line(empty_text),
+            ListFormat::Text => {}
         }
         Finished { report: None, status: if self.printed == Printed::Failed { 2 } else { 0 } }
     }
 
     /// Ends the listing early because of an error.
     pub(super) fn fail(mut self, failure: Failure) -> Result<Finished, Failure> {
-        if self.layout == Layout::Text {
+        if self.layout == ListFormat::Text {
             return Err(failure);
         }
         let Failure { code, status, message } = failure;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 
-use super::listing::{Layout, Listing};
+use super::listing::{ListFormat, Listing};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Output};
 use crate::client::Client;
@@ -38,7 +38,12 @@ impl ShowLog {
 }
 
 /// Prints the log of a node page by page.
-pub(super) async fn show(client: &Client, node: NodeId, within: Duration, layout: Layout) -> Result<Finished, Failure> {
+pub(super) async fn show(
+    client: &Client,
+    node: NodeId,
+    within: Duration,
+    layout: ListFormat,
+) -> Result<Finished, Failure> {
     let mut pages = client.log(node, within);
     // The first page is fetched before anything is printed, so that most errors appear alone.
     let mut page = pages.next_with_extras().await?;

@@ -51,7 +51,7 @@ is safe; 130 interrupted.";
 /// Lists the nodes of the bank, adds or removes a node, names the voters, and readmits a node that has lost its store.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES, args_conflicts_with_subcommands = true)]
-pub(in crate::cli) struct Members {
+pub(in crate::cli) struct MembersArgs {
     #[command(subcommand)]
     change: Option<MembersCommand>,
     #[command(flatten)]
@@ -215,7 +215,7 @@ struct Replace {
     nodes: NodesArgs,
 }
 
-impl Members {
+impl MembersArgs {
     pub(super) fn is_read_only(&self) -> bool {
         matches!(self.change, None | Some(MembersCommand::Lost(_)))
     }

@@ -91,12 +91,12 @@ pub(super) enum BankCommand {
     Log(log::ShowLog),
     Chain(chain::ShowChain),
     Follow(follow::Follow),
-    Settle(settle::Settle),
-    Drain(drain::Drain),
+    Settle(settle::SettleCommand),
+    Drain(drain::DrainCommand),
     Upgrade(upgrade::Upgrade),
     Unit(unit::NameUnit),
     Supply(supply::MakeMoney),
-    Members(members::Members),
+    Members(members::MembersArgs),
     Invite(invite::Invite),
     Status(status::ShowStatus),
     Run(run::RunFile),
@@ -179,7 +179,7 @@ impl BankCommand {
 
 /// Verifies an exported chain. Returns a message for the user if it is damaged or incomplete.
 pub(super) fn check_export(input: impl BufRead) -> Result<(), String> {
-    archive::Archive::read("the file", input).map(drop).map_err(|failure| failure.message)
+    archive::VerifiedArchive::read("the file", input).map(drop).map_err(|failure| failure.message)
 }
 
 /// Addresses of the bank, and the identity to show there.

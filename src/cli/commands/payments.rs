@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::Value;
 
 use super::balance::warn_of_unknown;
-use super::listing::{Limit, ListPage, PagedList, RowForm, UnsettledArgs};
+use super::listing::{ListLimit, ListPage, PagedList, RowForm, UnsettledArgs};
 use super::sending::{TypedAmount, parse_amount};
 use super::transfer::parse_text;
 use super::{DeadlineArgs, NodesArgs};
@@ -72,7 +72,7 @@ pub(in crate::cli) struct ListPayments {
     #[arg(long, value_name = "POSITION")]
     before: Option<PaymentCursor>,
     #[command(flatten)]
-    limit: Limit,
+    limit: ListLimit,
     #[command(flatten)]
     unsettled: UnsettledArgs,
     #[command(flatten)]

@@ -20,7 +20,7 @@ pub(in crate::cli) use self::file::RestoredFile;
 pub(in crate::cli) use self::progress::ChainProgress;
 use self::sites::SiteReturn;
 use super::again::{hold_command, repay_command};
-use super::archive::Archive;
+use super::archive::VerifiedArchive;
 use crate::cli::check::audits;
 use crate::cli::files::genesis_file::beginning;
 use crate::cli::signals::unless_interrupted;
@@ -129,7 +129,7 @@ impl Restore {
                 sources.extend(audits(address)?.into_iter().map(|audit| RestoreSource::of_store(name, audit)));
             } else {
                 let file = File::open(name).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
-                let Archive { genesis, replay, .. } = Archive::read(name, BufReader::new(file))?;
+                let VerifiedArchive { genesis, replay, .. } = VerifiedArchive::read(name, BufReader::new(file))?;
                 let (hashes, bank) = (replay.hashes().to_vec(), replay.bank().clone());
                 sources.push(RestoreSource { name: name.clone(), genesis, hashes, bank, log: None });
             }

@@ -21,7 +21,7 @@ const NOTES: &str = "Exit status: 0 settled, 2 wrong use, 3 no node could do it 
 /// The unsettled logs of all nodes that can be reached become one block. If everything is settled, no block is created.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
-pub(in crate::cli) struct Settle {
+pub(in crate::cli) struct SettleCommand {
     /// The node that starts the settlement [default: the first that can].
     node: Option<NodeId>,
     #[command(flatten)]
@@ -30,7 +30,7 @@ pub(in crate::cli) struct Settle {
     nodes: NodesArgs,
 }
 
-impl Settle {
+impl SettleCommand {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         ask(&self.nodes.client()?, self.node, self.deadline.deadline).await
     }

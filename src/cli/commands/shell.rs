@@ -8,7 +8,7 @@ use clap::Args;
 use tokio::sync::Notify;
 
 use super::chain::BlocksToPrint;
-use super::listing::Layout;
+use super::listing::ListFormat;
 use super::sending::{Typed, nothing_sent};
 use super::{DeadlineArgs, NodesArgs, balance, log, open, outcome, settle, status, transfer, verify};
 use crate::cli::demo;
@@ -68,7 +68,7 @@ pub(in crate::cli) async fn converse(
     runs_without_input: bool,
 ) -> Result<u8, Failure> {
     let names = KnownNames::default();
-    let layout = if output == Output::Json { Layout::JsonLine } else { Layout::Text };
+    let layout = if output == Output::Json { ListFormat::JsonLine } else { ListFormat::Text };
     let grammar = if demo.is_some() { Grammar::Cluster } else { Grammar::Bank };
     let session = Session { program: "paxbank", grammar, output, names: names.clone(), arguments };
     let typed = if session.at_terminal() { Typed::Prompt } else { Typed::Script };
@@ -82,7 +82,7 @@ struct BankExecutor {
     client: Client,
     within: Duration,
     typed: Typed,
-    layout: Layout,
+    layout: ListFormat,
     names: KnownNames,
     learning: Arc<AtomicBool>,
     /// Control of the demo's nodes. `None` for the nodes of other processes.

@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::listing::{Layout, Listing, UnsettledArgs, report_gaps};
+use super::listing::{ListFormat, Listing, UnsettledArgs, report_gaps};
 use super::{DeadlineArgs, NodesArgs, hold};
 use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{Moment, PeriodArgs, Zone};
@@ -94,7 +94,7 @@ impl ShowStatement {
             );
             balance = balance.before(&entry);
         }
-        if let (Some(from), Layout::Text) = (&self.period.from, Layout::from(output)) {
+        if let (Some(from), ListFormat::Text) = (&self.period.from, ListFormat::from(output)) {
             let details = Details::new("", "opening balance", None).ok();
             let opening =
                 StatementEntry { time_ms: Some(self.period.zone.of(from).0), details, ..StatementEntry::new(0) };
@@ -122,7 +122,7 @@ impl ShowStatement {
         &self,
         FromNode { node, told }: &FromNode<StatementPage>,
         holds: &[Hold],
-        layout: Layout,
+        layout: ListFormat,
         csv: Option<Dialect>,
     ) -> Listing {
         let (height, settled) = (told.height, told.settled.unwrap_or_default());
@@ -140,7 +140,7 @@ impl ShowStatement {
         head.extend(json::UnitJson::further_of(self.account).map(|unit| ("unit", json!(unit))));
         head.extend(report_gaps(layout, (*node, told.gaps.as_ref()), Some(self.unsettled)));
         let mut listing = Listing::begin(layout, &head, "entries");
-        if layout == Layout::Text {
+        if layout == ListFormat::Text {
             let end = self.period.to.as_ref().map_or(String::new(), |to| format!(" at the end of {}", to.text));
             let held: String = holds.iter().map(|hold| format!("\n{}", hold::line(hold, &self.period.zone))).collect();
             let heading = format!(

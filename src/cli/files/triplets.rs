@@ -7,7 +7,7 @@ mod rows;
 use std::io::Read;
 
 use self::columns::LAYOUT;
-use self::rows::Table;
+use self::rows::EarlierRows;
 use crate::cli::files::table::{
     Cell, ColumnUses, ProvenMark, RoundNumber, RowReader, RowText, Separator, TableOptions, cells, heading,
     split_number, without_margins,
@@ -95,7 +95,7 @@ pub struct Line {
 #[derive(Debug)]
 pub struct Reader<R> {
     rows: RowReader<R>,
-    table: Table,
+    table: EarlierRows,
     /// Number of transfers that were read.
     count: u64,
     is_over: bool,
@@ -142,7 +142,7 @@ impl<R: Read> Reader<R> {
     }
 
     pub(crate) fn with_options(input: R, options: TableOptions) -> Self {
-        Self { rows: RowReader::new(input), table: Table::new(options), count: 0, is_over: false }
+        Self { rows: RowReader::new(input), table: EarlierRows::new(options), count: 0, is_over: false }
     }
 
     /// Reads up to the end or the first invalid line, and returns the decimal marks of the tables.

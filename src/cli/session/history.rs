@@ -15,12 +15,12 @@ pub(super) const HISTORY_MAX: usize = 1_000;
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Lines from earlier sessions, and the file for new ones.
-pub(super) struct History {
+pub(super) struct PromptHistory {
     file: Option<PathBuf>,
     lines: Vec<String>,
 }
 
-impl History {
+impl PromptHistory {
     /// Opens the history of a program.
     pub(super) fn of(program: &str) -> Self {
         let directory = state_directory(std::env::var_os("XDG_STATE_HOME"), std::env::var_os("HOME"));
@@ -133,15 +133,15 @@ mod tests {
     fn a_later_session_has_the_newest_lines_of_earlier_ones() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("paxbank").join("history");
-        let mut first = History::in_file(Some(file.clone()));
+        let mut first = PromptHistory::in_file(Some(file.clone()));
         for line in ["status", " balance A \n", "balance A", "", "status"] {
             first.add(line);
         }
-        assert_eq!(History::in_file(Some(file.clone())).lines(), ["status", "balance A", "status"]);
+        assert_eq!(PromptHistory::in_file(Some(file.clone())).lines(), ["status", "balance A", "status"]);
         for n in 0..2 * HISTORY_MAX {
             first.add(&format!("chain {n}"));
         }
-        let second = History::in_file(Some(file.clone()));
+        let second = PromptHistory::in_file(Some(file.clone()));
         assert_eq!((second.lines().len(), second.lines().last().unwrap().as_str()), (HISTORY_MAX, "chain 1999"));
         assert_eq!(std::fs::read_to_string(&file).unwrap().lines().count(), HISTORY_MAX, "it was shortened");
         #[cfg(unix)]
@@ -149,7 +149,7 @@ mod tests {
             use std::os::unix::fs::PermissionsExt as _;
             assert_eq!(std::fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
         }
-        let mut nowhere = History::in_file(Some("/dev/null/history".into()));
+        let mut nowhere = PromptHistory::in_file(Some("/dev/null/history".into()));
         nowhere.add("status");
         assert_eq!(nowhere.lines(), ["status"], "where it cannot be written, the session goes on");
     }

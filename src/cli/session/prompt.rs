@@ -9,7 +9,7 @@ use rustyline::validate::Validator;
 use rustyline::{CompletionType, Config, Context, Editor};
 
 use super::KnownNames;
-use super::history::{HISTORY_MAX, History};
+use super::history::{HISTORY_MAX, PromptHistory};
 use super::lines::ReadLine;
 use crate::cli::shell::{Grammar, complete};
 
@@ -17,12 +17,12 @@ use crate::cli::shell::{Grammar, complete};
 pub(super) struct Prompt {
     text: String,
     editor: Result<Editor<Help, MemHistory>, String>,
-    history: History,
+    history: PromptHistory,
 }
 
 impl Prompt {
     pub(super) fn new(program: &str, grammar: Grammar, names: KnownNames) -> Self {
-        let history = History::of(program);
+        let history = PromptHistory::of(program);
         let editor = editor(&history, Help { grammar, names }).map_err(|error| error.to_string());
         Self { text: format!("{program}> "), editor, history }
     }
@@ -45,7 +45,7 @@ impl Prompt {
     }
 }
 
-fn editor(history: &History, help: Help) -> rustyline::Result<Editor<Help, MemHistory>> {
+fn editor(history: &PromptHistory, help: Help) -> rustyline::Result<Editor<Help, MemHistory>> {
     let config = Config::builder()
         .completion_type(CompletionType::List)
         .max_history_size(HISTORY_MAX)?

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::status::{STATUS_WITHIN, StatusReport};
 use crate::client::error::{ClientError, NodeError};
 use crate::client::reading::reads::{FromNode, MoreAnswers, Retry};
-use crate::client::sites::survey::Need;
+use crate::client::sites::survey::Ability;
 use crate::client::{Client, millis, moment_after};
 use crate::ledger::home::HORIZON_AHEAD;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
@@ -37,7 +37,7 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const NO_ROOM: &str = "the chain has no room for that yet";
 
 /// Progress of [`Client::add`].
-enum Addition {
+enum AdditionProgress {
     /// The node belongs to the bank from this height on.
     Done(Height),
     /// The bank was asked to add the node.
@@ -97,12 +97,12 @@ impl Client {
             let seen = async { self.member_seen_by_peer(node, &self.direct_status().await?, left()).await };
             match seen.await {
                 Ok((contact, member)) => match self.try_to_add(node, (contact, member), until).await? {
-                    Addition::Done(height) => {
+                    AdditionProgress::Done(height) => {
                         self.wait_until_serving(node, height, until).await?;
                         return Ok(FromNode { node: contact, told: height });
                     }
-                    Addition::Waits(error) => waits_for = Some(error),
-                    Addition::Asked => continue,
+                    AdditionProgress::Waits(error) => waits_for = Some(error),
+                    AdditionProgress::Asked => continue,
                 },
                 // The nodes restart while a node is added.
                 Err(error) => waits_for = waits_for.or(Some(error)),
@@ -120,8 +120,8 @@ impl Client {
         node: NodeId,
         (contact, member): (NodeId, Option<MemberStatus>),
         until: Instant,
-    ) -> Result<Addition, ClientError> {
-        let waits = |text| Ok(Addition::Waits(failed(contact, FailureCode::NotReady, text)));
+    ) -> Result<AdditionProgress, ClientError> {
+        let waits = |text| Ok(AdditionProgress::Waits(failed(contact, FailureCode::NotReady, text)));
         // The contact has not seen the node. The change is sent anyway, so that a client without the right fails now.
         let Some(MemberStatus { heir, joined, outside, peer, .. }) = member else {
             self.check_objections(contact, CallBody::Add { node, store: NO_STORE, within_ms: 0 }).await?;
@@ -139,7 +139,7 @@ impl Client {
             _ if heir.is_some() => Err(failed(contact, FailureCode::BadCall, name_is_used_up(node))),
             // The node has been added, by this call or an earlier one. It only remains to wait until it is connected.
             PeerStatus { newcomer: None, away_ms, .. } if joined > Height(0) => match away_ms {
-                None => Ok(Addition::Done(joined)),
+                None => Ok(AdditionProgress::Done(joined)),
                 Some(_) => {
                     waits(format!("{node} has been a member since block {joined}, but is not reachable; start it"))
                 }
@@ -152,13 +152,13 @@ impl Client {
                     // All nodes restart then, and the next poll shows the result.
                     _ => {
                         sleep_until(until.min(Instant::now() + POLL_INTERVAL)).await;
-                        Ok(Addition::Asked)
+                        Ok(AdditionProgress::Asked)
                     }
                 }
             }
             // The node is a member, and shows no other store than its known one. It may just have been added, and the
             // contact's link has not caught up, so poll again.
-            PeerStatus { newcomer, store, .. } if newcomer == store => Ok(Addition::Waits(exists())),
+            PeerStatus { newcomer, store, .. } if newcomer == store => Ok(AdditionProgress::Waits(exists())),
             // The name is taken: by a founder of the bank, or by a member that now shows another store.
             _ => Err(exists()),
         }
@@ -212,7 +212,7 @@ impl Client {
         within: Duration,
     ) -> Result<(NodeId, Option<MemberStatus>), ClientError> {
         let survey = self.survey_of(report.nodes.values().flatten().map(|status| status.node)).await;
-        let ready = |status: &&Status| status.node != node && survey.can_decide(status.node, Need::Log);
+        let ready = |status: &&Status| status.node != node && survey.can_decide(status.node, Ability::Log);
         // A new site connects to the voters, and may not know the other sites.
         let others = report.nodes.values().flatten().filter(ready);
         // A node that has a link with this one refuses to treat it as lost.

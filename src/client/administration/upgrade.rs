@@ -12,7 +12,7 @@ use crate::client::connections::directory::unknown_node;
 use crate::client::connections::greeting::greeting;
 use crate::client::error::{ClientError, NodeError};
 use crate::client::reading::reads::{FromNode, Missed, MoreAnswers, Retry, too_old};
-use crate::client::sites::survey::Need;
+use crate::client::sites::survey::Ability;
 use crate::client::{Client, millis, moment_after};
 use crate::ledger::LEVEL_NEWEST;
 use crate::ledger::level::program_for;
@@ -100,7 +100,7 @@ impl Client {
         let report = self.status().await?;
         let survey = self.survey_all(Duration::MAX).await;
         let is_serving =
-            |status: &&Status| survey.can_decide(status.node, Need::Log) && !without.contains(&status.node);
+            |status: &&Status| survey.can_decide(status.node, Ability::Log) && !without.contains(&status.node);
         let mut serving: Vec<_> = report.nodes.values().flatten().filter(is_serving).collect();
         serving.sort_by_key(|status| status.is_site(status.node));
         serving.sort_by_key(|status| status.levels.as_ref().and_then(|levels| levels.read.get(&status.node).copied()));

@@ -57,10 +57,10 @@ pub(in crate::client) type Answered = Result<ReplyBody, Arc<NodeError>>;
 /// The waiting calls of one connection. Callers add them, and the reader task completes them.
 pub(in crate::client) struct Calls {
     node: NodeId,
-    table: Mutex<Table>,
+    table: Mutex<CallTable>,
 }
 
-struct Table {
+struct CallTable {
     /// The last assigned tag. Calls never have the tag 0, with which nodes answer calls that they could not read.
     tag: u64,
     waiting: BTreeMap<u64, Waiting>,
@@ -112,7 +112,7 @@ impl Drop for Tag<'_> {
 
 impl Calls {
     pub(in crate::client) fn new(node: NodeId) -> Self {
-        let table = Table {
+        let table = CallTable {
             tag: 0,
             waiting: BTreeMap::new(),
             broken: None,

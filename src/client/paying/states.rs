@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::transfers::AccountRequest;
 use crate::client::reading::reads::{Missed, MoreAnswers, Retry, is_impossible_part};
 use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
-use crate::client::sites::survey::Need;
+use crate::client::sites::survey::Ability;
 use crate::client::{Client, ClientError, NodeError, Outcome, Payer, Receipt, millis, moment_after};
 use crate::ledger::{AccountState, Action, Approval, Cause, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
@@ -179,7 +179,7 @@ impl Client {
     /// Asks all sites to reopen their parts. Sites other than the home refuse that unless they have frozen theirs.
     async fn reopen(&self, account: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
         let survey = self.survey_all(change.time_left()).await;
-        let ask = async |part: AccountId| match survey.can_decide(part.home(), Need::Log) {
+        let ask = async |part: AccountId| match survey.can_decide(part.home(), Ability::Log) {
             true if part != account && self.is_other_account(part, change.skip_at()).await => None,
             true => Some((part, Some(self.send_state(part, change).await))),
             false => Some((part, None)),

@@ -12,7 +12,7 @@ use crate::client::error::{ClientError, NodeError};
 use crate::client::{Client, millis, moment_after};
 use crate::ledger::Genesis;
 use crate::types::{AccountId, Height, NodeId, UnitTable};
-use crate::wire::calls::Route;
+use crate::wire::calls::CallHandler;
 use crate::wire::client::{Balance, CallBody, Failure, FailureCode, ReadLevel, ReplyBody};
 
 /// An answer, and the node that it came from.
@@ -346,7 +346,7 @@ impl Client {
             // The deadline may have left no time for the last attempt. Other calls than lookups may still take effect.
             let is_cut_short = matches!(*error, NodeError::Silent { .. })
                 && Instant::now() >= until
-                && matches!(ask(Duration::ZERO).row().route, Route::Lookup);
+                && matches!(ask(Duration::ZERO).row().route, CallHandler::Lookup);
             // A reachable node's error explains more than an unreachable node's.
             let last = match (ClientError::of(error), previous.take()) {
                 (ClientError::NoNode(_), Some(late @ ClientError::Late(_))) => late,

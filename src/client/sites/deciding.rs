@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::survey::{Need, Survey};
+use super::survey::{Ability, Survey};
 use crate::client::paying::cancelling::is_same_request;
 use crate::client::{Client, ClientError, Outcome, Receipt, moment_after};
 use crate::ledger::{Action, Found, Verdict};
@@ -91,7 +91,7 @@ impl SiteRequest {
     /// Returns true if this request leaves the site of `part`, although that has its id. A site that cannot write may
     /// have a freeze only in its memory, while the other sites go on paying.
     fn avoids(&self, part: AccountId, survey: &Survey) -> bool {
-        self.kind == SiteRequestKind::Freeze && !survey.can_decide(part.home(), Need::Log)
+        self.kind == SiteRequestKind::Freeze && !survey.can_decide(part.home(), Ability::Log)
     }
 
     /// Returns the outcome of this request if its id has this settled approval.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::deciding::{Route, SiteRequest, SiteRequestKind, has_mark};
-use super::survey::{Need, Survey};
+use super::survey::{Ability, Survey};
 use crate::client::{Client, ClientError, Payer};
 use crate::types::{AccountId, TransferId};
 use crate::wire::client::{CallBody, Known, ReplyBody};
@@ -52,15 +52,15 @@ impl Client {
             return Route::ended(Err(survey.error(home)));
         }
         // A home that rejects this client decides the payments of others.
-        if survey.can_decide(home, Need::Money)
+        if survey.can_decide(home, Ability::Money)
             || survey.is_out_of_reach(home)
-            || survey.can_decide(home, Need::Log) && !self.has_remote_parts(account, survey, patience).await
+            || survey.can_decide(home, Ability::Log) && !self.has_remote_parts(account, survey, patience).await
             || !self.suspects(request, survey, patience).await.is_empty()
         {
             return Route::To(account);
         }
         let mut remote_parts = self.parts_elsewhere(account).into_iter();
-        Route::To(match remote_parts.find(|remote_part| survey.can_stand_in(*remote_part, Need::Money)) {
+        Route::To(match remote_parts.find(|remote_part| survey.can_stand_in(*remote_part, Ability::Money)) {
             Some(remote_part) if remote_part == named => remote_part,
             Some(remote_part) => match self.settled_at(remote_part.home(), account, Instant::now() + patience).await {
                 Ok(_) => remote_part,
@@ -135,9 +135,11 @@ impl Client {
     /// Returns the part at the first site that can decide: the home, then the others by name. A silent site that may
     /// have the id does not stop a freeze, because a stolen card must not pay.
     async fn part_to_freeze(&self, account: AccountId, survey: &Survey, patience: Duration) -> AccountId {
-        let stand_in =
-            self.parts_elsewhere(account).into_iter().find(|remote_part| survey.can_stand_in(*remote_part, Need::Log));
-        match stand_in.filter(|_| !survey.can_decide(account.home(), Need::Log)) {
+        let stand_in = self
+            .parts_elsewhere(account)
+            .into_iter()
+            .find(|remote_part| survey.can_stand_in(*remote_part, Ability::Log));
+        match stand_in.filter(|_| !survey.can_decide(account.home(), Ability::Log)) {
             Some(remote_part) if !self.is_other_account(remote_part, Instant::now() + patience).await => remote_part,
             _ => account,
         }

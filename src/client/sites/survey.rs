@@ -37,7 +37,7 @@ const TRACED_MAX: usize = 16;
 
 /// The ability that a request needs of its site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::client) enum Need {
+pub(in crate::client) enum Ability {
     /// The site writes to its log.
     Log,
     /// The site also gets money from other sites.
@@ -92,24 +92,24 @@ pub(in crate::client) struct Survey {
 
 impl Survey {
     /// Returns true if a site can decide a new request now: it responds, has caught up, and can write.
-    pub(in crate::client) fn can_decide(&self, site: NodeId, need: Need) -> bool {
+    pub(in crate::client) fn can_decide(&self, site: NodeId, need: Ability) -> bool {
         match self.reports.get(&site).map(|report| report.condition) {
             Some(Condition::Ready) => true,
-            Some(Condition::Drained) => need == Need::Log,
+            Some(Condition::Drained) => need == Ability::Log,
             Some(Condition::Starting | Condition::CannotWrite | Condition::Stopped) | None => false,
         }
     }
 
     /// Returns true if the site of a remote part can decide now, and its program can do that in place of the account's
     /// home.
-    pub(super) fn can_stand_in(&self, remote_part: AccountId, need: Need) -> bool {
+    pub(super) fn can_stand_in(&self, remote_part: AccountId, need: Ability) -> bool {
         let version = if remote_part.is_extended() { READS_EXTENDED } else { STANDS_IN };
         self.can_decide(remote_part.home(), need) && self.reports[&remote_part.home()].version >= version
     }
 
     /// Returns the sites that can decide now, by name. Only these answer all reads: the others wait for their stores.
     pub(super) fn able_sites(&self) -> impl Iterator<Item = NodeId> {
-        self.reports.keys().copied().filter(|site| self.can_decide(*site, Need::Log))
+        self.reports.keys().copied().filter(|site| self.can_decide(*site, Ability::Log))
     }
 
     /// Returns true if a retry would not reach the site either: the bank lacks it, or it rejects this client.

@@ -27,7 +27,7 @@ pub(super) fn describe(error: &serde_json::Error, text: &[u8]) -> String {
 }
 
 /// A step into a JSON value.
-enum Step {
+enum PathStep {
     Item(usize),
     /// A field of an object, or `None` between two fields.
     Field(Option<String>),
@@ -45,19 +45,19 @@ fn path_at_end(text: &[u8]) -> String {
                 }
             }
             _ if is_in_string => string.push(byte),
-            (b'[', _) => steps.push(Step::Item(0)),
-            (b'{', _) => steps.push(Step::Field(None)),
+            (b'[', _) => steps.push(PathStep::Item(0)),
+            (b'{', _) => steps.push(PathStep::Field(None)),
             (b']' | b'}', _) => _ = steps.pop(),
-            (b':', Some(Step::Field(name))) => *name = Some(String::from_utf8_lossy(&string).into_owned()),
-            (b',', Some(Step::Field(name))) => *name = None,
-            (b',', Some(Step::Item(index))) => *index += 1,
+            (b':', Some(PathStep::Field(name))) => *name = Some(String::from_utf8_lossy(&string).into_owned()),
+            (b',', Some(PathStep::Field(name))) => *name = None,
+            (b',', Some(PathStep::Item(index))) => *index += 1,
             _ => {}
         }
         is_escaped = byte == b'\\' && !is_escaped;
     }
     let text_of = |step| match step {
-        Step::Item(index) => Some(format!("[{index}]")),
-        Step::Field(name) => name.map(|name| format!(".{name}")),
+        PathStep::Item(index) => Some(format!("[{index}]")),
+        PathStep::Field(name) => name.map(|name| format!(".{name}")),
     };
     steps.into_iter().filter_map(text_of).collect::<String>().trim_start_matches('.').to_owned()
 }

@@ -2,27 +2,27 @@
 
 use actix_web::http::StatusCode;
 
-use super::{Source, Subject, of_another_bank};
+use super::{Source, StreamSubject, of_another_bank};
 use crate::http::answer::Problem;
 use crate::http::feed::READ_TIMEOUT;
-use crate::http::place::Mark;
+use crate::http::place::BankMark;
 use crate::types::{AccountId, Height};
 use crate::wire::client::StatementQuery;
 
 impl Source {
     /// Returns the number of the event at a position, if this bank has the same events up to it.
-    pub(super) async fn number_at(&self, position: u64, of: Subject) -> Result<u64, Problem> {
+    pub(super) async fn number_at(&self, position: u64, of: StreamSubject) -> Result<u64, Problem> {
         let streams = &self.server_state.streams;
         if let Some(number) = streams.mark.number(position) {
             return Ok(number);
         }
         let monitor = (streams.monitor)();
         let earlier = monitor.earlier().ok_or_else(catching_up)?;
-        let found = earlier.iter().find_map(|fork| Some((fork.height, Mark::of(fork.cluster).number(position)?)));
+        let found = earlier.iter().find_map(|fork| Some((fork.height, BankMark::of(fork.cluster).number(position)?)));
         let (fork, number) = found.ok_or_else(|| of_another_bank(position))?;
         let is_kept = match of {
-            Subject::Blocks => number <= fork.0,
-            Subject::Account(account) => self.is_settled_by(account, number, fork).await?,
+            StreamSubject::Blocks => number <= fork.0,
+            StreamSubject::Account(account) => self.is_settled_by(account, number, fork).await?,
         };
         if is_kept {
             return Ok(number);

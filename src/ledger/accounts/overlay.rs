@@ -16,17 +16,17 @@ type Few<V> = std::collections::HashMap<Place, V, foldhash::fast::RandomState>;
 enum Changed<V> {
     Few(Few<V>),
     /// Has room for a value of each account.
-    Many(Row<V>),
+    Many(DenseValues<V>),
 }
 
 /// A value for each position of a table. Bits mark those that are set, because a scan over bits is quick.
 #[derive(Clone, Debug)]
-struct Row<V> {
+struct DenseValues<V> {
     values: Vec<V>,
     is_set: Vec<u64>,
 }
 
-impl<V: Copy + Default> Row<V> {
+impl<V: Copy + Default> DenseValues<V> {
     fn with_len(length: usize) -> Self {
         Self { values: vec![V::default(); length], is_set: vec![0; length.div_ceil(64)] }
     }
@@ -94,7 +94,7 @@ impl<'a, V: Copy + Default> Overlay<'a, V> {
             few.reserve(changes);
             Changed::Few(few)
         } else {
-            Changed::Many(Row::with_len(base.len()))
+            Changed::Many(DenseValues::with_len(base.len()))
         };
         Self { base, changed, added: BTreeMap::new() }
     }

@@ -56,13 +56,13 @@ impl Waiter {
 
 /// A new order whose references and refunds are judged. Only money and the states of accounts can still refuse it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Admitted<'a> {
+pub(super) struct AdmittedOrder<'a> {
     pub(super) legs: Cow<'a, [Leg]>,
     /// The entries of each refund to several payers, by the position of its leg.
     pub(super) refunds: BTreeMap<usize, Vec<Described>>,
 }
 
-impl<'a> Admitted<'a> {
+impl<'a> AdmittedOrder<'a> {
     pub(super) fn new(legs: &'a [Leg]) -> Self {
         Self { legs: legs.into(), refunds: BTreeMap::new() }
     }
@@ -87,8 +87,8 @@ impl<'a> Admitted<'a> {
         self.legs.iter().any(|leg| leg.manner.is_alone)
     }
 
-    pub(super) fn into_owned(self) -> Admitted<'static> {
-        Admitted { legs: self.legs.into_owned().into(), refunds: self.refunds }
+    pub(super) fn into_owned(self) -> AdmittedOrder<'static> {
+        AdmittedOrder { legs: self.legs.into_owned().into(), refunds: self.refunds }
     }
 }
 
@@ -176,7 +176,7 @@ impl Home {
         }
         match self.admit_order(legs) {
             Ok(order) => self.attempt_new(step, order, waiters),
-            Err(attempt) => self.conclude(step, &Admitted::new(legs), waiters, attempt),
+            Err(attempt) => self.conclude(step, &AdmittedOrder::new(legs), waiters, attempt),
         }
     }
 
@@ -229,7 +229,7 @@ impl Home {
 
     /// Judges the deadline, the references and the refunds of a new order. Nothing of that changes while it is pending,
     /// because it reserves them.
-    fn admit_order<'a>(&self, legs: &'a [Leg]) -> Result<Admitted<'a>, Attempt> {
+    fn admit_order<'a>(&self, legs: &'a [Leg]) -> Result<AdmittedOrder<'a>, Attempt> {
         if has_repetition(legs) {
             return Err(Attempt::NotNow(Answer::Conflict));
         }
@@ -238,7 +238,7 @@ impl Home {
         if legs.iter().any(is_late) && payers.any(|payer| self.is_draining_payer(payer)) {
             return Err(Attempt::NotNow(Answer::NotReady));
         }
-        let (mut order, mut own_refunds) = (Admitted::new(legs), Reserved::default());
+        let (mut order, mut own_refunds) = (AdmittedOrder::new(legs), Reserved::default());
         for (position, leg) in legs.iter().enumerate() {
             let refunds = self.admit_leg(leg, &mut own_refunds).map_err(|objection| objection.against(position))?;
             order.refunds.extend(refunds.map(|refunds| (position, refunds)));

@@ -25,7 +25,7 @@ pub(crate) struct View<'a> {
 
 /// Why a node cannot be added, removed or given a new store, or why voters cannot be named.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Objection {
+pub(crate) enum MemberObjection {
     /// The bank has this node already.
     Belongs,
     HasLeft,
@@ -58,63 +58,63 @@ pub(crate) enum Objection {
 }
 
 /// Returns the first objection whose condition is true.
-fn first_objection<const N: usize>(objections: [(bool, Objection); N]) -> Result<(), Objection> {
+fn first_objection<const N: usize>(objections: [(bool, MemberObjection); N]) -> Result<(), MemberObjection> {
     objections.into_iter().find(|(applies, _)| *applies).map_or(Ok(()), |(_, objection)| Err(objection))
 }
 
 impl View<'_> {
     /// Checks whether a node can join with this store.
-    pub(crate) fn may_add(&self, node: NodeId, store: Incarnation) -> Result<(), Objection> {
+    pub(crate) fn may_add(&self, node: NodeId, store: Incarnation) -> Result<(), MemberObjection> {
         first_objection([
-            (self.nodes.contains(&node), Objection::Belongs),
-            (self.members.heirs().contains_key(&node), Objection::HasLeft),
-            (!self.members.has_room(self.nodes.len(), LEVEL_NEWEST), Objection::Full),
-            (self.newcomers.get(&node) != Some(&store), Objection::NotSeen),
+            (self.nodes.contains(&node), MemberObjection::Belongs),
+            (self.members.heirs().contains_key(&node), MemberObjection::HasLeft),
+            (!self.members.has_room(self.nodes.len(), LEVEL_NEWEST), MemberObjection::Full),
+            (self.newcomers.get(&node) != Some(&store), MemberObjection::NotSeen),
         ])
     }
 
     /// Checks whether a node can leave, and `heir` take over its accounts. The node is this one, or one that is off for
     /// good.
-    pub(crate) fn may_remove(&self, node: NodeId, heir: NodeId) -> Result<(), Objection> {
+    pub(crate) fn may_remove(&self, node: NodeId, heir: NodeId) -> Result<(), MemberObjection> {
         let lost = self.lost_majority(node).filter(|_| node != self.me);
         first_objection([
-            (!self.nodes.contains(&node), Objection::Unknown(node)),
-            (!self.nodes.contains(&heir), Objection::Unknown(heir)),
-            (node == heir, Objection::OwnHeir),
-            (self.members.is_last_voter(node), Objection::LastVoter),
-            (self.up.contains(&node), Objection::Runs),
-            (heir != self.me && !self.up.contains(&heir), Objection::HeirAway(heir)),
-            (lost.is_some(), Objection::MajorityLost(lost.unwrap_or_default())),
+            (!self.nodes.contains(&node), MemberObjection::Unknown(node)),
+            (!self.nodes.contains(&heir), MemberObjection::Unknown(heir)),
+            (node == heir, MemberObjection::OwnHeir),
+            (self.members.is_last_voter(node), MemberObjection::LastVoter),
+            (self.up.contains(&node), MemberObjection::Runs),
+            (heir != self.me && !self.up.contains(&heir), MemberObjection::HeirAway(heir)),
+            (lost.is_some(), MemberObjection::MajorityLost(lost.unwrap_or_default())),
         ])
     }
 
     /// Checks whether a node can continue with this new store.
-    pub(crate) fn may_replace(&self, node: NodeId, store: Incarnation) -> Result<(), Objection> {
+    pub(crate) fn may_replace(&self, node: NodeId, store: Incarnation) -> Result<(), MemberObjection> {
         let lost = self.lost_majority(node);
         first_objection([
-            (self.members.heirs().contains_key(&node), Objection::HasLeft),
-            (node == self.me || !self.nodes.contains(&node), Objection::NoPeer),
-            (self.up.contains(&node), Objection::HasItsStore),
-            (self.members.nodes().values().any(|member| member.before.contains(&store)), Objection::OldStore),
-            (self.newcomers.get(&node) != Some(&store), Objection::NoNewStore),
-            (lost.is_some(), Objection::MajorityLost(lost.unwrap_or_default())),
+            (self.members.heirs().contains_key(&node), MemberObjection::HasLeft),
+            (node == self.me || !self.nodes.contains(&node), MemberObjection::NoPeer),
+            (self.up.contains(&node), MemberObjection::HasItsStore),
+            (self.members.nodes().values().any(|member| member.before.contains(&store)), MemberObjection::OldStore),
+            (self.newcomers.get(&node) != Some(&store), MemberObjection::NoNewStore),
+            (lost.is_some(), MemberObjection::MajorityLost(lost.unwrap_or_default())),
         ])
     }
 
     /// Checks whether these nodes can become the voters.
-    pub(crate) fn may_elect(&self, election: &Election) -> Result<(), Objection> {
+    pub(crate) fn may_elect(&self, election: &Election) -> Result<(), MemberObjection> {
         let voters = &election.voters;
         if let Some(stranger) = voters.difference(&self.nodes).next() {
-            return Err(Objection::Unknown(*stranger));
+            return Err(MemberObjection::Unknown(*stranger));
         }
         if let Some(shop) = voters.intersection(&self.dialling_out).next() {
-            return Err(Objection::DialsOut(*shop));
+            return Err(MemberObjection::DialsOut(*shop));
         }
         let (present, away): (Vec<NodeId>, Vec<NodeId>) =
             voters.iter().partition(|voter| **voter == self.me || self.up.contains(*voter));
         first_objection([
-            (!Election::is_valid_count(voters.len()), Objection::VoterCount(voters.len())),
-            (!election.has_majority_among(&present), Objection::VotersAway(away)),
+            (!Election::is_valid_count(voters.len()), MemberObjection::VoterCount(voters.len())),
+            (!election.has_majority_among(&present), MemberObjection::VotersAway(away)),
         ])
     }
 
@@ -158,12 +158,12 @@ mod tests {
     fn a_node_can_join_if_it_has_connected_and_the_bank_is_not_full() {
         let add = |name: &'static str| move |view: &View<'_>| view.may_add(node(name), Incarnation(9));
         assert_eq!(ask_view("A B C", "B C", "D E", add("D")), Ok(()));
-        assert_eq!(ask_view("A B C", "B C", "D E", add("C")), Err(Objection::Belongs));
-        assert_eq!(ask_view("A B C", "B C", "D E", add("E")), Err(Objection::HasLeft));
-        assert_eq!(ask_view("A B C", "B C", "E", add("D")), Err(Objection::NotSeen));
+        assert_eq!(ask_view("A B C", "B C", "D E", add("C")), Err(MemberObjection::Belongs));
+        assert_eq!(ask_view("A B C", "B C", "D E", add("E")), Err(MemberObjection::HasLeft));
+        assert_eq!(ask_view("A B C", "B C", "E", add("D")), Err(MemberObjection::NotSeen));
         let other_store = |view: &View<'_>| view.may_add(node("D"), Incarnation(8));
-        assert_eq!(ask_view("A B C", "B C", "D", other_store), Err(Objection::NotSeen));
-        assert_eq!(ask_view("A B C F G H I J K L M N O P Q", "B C", "D", add("D")), Err(Objection::Full));
+        assert_eq!(ask_view("A B C", "B C", "D", other_store), Err(MemberObjection::NotSeen));
+        assert_eq!(ask_view("A B C F G H I J K L M N O P Q", "B C", "D", add("D")), Err(MemberObjection::Full));
     }
 
     #[test]
@@ -172,12 +172,12 @@ mod tests {
             |name: &'static str, heir: &'static str| move |view: &View<'_>| view.may_remove(node(name), node(heir));
         assert_eq!(ask_view("A B C", "B", "", remove("A", "B")), Ok(()));
         assert_eq!(ask_view("A B C", "B", "", remove("C", "A")), Ok(()));
-        assert_eq!(ask_view("A B C", "B", "", remove("D", "A")), Err(Objection::Unknown(node("D"))));
-        assert_eq!(ask_view("A B C", "B", "", remove("C", "D")), Err(Objection::Unknown(node("D"))));
-        assert_eq!(ask_view("A B C", "B", "", remove("C", "C")), Err(Objection::OwnHeir));
-        assert_eq!(ask_view("A B C", "B", "", remove("B", "A")), Err(Objection::Runs));
-        assert_eq!(ask_view("A B C", "B", "", remove("A", "C")), Err(Objection::HeirAway(node("C"))));
-        assert_eq!(ask_view("A B", "", "", remove("B", "A")), Err(Objection::MajorityLost(vec![node("B")])));
+        assert_eq!(ask_view("A B C", "B", "", remove("D", "A")), Err(MemberObjection::Unknown(node("D"))));
+        assert_eq!(ask_view("A B C", "B", "", remove("C", "D")), Err(MemberObjection::Unknown(node("D"))));
+        assert_eq!(ask_view("A B C", "B", "", remove("C", "C")), Err(MemberObjection::OwnHeir));
+        assert_eq!(ask_view("A B C", "B", "", remove("B", "A")), Err(MemberObjection::Runs));
+        assert_eq!(ask_view("A B C", "B", "", remove("A", "C")), Err(MemberObjection::HeirAway(node("C"))));
+        assert_eq!(ask_view("A B", "", "", remove("B", "A")), Err(MemberObjection::MajorityLost(vec![node("B")])));
         assert_eq!(ask_view("A B", "B", "", remove("A", "B")), Ok(()), "its own disk is there");
     }
 
@@ -185,12 +185,12 @@ mod tests {
     fn a_lost_store_is_replaced_by_a_new_one_while_a_majority_has_its_own() {
         let replace = |name: &'static str| move |view: &View<'_>| view.may_replace(node(name), Incarnation(9));
         assert_eq!(ask_view("A B C", "B", "C", replace("C")), Ok(()));
-        assert_eq!(ask_view("A B C", "B", "C", replace("A")), Err(Objection::NoPeer));
-        assert_eq!(ask_view("A B C", "B", "D", replace("D")), Err(Objection::NoPeer));
-        assert_eq!(ask_view("A B C", "B", "E", replace("E")), Err(Objection::HasLeft));
-        assert_eq!(ask_view("A B C", "B", "C", replace("B")), Err(Objection::HasItsStore));
-        assert_eq!(ask_view("A B C", "B", "", replace("C")), Err(Objection::NoNewStore));
-        let lost = Objection::MajorityLost(vec![node("B"), node("C")]);
+        assert_eq!(ask_view("A B C", "B", "C", replace("A")), Err(MemberObjection::NoPeer));
+        assert_eq!(ask_view("A B C", "B", "D", replace("D")), Err(MemberObjection::NoPeer));
+        assert_eq!(ask_view("A B C", "B", "E", replace("E")), Err(MemberObjection::HasLeft));
+        assert_eq!(ask_view("A B C", "B", "C", replace("B")), Err(MemberObjection::HasItsStore));
+        assert_eq!(ask_view("A B C", "B", "", replace("C")), Err(MemberObjection::NoNewStore));
+        let lost = MemberObjection::MajorityLost(vec![node("B"), node("C")]);
         assert_eq!(ask_view("A B C", "", "B C", replace("C")), Err(lost));
     }
 }

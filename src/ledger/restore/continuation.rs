@@ -43,7 +43,7 @@ pub(crate) struct LastEntry {
 
 /// The end of a surviving log that the restored bank lacks.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct LeftOut {
+pub(crate) struct LostLogEnd {
     pub(crate) entries: Vec<Entry>,
     pub(crate) reason: LeftOutReason,
 }
@@ -72,7 +72,7 @@ pub(crate) struct Ending {
     pub(crate) last_entries: BTreeMap<NodeId, LastEntry>,
     /// The height of the newest store of each node that has one.
     pub(crate) stores: BTreeMap<NodeId, Height>,
-    pub(crate) left_out: BTreeMap<NodeId, LeftOut>,
+    pub(crate) left_out: BTreeMap<NodeId, LostLogEnd>,
 }
 
 impl Continuation {
@@ -156,7 +156,7 @@ impl Continuation {
         &mut self,
         logs: &BTreeMap<NodeId, ComparedLog>,
         blocks: &mut Vec<Arc<Block>>,
-    ) -> BTreeMap<NodeId, LeftOut> {
+    ) -> BTreeMap<NodeId, LostLogEnd> {
         let agreeing = logs.iter().filter(|(_, compared)| compared.contradiction.is_none());
         let candidates = agreeing.map(|(node, compared)| (*node, Arc::new(compared.log.candidate()))).collect();
         let rejected = loop {
@@ -174,7 +174,7 @@ impl Continuation {
                 (None, None) => return None,
             };
             let entries = log.entries.iter().filter(|entry| entry.seq >= first).copied().collect();
-            Some((*node, LeftOut { entries, reason }))
+            Some((*node, LostLogEnd { entries, reason }))
         };
         logs.iter().filter_map(rest).collect()
     }

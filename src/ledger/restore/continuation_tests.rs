@@ -63,7 +63,7 @@ fn b1_a_log_waits_for_other_logs_and_ends_before_an_entry_or_a_group_that_fails(
     let logs = vec![log("A", &[pay("A", "C", 150)]), a, log("B", &[pay("B", "A", 60)])];
     let ending = end(Continuation::new(&genesis(), logs), &[]);
     assert_eq!((ending.logged, balances(&ending.bank)), (2, vec![10, 40, 250]));
-    let LeftOut { entries, reason } = &ending.left_out[&node("A")];
+    let LostLogEnd { entries, reason } = &ending.left_out[&node("A")];
     assert_eq!((entries.len(), *reason), (3, LeftOutReason::Fails(Seq(3), EntryFault::Overdraft)));
 }
 

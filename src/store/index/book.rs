@@ -13,7 +13,9 @@ use super::key_table::{KeyTable, RECENT_KEYS_MAX};
 use super::names::SortedAccounts;
 use super::references::{PaidTwice, SearchKey};
 use super::replacements::Replacements;
-use super::row::{ROW_BYTES, Row, SPAN, Side, Span, account_rows, decode_details, details_rows, encode_transfer};
+use super::row::{
+    ROW_BYTES, Row, SPAN, Span, TransferSide, account_rows, decode_details, details_rows, encode_transfer,
+};
 use super::rows::{Rows, RowsChecksum};
 use super::snapshot::{self, LastSnapshot};
 use super::sums::Summaries;
@@ -357,7 +359,7 @@ impl ChainIndex {
         let number = self.accounts.number(supply.to).ok_or_else(mismatch)?;
         let account = self.accounts.nth_mut(number).ok_or_else(mismatch)?;
         let balance = account.balance.checked_add(supply.added()).ok_or_else(mismatch)?;
-        let side = Side { account: number, balance, previous: account.last() };
+        let side = TransferSide { account: number, balance, previous: account.last() };
         let time_ms = supply.id.unix_ms();
         let row = Row::Supply { id: supply.id, height, amount: supply.added(), side, time_ms };
         let position = self.push(&row);
@@ -392,7 +394,7 @@ impl ChainIndex {
         let mut side = |name: &AccountId, place: Option<Place>, balance: fn(Amount, Amount) -> Option<Amount>| {
             let number = place.map(Place::number).or_else(|| self.accounts.number(*name))?;
             let account = self.accounts.nth_mut(number)?;
-            Some(Side { account: number, balance: balance(account.balance, amount)?, previous: account.last() })
+            Some(TransferSide { account: number, balance: balance(account.balance, amount)?, previous: account.last() })
         };
         let debit = side(from, places[0], Amount::checked_sub).ok_or_else(mismatch)?;
         let credit = side(to, places[1], Amount::checked_add).ok_or_else(mismatch)?;

@@ -18,7 +18,7 @@ pub(crate) struct PaymentFilter<'a> {
 }
 
 /// A transfer that a list may have.
-pub(crate) struct Candidate {
+pub(crate) struct PaymentCandidate {
     pub(crate) id: TransferId,
     pub(crate) debited: AccountId,
     pub(crate) credited: AccountId,
@@ -51,7 +51,7 @@ impl<'a> PaymentFilter<'a> {
     /// `whole_of` returns the account that a remote part belongs to.
     pub(crate) fn payment(
         &self,
-        Candidate { id, debited, credited, amount, time_ms }: Candidate,
+        PaymentCandidate { id, debited, credited, amount, time_ms }: PaymentCandidate,
         whole_of: impl Fn(AccountId) -> AccountId,
         access: &dyn ReadAccess,
     ) -> Option<ListedPayment> {

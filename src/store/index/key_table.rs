@@ -24,7 +24,7 @@ use std::{fs, io};
 use tracing::warn;
 
 use super::rows::SealMark;
-use super::snapshot::Snapshot;
+use super::snapshot::IndexSnapshot;
 use crate::store::durable;
 pub(super) use bloom::BloomFilter;
 use recent::RecentKeys;
@@ -103,7 +103,7 @@ struct FullBatch {
     first_row: u64,
     seal: SealMark,
     /// The state at the seal. A start can use it once the keys are in their file.
-    snapshot: Option<Snapshot>,
+    snapshot: Option<IndexSnapshot>,
 }
 
 type FileJob = JoinHandle<io::Result<SortedFile>>;
@@ -203,7 +203,7 @@ impl KeyTable {
     }
 
     /// Queues the recent keys for a file that ends with this seal.
-    pub(super) fn end_batch(&mut self, seal: SealMark, snapshot: Option<Snapshot>) {
+    pub(super) fn end_batch(&mut self, seal: SealMark, snapshot: Option<IndexSnapshot>) {
         let (keys, first_row) = (std::mem::take(&mut self.recent), std::mem::replace(&mut self.recent_from, seal.end));
         self.unwritten.push_back(FullBatch { keys, first_row, seal, snapshot }.into());
     }

@@ -42,8 +42,8 @@ mod thread;
 mod whole;
 mod zones;
 
-pub(crate) use filter::{Candidate, PaymentFilter};
-pub(crate) use names::{Names, ReadAccess};
+pub(crate) use filter::{PaymentCandidate, PaymentFilter};
+pub(crate) use names::{ReadAccess, SortedNames};
 pub(crate) use new_references::ReferenceFilter;
 pub(crate) use sums::Scan;
 pub(crate) use thread::{IndexThread, PastQuery, Question, Reached, Statement};

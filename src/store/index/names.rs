@@ -29,7 +29,7 @@ pub(super) struct SortedAccounts {
 
 /// Names of accounts, in account order.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Names {
+pub(crate) struct SortedNames {
     pub(crate) accounts: Vec<AccountId>,
     /// True if more accounts follow.
     pub(crate) has_more: bool,
@@ -37,7 +37,7 @@ pub(crate) struct Names {
 
 impl ChainIndex {
     /// Returns the names for a page of accounts.
-    pub(super) fn names(&mut self, query: &AccountsQuery, access: &dyn ReadAccess) -> Names {
+    pub(super) fn names(&mut self, query: &AccountsQuery, access: &dyn ReadAccess) -> SortedNames {
         self.sort_new_accounts();
         let (prefix, mut accounts) = (&*query.prefix, Vec::new());
         let mut rest = self.skip_while(&self.sorted.numbers, |account| Some(account) <= query.after);
@@ -57,10 +57,10 @@ impl ChainIndex {
                 accounts.push(first);
                 &rest[1..]
             } else {
-                return Names { accounts, has_more: true };
+                return SortedNames { accounts, has_more: true };
             };
         }
-        Names { accounts, has_more: false }
+        SortedNames { accounts, has_more: false }
     }
 
     /// Merges the accounts that were opened since the last call into the sorted ones.

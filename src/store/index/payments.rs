@@ -10,11 +10,11 @@ use std::io;
 use std::ops::ControlFlow;
 
 use super::book::ChainIndex;
-use super::filter::{Candidate, PaymentFilter};
+use super::filter::{PaymentCandidate, PaymentFilter};
 use super::key_table::Searched;
 use super::names::ReadAccess;
 use super::references::SearchKey;
-use super::row::{DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, Span, decode_details};
+use super::row::{DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Span, TransferSide, decode_details};
 use super::zones::ZONE_ROWS;
 use crate::ledger::Details;
 use crate::types::{AccountId, Amount, Height};
@@ -25,7 +25,7 @@ use crate::wire::lists::page_len;
 const READS_PER_ZONE: u64 = ZONE_ROWS / 8;
 
 /// The search for one page.
-struct Search<'a> {
+struct PageSearch<'a> {
     index: &'a ChainIndex,
     query: &'a PaymentsQuery,
     access: &'a dyn ReadAccess,
@@ -65,7 +65,7 @@ impl ChainIndex {
         };
         let filter = PaymentFilter::new(query);
         let (found, examined) = Default::default();
-        let mut search = Search { index: self, query, access, filter, end, reads_left: reads, found, examined };
+        let mut search = PageSearch { index: self, query, access, filter, end, reads_left: reads, found, examined };
         let next = match (search.run()?, search.examined) {
             (ControlFlow::Break(()), Some((height, position))) => {
                 Some(PaymentCursor(height, position.saturating_sub(self.first_row_of(height)?), None))
@@ -96,7 +96,7 @@ impl ChainIndex {
     }
 }
 
-impl Search<'_> {
+impl PageSearch<'_> {
     fn run(&mut self) -> Searched {
         if let Some(reference) = &self.filter.reference {
             let (index, hash) = (self.index, SearchKey::Reference(reference).hash());
@@ -217,7 +217,7 @@ impl Search<'_> {
         let details = details.filter(|details| self.filter.accepts(details))?;
         let [debited, credited] =
             sides.map(|side| self.index.accounts.nth(side.account as usize).map(|(name, _)| name));
-        let candidate = Candidate { id, debited: debited?, credited: credited?, amount, time_ms };
+        let candidate = PaymentCandidate { id, debited: debited?, credited: credited?, amount, time_ms };
         let payment = self.filter.payment(candidate, |part| self.index.whole_of(part), self.access)?;
         Some(ListedPayment { height, details, ..payment })
     }
@@ -225,7 +225,7 @@ impl Search<'_> {
 
 /// Returns the position of the entry of an account before this one, or 0.
 fn previous_entry(entry: Row, account: u32) -> u64 {
-    let sides: &[Side] = match &entry {
+    let sides: &[TransferSide] = match &entry {
         Row::Transfer { sides, .. } => sides,
         Row::Supply { side, .. } => std::slice::from_ref(side),
         _ => &[],

@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::book::ChainIndex;
 use super::key_table::KeyHash;
 use super::past::PAGE_READS;
-use super::row::{DetailsRow, Row, Side};
+use super::row::{DetailsRow, Row, TransferSide};
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::details::canonical;
 use crate::ledger::{Details, Paid, Used};
@@ -68,7 +68,7 @@ struct DetailedPayment {
     height: Height,
     time_ms: u64,
     amount: Amount,
-    sides: [Side; 2],
+    sides: [TransferSide; 2],
     row: DetailsRow,
     details: Details,
     continues_refund: bool,
@@ -271,7 +271,7 @@ impl ChainIndex {
         self.follow(SearchKey::Reference(&key), |entry| {
             reads += 1;
             if entry.has_reference(&key) {
-                let name = |side: Side| self.accounts.nth(side.account as usize).map(|(name, _)| name);
+                let name = |side: TransferSide| self.accounts.nth(side.account as usize).map(|(name, _)| name);
                 let DetailedPayment { id, height, time_ms, amount, sides: [from, to], details, .. } = entry;
                 if let (Some(from), Some(to)) = (name(from), name(to)) {
                     let (refunded, named) = Default::default();

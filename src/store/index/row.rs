@@ -49,9 +49,9 @@ pub(super) enum Row {
     /// The name of the account in the next row, which has no room for it.
     Name(AccountId),
     /// A transfer, with its debit side and its credit side.
-    Transfer { id: TransferId, height: Height, amount: Amount, sides: [Side; 2], time_ms: u64 },
+    Transfer { id: TransferId, height: Height, amount: Amount, sides: [TransferSide; 2], time_ms: u64 },
     /// New money for an account.
-    Supply { id: TransferId, height: Height, amount: Amount, side: Side, time_ms: u64 },
+    Supply { id: TransferId, height: Height, amount: Amount, side: TransferSide, time_ms: u64 },
     /// The details of the transfer before it.
     Details(DetailsRow),
     /// The continuation of the reference and the note in these details.
@@ -68,7 +68,7 @@ pub(super) enum Row {
 
 /// The debit side or the credit side of a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Side {
+pub(super) struct TransferSide {
     pub(super) account: u32,
     /// The balance after the transfer.
     pub(super) balance: Amount,
@@ -203,7 +203,7 @@ impl Row {
 
     /// Encodes the row. `nodes` are the nodes of the bank, because rows have their numbers instead of their names.
     pub(super) fn encode(&self, nodes: &[NodeId]) -> [u8; ROW_BYTES] {
-        let mut to = Writer { bytes: [0; ROW_BYTES], at: 0 };
+        let mut to = FieldWriter { bytes: [0; ROW_BYTES], at: 0 };
         match self {
             Self::Head { bank } => {
                 to.number::<1>(HEAD);
@@ -282,7 +282,7 @@ impl Row {
 
     /// Decodes a row. Returns `None` if the bytes are invalid.
     pub(super) fn decode(bytes: &[u8; ROW_BYTES], nodes: &[NodeId]) -> Option<Self> {
-        let mut from = Reader { bytes, at: 0 };
+        let mut from = FieldReader { bytes, at: 0 };
         Some(match from.number::<1>() {
             HEAD => {
                 let is_known = from.number::<8>() == FORMAT;
@@ -351,9 +351,9 @@ pub(super) fn encode_transfer(
     (id, time_ms): (TransferId, u64),
     height: Height,
     amount: Amount,
-    sides: &[Side; 2],
+    sides: &[TransferSide; 2],
 ) -> [u8; ROW_BYTES] {
-    let mut to = Writer { bytes: [0; ROW_BYTES], at: 0 };
+    let mut to = FieldWriter { bytes: [0; ROW_BYTES], at: 0 };
     to.number::<1>(TRANSFER);
     to.bytes(&id.to_bytes());
     to.number::<5>(height.0);
@@ -370,12 +370,12 @@ pub(super) fn encode_transfer(
 /// Number of bytes of a seal before its checksum.
 pub(super) const CHECKED_BYTES: usize = ROW_BYTES - 8;
 
-pub(super) struct Writer {
+pub(super) struct FieldWriter {
     bytes: [u8; ROW_BYTES],
     at: usize,
 }
 
-impl Writer {
+impl FieldWriter {
     #[inline]
     pub(super) fn bytes(&mut self, bytes: &[u8]) {
         self.bytes[self.at..self.at + bytes.len()].copy_from_slice(bytes);
@@ -401,12 +401,12 @@ impl Writer {
     }
 }
 
-pub(super) struct Reader<'a> {
+pub(super) struct FieldReader<'a> {
     bytes: &'a [u8; ROW_BYTES],
     at: usize,
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     pub(super) fn bytes<const N: usize>(&mut self) -> [u8; N] {
         let mut bytes = [0; N];
         bytes.copy_from_slice(&self.bytes[self.at..self.at + N]);
@@ -435,9 +435,9 @@ impl Reader<'_> {
         Amount::new(self.number::<8>())
     }
 
-    fn side(&mut self) -> Option<Side> {
+    fn side(&mut self) -> Option<TransferSide> {
         let account = u32::try_from(self.number::<4>()).ok()?;
-        Some(Side { account, balance: self.amount(), previous: self.number::<5>() })
+        Some(TransferSide { account, balance: self.amount(), previous: self.number::<5>() })
     }
 }
 
@@ -464,14 +464,20 @@ mod tests {
         let account = AccountId::new(&"a".repeat(32), home).ok();
         let remote_part = AccountId::new(&"a".repeat(46), home).unwrap().at(nodes[0]).unwrap();
         let (id, height, amount) = (u128::MAX.into(), Height((1 << 40) - 1), Amount::new(u64::MAX));
-        let side = Side { account: u32::MAX, balance: amount, previous: (1 << 40) - 1 };
+        let side = TransferSide { account: u32::MAX, balance: amount, previous: (1 << 40) - 1 };
         let (latest_ms, tip) = ((1 << 48) - 1, Hash::from_bytes([7; 32]));
         let rows = [
             Row::Head { bank: tip },
             Row::Account { account, id: None, height: Height(0), balance: amount, time_ms: 0 },
             Row::Name(remote_part),
             Row::Account { account: None, id: Some(id), height, balance: Amount::ZERO, time_ms: latest_ms },
-            Row::Transfer { id, height, amount, sides: [side, Side { account: 0, ..side }], time_ms: latest_ms },
+            Row::Transfer {
+                id,
+                height,
+                amount,
+                sides: [side, TransferSide { account: 0, ..side }],
+                time_ms: latest_ms,
+            },
             Row::Supply { id, height, amount, side, time_ms: latest_ms },
             Row::Span(Span { account: 7, level: 9, before: side.previous, earliest_ms: 1, latest_ms }),
             Row::Key(KeyRow { hash: u128::MAX, id, from: u32::MAX, to: 1, amount, seq: Seq(u64::MAX), height }),

@@ -33,7 +33,7 @@ const ROWS_PER_ACCOUNT: u64 = 4;
 /// A snapshot also grows with the rows, so it waits for at least one new row for so many old ones.
 const OLD_ROWS_PER_NEW: u64 = 400;
 
-pub(super) struct Snapshot {
+pub(super) struct IndexSnapshot {
     head: SnapshotHead,
     accounts: Accounts<Account>,
     chunk_sums: Arc<Mutex<Vec<u64>>>,
@@ -58,7 +58,7 @@ pub(super) struct LastSnapshot {
 
 impl ChainIndex {
     /// Returns a snapshot at the last seal, if one is due.
-    pub(super) fn take_snapshot(&mut self, seal: &SealMark) -> Option<Snapshot> {
+    pub(super) fn take_snapshot(&mut self, seal: &SealMark) -> Option<IndexSnapshot> {
         let new_rows = seal.end - self.last_snapshot.rows;
         if new_rows < ROWS_PER_ACCOUNT * self.accounts.len() as u64 + seal.end / OLD_ROWS_PER_NEW {
             return None;
@@ -71,7 +71,7 @@ impl ChainIndex {
             replacements: self.replacements.clone(),
             has_references_of_remote_parts: self.has_references_of_remote_parts,
         };
-        Some(Snapshot { head, accounts: self.accounts.clone(), chunk_sums: self.last_snapshot.chunk_sums.clone() })
+        Some(IndexSnapshot { head, accounts: self.accounts.clone(), chunk_sums: self.last_snapshot.chunk_sums.clone() })
     }
 
     /// Takes the state of the stored snapshot, and returns its seal. Changes nothing if there is none, or if it does not
@@ -97,7 +97,7 @@ impl ChainIndex {
     }
 }
 
-impl Snapshot {
+impl IndexSnapshot {
     /// Replaces the stored snapshot of the index at this path.
     pub(super) fn write(&self, rows_path: &Path) -> io::Result<()> {
         let mut chunk_sums = self.chunk_sums.lock().unwrap_or_else(PoisonError::into_inner);

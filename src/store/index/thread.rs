@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use tracing::warn;
 
 use super::book::ChainIndex;
-use super::names::{Names, ReadAccess};
+use super::names::{ReadAccess, SortedNames};
 use super::new_references::ReferenceFilter;
 use super::past::{BalanceScan, PAGE_READS};
 use super::references::PaidTwice;
@@ -51,7 +51,7 @@ pub(crate) enum Question {
     Refunded(Vec<RepeatedEntry>, oneshot::Sender<Result<Vec<Amount>, Failure>>),
     /// Payments with a reference, up to a number of results, of accounts that the client may read.
     Referred(Box<str>, usize, MayRead, oneshot::Sender<Result<Vec<Referred>, Failure>>),
-    Accounts(AccountsQuery, Box<dyn ReadAccess>, oneshot::Sender<Result<Names, Failure>>),
+    Accounts(AccountsQuery, Box<dyn ReadAccess>, oneshot::Sender<Result<SortedNames, Failure>>),
     Payments(Box<PaymentsQuery>, Box<dyn ReadAccess>, oneshot::Sender<Result<PaymentsPage, Failure>>),
     /// The next turn of a report, or of a question about turnover.
     Scan(Scan, oneshot::Sender<Result<ScanTurn, Failure>>),

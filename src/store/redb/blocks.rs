@@ -7,7 +7,7 @@
 //! damaged, the store can compute the correct one, and repairs the block at once.
 //!
 //! The file has no index. The store finds a block by binary search, because each block begins with a recognizable
-//! [`Frame`]. It remembers the positions of frames that it has read.
+//! [`RecordFrame`]. It remembers the positions of frames that it has read.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -15,8 +15,8 @@ use std::io;
 
 use tracing::{info, warn};
 
-use super::blocks_file::{BlocksFile, Owner, WINDOW_BYTES, Window, framed_size};
-use super::frame::{FRAME_ALIGNMENT, Frame};
+use super::blocks_file::{BlocksFile, OwningStore, WINDOW_BYTES, Window, framed_size};
+use super::frame::{FRAME_ALIGNMENT, RecordFrame};
 use super::open::cannot_open;
 use super::wal::{PAGE, WalPlace};
 use crate::store::record::{self, BlocksFileEnd};
@@ -78,14 +78,14 @@ impl SettledBlocks {
         };
         let owner = file.owner().map_err(cannot_read)?;
         match owner {
-            Owner::Store(owner) if owner != self.store => {
+            OwningStore::Store(owner) if owner != self.store => {
                 let advice = if height == 0 { "move it away" } else { "put the right one back" };
                 return damaged(format!("it contains the blocks of another store, not of {database}; {advice}"));
             }
-            Owner::Nobody if height == 0 => return Ok(false),
-            Owner::Unknown if height == 0 => return damaged("its first page is damaged".to_owned()),
-            Owner::Store(_) if height == 0 => return Ok(true),
-            Owner::Store(_) | Owner::Nobody | Owner::Unknown => {}
+            OwningStore::Nobody if height == 0 => return Ok(false),
+            OwningStore::Unknown if height == 0 => return damaged("its first page is damaged".to_owned()),
+            OwningStore::Store(_) if height == 0 => return Ok(true),
+            OwningStore::Store(_) | OwningStore::Nobody | OwningStore::Unknown => {}
         }
         let length = file.length().map_err(cannot_read)?;
         if length < end {
@@ -97,7 +97,7 @@ impl SettledBlocks {
             return damaged(format!("block {height} does not begin at its byte {last}"));
         }
         self.positions.borrow_mut().insert(height, last);
-        if !matches!(owner, Owner::Store(_)) {
+        if !matches!(owner, OwningStore::Store(_)) {
             warn!(file = self.name, "its first page was damaged; rewriting it");
             file.write_header(self.store).map_err(cannot_read)?;
         }
@@ -202,7 +202,7 @@ impl SettledBlocks {
         settled: &BlocksFileEnd,
         height: u64,
         at: u64,
-    ) -> Result<(Frame, bool), StoreError> {
+    ) -> Result<(RecordFrame, bool), StoreError> {
         let failed = |error: io::Error| StoreError::Unread(format!("{}: {error}", self.name));
         let found = window.find_frame(at..settled.end, &(height..=settled.height)).map_err(failed)?;
         if let Some(frame) = found.filter(|frame| frame.height == height) {
@@ -218,7 +218,7 @@ impl SettledBlocks {
     }
 
     /// Returns `None` for an intact record, or the corrected bytes if the record can be repaired.
-    fn check(&self, frame: &Frame, restored: bool, record: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+    fn check(&self, frame: &RecordFrame, restored: bool, record: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         let key = Stream::Chain.key(frame.height);
         let (corrected, what) = match record::block_bytes(&key, record) {
             Ok(_) if restored => (Some(record.to_vec()), "its beginning differs from what was written".to_owned()),
@@ -237,7 +237,7 @@ impl SettledBlocks {
         corrected.map(Some).ok_or(error)
     }
 
-    fn repair(&self, file: &BlocksFile, frame: &Frame, record: &[u8]) {
+    fn repair(&self, file: &BlocksFile, frame: &RecordFrame, record: &[u8]) {
         match file.replace(frame.at, frame.height, record) {
             Ok(()) => {
                 self.damaged.mark_intact(frame.height);

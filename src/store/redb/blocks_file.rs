@@ -1,6 +1,6 @@
 //! The format of the blocks file: a page with a header, then batches of blocks.
 //!
-//! Each batch begins on a new page, so that synced pages are never written again. A [`Frame`] precedes each record. The
+//! Each batch begins on a new page, so that synced pages are never written again. A [`RecordFrame`] precedes each record. The
 //! rest of a batch's last page is filled with zeros.
 
 use std::io;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use ::redb::StorageBackend;
 
-use super::frame::{FRAME_ALIGNMENT, FRAME_BYTES, Frame};
+use super::frame::{FRAME_ALIGNMENT, FRAME_BYTES, RecordFrame};
 use super::mark::KeyedHasher;
 use super::wal::{PAGE, WalPlace};
 use crate::store::record::{self, BlocksFileEnd, BlocksHeader, Kind};
@@ -32,7 +32,7 @@ pub(super) struct BlocksFile {
 
 /// The store that a blocks file belongs to.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Owner {
+pub(super) enum OwningStore {
     /// The store with this identity.
     Store(Hash),
     /// No store: the file was never completely created.
@@ -71,7 +71,7 @@ impl BlocksFile {
         self.file.len()
     }
 
-    pub(super) fn owner(&self) -> io::Result<Owner> {
+    pub(super) fn owner(&self) -> io::Result<OwningStore> {
         let (mut page, length) = (vec![0; PAGE], self.length()?);
         if length >= PAGE as u64 {
             self.file.read(0, &mut page)?;
@@ -80,11 +80,11 @@ impl BlocksFile {
                 record::decode::<BlocksHeader>(BlocksHeader::KEY, Kind::WalHeader, header).ok()
             });
             if let Some(BlocksHeader { store }) = header {
-                return Ok(Owner::Store(store));
+                return Ok(OwningStore::Store(store));
             }
         }
         // The header is synced before the first block is written.
-        Ok(if length <= PAGE as u64 { Owner::Nobody } else { Owner::Unknown })
+        Ok(if length <= PAGE as u64 { OwningStore::Nobody } else { OwningStore::Unknown })
     }
 
     /// Appends blocks and syncs them. Returns the new length, which the database must store.
@@ -124,7 +124,7 @@ impl BlocksFile {
 
     /// Adds a record with its frame and padding to `part`.
     fn encode_framed(&self, at: u64, height: u64, record: &[u8], part: &mut Vec<u8>) {
-        let frame = Frame::of(at, height, record);
+        let frame = RecordFrame::of(at, height, record);
         let end = part.len() as u64 + framed_size(record);
         part.extend_from_slice(&frame.bytes(&self.hasher));
         part.extend_from_slice(record);
@@ -204,12 +204,16 @@ impl Window<'_> {
     }
 
     /// Returns the first frame that begins in `range` and has one of these heights.
-    pub(super) fn find_frame(&mut self, range: Range<u64>, heights: &RangeInclusive<u64>) -> io::Result<Option<Frame>> {
+    pub(super) fn find_frame(
+        &mut self,
+        range: Range<u64>,
+        heights: &RangeInclusive<u64>,
+    ) -> io::Result<Option<RecordFrame>> {
         let hasher = self.file.hasher;
         let mut at = range.start.next_multiple_of(FRAME_ALIGNMENT);
         while at < range.end {
             let Some(bytes) = self.get(at..at + FRAME_BYTES as u64)? else { return Ok(None) };
-            if let Some(frame) = Frame::parse(&hasher, at, bytes, heights) {
+            if let Some(frame) = RecordFrame::parse(&hasher, at, bytes, heights) {
                 return Ok(Some(frame));
             }
             at += FRAME_ALIGNMENT;
@@ -218,9 +222,9 @@ impl Window<'_> {
     }
 
     /// Returns the corrected frame at a position if exactly one of its bytes is damaged.
-    pub(super) fn restore_frame(&mut self, at: u64, height: u64) -> io::Result<Option<Frame>> {
+    pub(super) fn restore_frame(&mut self, at: u64, height: u64) -> io::Result<Option<RecordFrame>> {
         let hasher = self.file.hasher;
         let bytes = self.get(at..at + FRAME_BYTES as u64)?;
-        Ok(bytes.and_then(|bytes| Frame::restore_frame(&hasher, at, bytes, height)))
+        Ok(bytes.and_then(|bytes| RecordFrame::restore_frame(&hasher, at, bytes, height)))
     }
 }

@@ -23,7 +23,7 @@ const WORD_BYTES: usize = 4;
 /// It consists of 16 bytes of a keyed hash over its position and the other fields; the height; the length of the
 /// record; and two sums over the record. Each of the last four has 8 bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Frame {
+pub(super) struct RecordFrame {
     /// Position in the file.
     pub(super) at: u64,
     /// Height of the block.
@@ -33,7 +33,7 @@ pub(super) struct Frame {
     sums: [u64; 2],
 }
 
-impl Frame {
+impl RecordFrame {
     pub(super) fn of(at: u64, height: u64, record: &[u8]) -> Self {
         Self { at, height, length: record.len() as u64, sums: sums(record) }
     }
@@ -139,7 +139,7 @@ mod tests {
         let hasher = KeyedHasher::Highway(Hash::from_bytes([7; 32]));
         for length in [1, 3, 4, 5, 64, 1_001] {
             let record: Vec<u8> = (0..length).map(|index| (index * 37 % 251) as u8).collect();
-            let frame = Frame::of(4_096, 9, &record);
+            let frame = RecordFrame::of(4_096, 9, &record);
             for index in 0..record.len() {
                 let mut bad = record.clone();
                 bad[index] ^= 1 << (index % 8);
@@ -147,16 +147,16 @@ mod tests {
             }
             assert_eq!(frame.restore_record(&record), None, "nothing is wrong with it");
             let bytes = frame.bytes(&hasher);
-            assert_eq!(Frame::parse(&hasher, 4_096, &bytes, &(1..=9)), Some(frame));
-            assert_eq!(Frame::parse(&hasher, 8_192, &bytes, &(1..=9)), None, "it is of its place");
+            assert_eq!(RecordFrame::parse(&hasher, 4_096, &bytes, &(1..=9)), Some(frame));
+            assert_eq!(RecordFrame::parse(&hasher, 8_192, &bytes, &(1..=9)), None, "it is of its place");
         }
-        let frame = Frame::of(4_096, 9, &[1, 2, 3]);
+        let frame = RecordFrame::of(4_096, 9, &[1, 2, 3]);
         for index in 0..FRAME_BYTES {
             let mut bytes = frame.bytes(&hasher);
             bytes[index] ^= 0x81;
-            assert_eq!(Frame::restore_frame(&hasher, 4_096, &bytes, 9), Some(frame), "byte {index}");
+            assert_eq!(RecordFrame::restore_frame(&hasher, 4_096, &bytes, 9), Some(frame), "byte {index}");
             bytes[(index + 1) % FRAME_BYTES] ^= 1;
-            assert_eq!(Frame::restore_frame(&hasher, 4_096, &bytes, 9), None, "bytes {index} and the next");
+            assert_eq!(RecordFrame::restore_frame(&hasher, 4_096, &bytes, 9), None, "bytes {index} and the next");
         }
     }
 }

@@ -10,7 +10,7 @@ use ::redis::{Cmd, ConnectionAddr, FromRedisValue, IntoConnectionInfo, RedisConn
 
 use super::address::{RedisAddress, RedisPlace};
 use super::info::unsafe_role;
-use super::safety::ServerState;
+use super::safety::RedisState;
 use super::tls;
 use crate::store::StoreError;
 
@@ -31,7 +31,7 @@ pub(super) struct RedisConnection {
     /// Scripts that the server has loaded, with their digests.
     loaded: BTreeMap<&'static str, String>,
     /// State of the server at the last check.
-    pub(super) last_state: ServerState,
+    pub(super) last_state: RedisState,
 }
 
 /// Kind of a call. It determines the error if the call fails.
@@ -107,7 +107,7 @@ impl RedisConnection {
                 ))
             }
         })?;
-        let mut connection = Self { raw, loaded: BTreeMap::new(), last_state: ServerState::default() };
+        let mut connection = Self { raw, loaded: BTreeMap::new(), last_state: RedisState::default() };
         connection.log_in(address)?;
         connection.check(address, warned)?;
         Ok(connection)

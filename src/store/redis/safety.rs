@@ -34,7 +34,7 @@ const REWRITE_PAUSES: u32 = 15;
 
 /// State of a server at its last check.
 #[derive(Default)]
-pub(super) struct ServerState {
+pub(super) struct RedisState {
     /// True if the server has loaded a log at its start, and had not rewritten it when this connection was opened.
     on_old_log: bool,
     /// True if the server will rewrite its log after another background task.
@@ -63,7 +63,7 @@ impl RedisConnection {
         if let Some(what) = info.not_ready_reason() {
             return Err(not_ready_error(address, what, &info));
         }
-        self.last_state = ServerState {
+        self.last_state = RedisState {
             on_old_log: info.is_on_old_log(),
             will_rewrite: info.will_rewrite(),
             settings_changed: info.settings_changed(),

@@ -8,9 +8,9 @@ use super::markers::{BYTES, NOTHING, ROW, SHORT_TEXT, STRUCT, TEXT, U8, U16, U32
 ///
 /// All functions return `None` for any other input. Then [`decode`](super::decode) finds out if the input is valid in
 /// another form, or returns the error.
-pub(crate) struct Reader<'a>(&'a [u8]);
+pub(crate) struct ValueReader<'a>(&'a [u8]);
 
-impl<'a> Reader<'a> {
+impl<'a> ValueReader<'a> {
     /// Reads a value, which must fill `bytes` completely.
     pub(crate) fn read<T>(bytes: &'a [u8], value: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
         let mut reader = Self(bytes);

@@ -6,9 +6,9 @@ use super::encode_into;
 use super::markers::{BYTES, NOTHING, ROW, SHORT_TEXT, STRUCT, TEXT, U8, U16, U32, U64};
 
 /// Appends values with the bytes that [`encode_into`] gives them.
-pub(crate) struct Writer<'a>(pub(crate) &'a mut Vec<u8>);
+pub(crate) struct ValueWriter<'a>(pub(crate) &'a mut Vec<u8>);
 
-impl Writer<'_> {
+impl ValueWriter<'_> {
     /// Writes the beginning of a struct with fewer than 16 fields.
     pub(crate) fn begin(&mut self, fields: u8) -> &mut Self {
         self.0.push(STRUCT | fields);
@@ -103,7 +103,7 @@ mod tests {
         let numbers = (0..64).flat_map(|bit| [(1 << bit) - 1, 1 << bit]).chain([u64::MAX]);
         for number in numbers.map(Some).chain([None]) {
             let (mut written, mut encoded) = (Vec::new(), Vec::new());
-            Writer(&mut written).optional(number);
+            ValueWriter(&mut written).optional(number);
             encode_into(&mut encoded, &number);
             assert_eq!(written, encoded, "{number:?}");
         }

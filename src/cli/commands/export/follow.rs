@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::super::archive::Archive;
+use super::super::archive::VerifiedArchive;
 use super::super::feed::{ChainFollower, FollowError};
 use super::super::forks::{beyond_fork, lineage_for};
 use super::write_error;
@@ -59,7 +59,7 @@ impl<'a> GrowingFile<'a> {
             return Ok(growing);
         }
         let shown = path.display().to_string();
-        let archive = Archive::read(&shown, BufReader::new(&growing.file))?;
+        let archive = VerifiedArchive::read(&shown, BufReader::new(&growing.file))?;
         check_continues(&shown, &archive, client, within).await?;
         (growing.replay, growing.entries) = (archive.replay, archive.entries);
         Ok(growing)
@@ -138,7 +138,12 @@ impl<'a> GrowingFile<'a> {
 }
 
 /// Checks that the file is of the client's bank, or of a lost bank whose blocks the client's bank has kept (B6).
-async fn check_continues(shown: &str, archive: &Archive, client: &Client, within: Duration) -> Result<(), Failure> {
+async fn check_continues(
+    shown: &str,
+    archive: &VerifiedArchive,
+    client: &Client,
+    within: Duration,
+) -> Result<(), Failure> {
     let (followed, height) = (archive.genesis.cluster(), archive.replay.height());
     let lineage = lineage_for(client, followed).await;
     match lineage.fork_of(followed) {

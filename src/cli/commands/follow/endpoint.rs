@@ -47,7 +47,7 @@ pub(super) struct Endpoint {
     headers: HeaderMap,
     tls: Option<(TlsConnector, ServerName<'static>)>,
     /// The connection of the last request, and the time since which it is idle.
-    idle: Option<(Connection, Instant)>,
+    idle: Option<(EndpointConnection, Instant)>,
 }
 
 /// The head of a response.
@@ -114,7 +114,7 @@ impl Endpoint {
         Ok(head)
     }
 
-    async fn send(&mut self, request: Request<String>) -> Result<(Connection, Response<Incoming>), BoxError> {
+    async fn send(&mut self, request: Request<String>) -> Result<(EndpointConnection, Response<Incoming>), BoxError> {
         // The server may have closed an idle connection, also with a last response 408. That is no failure.
         if let Some((mut connection, _)) = self.idle.take().filter(|(_, since)| since.elapsed() < IDLE_MAX)
             && let Ok(response) = connection.send(request.clone()).await
@@ -126,8 +126,8 @@ impl Endpoint {
         let tcp = connect(&format!("{host}:{port}"), CONNECT_TIMEOUT).await?;
         tcp.set_nodelay(true)?;
         let mut connection = match &self.tls {
-            Some((connector, name)) => Connection::over(connector.connect(name.clone(), tcp).await?).await?,
-            None => Connection::over(tcp).await?,
+            Some((connector, name)) => EndpointConnection::over(connector.connect(name.clone(), tcp).await?).await?,
+            None => EndpointConnection::over(tcp).await?,
         };
         let response = connection.send(request).await?;
         Ok((connection, response))
@@ -160,12 +160,12 @@ impl Endpoint {
 }
 
 /// A connection that is closed when it is dropped.
-struct Connection {
+struct EndpointConnection {
     requests: SendRequest<String>,
     driver: JoinHandle<hyper::Result<()>>,
 }
 
-impl Connection {
+impl EndpointConnection {
     async fn over(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> hyper::Result<Self> {
         let mut builder = Builder::new();
         // nginx sends a header with the line breaks that it has in its configuration. The status counts all the same.
@@ -180,7 +180,7 @@ impl Connection {
     }
 }
 
-impl Drop for Connection {
+impl Drop for EndpointConnection {
     fn drop(&mut self) {
         self.driver.abort();
     }

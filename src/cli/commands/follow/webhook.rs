@@ -85,7 +85,7 @@ pub(super) struct Webhook {
 }
 
 /// The request for one payment.
-struct Message {
+struct WebhookRequest {
     id: String,
     body: String,
     /// The payment as text for the operator.
@@ -176,7 +176,7 @@ impl Webhook {
             let Some(event) = payment_event(&self.accounts, block.height(), (entry, time_ms, details)) else {
                 continue;
             };
-            let message = Message {
+            let message = WebhookRequest {
                 id: self.position.webhook_id(block, index),
                 body: event.to_string(),
                 payment: format!("{}{}, id {}", action_text(&entry), details_text(details), entry.operation.id),
@@ -191,8 +191,8 @@ impl Webhook {
     }
 
     /// Sends one message until the receiver accepts it or wants no more, or the operator skips it.
-    async fn deliver(&mut self, message: &Message) -> Result<(), Failure> {
-        let Message { id, payment, .. } = message;
+    async fn deliver(&mut self, message: &WebhookRequest) -> Result<(), Failure> {
+        let WebhookRequest { id, payment, .. } = message;
         let (name, mut backoff) = (self.endpoint.name().to_owned(), RETRY_MIN);
         while !self.file.is_skipped(id) {
             let response = self.post(message).await;
@@ -233,7 +233,7 @@ impl Webhook {
     }
 
     /// Signs and sends a message. Receivers reject old timestamps, so each attempt has a new signature.
-    async fn post(&mut self, Message { id, body, .. }: &Message) -> Result<ResponseHead, String> {
+    async fn post(&mut self, WebhookRequest { id, body, .. }: &WebhookRequest) -> Result<ResponseHead, String> {
         let now = wall_clock_ms() / 1_000;
         let mut headers = HeaderMap::new();
         headers.insert("webhook-id", id.parse().expect("an id is ASCII"));

@@ -10,7 +10,7 @@ use crate::cli::Report;
 use crate::client::json::{self, EntryJson};
 use crate::client::render::{entry_text, set_totals};
 use crate::ledger::home::IDS_AHEAD_MAX;
-use crate::ledger::restore::continuation::{Ending, LastEntry, LeftOut, LeftOutReason};
+use crate::ledger::restore::continuation::{Ending, LastEntry, LeftOutReason, LostLogEnd};
 use crate::types::shell::paxbank;
 use crate::types::{Hash, NodeId, nodes_text};
 
@@ -78,7 +78,7 @@ fn node_line(node: NodeId, ending: &Ending) -> String {
     format!("{node}  {last}; {missing}")
 }
 
-fn left_out_lines(node: NodeId, LeftOut { entries, reason }: &LeftOut) -> Vec<String> {
+fn left_out_lines(node: NodeId, LostLogEnd { entries, reason }: &LostLogEnd) -> Vec<String> {
     let heading = format!("Left out of the log of {node}, because {}:", reason_text(node, *reason));
     let shown = entries.iter().take(ENTRIES_SHOWN).map(|entry| format!("  {}", entry_text(entry)));
     let more = (entries.len() > ENTRIES_SHOWN).then(|| format!("  and {} more", entries.len() - ENTRIES_SHOWN));

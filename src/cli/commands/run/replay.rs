@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::time::Duration;
 
-use self::earlier::Earlier;
+use self::earlier::SinceLoss;
 use self::report::{ReplayReport, RowEnd};
 use super::RunFile;
 use super::ids::{bits, key_in};
@@ -28,7 +28,7 @@ const BRIEF_HOLD_MS: u64 = 3_600_000;
 
 /// A row, with the ids that its payment or its hold has now.
 #[derive(Clone)]
-struct Row {
+struct ReplayRow {
     approval: LostApproval,
     key: u128,
     /// The payers of a payment or of its refund, if the home is to divide the amount among them.
@@ -41,10 +41,10 @@ struct Repeated {
     parts: Vec<PaymentPart>,
 }
 
-struct Replay<'a> {
+struct TableReplay<'a> {
     client: &'a Client,
     within: Duration,
-    earlier: Earlier,
+    earlier: SinceLoss,
     by_lost_id: BTreeMap<TransferId, Vec<Repeated>>,
     /// The holds that a row charges or releases.
     ending_holds: BTreeSet<TransferId>,
@@ -70,9 +70,9 @@ impl RunFile {
             return Ok(report::preview(&approvals).into());
         }
         let within = deadline.deadline;
-        let earlier = Earlier::find(client, &approvals, within).await?;
+        let earlier = SinceLoss::find(client, &approvals, within).await?;
         let ending_holds = approvals.iter().filter_map(|approval| approval.details.from_hold).collect();
-        let mut replay = Replay { client, within, earlier, by_lost_id: BTreeMap::new(), ending_holds };
+        let mut replay = TableReplay { client, within, earlier, by_lost_id: BTreeMap::new(), ending_holds };
         let mut report = ReplayReport::new(output);
         for step in approvals.chunk_by(|one, next| one.group.is_some() && one.group == next.group) {
             // Later rows may need the money or the state of an undecided one.
@@ -106,7 +106,7 @@ fn key_of(approval: &LostApproval) -> u128 {
     key_in(bits(hasher.finish()).into()).into()
 }
 
-impl Replay<'_> {
+impl TableReplay<'_> {
     /// Makes a step, and returns the result of each of its rows.
     async fn make(&self, step: &[LostApproval]) -> Vec<RowEnd> {
         if let Some(ends) = self.earlier.ends_of(step) {
@@ -130,7 +130,7 @@ impl Replay<'_> {
     }
 
     /// Replaces the lost ids in a row. Returns `None` for a hold whose time is over.
-    fn prepare(&self, lost: &LostApproval) -> Option<Row> {
+    fn prepare(&self, lost: &LostApproval) -> Option<ReplayRow> {
         let mut approval = lost.clone();
         let details = &mut approval.details;
         details.refund_of = self.refunded_payment(lost).map(|payment| payment.id).or(details.refund_of);
@@ -144,7 +144,7 @@ impl Replay<'_> {
                 return None;
             }
         }
-        Some(Row { approval, key: key_of(lost), divided_among: None })
+        Some(ReplayRow { approval, key: key_of(lost), divided_among: None })
     }
 
     fn repeated(&self, lost: TransferId) -> impl Iterator<Item = &Repeated> {
@@ -165,7 +165,7 @@ impl Replay<'_> {
     }
 
     /// Adapts the rows of a step that has failed to what has happened since the loss. Returns true if any is changed.
-    async fn adapt(&self, step: &[LostApproval], rows: &mut [Option<Row>]) -> bool {
+    async fn adapt(&self, step: &[LostApproval], rows: &mut [Option<ReplayRow>]) -> bool {
         let mut is_changed = false;
         for (lost, slot) in step.iter().zip(rows) {
             let Some(row) = slot else { continue };

@@ -77,7 +77,7 @@ pub(in crate::cli) fn read(input: impl Read) -> Result<Vec<LostApproval>, String
     let (mut approvals, mut references) = (Vec::new(), Identifiers::new("reference"));
     while let Some(line) = lines.next_line().map_err(|error| at_line(error.line, &error.fault))? {
         let (number, text) = (line.number(), line.text().map_err(|error| at_line(error.line, &error.fault))?);
-        let row = Row { header: &header, cells: header.cells(text).map_err(|what| at_line(number, &what))? };
+        let row = ApprovalCells { header: &header, cells: header.cells(text).map_err(|what| at_line(number, &what))? };
         if row.cells.iter().any(|cell| !cell.text.is_empty()) {
             references.add(number, row.text(Field::Reference)).map_err(|what| at_line(number, &what))?;
             approvals.push(row.approval().map_err(|what| at_line(number, &what))?);
@@ -86,12 +86,12 @@ pub(in crate::cli) fn read(input: impl Read) -> Result<Vec<LostApproval>, String
     references.changed().map_or(Ok(approvals), |(number, what)| Err(at_line(number, &what)))
 }
 
-struct Row<'a> {
+struct ApprovalCells<'a> {
     header: &'a Header<Field>,
     cells: Vec<Cell<'a>>,
 }
 
-impl Row<'_> {
+impl ApprovalCells<'_> {
     fn approval(&self) -> Result<LostApproval, String> {
         let action = self.text(Field::Action);
         let kind = ApprovalKind::ALL.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(action));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
 use super::columns::{GenesisColumnKind, LAYOUT};
-use super::rows::{Row, account, row, without_apostrophe};
+use super::rows::{AccountCells, account, row, without_apostrophe};
 use super::sum_labels::SumLabel;
 use super::sums::{SumRows, sum_message};
 use super::{GenesisTable, Renamed, TableError};
@@ -99,7 +99,7 @@ impl<'a> TableReader<'a> {
         Ok(())
     }
 
-    fn add(&mut self, line: u64, row: &Row<'_>) -> Result<(), String> {
+    fn add(&mut self, line: u64, row: &AccountCells<'_>) -> Result<(), String> {
         let (written, amount) = (&*row.account.text, without_apostrophe(&row.balance.text));
         let label = SumLabel::of(written);
         if label == SumLabel::Certain {

@@ -8,7 +8,7 @@ use crate::types::names::error::advice_if_domain;
 use crate::types::{AccountId, NodeId};
 
 /// The cells of a row that define an account.
-pub(super) struct Row<'a> {
+pub(super) struct AccountCells<'a> {
     pub(super) account: Cell<'a>,
     pub(super) home: Option<Cell<'a>>,
     pub(super) balance: Cell<'a>,
@@ -22,7 +22,10 @@ pub(super) struct Row<'a> {
 }
 
 /// Splits a row into its cells. Returns `None` for an empty row or a comment.
-pub(super) fn row<'a>(text: &'a str, header: Option<&Header<GenesisColumnKind>>) -> Result<Option<Row<'a>>, String> {
+pub(super) fn row<'a>(
+    text: &'a str,
+    header: Option<&Header<GenesisColumnKind>>,
+) -> Result<Option<AccountCells<'a>>, String> {
     if is_empty(text) {
         return Ok(None);
     }
@@ -42,7 +45,7 @@ pub(super) fn row<'a>(text: &'a str, header: Option<&Header<GenesisColumnKind>>)
                 let home = rest.first().filter(|home| !home.text.is_empty()).cloned();
                 let (account, balance) = (account.clone(), balance.clone());
                 let (currency, note, first, cells) = Default::default();
-                Ok(Some(Row { account, home, balance, currency, note, first, cells, separator }))
+                Ok(Some(AccountCells { account, home, balance, currency, note, first, cells, separator }))
             }
             _ => Err(no_row()),
         };
@@ -57,7 +60,7 @@ pub(super) fn row<'a>(text: &'a str, header: Option<&Header<GenesisColumnKind>>)
             let [home, currency, note] =
                 [GenesisColumnKind::Home, GenesisColumnKind::Currency, GenesisColumnKind::Note].map(cell);
             let first = cells.first().filter(|_| header.position(GenesisColumnKind::Account) != Some(0)).cloned();
-            Ok(Some(Row { account, home, balance, currency, note, first, cells, separator }))
+            Ok(Some(AccountCells { account, home, balance, currency, note, first, cells, separator }))
         }
         (None, _) => Err("the account is missing; write its name, or delete the row if it has a sum".to_owned()),
         (Some(account), None) => {
@@ -73,7 +76,7 @@ pub(super) fn without_apostrophe(text: &str) -> &str {
 
 /// Returns the account in a row, and the name in the row if that had to be changed.
 pub(super) fn account(
-    row: &Row<'_>,
+    row: &AccountCells<'_>,
     nodes: &BTreeSet<NodeId>,
     home: Option<NodeId>,
 ) -> Result<(AccountId, Option<String>), String> {

@@ -32,7 +32,7 @@ const QUALIFIERS: &str = "grand sub sous running overall net of the in i cards a
 const LEGAL_FORMS: &str = "gmbh ag kg ltd limited inc llc plc corp co sa sas sarl srl spa bv nv ab oy";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Word {
+enum LabelWord {
     OnlySums,
     MostlySums,
     AlsoName,
@@ -41,13 +41,13 @@ enum Word {
     Other,
 }
 
-static WORDS: LazyLock<BTreeMap<&str, Word>> = LazyLock::new(|| {
+static WORDS: LazyLock<BTreeMap<&str, LabelWord>> = LazyLock::new(|| {
     let lists = [
-        (ONLY_SUMS, Word::OnlySums),
-        (MOSTLY_SUMS, Word::MostlySums),
-        (ALSO_NAMES, Word::AlsoName),
-        (QUALIFIERS, Word::Qualifier),
-        (LEGAL_FORMS, Word::LegalForm),
+        (ONLY_SUMS, LabelWord::OnlySums),
+        (MOSTLY_SUMS, LabelWord::MostlySums),
+        (ALSO_NAMES, LabelWord::AlsoName),
+        (QUALIFIERS, LabelWord::Qualifier),
+        (LEGAL_FORMS, LabelWord::LegalForm),
     ];
     lists.into_iter().flat_map(|(list, kind)| list.split_whitespace().map(move |word| (word, kind))).collect()
 });
@@ -75,16 +75,16 @@ impl SumLabel {
         let (name, has_home) = written.rsplit_once('@').map_or((written, false), |(name, _)| (name, true));
         let name = canonical(name).to_lowercase();
         let is_between = |c: char| c.is_whitespace() || c.is_ascii_punctuation() || "：（）–—".contains(c);
-        let words: Vec<Word> = name.split(is_between).filter(|word| !word.is_empty()).map(Word::of).collect();
+        let words: Vec<LabelWord> = name.split(is_between).filter(|word| !word.is_empty()).map(LabelWord::of).collect();
         let (Some(&first), Some(&last)) = (words.first(), words.last()) else { return Self::None };
-        let is_label = words.iter().all(|word| word.is_sum() || *word == Word::Qualifier)
+        let is_label = words.iter().all(|word| word.is_sum() || *word == LabelWord::Qualifier)
             && words.iter().any(|word| word.is_sum())
-            && (words.len() > 1 || first == Word::MostlySums || name.trim_matches(is_between) == "sum");
+            && (words.len() > 1 || first == LabelWord::MostlySums || name.trim_matches(is_between) == "sum");
         let has_blank = name.contains(char::is_whitespace);
         match () {
-            () if last == Word::LegalForm => Self::None,
-            () if words.contains(&Word::OnlySums) || is_label && !has_home => Self::Certain,
-            () if is_label || last == Word::MostlySums && has_blank => Self::Likely,
+            () if last == LabelWord::LegalForm => Self::None,
+            () if words.contains(&LabelWord::OnlySums) || is_label && !has_home => Self::Certain,
+            () if is_label || last == LabelWord::MostlySums && has_blank => Self::Likely,
             () if !has_blank && name.contains(|c: char| c.is_ascii_digit()) => Self::None,
             () if first.is_sum() || last.is_sum() => Self::Possible,
             () => Self::None,
@@ -96,7 +96,7 @@ impl SumLabel {
     }
 }
 
-impl Word {
+impl LabelWord {
     fn of(word: &str) -> Self {
         let is_joined = || !word.is_ascii() && ONLY_SUMS_JOINED.split(' ').any(|end| word.ends_with(end));
         WORDS.get(word).copied().unwrap_or_else(|| if is_joined() { Self::OnlySums } else { Self::Other })

@@ -58,11 +58,11 @@ struct LabelledRow {
 
 struct LastRow {
     line: u64,
-    verdict: Verdict,
+    verdict: SumVerdict,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Verdict {
+enum SumVerdict {
     Sum,
     Unclear,
 }
@@ -120,15 +120,15 @@ impl SumRows {
     }
 
     /// Judges a row whose amount is the sum of those above. Returns `None` if its name is that of an account.
-    fn judge_by_name(&self, name: &str, label: SumLabel, form: &NameForm) -> Option<Verdict> {
+    fn judge_by_name(&self, name: &str, label: SumLabel, form: &NameForm) -> Option<SumVerdict> {
         let previous = self.previous.as_ref()?;
         let is_alike = form.is_code && self.codes > 0 || form.prefix.is_some() && form.prefix == previous.prefix;
         let stands_out = self.are_codes() && !name.contains('@') || previous.has_home && !form.has_home;
         match label {
             SumLabel::Denied => None,
             SumLabel::None if is_alike => None,
-            SumLabel::None if !stands_out && self.amounts.len() < DIFFERENT_AMOUNTS_MIN => Some(Verdict::Unclear),
-            _ => Some(Verdict::Sum),
+            SumLabel::None if !stands_out && self.amounts.len() < DIFFERENT_AMOUNTS_MIN => Some(SumVerdict::Unclear),
+            _ => Some(SumVerdict::Sum),
         }
     }
 
@@ -158,7 +158,7 @@ impl SumRows {
     pub(super) fn mistake(&self) -> Option<(u64, String)> {
         let below = self.labelled.iter().skip(1).map(|next| next.group).chain([self.group]);
         let sums = self.labelled.iter().zip(below).filter(|(row, below)| self.is_sum(row, *below));
-        let mut lines: BTreeSet<u64> = sums.map(|(row, _)| row.line).chain(self.last_line(Verdict::Sum)).collect();
+        let mut lines: BTreeSet<u64> = sums.map(|(row, _)| row.line).chain(self.last_line(SumVerdict::Sum)).collect();
         let first = lines.pop_first()?;
         let is_on_top = self.labelled.first().is_some_and(|row| row.line == first && row.above.rows == 0);
         let mut message = sum_message(if is_on_top { "below" } else { "above" });
@@ -172,10 +172,10 @@ impl SumRows {
 
     /// Returns the line of the last row, if only its amount suggests that it is a sum.
     pub(super) fn possible_sum(&self) -> Option<u64> {
-        self.last_line(Verdict::Unclear)
+        self.last_line(SumVerdict::Unclear)
     }
 
-    fn last_line(&self, verdict: Verdict) -> Option<u64> {
+    fn last_line(&self, verdict: SumVerdict) -> Option<u64> {
         self.last_sum.as_ref().filter(|last| last.verdict == verdict).map(|last| last.line)
     }
 }

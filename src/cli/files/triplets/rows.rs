@@ -17,7 +17,7 @@ type Row = (Triplet, Result<Details, DetailsError>, Option<Lists>);
 
 /// The facts about a file that its earlier rows have shown.
 #[derive(Debug)]
-pub(super) struct Table {
+pub(super) struct EarlierRows {
     pub(super) options: TableOptions,
     pub(super) header: Option<Header<TransferColumnKind>>,
     pub(super) columns: ColumnUses,
@@ -25,7 +25,7 @@ pub(super) struct Table {
     pub(super) amounts: Amounts,
 }
 
-impl Table {
+impl EarlierRows {
     pub(super) fn new(options: TableOptions) -> Self {
         let (references, amounts) = (Identifiers::new("reference"), Amounts::new(&options));
         Self { options, header: None, columns: ColumnUses::default(), references, amounts }

@@ -90,8 +90,8 @@ pub(crate) struct Removed {
 
 /// A lost bank that continues. The hash of this block is its new cluster id.
 #[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "http", derive(utoipa::ToSchema))]
-pub(crate) struct Restored {
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Restored))]
+pub(crate) struct RestoredJson {
     /// The cluster id of the lost bank.
     earlier: Hash,
     /// The last block that both banks have. The lost one may have had other blocks above it.
@@ -150,7 +150,7 @@ pub(crate) struct BlockJson {
     voters: Option<Vec<NodeId>>,
     /// Present if this block restores a lost bank.
     #[serde(skip_serializing_if = "Option::is_none")]
-    restored: Option<Restored>,
+    restored: Option<RestoredJson>,
     /// The currency unit from this block on.
     #[serde(skip_serializing_if = "Option::is_none")]
     unit: Option<UnitJson>,
@@ -178,7 +178,7 @@ impl BlockJson {
         match block.change() {
             Some(Change::Restore(change)) => {
                 let voters = change.voters.iter().copied().collect();
-                restored = Some(Restored { earlier: change.earlier, fork: change.fork, voters });
+                restored = Some(RestoredJson { earlier: change.earlier, fork: change.fork, voters });
             }
             Some(Change::Level(raised)) => level = Some(*raised),
             Some(Change::Replace(change)) => {

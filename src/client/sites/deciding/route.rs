@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Route, SiteRequest, SiteRequestKind};
-use crate::client::sites::survey::{Need, Questions, Survey};
+use crate::client::sites::survey::{Ability, Questions, Survey};
 use crate::client::{Client, Payer};
 use crate::types::AccountId;
 use crate::wire::client::Known;
@@ -29,7 +29,7 @@ impl Client {
                 let parts = self.parts_with(survey, (id, request.account()), Some(Known::Approved));
                 parts.into_iter().any(|part| !request.avoids(part, survey))
             }
-            (None, _) => survey.can_decide(request.account().home(), Need::Money),
+            (None, _) => survey.can_decide(request.account().home(), Ability::Money),
         };
         self.survey(&questions, |survey| requests.iter().all(|request| is_clear(survey, request))).await
     }

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Admitted;
+use super::AdmittedOrder;
 use super::bill::{Bill, Division, Need};
 use super::rules::Judgement;
 use crate::ledger::home::advances::Advance;
@@ -88,7 +88,7 @@ impl Divided<'_> {
 
 impl Home {
     /// Tries to decide an order.
-    pub(super) fn attempt(&self, order: &Admitted<'_>, waited: Waited<'_>) -> Attempt {
+    pub(super) fn attempt(&self, order: &AdmittedOrder<'_>, waited: Waited<'_>) -> Attempt {
         // The fast path: most orders need no division.
         if let Some(attempt) = order.simple().and_then(|simple| self.attempt_simple(simple, waited)) {
             return attempt;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Admitted;
+use super::AdmittedOrder;
 use super::attempt::Attempt;
 use super::rules::{GroupTrial, Objection};
 use crate::ledger::home::Home;
@@ -41,12 +41,12 @@ pub(in crate::ledger::home) struct Division {
     pub(in crate::ledger::home) short: Option<usize>,
     /// True if some bill gets less than its price.
     pub(super) is_partial: bool,
-    accounts: BTreeMap<AccountId, RunningBalance>,
+    accounts: BTreeMap<AccountId, FreeMoney>,
 }
 
 /// The free money of an account in the course of a division.
 #[derive(Clone, Copy)]
-struct RunningBalance {
+struct FreeMoney {
     /// The id of the first leg that names the account.
     id: TransferId,
     start: Amount,
@@ -70,7 +70,7 @@ impl Division {
 
     /// Returns the least that each account must have at the beginning for these amounts.
     pub(super) fn needs(&self) -> Vec<Need> {
-        let need = |(account, balance): (&AccountId, &RunningBalance)| Need {
+        let need = |(account, balance): (&AccountId, &FreeMoney)| Need {
             account: *account,
             id: balance.id,
             amount: minus(balance.start, balance.lowest),
@@ -130,7 +130,7 @@ impl Bill<'_> {
 
 impl Home {
     /// Returns the bill for each leg, or the decision if a rule speaks against one.
-    pub(super) fn make_bills<'a>(&self, order: &'a Admitted<'_>) -> Result<Vec<Bill<'a>>, Attempt> {
+    pub(super) fn make_bills<'a>(&self, order: &'a AdmittedOrder<'_>) -> Result<Vec<Bill<'a>>, Attempt> {
         let mut trial = GroupTrial::default();
         let bill = |(position, leg)| {
             self.make_bill(&mut trial, leg, order.parts_of(position)).map_err(|objection| objection.against(position))
@@ -226,7 +226,7 @@ impl Home {
                 let mut update = |account: AccountId, change: &mut dyn FnMut(Amount) -> Amount| {
                     let balance = division.accounts.entry(account).or_insert_with(|| {
                         let start = has(account);
-                        RunningBalance { id: *id, start, now: start, lowest: start }
+                        FreeMoney { id: *id, start, now: start, lowest: start }
                     });
                     balance.now = change(balance.now);
                     balance.lowest = balance.lowest.min(balance.now);

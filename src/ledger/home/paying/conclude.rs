@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use super::attempt::{Attempt, OutOfReach, Plan, PlannedLeg, Waited};
 use super::bill::Need;
 use super::pending::PendingOrder;
-use super::{Admitted, Waiter};
+use super::{AdmittedOrder, Waiter};
 use crate::ledger::answers::Facts;
 use crate::ledger::cause::{Cause, Deadline, Grounds};
 use crate::ledger::home::{ArrivalNumber, Home, Step};
@@ -26,7 +26,7 @@ const LONG_PATIENCE_MS: u64 = 5_000;
 
 impl Home {
     /// Makes the first attempt at an order.
-    pub(super) fn attempt_new(&mut self, step: &mut Step, order: Admitted<'_>, waiters: &[Waiter]) {
+    pub(super) fn attempt_new(&mut self, step: &mut Step, order: AdmittedOrder<'_>, waiters: &[Waiter]) {
         // No opening may come between the entries of a group.
         order.parts().for_each(|(_, part)| self.open_payee(step, &part.request));
         let waited = Waited { is_impatient: order.is_alone() && self.is_cut_off(), ..Waited::default() };
@@ -48,7 +48,7 @@ impl Home {
 
     /// Returns the deadline of an order, and the end of its patience. That takes half of the time to the deadline at
     /// most, so that the answer is in time.
-    fn time_limits(&self, order: &Admitted<'_>) -> (Deadline, Deadline) {
+    fn time_limits(&self, order: &AdmittedOrder<'_>) -> (Deadline, Deadline) {
         let deadline = order.legs.iter().map(|leg| leg.payment.until).min().unwrap_or(Deadline::NEVER);
         let patience_ms = match &order.legs {
             legs if legs.iter().any(|leg| !leg.price.is_fixed()) => LONG_PATIENCE_MS,
@@ -129,7 +129,7 @@ impl Home {
     pub(in crate::ledger::home) fn conclude(
         &mut self,
         step: &mut Step,
-        order: &Admitted<'_>,
+        order: &AdmittedOrder<'_>,
         waiters: &[Waiter],
         attempt: Attempt,
     ) {
@@ -140,7 +140,7 @@ impl Home {
     fn conclude_asking(
         &mut self,
         step: &mut Step,
-        (order, waiters): (&Admitted<'_>, &[Waiter]),
+        (order, waiters): (&AdmittedOrder<'_>, &[Waiter]),
         attempt: Attempt,
         asks_early: bool,
     ) {
@@ -178,7 +178,7 @@ impl Home {
     }
 
     /// Appends the advances and the entries of an order as one group. Returns the first entry of each leg.
-    fn append_plan(&mut self, step: &mut Step, order: &Admitted<'_>, plan: &Plan, asks_early: bool) -> Vec<Seq> {
+    fn append_plan(&mut self, step: &mut Step, order: &AdmittedOrder<'_>, plan: &Plan, asks_early: bool) -> Vec<Seq> {
         let entries = || plan.legs.iter().flat_map(|leg| &leg.entries);
         for (request, _) in entries() {
             if self.spendable(request.from).is_none() {

@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 
 use super::bill::Need;
 use super::unanswered::Unanswered;
-use super::{Admitted, Waiter};
+use super::{AdmittedOrder, Waiter};
 use crate::ledger::answers::{Answers, Facts};
 use crate::ledger::cause::Deadline;
 use crate::ledger::home::references::Reserved;
@@ -23,7 +23,7 @@ use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 /// An order that is neither approved nor refused yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(in crate::ledger::home) struct PendingOrder {
-    pub(in crate::ledger::home) order: Admitted<'static>,
+    pub(in crate::ledger::home) order: AdmittedOrder<'static>,
     /// Clients that sent the order, or one of its legs.
     pub(in crate::ledger::home) waiters: Vec<Waiter>,
     /// The earliest deadline among all copies of the order.
@@ -67,7 +67,7 @@ impl PendingOrders {
     /// Adds an order, and reserves its ids, references and refunds.
     pub(in crate::ledger::home) fn insert(
         &mut self,
-        order: Admitted<'static>,
+        order: AdmittedOrder<'static>,
         deadline: Deadline,
         patience: Deadline,
     ) -> ArrivalNumber {

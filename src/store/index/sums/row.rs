@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::store::index::row::{Reader, Writer};
+use crate::store::index::row::{FieldReader, FieldWriter};
 use crate::types::UnitWord;
 use crate::wire::client::Turnover;
 
@@ -58,7 +58,7 @@ const ACCOUNT: u64 = 3;
 const END: u64 = 4;
 
 impl SumsRow {
-    pub(in crate::store::index) fn encode(&self, to: &mut Writer) {
+    pub(in crate::store::index) fn encode(&self, to: &mut FieldWriter) {
         match *self {
             Self::Sum { subject, quarter, sums } => {
                 let (kind, number, word) = match subject {
@@ -94,7 +94,7 @@ impl SumsRow {
         }
     }
 
-    pub(in crate::store::index) fn decode(from: &mut Reader<'_>) -> Option<Self> {
+    pub(in crate::store::index) fn decode(from: &mut FieldReader<'_>) -> Option<Self> {
         Some(match from.number::<1>() {
             kind @ (BANK | SITE | ACCOUNT) => {
                 let number = u32::from_le_bytes(from.bytes());

@@ -16,7 +16,7 @@ pub(super) struct OldStore {
     incarnation: Incarnation,
     cluster: Hash,
     /// The last block of the store, or the fork if the bank was restored from a lower one.
-    common: ChainPosition,
+    common: ChainEnd,
     /// True if the node had left the bank by that block.
     has_left: bool,
     pub(super) units: UnitTable,
@@ -27,12 +27,12 @@ pub(super) struct OldStore {
 
 /// A block, and the last entry of each node up to it.
 #[derive(Clone)]
-pub(super) struct ChainPosition {
+pub(super) struct ChainEnd {
     pub(super) height: Height,
     watermarks: BTreeMap<NodeId, Seq>,
 }
 
-impl ChainPosition {
+impl ChainEnd {
     pub(super) fn includes(&self, entry: &Entry) -> bool {
         self.watermarks.get(&entry.origin).is_some_and(|last| entry.seq <= *last)
     }
@@ -42,7 +42,7 @@ impl OldStore {
     /// Reads and verifies a store. `fork` is the last block that a restore has kept of its bank.
     pub(super) fn read(store: &mut OpenStore, fork: Option<Height>) -> Result<Self, Failure> {
         let (node, mut bank) = (store.content.log.node, Bank::new(&store.content.genesis));
-        let position = |bank: &Bank| ChainPosition { height: bank.height(), watermarks: bank.watermarks().clone() };
+        let position = |bank: &Bank| ChainEnd { height: bank.height(), watermarks: bank.watermarks().clone() };
         let (mut common, mut has_left, mut settled) = (position(&bank), false, Vec::new());
         while let Some(block) = store.next_block()? {
             let damage = |what| Failure::damage(format!("{}: block {}: {what}", store.name(), block.height()));
@@ -67,11 +67,7 @@ impl OldStore {
 
     /// Returns the block with which this store ended. The entries that it does not include are lost. Returns `None` if
     /// the bank still uses the store.
-    pub(super) async fn end(
-        &self,
-        client: &Client,
-        page_within: Duration,
-    ) -> Result<Option<ChainPosition>, ClientError> {
+    pub(super) async fn end(&self, client: &Client, page_within: Duration) -> Result<Option<ChainEnd>, ClientError> {
         let mut position = self.common.clone();
         if self.has_left {
             return Ok(Some(position));

@@ -15,14 +15,14 @@ use crate::types::{AccountId, NodeId, TransferId};
 
 /// The facts about a table that the blocks since the loss show.
 #[derive(Default)]
-pub(super) struct Earlier {
+pub(super) struct SinceLoss {
     /// The first entry of each row that was made, by its key.
     made: BTreeMap<u128, (TransferId, Approval)>,
     /// The keys of the rows that must not be made any more, with the reason.
     overruled: BTreeMap<u128, &'static str>,
 }
 
-impl Earlier {
+impl SinceLoss {
     /// Settles all logs, and searches the chain. Fails unless all sites of the rows take part.
     pub(super) async fn find(client: &Client, rows: &[LostApproval], within: Duration) -> Result<Self, Failure> {
         let mut earlier = Self::default();

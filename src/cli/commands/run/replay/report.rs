@@ -87,7 +87,7 @@ impl RowEnd {
 }
 
 #[derive(Default)]
-struct Counts {
+struct ReplayCounts {
     approved: u64,
     /// Number of approved rows that the bank had already.
     paid_before: u64,
@@ -100,13 +100,13 @@ pub(super) struct ReplayReport {
     output: Output,
     began: Instant,
     rows: Vec<Value>,
-    counts: Counts,
+    counts: ReplayCounts,
     is_stuck: bool,
 }
 
 impl ReplayReport {
     pub(super) fn new(output: Output) -> Self {
-        Self { output, began: Instant::now(), rows: Vec::new(), counts: Counts::default(), is_stuck: false }
+        Self { output, began: Instant::now(), rows: Vec::new(), counts: ReplayCounts::default(), is_stuck: false }
     }
 
     /// Returns true if a row is undecided.
@@ -145,7 +145,7 @@ impl ReplayReport {
     }
 
     pub(super) fn finish(self) -> Finished {
-        let Counts { approved, paid_before, refused, unknown, not_sent } = self.counts;
+        let ReplayCounts { approved, paid_before, refused, unknown, not_sent } = self.counts;
         let seconds = self.began.elapsed().as_secs_f64();
         let before = if paid_before == 0 { String::new() } else { format!(" ({paid_before} of them before)") };
         let unsent = if not_sent == 0 { String::new() } else { format!(", {not_sent} not sent") };

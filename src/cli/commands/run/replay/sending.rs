@@ -1,7 +1,7 @@
 //! Sends the rows of a step once, to the site that had approved them.
 
 use super::report::RowEnd;
-use super::{Replay, Row};
+use super::{ReplayRow, TableReplay};
 use crate::cli::commands::run::ids::key_in;
 use crate::cli::files::approvals::ApprovalKind;
 use crate::client::{CheckedLeg, ClientError, Delivery, Outcome, Payment, Receipt, Unknown, Why};
@@ -14,7 +14,7 @@ const IDS_MAX: usize = 3;
 
 type Answer = Result<Receipt, ClientError>;
 
-impl Row {
+impl ReplayRow {
     /// Returns the entries of the row, as its home has made them (L15, L16).
     fn payments(&self, id: TransferId) -> Vec<Payment> {
         let (mut parts, details) = (self.approval.parts.clone(), &self.approval.details);
@@ -58,9 +58,9 @@ impl Row {
     }
 }
 
-impl Replay<'_> {
+impl TableReplay<'_> {
     /// Sends the rows of a step under new ids. `None` stands for a row about a hold that is over.
-    pub(super) async fn send(&self, step: &[Option<Row>]) -> Vec<RowEnd> {
+    pub(super) async fn send(&self, step: &[Option<ReplayRow>]) -> Vec<RowEnd> {
         let rows: Vec<_> = step.iter().flatten().collect();
         let mut ends = Vec::new();
         for _ in 0..IDS_MAX {
@@ -87,7 +87,7 @@ impl Replay<'_> {
         self.client.new_id_with(payer.home(), |_| key)
     }
 
-    async fn send_row(&self, row: &Row, id: TransferId) -> RowEnd {
+    async fn send_row(&self, row: &ReplayRow, id: TransferId) -> RowEnd {
         let (client, within, account) = (self.client, self.within, row.approval.from());
         let reference = row.approval.details.reference.as_deref();
         let answer = match row.approval.kind {
@@ -132,7 +132,7 @@ impl Replay<'_> {
         }
     }
 
-    async fn balance(&self, row: &Row, id: TransferId, price: Price) -> Answer {
+    async fn balance(&self, row: &ReplayRow, id: TransferId, price: Price) -> Answer {
         self.client.deliver(&[row.balancing(id, price)], self.delivery()).await.swap_remove(0)
     }
 
@@ -142,7 +142,7 @@ impl Replay<'_> {
 
     /// Empties a frozen account, which pays in no other way. Then refunds what that has paid beyond the lost amount:
     /// money that the lost site could not reach, or that has arrived since.
-    async fn pay_out(&self, row: &Row, id: TransferId) -> RowEnd {
+    async fn pay_out(&self, row: &ReplayRow, id: TransferId) -> RowEnd {
         let mut receipt = match self.balance(row, id, Price::All).await {
             Ok(receipt) if receipt.id.is_some_and(|id| u128::from(key_in(id)) == row.key) => receipt,
             answer => return RowEnd::of(id, answer),
