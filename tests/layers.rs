@@ -1,5 +1,6 @@
 //! The folders of `src` are layers: each uses only those before it. Unit tests may use any.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -55,4 +56,25 @@ fn each_folder_uses_only_those_before_it() {
         "these lines use a later folder, or a path of an earlier release:\n{}",
         faults.join("\n")
     );
+}
+
+#[test]
+fn the_modules_of_the_ledger_import_each_other_in_no_circle() {
+    let ledger = source().join("ledger");
+    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for file in rust_files(&ledger) {
+        let path = file.strip_prefix(&ledger).unwrap().with_extension("");
+        let module = path.iter().next().unwrap().to_str().unwrap();
+        let text = fs::read_to_string(&file).unwrap();
+        let paths = text.lines().filter_map(|line| {
+            line.strip_prefix("use crate::ledger::")
+                .or(line.strip_prefix("use super::").filter(|_| path == Path::new(module)))
+        });
+        let used = paths.filter_map(|path| Some(path.split_once("::")?.0.to_owned())).filter(|used| used != module);
+        imports.entry(module.to_owned()).or_default().extend(used);
+    }
+    while let Some((lowest, _)) = imports.iter().find(|(_, used)| !used.iter().any(|used| imports.contains_key(used))) {
+        imports.remove(&lowest.clone());
+    }
+    assert!(imports.is_empty(), "these modules are in a circle, or above one: {imports:#?}");
 }

@@ -3,7 +3,7 @@
 //!
 //! A *part* is the money of an account at one site.
 
-pub(super) mod repay;
+mod repay;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +12,7 @@ use super::{Home, Step};
 use crate::ledger::past::Described;
 use crate::ledger::{DebtMark, DebtsPage, Details, Float, LEVEL_FIFTH};
 use crate::types::{AccountId, Amount, SumError, TransferId, sum};
+use repay::Repayments;
 
 /// The money that one payer of a payment borrows.
 pub(super) struct Advance {
@@ -21,12 +22,13 @@ pub(super) struct Advance {
     amount: Amount,
 }
 
-/// The floats of this node, and what it has moved out of floats and into them since its start.
+/// The floats of this node, the sums that have left and reached floats since its start, and its customers' repayments.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Floats {
     configured: Vec<Float>,
     advanced: BTreeMap<AccountId, Amount>,
     repaid: BTreeMap<AccountId, Amount>,
+    repayments: Repayments,
 }
 
 impl Floats {

@@ -44,6 +44,26 @@ pub struct Lack {
     pub id: TransferId,
 }
 
+/// The other sites, as far as the moves between parts depend on them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct OtherSites {
+    /// The peers with which this node has no link. At a shop, those that it does not reach through a voter either.
+    unlinked: BTreeSet<NodeId>,
+    /// Requests of other homes for remote parts that do not exist here. They wait for the next block.
+    early_lacks: Vec<(NodeId, Lack)>,
+}
+
+impl OtherSites {
+    pub(super) fn unlinked(&self) -> &BTreeSet<NodeId> {
+        &self.unlinked
+    }
+
+    /// Records the state of a link. Returns true if it has changed.
+    pub(super) fn set_link(&mut self, peer: NodeId, is_up: bool) -> bool {
+        if is_up { self.unlinked.remove(&peer) } else { self.unlinked.insert(peer) }
+    }
+}
+
 impl Home {
     /// Marks the parts of an account as shared, if there are several.
     pub(super) fn mark_parts_shared(&mut self, account: AccountId) {
@@ -259,8 +279,8 @@ impl Home {
             for lack in lacks.iter().take(LACKS_MAX) {
                 if self.bank.balance(lack.to).is_some() {
                     self.send_requested_funds(&mut step, by, *lack);
-                } else if self.early_lacks.len() < LACKS_MAX {
-                    self.early_lacks.push((by, *lack));
+                } else if self.sites.early_lacks.len() < LACKS_MAX {
+                    self.sites.early_lacks.push((by, *lack));
                 }
             }
         }
@@ -270,7 +290,7 @@ impl Home {
     /// Decides the requests for money that arrived before the block that was just applied. A site asks as soon as it
     /// knows that its remote part is opened, and other nodes may learn that a moment later (S6).
     pub(super) fn decide_early_lacks(&mut self, step: &mut Step) {
-        for (by, lack) in std::mem::take(&mut self.early_lacks) {
+        for (by, lack) in std::mem::take(&mut self.sites.early_lacks) {
             if self.is_ready() && !self.is_paused() {
                 self.send_requested_funds(step, by, lack);
             }

@@ -3,19 +3,30 @@
 //!
 //! A *horizon* is the last id that a lost store, or a node that leaves, may have decided.
 
+mod apply;
 pub(super) mod saving;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{Home, Mode};
-use crate::ledger::bank::BlockFault;
+use crate::ledger::bank::{BlockFault, Delta};
 use crate::ledger::block::Block;
 use crate::ledger::change::Change;
 use crate::ledger::compose::{Composition, Logs, Value, compose, compose_unasked};
 use crate::ledger::entry::{LogOffer, OPERATION_BYTES_MAX};
+use crate::ledger::ignored_in_eq::IgnoredInEq;
 use crate::ledger::members::{Removal, Replacement};
-use crate::types::NodeId;
+use crate::types::{Hash, NodeId};
+
+/// Work on the next block that need not be repeated when it is applied.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct NextBlock {
+    /// Result of the last block check, reused when that block is applied.
+    checked: IgnoredInEq<Option<Delta>>,
+    /// The hash of the last block that took this home's entries directly from its log. They need no comparison.
+    composed: IgnoredInEq<Option<Hash>>,
+}
 
 impl Home {
     /// Returns the part of the log that a PROMISE contains.
@@ -30,8 +41,8 @@ impl Home {
     /// Checks a proposed block against this node's state.
     pub fn check(&mut self, block: &Block) -> Result<(), BlockFault> {
         // The result of an earlier check is still valid, because each applied block removes it.
-        if !self.checked.0.as_ref().is_some_and(|delta| delta.is_for_block(block)) {
-            self.checked.0 = Some(self.bank.check(block)?);
+        if !self.next_block.checked.0.as_ref().is_some_and(|delta| delta.is_for_block(block)) {
+            self.next_block.checked.0 = Some(self.bank.check(block)?);
         }
         self.record_vote(block);
         Ok(())
@@ -50,9 +61,9 @@ impl Home {
             Logs::Collected(candidates) => compose(&self.bank, candidates, Some(own), self.voters, block_bytes_max),
             Logs::Offered(offered) => compose_unasked(&self.bank, offered, log, own, block_bytes_max),
         };
-        self.checked.0 = delta;
+        self.next_block.checked.0 = delta;
         if let (Logs::Offered(_), Value::Built(block)) = (logs, &composition.value) {
-            self.composed.0 = Some(block.hash());
+            self.next_block.composed.0 = Some(block.hash());
         }
         // The log of this home, or the change that an operator has requested, waits for the raise.
         let waiting = raise.is_some().then_some(self.me);
@@ -95,7 +106,7 @@ impl Home {
         let Ok(block) = Block::of_change(height, tip, state, change) else { return composition };
         // The change may conflict with an earlier change by another node.
         let Ok(delta) = self.bank.check(&block) else { return composition };
-        self.checked.0 = Some(delta);
+        self.next_block.checked.0 = Some(delta);
         self.record_vote(&block);
         Composition { value: Value::Built(Arc::new(block)), left_out, ..composition }
     }

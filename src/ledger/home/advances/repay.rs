@@ -54,13 +54,13 @@ impl Home {
     #[inline]
     pub(in crate::ledger::home) fn note_credit(&mut self, account: AccountId) {
         if !self.own_debts().is_empty() && self.own_debts().of(account).next().is_some() {
-            self.repayments.due.insert(account);
+            self.floats.repayments.due.insert(account);
         }
     }
 
     /// Records that any part that owes may have free money, because the state was computed again.
     pub(in crate::ledger::home) fn note_all_debts(&mut self) {
-        self.repayments.due = self.own_debts().iter().map(|debt| debt.account).collect();
+        self.floats.repayments.due = self.own_debts().iter().map(|debt| debt.account).collect();
     }
 
     /// Repays with the money that the last entry has paid in or released.
@@ -86,12 +86,12 @@ impl Home {
     pub(in crate::ledger::home) fn repay_debts(&mut self, step: &mut Step) {
         // No entry may come between those of a group (L6).
         let is_in_group = || self.book.extras().group_cut_at(self.last_seq().next()).is_some();
-        if self.repayments.due.is_empty() || !self.is_ready() || self.is_paused() || is_in_group() {
+        if self.floats.repayments.due.is_empty() || !self.is_ready() || self.is_paused() || is_in_group() {
             return;
         }
         let mark = Details { debt: Some(DebtMark::Repayment), ..Details::default() };
         while self.has_room()
-            && let Some(part) = self.repayments.due.pop_first()
+            && let Some(part) = self.floats.repayments.due.pop_first()
         {
             let free = self.spendable(part).unwrap_or_default();
             let Some(debt) = self.own_debts().of(part).next().filter(|_| free > Amount::ZERO) else { continue };
@@ -104,7 +104,7 @@ impl Home {
     /// Returns when this home asks other sites for money that its parts owe, if it does.
     pub(in crate::ledger::home) fn next_debt_request(&self) -> Option<Deadline> {
         let asks = !self.own_debts().is_empty() && self.is_ready() && !self.is_paused() && !self.is_draining();
-        asks.then_some(Deadline(self.repayments.ask_at_ms))
+        asks.then_some(Deadline(self.floats.repayments.ask_at_ms))
     }
 
     /// Asks the other sites for the money that parts owe, if it is time.
@@ -115,13 +115,14 @@ impl Home {
         if self.next_debt_request().is_none_or(|at| at > now) {
             return;
         }
-        let first = self.repayments.ask_from.unwrap_or(AccountId::FIRST);
+        let first = self.floats.repayments.ask_from.unwrap_or(AccountId::FIRST);
         let mut debts = self.own_debts().starting_at(first).map(|debt| debt.account);
         let parts: BTreeSet<_> = debts.by_ref().take(LACKS_MAX).collect();
         let ask_from = debts.find(|part| !parts.contains(part));
         drop(debts);
         let pause_ms = if ask_from.is_some() { ASK_FOR_REST_MS } else { ASK_EVERY_MS };
-        (self.repayments.ask_from, self.repayments.ask_at_ms) = (ask_from, now.0.saturating_add(pause_ms));
+        (self.floats.repayments.ask_from, self.floats.repayments.ask_at_ms) =
+            (ask_from, now.0.saturating_add(pause_ms));
         for part in parts {
             // Other sites give nothing to a remote part that no block has. A thief may have caused the debt of a frozen
             // card.

@@ -77,7 +77,7 @@ impl Home {
             };
             let mut parts = self.bank.parts_of(account).map(|(part, _)| part);
             let frozen = parts.find(|part| self.is_home_of(*part) && self.is_frozen_part(*part));
-            self.freezes_to_repeat.extend(frozen);
+            self.holds.freezes_to_repeat.extend(frozen);
         }
     }
 
@@ -86,7 +86,7 @@ impl Home {
         while self.is_ready()
             && !self.is_paused()
             && self.has_room()
-            && let Some(account) = self.freezes_to_repeat.pop_first()
+            && let Some(account) = self.holds.freezes_to_repeat.pop_first()
         {
             if self.is_frozen_part(account) {
                 let id = self.generated_id(TransferId::from_parts(self.clock.wall_ms(), 0), self.last_seq().next());

@@ -19,8 +19,9 @@ impl Home {
     /// The log shows only the level that its entries need. But the levels up to 4 come together, also after a restart.
     #[must_use]
     pub(crate) fn with_levels(mut self, may_rise_to: u8, read_by_all: u8) -> Self {
-        self.may_rise_to = may_rise_to;
-        self.raises_to = self.raises_to.map(|needed| LEVEL_FOURTH.min(may_rise_to).min(read_by_all).max(needed));
+        self.membership.may_rise_to = may_rise_to;
+        self.membership.raises_to =
+            self.membership.raises_to.map(|needed| LEVEL_FOURTH.min(may_rise_to).min(read_by_all).max(needed));
         self
     }
 
@@ -29,7 +30,7 @@ impl Home {
         if level <= self.level() {
             return Vec::new();
         }
-        self.raises_to = Some(level);
+        self.membership.raises_to = Some(level);
         self.finish(Step { settle: true, ..Step::default() })
     }
 
@@ -40,7 +41,7 @@ impl Home {
 
     /// Returns the level that the chain must reach before it can take the log of this home.
     pub(in crate::ledger::home) fn missing_level(&self) -> Option<u8> {
-        self.raises_to.filter(|level| *level > self.bank.level())
+        self.membership.raises_to.filter(|level| *level > self.bank.level())
     }
 
     /// Returns the next level if a home withholds its log from a collection.
@@ -75,7 +76,7 @@ impl Home {
     /// If the level has no room for the name, the result is a refusal, which enters no block. Only the store must be
     /// free of it, as long as the operator may go back to an older program.
     pub(in crate::ledger::home) fn can_withdraw(&self, account: &AccountId) -> bool {
-        self.can_name(account) || self.may_rise_to >= LEVEL_FIFTH
+        self.can_name(account) || self.membership.may_rise_to >= LEVEL_FIFTH
     }
 
     /// Returns true if the format level has room for both accounts of a request.
@@ -89,13 +90,13 @@ impl Home {
         if self.bank.level() < LEVEL_NEWEST {
             let run = Run { origin: self.me, first: self.log_first(), operations: self.log().copied().collect() };
             let level = level_of(&run, self.book.extras());
-            self.raises_to = (level > self.bank.level()).then_some(level);
+            self.membership.raises_to = (level > self.bank.level()).then_some(level);
         }
     }
 
     /// Returns true if a raise needs a further settlement: for its block, or once more for the entries that waited.
     pub(in crate::ledger::home) fn raise_needs_settlement(&mut self) -> bool {
-        self.missing_level().is_some() || (self.raises_to.take().is_some() && self.book.len() > 0)
+        self.missing_level().is_some() || (self.membership.raises_to.take().is_some() && self.book.len() > 0)
     }
 }
 

@@ -40,7 +40,7 @@ impl Home {
         let Some(last) = last else { return Some(Demand::OwnLog) };
         let is_within_reach = |need: &Need| {
             self.spendable(need.account).unwrap_or_default() < need.amount
-                && need.amount <= self.whole_spendable(need.account, &self.unlinked)
+                && need.amount <= self.whole_spendable(need.account, self.sites.unlinked())
         };
         let oldest = self.pending.oldest_if_all_need(is_within_reach);
         Some(oldest.map_or(Demand::AllLogs(last), |oldest| Demand::Money { oldest, last }))
@@ -60,7 +60,7 @@ impl Home {
 
     /// Returns true if a shop's own collection, for a change, has missed shops that a voter would have heard.
     pub(in crate::ledger::home) fn has_missed_shops(&self, not_heard: &BTreeSet<NodeId>) -> bool {
-        let is_shop_on = |node: &NodeId| self.voters.is_site(*node) && !self.unlinked.contains(node);
+        let is_shop_on = |node: &NodeId| self.voters.is_site(*node) && !self.sites.unlinked().contains(node);
         self.voters.is_site(self.me) && self.has_change_to_propose() && not_heard.iter().any(is_shop_on)
     }
 
@@ -71,12 +71,13 @@ impl Home {
 
     /// Sets whether this process goes on after a block that adds a shop. Its other roles must learn of the shop then.
     #[must_use]
-    pub(crate) fn growing(self, grows: bool) -> Self {
-        Self { grows, ..self }
+    pub(crate) fn growing(mut self, grows: bool) -> Self {
+        self.membership.grows = grows;
+        self
     }
 
     /// Returns the shop that a block adds, if this process goes on after it.
     pub(crate) fn grows_by(&self, block: &Block) -> Option<NodeId> {
-        block.change().and_then(Change::added_site).filter(|_| self.grows).map(|addition| addition.node)
+        block.change().and_then(Change::added_site).filter(|_| self.membership.grows).map(|addition| addition.node)
     }
 }

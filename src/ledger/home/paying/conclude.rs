@@ -256,6 +256,6 @@ impl Home {
         let balances: Vec<_> = leg.payers().map(|part| self.whole_balance(part.request.from)).collect();
         let left = balances.iter().map(|balance| balance.total.checked_sub(balance.owed).unwrap_or_default());
         let mut parts = balances.iter().flat_map(|balance| &balance.parts);
-        PayerBalance::new(sum(left), parts.any(|part| self.unlinked.contains(&part.site)))
+        PayerBalance::new(sum(left), parts.any(|part| self.sites.unlinked().contains(&part.site)))
     }
 }

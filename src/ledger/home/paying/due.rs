@@ -34,9 +34,7 @@ impl Home {
     /// Records that the link with a peer is up or down. Without a call of this function, all links count as up.
     pub fn set_link(&mut self, peer: NodeId, is_up: bool) -> Vec<Effect<HomeAction>> {
         let mut step = Step::default();
-        if is_up {
-            self.unlinked.remove(&peer);
-        } else if self.unlinked.insert(peer) && self.is_ready() && self.is_cut_off() {
+        if self.sites.set_link(peer, is_up) && !is_up && self.is_ready() && self.is_cut_off() {
             self.decide_pending(&mut step, None);
         }
         self.finish(step)
@@ -44,7 +42,8 @@ impl Home {
 
     /// Returns true if this node and the peers that it has a link with are no majority, so that no settlement can end.
     pub(super) fn is_cut_off(&self) -> bool {
-        let linked = self.bank.nodes().filter(|node| !self.unlinked.contains(node) && self.voters.include(*node));
+        let linked =
+            self.bank.nodes().filter(|node| !self.sites.unlinked().contains(node) && self.voters.include(*node));
         linked.count() < self.voters.majority()
     }
 

@@ -114,7 +114,7 @@ impl Home {
                 let is_short = sum(entries.iter().map(|entry| entry.amount)) < leg.payment.request.amount;
                 let payers = leg.parts().map(|part| part.request.from).filter(|_| is_short && leg.may_pay_less());
                 let payers = payers.filter(|_| leg.price != Price::FillTo);
-                let out_of_reach = self.out_of_reach(leg, payers, [Some(&self.unlinked); 2]);
+                let out_of_reach = self.out_of_reach(leg, payers, [Some(self.sites.unlinked()); 2]);
                 let facts = self.facts_of_approval(leg, waiter, &entries, out_of_reach);
                 // Clients look up a payment under another id by its reference.
                 let is_same_id = matches!(earlier, Earlier::Approved(_));
