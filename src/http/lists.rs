@@ -237,7 +237,7 @@ pub(super) async fn list_payments(
     let (within, all) = (within_ms.0, conditions.query()?);
     let query = PaymentsQuery { before, count: check_count(count.unwrap_or(all.count))?, ..all };
     let client = caller.client().await?;
-    if let Some(PaymentCursor(height, ..)) = query.before {
+    if let Some(PaymentCursor { height, .. }) = query.before {
         check_in_chain(&client, ("before", height), within).await?;
     }
     let FromNode { node, told: page } = client.list_payments(&query, within).await?;

@@ -207,17 +207,21 @@ fn build(
                 return (composition, delta);
             }
             // A group is settled as a whole (L6), so the block is composed again without it.
-            Err((origin, count, rejected)) => {
-                failed_groups.insert(origin, rejected);
+            Err(FailedGroup { origin, entries_before, rejection }) => {
+                failed_groups.insert(origin, rejection);
                 let offer = offers.iter_mut().find(|offer| offer.origin == origin);
-                offer.into_iter().for_each(|offer| offer.operations = &offer.operations[..count]);
+                offer.into_iter().for_each(|offer| offer.operations = &offer.operations[..entries_before]);
             }
         }
     }
 }
 
-/// A group that fails in the middle: its origin, the number of entries before the group, and the entry that failed.
-type FailedGroup = (NodeId, usize, (Seq, EntryFault));
+/// A group that fails in the middle.
+struct FailedGroup {
+    origin: NodeId,
+    entries_before: usize,
+    rejection: (Seq, EntryFault),
+}
 
 /// Makes one attempt at a block: applies each origin's quota of entries to a trial state, and ends its run before the
 /// first invalid entry.
@@ -245,7 +249,7 @@ fn try_build(
             let rejection = (first.plus(passed as u64), fault);
             let whole = offer.count_without_cut_group(passed);
             if whole < passed {
-                return Err((origin, whole, rejection));
+                return Err(FailedGroup { origin, entries_before: whole, rejection });
             }
             operations = &operations[..passed];
             rejected.insert(origin, rejection);

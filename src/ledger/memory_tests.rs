@@ -172,7 +172,10 @@ fn assert_consistent(memory: &Memory) {
     let places = memory.shelves.unordered().map(|(account, _)| Some(memory.shelves.place(*account).unwrap()));
     for place in places.chain([None]) {
         let shelf = place.map_or(&memory.shared, |place| memory.shelves.at(place));
-        assert!(memory.fullest.0.size(place) as usize >= shelf.len(), "or the fullest would be passed over");
+        assert!(
+            memory.fullest.0.size(place.map_or(ShelfId::Shared, ShelfId::Own)) as usize >= shelf.len(),
+            "or the fullest would be passed over"
+        );
     }
     for (number, record) in &memory.records {
         let is_live = |(exists, key): &&(bool, Identity)| {

@@ -152,6 +152,14 @@ pub struct Journal {
     unwritten: Unwritten,
 }
 
+#[derive(Default)]
+enum VoteChange {
+    #[default]
+    Keep,
+    Store(Slot),
+    Delete,
+}
+
 /// The content of a write while its records are collected.
 #[derive(Default)]
 struct WriteDraft {
@@ -160,8 +168,7 @@ struct WriteDraft {
     log: Option<(Seq, Vec<Vec<Operation>>)>,
     extras: Extras,
     refused: Vec<(u64, Vec<Refusal>)>,
-    /// The change of the stored vote: `None` leaves it as it is, and `Some(None)` deletes it.
-    slot: Option<Option<Slot>>,
+    slot: VoteChange,
     horizons: Vec<(Option<AccountId>, Horizon)>,
     fields: BTreeMap<String, Option<Payload>>,
 }
@@ -252,7 +259,7 @@ impl Journal {
                 // A vote is obsolete if the block of its height is already applied (R8).
                 if slot.block.height() > self.head.height {
                     self.head.accepted = Some(Accepted::of(&slot));
-                    draft.slot = Some(Some(slot));
+                    draft.slot = VoteChange::Store(slot);
                 }
             }
             Record::Refused { number, refusals } => {
@@ -315,7 +322,7 @@ impl Journal {
         // A vote for a later height stays.
         if self.head.accepted.is_some_and(|accepted| accepted.height <= block.height()) {
             self.head.accepted = None;
-            draft.slot = Some(None);
+            draft.slot = VoteChange::Delete;
         }
         draft.blocks.push(block);
     }
@@ -375,9 +382,11 @@ impl Journal {
         if self.head.refused_first != before.refused_first {
             trims.push((Stream::Refused, self.head.refused_first));
         }
-        if let Some(slot) = slot {
-            fields.insert(field::SLOT.to_owned(), slot.map(Payload::Slot));
-        }
+        fields.extend(match slot {
+            VoteChange::Keep => None,
+            VoteChange::Store(slot) => Some((field::SLOT.to_owned(), Some(Payload::Slot(slot)))),
+            VoteChange::Delete => Some((field::SLOT.to_owned(), None)),
+        });
         if !horizons.is_empty() {
             fields.insert(field::HORIZON.to_owned(), Some(Payload::Horizons(horizons)));
         }

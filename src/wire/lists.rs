@@ -1,6 +1,7 @@
 //! Lists of accounts and of payments, in pages. A page names the point at which the next one begins. That point is the
 //! same at every node, and new accounts and payments do not move it.
 
+use std::cmp::Ordering;
 use std::fmt;
 use std::str::FromStr;
 
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::gaps::Gaps;
 use crate::ledger::{AccountState, Details};
-use crate::types::{AccountId, Amount, Height, NameError, NodeId, TransferId};
+use crate::types::{AccountId, Amount, Height, NameError, NodeId, Seq, TransferId};
 
 /// Maximum number of accounts or payments in a reply.
 pub const LIST_PAGE_MAX: usize = 1_000;
@@ -144,7 +145,7 @@ pub struct PaymentsQuery {
 impl PaymentsQuery {
     /// Returns true if the page begins in the log of a node.
     pub(crate) fn reads_log(&self) -> bool {
-        self.before.map_or(self.unsettled, |before| before.2.is_some())
+        self.before.map_or(self.unsettled, |before| before.node().is_some())
     }
 }
 
@@ -213,6 +214,12 @@ pub struct ListedPayment {
 }
 
 impl ListedPayment {
+    /// Returns the same payment without a block.
+    #[cfg(feature = "node")]
+    pub(crate) fn unsettled(self) -> Self {
+        Self { height: Height(0), is_unsettled: true, ..self }
+    }
+
     /// Returns a payment of the first block without details, at the time in its id.
     pub fn new(id: TransferId, from: AccountId, to: AccountId, amount: Amount) -> Self {
         let (at, details, refunded, is_unsettled) = Default::default();
@@ -223,12 +230,57 @@ impl ListedPayment {
 /// A point in the chain: the height of a block, and a position in it. Its text is `HEIGHT-POSITION`.
 ///
 /// A point among unsettled payments is `HEIGHT-SEQ-NODE`: an entry of that node, in a list that began at that height.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct PaymentCursor(
-    pub(crate) Height,
-    pub(crate) u64,
-    #[serde(default, skip_serializing_if = "Option::is_none")] pub(crate) Option<NodeId>,
-);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "CursorRecord", into = "CursorRecord")]
+pub struct PaymentCursor {
+    pub(crate) height: Height,
+    pub(crate) point: CursorPoint,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CursorPoint {
+    InBlock { position: u64 },
+    InLog { node: NodeId, seq: Seq },
+}
+
+/// The form of a cursor on the wire and in its text, which also orders cursors.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct CursorRecord(Height, u64, #[serde(default, skip_serializing_if = "Option::is_none")] Option<NodeId>);
+
+impl From<CursorRecord> for PaymentCursor {
+    fn from(CursorRecord(height, position, node): CursorRecord) -> Self {
+        let in_log = node.map(|node| CursorPoint::InLog { node, seq: Seq(position) });
+        Self { height, point: in_log.unwrap_or(CursorPoint::InBlock { position }) }
+    }
+}
+
+impl From<PaymentCursor> for CursorRecord {
+    fn from(PaymentCursor { height, point }: PaymentCursor) -> Self {
+        match point {
+            CursorPoint::InBlock { position } => Self(height, position, None),
+            CursorPoint::InLog { node, seq } => Self(height, seq.0, Some(node)),
+        }
+    }
+}
+
+impl PaymentCursor {
+    /// Returns the node in whose log the cursor is, or `None` if it is in the chain.
+    pub(crate) fn node(self) -> Option<NodeId> {
+        if let CursorPoint::InLog { node, .. } = self.point { Some(node) } else { None }
+    }
+}
+
+impl Ord for PaymentCursor {
+    fn cmp(&self, other: &Self) -> Ordering {
+        CursorRecord::from(*self).cmp(&(*other).into())
+    }
+}
+
+impl PartialOrd for PaymentCursor {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 /// A text that is no [`PaymentCursor`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -238,8 +290,9 @@ pub struct CursorError;
 
 impl fmt::Display for PaymentCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.0, self.1)?;
-        self.2.map_or(Ok(()), |node| write!(f, "-{node}"))
+        let CursorRecord(height, position, node) = (*self).into();
+        write!(f, "{height}-{position}")?;
+        node.map_or(Ok(()), |node| write!(f, "-{node}"))
     }
 }
 
@@ -250,7 +303,7 @@ impl FromStr for PaymentCursor {
         let mut parts = text.splitn(3, '-');
         let mut number = || parts.next().and_then(|text| text.parse().ok()).ok_or(CursorError);
         let (height, position) = (Height(number()?), number()?);
-        Ok(Self(height, position, parts.next().map(str::parse).transpose().map_err(|_| CursorError)?))
+        Ok(CursorRecord(height, position, parts.next().map(str::parse).transpose().map_err(|_| CursorError)?).into())
     }
 }
 

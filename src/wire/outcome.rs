@@ -1,6 +1,6 @@
 //! Outcomes of transfers in a compact form, because a reply has thousands.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::ledger::{Answer, Approval, Cause, Grounds, Split, Wait};
 use crate::types::codec::ValueReader;
@@ -8,10 +8,29 @@ use crate::types::codec::ValueReader;
 use crate::types::codec::ValueWriter;
 use crate::types::{Amount, Height, NodeId, Seq, TransferId};
 
-/// Outcome of one transfer of a call. An array: index, kind, seq, height, and the grounds of a refusal, the id of an
-/// earlier payment, or the paid part of a price. Most outcomes leave the last element empty.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Outcome(u32, OutcomeKind, Option<Seq>, Option<Height>, Option<Box<More>>);
+/// Outcome of one transfer of a call. On the wire it is an array of its fields.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Outcome {
+    index: u32,
+    kind: OutcomeKind,
+    seq: Option<Seq>,
+    height: Option<Height>,
+    /// Empty in most outcomes.
+    more: Option<Box<More>>,
+}
+
+impl Serialize for Outcome {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.index, self.kind, self.seq, self.height, &self.more).serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Outcome {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let (index, kind, seq, height, more) = Deserialize::deserialize(deserializer)?;
+        Ok(Self { index, kind, seq, height, more })
+    }
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
@@ -78,18 +97,18 @@ impl Outcome {
     /// Returns the outcome for an answer and its cause.
     #[inline]
     pub fn with_cause(index: u32, answer: Answer, cause: Option<&Cause>) -> Self {
-        let bare = |kind| Self(index, kind, None, None, None);
+        let bare = |kind| Self { index, kind, seq: None, height: None, more: None };
         match answer {
             Answer::Approved(Approval { seq, height, .. }) => {
                 let (kind, more) = match cause {
                     Some(Cause::PaidBefore(id)) => (OutcomeKind::PaidBefore, Some(More::PaidBefore(*id).into())),
                     _ => (OutcomeKind::Approved, None),
                 };
-                Self(index, kind, Some(seq), height, more)
+                Self { index, kind, seq: Some(seq), height, more }
             }
             Answer::Refused(reason) => {
                 let grounds = Grounds { reason, cause: cause.cloned() };
-                Self(index, OutcomeKind::Refused, None, None, Some(More::Refused(grounds).into()))
+                Self { more: Some(More::Refused(grounds).into()), ..bare(OutcomeKind::Refused) }
             }
             Answer::Conflict => bare(OutcomeKind::Conflict),
             Answer::Expired => bare(OutcomeKind::Expired),
@@ -101,17 +120,17 @@ impl Outcome {
 
     /// Adds the paid amount to the approval of a payment up to a price. Changes no other outcome.
     pub fn set_paid(&mut self, paid: Amount) {
-        let id = match (self.1, self.4.as_deref()) {
+        let id = match (self.kind, self.more.as_deref()) {
             (OutcomeKind::Approved, _) => None,
             (OutcomeKind::PaidBefore, Some(More::PaidBefore(id))) => Some(*id),
             _ => return,
         };
-        self.4 = Some(More::InPart { paid, id }.into());
+        self.more = Some(More::InPart { paid, id }.into());
     }
 
     /// Returns the amount of an approved payment up to a price, if that is less than the price.
     pub fn paid(&self) -> Option<Amount> {
-        match self.4.as_deref()? {
+        match self.more.as_deref()? {
             More::InPart { paid, .. } => Some(*paid),
             More::Split { sum, .. } => *sum,
             More::Refused(_) | More::PaidBefore(_) => None,
@@ -121,30 +140,30 @@ impl Outcome {
     /// Adds the parts of a balancing payment, and the money that was out of its reach, to an approval or a refusal.
     #[doc(hidden)]
     pub fn set_split(&mut self, split: Split) {
-        if !matches!(self.1, OutcomeKind::Approved | OutcomeKind::PaidBefore | OutcomeKind::Refused) {
+        if !matches!(self.kind, OutcomeKind::Approved | OutcomeKind::PaidBefore | OutcomeKind::Refused) {
             return;
         }
-        let (sum, id, grounds) = match self.4.take().map(|more| *more) {
+        let (sum, id, grounds) = match self.more.take().map(|more| *more) {
             None => (None, None, None),
             Some(More::Refused(grounds)) => (None, None, Some(grounds)),
             Some(More::PaidBefore(id)) => (None, Some(id), None),
             Some(More::InPart { paid, id }) => (Some(paid), id, None),
             Some(More::Split { sum, id, grounds, .. }) => (sum, id, grounds),
         };
-        self.4 = Some(More::Split { split: split.into(), sum, id, grounds }.into());
+        self.more = Some(More::Split { split: split.into(), sum, id, grounds }.into());
     }
 
     /// Takes the parts of a balancing payment, and the money that was out of its reach.
     #[doc(hidden)]
     pub fn take_split(&mut self) -> Option<Split> {
-        if let More::Split { split, .. } = self.4.as_deref_mut()? { Some(std::mem::take(split)) } else { None }
+        if let More::Split { split, .. } = self.more.as_deref_mut()? { Some(std::mem::take(split)) } else { None }
     }
 
     /// Writes an array of outcomes, with the bytes that serde gives it.
     #[cfg(feature = "node")]
     pub(super) fn write_all(outcomes: &[Self], to: &mut ValueWriter<'_>) {
         to.rows(outcomes.len(), 16);
-        for Self(index, kind, seq, height, more) in outcomes {
+        for Self { index, kind, seq, height, more } in outcomes {
             to.row(5).number((*index).into()).number(*kind as u64);
             to.optional(seq.map(|seq| seq.0)).optional(height.map(|height| height.0));
             match more {
@@ -160,23 +179,24 @@ impl Outcome {
             from.row(5)?;
             let (index, kind) = (from.number()?.try_into().ok()?, u8::try_from(from.number()?).ok()?.try_into().ok()?);
             let (seq, height) = (from.optional()?.map(Seq), from.optional()?.map(Height));
-            from.nothing().map(|()| Self(index, kind, seq, height, None))
+            from.nothing().map(|()| Self { index, kind, seq, height, more: None })
         })
     }
 
     /// Returns the index of the transfer in its call.
     pub fn index(&self) -> u32 {
-        self.0
+        self.index
     }
 
     /// Returns true if the client has what it waited for: an approval, or a settled one.
     pub fn is_done(&self, wait: Wait) -> bool {
-        matches!(self.1, OutcomeKind::Approved | OutcomeKind::PaidBefore) && (wait == Wait::Local || self.3.is_some())
+        matches!(self.kind, OutcomeKind::Approved | OutcomeKind::PaidBefore)
+            && (wait == Wait::Local || self.height.is_some())
     }
 
     /// Takes the cause, which explains a refusal in more detail, or names the earlier payment with the same reference.
     pub fn take_cause(&mut self) -> Option<Cause> {
-        match self.4.as_deref_mut()? {
+        match self.more.as_deref_mut()? {
             More::Refused(grounds) | More::Split { grounds: Some(grounds), .. } => grounds.cause.take(),
             More::PaidBefore(id) => Some(Cause::PaidBefore(*id)),
             More::InPart { id, .. } | More::Split { id, .. } => id.map(Cause::PaidBefore),
@@ -185,7 +205,7 @@ impl Outcome {
 
     /// Returns the answer of `home`, or `None` if the elements contradict each other.
     pub fn answer(self, home: NodeId) -> Option<Answer> {
-        let Self(_, kind, seq, height, more) = self;
+        let Self { kind, seq, height, more, .. } = self;
         Some(match kind {
             OutcomeKind::Approved | OutcomeKind::PaidBefore => {
                 Answer::Approved(Approval { origin: home, seq: seq?, height })

@@ -132,6 +132,11 @@ pub struct Referred {
 }
 
 impl Referred {
+    /// Returns true if a block has the payment.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.height > Height(0)
+    }
+
     /// Tells each entry of a node's answer all payers of its payment, and removes the entries that only name a payer
     /// (L15). A payment of nothing keeps its first entry, which is its last one in the answer.
     pub(crate) fn join_payers(entries: &mut Vec<Self>) {

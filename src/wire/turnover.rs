@@ -157,11 +157,26 @@ impl AddAssign for Turnover {
     }
 }
 
-/// Counts consecutive entries of one payment, or of one refund, once (L15, L16). Keeps the id of the latest, its
-/// seller, and the number of its entries.
+/// Counts consecutive entries of one payment, or of one refund, once (L15, L16).
 #[cfg(feature = "node")]
-#[derive(Default)]
-pub(crate) struct PaymentCounter<Seller>(pub(crate) Option<(TransferId, Seller, usize)>);
+pub(crate) struct PaymentCounter<Seller> {
+    latest: Option<BegunPayment<Seller>>,
+}
+
+#[cfg(feature = "node")]
+impl<Seller> Default for PaymentCounter<Seller> {
+    fn default() -> Self {
+        Self { latest: None }
+    }
+}
+
+#[cfg(feature = "node")]
+#[derive(Clone, Copy)]
+struct BegunPayment<Seller> {
+    id: TransferId,
+    seller: Seller,
+    entries: usize,
+}
 
 /// The contribution of one entry to a [`Turnover`].
 #[cfg(feature = "node")]
@@ -174,10 +189,10 @@ pub(crate) struct CountedEntry {
 #[cfg(feature = "node")]
 impl<Seller: Copy + Eq> PaymentCounter<Seller> {
     pub(crate) fn count(&mut self, id: TransferId, seller: Seller, amount: Amount, is_refund: bool) -> CountedEntry {
-        let begun = self.0.filter(|(first, by, entries)| {
-            *by == seller && (id == *first || is_refund && id == refund_part_id(*first, *entries))
+        let begun = self.latest.filter(|latest| {
+            latest.seller == seller && (id == latest.id || is_refund && id == refund_part_id(latest.id, latest.entries))
         });
-        self.0 = Some(begun.map_or((id, seller, 1), |(first, _, entries)| (first, seller, entries + 1)));
+        self.latest.insert(begun.unwrap_or(BegunPayment { id, seller, entries: 0 })).entries += 1;
         CountedEntry { amount, is_refund, is_first: begun.is_none() }
     }
 }

@@ -118,7 +118,7 @@ impl Service {
         query: &TurnoverQuery,
         reads: &Reads,
     ) -> Result<(), Failure> {
-        let (height, ordinary, mut counter) = (page.height, &self.ports.ordinary, PaymentCounter(None));
+        let (height, ordinary, mut counter) = (page.height, &self.ports.ordinary, PaymentCounter::default());
         let visit = |_, Operation { id, action }, time_ms, details: Option<&Details>| {
             let (Action::Transfer { from, to, amount }, Some(period)) = (action, query.period_of(time_ms)) else {
                 return;

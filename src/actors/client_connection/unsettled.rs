@@ -17,7 +17,7 @@ use crate::wire::client::{
     Failure, FailureCode, ListedPayment, PaymentCursor, PaymentsPage, PaymentsQuery, StatementEntry, StatementPage,
     StatementQuery,
 };
-use crate::wire::lists::page_len;
+use crate::wire::lists::{CursorPoint, page_len};
 
 /// Maximum number of blocks that may be settled between the first page of a list and a later one.
 const LATER_BLOCKS_MAX: u64 = 4_096;
@@ -41,10 +41,13 @@ impl Answerer {
     ) -> Result<PaymentsPage, Failure> {
         let (node, ordinary) = (self.service.node, &self.service.ports.ordinary);
         let (height, before) = match query.before {
-            Some(PaymentCursor(_, _, Some(site))) if site != node => {
+            Some(PaymentCursor { point: CursorPoint::InLog { node: site, .. }, .. }) if site != node => {
                 return Err(failure(FailureCode::NotHome, format!("the position is in the log of {site}; ask it")));
             }
-            Some(PaymentCursor(height, before, _)) => (height, Seq(before)),
+            Some(PaymentCursor { height, point: CursorPoint::InLog { seq, .. } }) => (height, seq),
+            Some(PaymentCursor { point: CursorPoint::InBlock { .. }, .. }) => {
+                return self.settled_payments(Box::new(query.clone()), reads).await;
+            }
             None => (self.service.chain_height().await?, Seq(u64::MAX)),
         };
         let (filter, count) = (PaymentFilter::new(query), page_len(query.count));
@@ -54,10 +57,11 @@ impl Answerer {
             let details = details.filter(|details| filter.accepts(details))?;
             let candidate = PaymentCandidate { id, debited, credited, amount, time_ms };
             let payment = filter.payment(candidate, |part| ordinary.whole_of(part), &reads)?;
-            Some(ListedPayment { height: Height(0), details, is_unsettled: true, ..payment })
+            Some(ListedPayment { details, ..payment.unsettled() })
         };
         let found = self.service.newest_own_entries(LogWindow { height, before, count }, pick).await?;
-        let cursor = PaymentCursor(height, found.keys().next().unwrap_or(&before).0, Some(node));
+        let seq = *found.keys().next().unwrap_or(&before);
+        let cursor = PaymentCursor { height, point: CursorPoint::InLog { node, seq } };
         let mut payments: Vec<_> = found.into_values().rev().collect();
         let mut next = Some(cursor);
         if payments.len() < count {

@@ -117,7 +117,7 @@ impl LedgerActor {
         if self.blocks_held <= BLOCKS_AHEAD_MAX {
             self.request_settlement(None);
         } else {
-            self.deferred_settlement.get_or_insert(None);
+            self.deferred_settlement.get_or_insert_default();
         }
     }
 }

@@ -93,7 +93,7 @@ impl Client {
 
     async fn cancel_part(&self, id: TransferId, part: AccountId, deadline: Duration) -> Result<Receipt, ClientError> {
         let until = moment_after(Instant::now(), deadline);
-        let mut receipts = self.orders(&[Cancelling(id, part)], Wait::Local, (deadline, false)).await;
+        let mut receipts = self.orders(&[Cancelling { id, account: part }], Wait::Local, (deadline, false)).await;
         let left = until.saturating_duration_since(Instant::now());
         match receipts.pop().unwrap_or_else(|| Ok(interrupted(id))) {
             Ok(receipt) => {

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::leg::CheckedLeg;
 use crate::client::{Client, ClientError, ListedPayment, Outcome, Payer, Payment, Receipt, Referred};
 use crate::ledger::Cause;
-use crate::types::{AccountId, Amount, Height, TransferId, sum};
+use crate::types::{AccountId, Amount, TransferId, sum};
 use crate::wire::client::{CallBody, ReplyBody};
 
 /// The time for finding the refunds of one payment. The payment itself is decided.
@@ -219,9 +219,10 @@ pub(in crate::client) struct Refundable<'a> {
 impl<'a> Refundable<'a> {
     /// Returns `None` for an unsettled payment: its site reports the refunds of that payment alone.
     pub(in crate::client) fn of_referred(payment: &'a mut Referred) -> Option<Self> {
-        let Referred { id, from, to, amount, height, time_ms, refunded, .. } = payment;
+        let is_settled = payment.is_settled();
+        let Referred { id, from, to, amount, time_ms, refunded, .. } = payment;
         let key = (from.whole(), *to, *id);
-        (*height > Height(0)).then_some(Self { key, time_ms: *time_ms, amount: *amount, refunded })
+        is_settled.then_some(Self { key, time_ms: *time_ms, amount: *amount, refunded })
     }
 
     pub(in crate::client) fn of_listed(payment: &'a mut ListedPayment) -> Self {

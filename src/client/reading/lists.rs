@@ -129,11 +129,11 @@ impl Client {
     ) -> Result<FromNode<PaymentsPage>, ClientError> {
         let seen = if query.unsettled { query.seen } else { self.seen().max(query.seen) };
         let ask = || CallBody::Payments(Box::new(PaymentsQuery { seen, ..query.clone() }));
-        let needed = query.before.map_or(query.seen, |before| before.0.max(query.seen));
+        let needed = query.before.map_or(query.seen, |before| before.height.max(query.seen));
         let until = moment_after(Instant::now(), deadline);
         let answer = if query.reads_log() {
             self.check_has_block(needed, until).await?;
-            let site = match query.before.and_then(|before| before.2) {
+            let site = match query.before.and_then(PaymentCursor::node) {
                 Some(site) => site,
                 None => self.own_site(deadline).await?,
             };
@@ -196,7 +196,7 @@ fn retain_wanted(accounts: &mut Vec<ListedAccount>, query: &AccountsQuery) {
 
 /// Returns true if the next page begins further down the list than this one. Unsettled payments come first.
 fn makes_progress(before: Option<PaymentCursor>, next: Option<PaymentCursor>) -> bool {
-    let place = |cursor: PaymentCursor| (cursor.2.is_some(), cursor);
+    let place = |cursor: PaymentCursor| (cursor.node().is_some(), cursor);
     before.is_none() || next.map(place) < before.map(place)
 }
 

@@ -171,7 +171,7 @@ impl Client {
     /// As [`Client::balance_at`].
     pub async fn referred(&self, reference: &str, deadline: Duration) -> Result<FromNode<Vec<Referred>>, ClientError> {
         let mut heard = self.referred_at(None, reference, deadline).await?;
-        heard.told.retain(|payment| payment.height > Height(0));
+        heard.told.retain(Referred::is_settled);
         Ok(heard)
     }
 

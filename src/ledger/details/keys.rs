@@ -70,8 +70,9 @@ impl StoredKeys {
     }
 
     pub(in crate::ledger) fn hash_into(self, hasher: &mut Hasher) {
-        hasher.text(self.0.name()).number(self.1.is_some().into());
-        if let Some(OrderKey(key, legs)) = self.1 {
+        let Self(kind, order_key) = self;
+        hasher.text(kind.name()).number(order_key.is_some().into());
+        if let Some(OrderKey(key, legs)) = order_key {
             hasher.number(key).number(legs);
         }
     }

@@ -7,14 +7,30 @@ use crate::ledger::accounts::Place;
 use crate::ledger::prefetch::prefetch;
 use crate::types::entropy::Entropy;
 
-/// All shelves, grouped into classes by size. The sizes within a class differ by less than a quarter. `None` stands for
-/// the shared shelf.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ShelfId {
+    /// The shelf of all accounts that do not exist.
+    Shared,
+    Own(Place),
+}
+
+impl ShelfId {
+    pub(super) fn place(self) -> Option<Place> {
+        if let Self::Own(place) = self { Some(place) } else { None }
+    }
+
+    fn index(self) -> usize {
+        self.place().map_or(0, |place| 1 + place.index())
+    }
+}
+
+/// All shelves, grouped into classes by size. The sizes within a class differ by less than a quarter.
 #[derive(Clone, Debug)]
-pub(in crate::ledger) struct Fullest {
+pub(super) struct Fullest {
     /// The shared shelf first, then all others in the order of their places.
     positions: Vec<ShelfPosition>,
     /// The shelves of each class, unsorted. Empty shelves, which are class 0, are left out.
-    classes: Vec<Vec<Option<Place>>>,
+    classes: Vec<Vec<ShelfId>>,
     entropy: Entropy,
 }
 
@@ -46,16 +62,16 @@ fn class_of(size: u32) -> u8 {
 
 impl Fullest {
     /// Prefetches the data of a shelf.
-    pub(in crate::ledger) fn prefetch(&self, shelf: Place) {
-        if let Some(position) = self.positions.get(index_of(Some(shelf))) {
+    pub(super) fn prefetch(&self, shelf: Place) {
+        if let Some(position) = self.positions.get(ShelfId::Own(shelf).index()) {
             prefetch(position);
         }
     }
 
     /// Records that a shelf has one more id.
     #[inline]
-    pub(super) fn record_growth(&mut self, shelf: Option<Place>) {
-        match self.positions.get_mut(index_of(shelf)) {
+    pub(super) fn record_growth(&mut self, shelf: ShelfId) {
+        match self.positions.get_mut(shelf.index()) {
             // The fast path: only a size with at most three significant bits begins a class.
             Some(ShelfPosition { size, .. }) if (*size + 1) >> (*size + 1).trailing_zeros() >= 8 => *size += 1,
             _ => drop(self.resize_shelf(shelf, self.size(shelf) + 1)),
@@ -64,18 +80,18 @@ impl Fullest {
 
     /// Records the size of a shelf. Returns true if its class changes. A shelf with size 0 is skipped until its next
     /// change.
-    pub(super) fn set_size(&mut self, shelf: Option<Place>, size: usize) -> bool {
+    pub(super) fn set_size(&mut self, shelf: ShelfId, size: usize) -> bool {
         self.resize_shelf(shelf, u32::try_from(size).expect("memory ends before 2^32 ids"))
     }
 
     /// Returns the recorded size of a shelf.
-    pub(in crate::ledger) fn size(&self, shelf: Option<Place>) -> u32 {
-        self.positions.get(index_of(shelf)).map_or(0, |position| position.size)
+    pub(super) fn size(&self, shelf: ShelfId) -> u32 {
+        self.positions.get(shelf.index()).map_or(0, |position| position.size)
     }
 
     /// Sets the size of a shelf, and moves it to the class of that size. Returns true if its class changes.
-    fn resize_shelf(&mut self, shelf: Option<Place>, size: u32) -> bool {
-        let index = index_of(shelf);
+    fn resize_shelf(&mut self, shelf: ShelfId, size: u32) -> bool {
+        let index = shelf.index();
         if index >= self.positions.len() {
             self.positions.resize(index + 1, ShelfPosition::default());
         }
@@ -89,7 +105,7 @@ impl Fullest {
             let shelves = &mut self.classes[usize::from(old_class)];
             shelves.swap_remove(before.at as usize);
             if let Some(moved) = shelves.get(before.at as usize) {
-                self.positions[index_of(*moved)].at = before.at;
+                self.positions[moved.index()].at = before.at;
             }
         }
         let mut at = 0;
@@ -105,13 +121,13 @@ impl Fullest {
     }
 
     /// Returns a shelf of the highest class.
-    pub(in crate::ledger) fn last(&self) -> Option<Option<Place>> {
+    pub(super) fn last(&self) -> Option<ShelfId> {
         self.classes.iter().rev().find_map(|shelves| shelves.last().copied())
     }
 
     /// Returns a random sample of up to `count` shelves from the classes above that of `size`. If there are none,
     /// returns a shelf of the highest class.
-    pub(super) fn sample_above(&mut self, size: usize, count: usize) -> Vec<Option<Place>> {
+    pub(super) fn sample_above(&mut self, size: usize, count: usize) -> Vec<ShelfId> {
         let class = usize::from(class_of(u32::try_from(size).unwrap_or(u32::MAX)));
         let above = self.classes.get(class + 1..).unwrap_or_default();
         let all: usize = above.iter().map(Vec::len).sum();
@@ -129,10 +145,6 @@ impl Fullest {
         let first = usize::try_from(first).unwrap_or(0);
         (0..all).step_by(step).filter_map(|index| nth((first + index) % all)).collect()
     }
-}
-
-fn index_of(shelf: Option<Place>) -> usize {
-    shelf.map_or(0, |place| 1 + place.index())
 }
 
 #[cfg(test)]
@@ -158,7 +170,7 @@ mod tests {
     #[test]
     fn sampling_covers_all_larger_shelves_and_falls_back_to_the_fullest() {
         let accounts: Accounts<()> = (0..20).map(|i| (format!("{i}@A").parse().unwrap(), ())).collect();
-        let place = |i: usize| accounts.place(format!("{i}@A").parse().unwrap());
+        let place = |i: usize| ShelfId::Own(accounts.place(format!("{i}@A").parse().unwrap()).unwrap());
         let mut fullest = Fullest::default();
         for i in 0..20 {
             fullest.set_size(place(i), 3 * i);
@@ -178,8 +190,10 @@ mod tests {
     #[test]
     fn last_returns_a_shelf_of_the_highest_class() {
         let accounts: Accounts<()> = (0..20).map(|i| (format!("{i}@A").parse().unwrap(), ())).collect();
-        let shelves: Vec<_> =
-            (0..20).map(|i| accounts.place(format!("{i}@A").parse().unwrap())).chain([None]).collect();
+        let shelves: Vec<_> = (0..20)
+            .map(|i| ShelfId::Own(accounts.place(format!("{i}@A").parse().unwrap()).unwrap()))
+            .chain([ShelfId::Shared])
+            .collect();
         for seed in 0..20 {
             let mut entropy = Entropy::from_seed(seed);
             let (mut fullest, mut sizes) = (Fullest::default(), vec![0; shelves.len()]);

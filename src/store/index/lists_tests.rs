@@ -12,6 +12,7 @@ use crate::ledger::{Action, Block, DebtMark, Details, Extras, Genesis, Operation
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq};
 use crate::wire::access::rights::{Accounts, Grants};
 use crate::wire::client::{AccountsQuery, ListedPayment, PaymentCursor, PaymentsQuery, StatementQuery};
+use crate::wire::lists::CursorPoint;
 
 /// The rights of a client, and the number of times that they were checked.
 struct Reader(Grants, Cell<usize>);
@@ -131,7 +132,10 @@ fn a_search_that_finds_nothing_ends_after_its_reads_and_skips_other_periods() {
     for (height, offset) in [(0, 0), (0, u64::MAX), (50, 3), (100, 999), (u64::MAX, u64::MAX)] {
         for reference in [None, Some("R-1".into())] {
             page(&PaymentsQuery {
-                before: Some(PaymentCursor(Height(height), offset, None)),
+                before: Some(PaymentCursor {
+                    height: Height(height),
+                    point: CursorPoint::InBlock { position: offset },
+                }),
                 reference,
                 ..Default::default()
             });

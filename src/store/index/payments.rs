@@ -19,7 +19,7 @@ use super::zones::ZONE_ROWS;
 use crate::ledger::Details;
 use crate::types::{AccountId, Amount, Height};
 use crate::wire::client::{ListedPayment, PaymentCursor, PaymentsPage, PaymentsQuery};
-use crate::wire::lists::page_len;
+use crate::wire::lists::{CursorPoint, page_len};
 
 /// The reading of a zone takes about as long as that of so many single entries.
 const READS_PER_ZONE: u64 = ZONE_ROWS / 8;
@@ -57,9 +57,9 @@ impl ChainIndex {
     ) -> io::Result<PaymentsPage> {
         let end = match query.before {
             // The unsettled payments of a list are followed by the whole chain at its height.
-            Some(PaymentCursor(height, _, Some(_))) => self.first_row_of(height.next())?,
-            Some(PaymentCursor(height, offset, None)) => {
-                self.first_row_of(height)?.saturating_add(offset).min(self.rows.len())
+            Some(PaymentCursor { height, point: CursorPoint::InLog { .. } }) => self.first_row_of(height.next())?,
+            Some(PaymentCursor { height, point: CursorPoint::InBlock { position } }) => {
+                self.first_row_of(height)?.saturating_add(position).min(self.rows.len())
             }
             None => self.rows.len(),
         };
@@ -68,7 +68,8 @@ impl ChainIndex {
         let mut search = PageSearch { index: self, query, access, filter, end, reads_left: reads, found, examined };
         let next = match (search.run()?, search.examined) {
             (ControlFlow::Break(()), Some((height, position))) => {
-                Some(PaymentCursor(height, position.saturating_sub(self.first_row_of(height)?), None))
+                let position = position.saturating_sub(self.first_row_of(height)?);
+                Some(PaymentCursor { height, point: CursorPoint::InBlock { position } })
             }
             _ => None,
         };

@@ -366,7 +366,7 @@ impl Question {
             Self::Statement(Statement { query, .. }) => query.seen,
             Self::Accounts(query, ..) => query.seen,
             // The previous page may have come from a node with more blocks.
-            Self::Payments(query, ..) => query.before.map_or(query.seen, |before| before.0.max(query.seen)),
+            Self::Payments(query, ..) => query.before.map_or(query.seen, |before| before.height.max(query.seen)),
             Self::Past(..) | Self::Refunded(..) | Self::Referred(..) | Self::Scan(..) => Height(0),
         }
     }

@@ -57,13 +57,16 @@ enum Form {
     Other,
 }
 
-/// A description of the change, and the value before it, if that is certain.
 #[derive(Debug, PartialEq)]
-struct SpreadsheetChange(&'static str, Option<String>);
+struct SpreadsheetChange {
+    what: &'static str,
+    /// The earlier value, if it is certain.
+    before: Option<String>,
+}
 
 impl SpreadsheetChange {
     fn message(&self, noun: &str, text: &str) -> String {
-        let Self(what, before) = self;
+        let Self { what, before } = self;
         let before = before.as_deref().unwrap_or("it as it was before");
         format!(
             "a spreadsheet {what} the {noun} {text:?}; write {before}, in a column with the format text, or '{text} if it \
@@ -131,8 +134,8 @@ impl Identifiers {
     }
 }
 
-const A_DAY: SpreadsheetChange = SpreadsheetChange("made a day of", None);
-const ROUNDING: SpreadsheetChange = SpreadsheetChange("kept only 15 digits of", None);
+const A_DAY: SpreadsheetChange = SpreadsheetChange { what: "made a day of", before: None };
+const ROUNDING: SpreadsheetChange = SpreadsheetChange { what: "kept only 15 digits of", before: None };
 
 /// Returns true if people never type such an identifier, but spreadsheets create it.
 pub(crate) fn is_changed(text: &str) -> bool {
@@ -140,7 +143,7 @@ pub(crate) fn is_changed(text: &str) -> bool {
 }
 
 fn form(text: &str) -> Form {
-    let changed = |what| Form::Changed(SpreadsheetChange(what, None));
+    let changed = |what| Form::Changed(SpreadsheetChange { what, before: None });
     if text.len() > LENGTH_MAX {
         return Form::Other;
     }
@@ -181,14 +184,14 @@ fn number(text: &str) -> Option<Form> {
     let is_one_sign = |between: &[char]| between.iter().all(|c| *c == between[0]);
     let (rest, signs) = (&parts[..parts.len() - 1], &between[..between.len() - 1]);
     Some(if are_thousands(&parts) && is_one_sign(&between) {
-        let change = SpreadsheetChange("put something between the digits of", Some(parts.concat()));
+        let change = SpreadsheetChange { what: "put something between the digits of", before: Some(parts.concat()) };
         // Versions have points, and a comma may part two numbers.
         let is_typed = matches!(between[0], '.' | ' ') || between[..] == [','] && first.len() == 3;
         if is_typed { Form::Grouped(change) } else { Form::Changed(change) }
     } else if has_zeros && are_thousands(rest) && is_one_sign(signs) && !signs.contains(&between[signs.len()])
         || has_zeros && rest.len() == 1
     {
-        let change = SpreadsheetChange("made a decimal number of", Some(rest.concat()));
+        let change = SpreadsheetChange { what: "made a decimal number of", before: Some(rest.concat()) };
         if rest.concat().len() == 1 { Form::Decimal(change) } else { Form::Changed(change) }
     } else {
         Form::Other

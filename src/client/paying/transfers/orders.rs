@@ -77,11 +77,13 @@ impl ClientOrder for Transfer {
     }
 
     fn home(&self) -> NodeId {
-        self.1.home()
+        let Self(_, from, ..) = self;
+        from.home()
     }
 
     fn is_extended(&self) -> bool {
-        self.1.is_extended() || self.2.is_extended()
+        let Self(_, from, to, _) = self;
+        from.is_extended() || to.is_extended()
     }
 
     fn ask(orders: &[Self], Terms { wait, within_ms, until_ms, .. }: Terms) -> CallBody {
@@ -254,7 +256,10 @@ impl ClientOrder for AccountRequest<'_> {
 
 /// The cancellation of an id for an account.
 #[derive(Clone, Copy)]
-pub(in crate::client) struct Cancelling(pub(in crate::client) TransferId, pub(in crate::client) AccountId);
+pub(in crate::client) struct Cancelling {
+    pub(in crate::client) id: TransferId,
+    pub(in crate::client) account: AccountId,
+}
 
 impl ClientOrder for Cancelling {
     const PER_CALL_MAX: usize = 1;
@@ -262,19 +267,19 @@ impl ClientOrder for Cancelling {
     const TOO_OLD: &'static str = "it does not support cancelling; run a later version of paxbank there";
 
     fn id(&self) -> TransferId {
-        self.0
+        self.id
     }
 
     fn home(&self) -> NodeId {
-        self.1.home()
+        self.account.home()
     }
 
     fn is_extended(&self) -> bool {
-        self.1.is_extended()
+        self.account.is_extended()
     }
 
     fn ask(orders: &[Self], _: Terms) -> CallBody {
-        let Self(id, account) = orders[0];
+        let Self { id, account } = orders[0];
         CallBody::Cancel { id, account }
     }
 }
