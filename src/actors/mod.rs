@@ -15,6 +15,7 @@
 pub(crate) mod accept;
 pub mod acceptor;
 pub(crate) mod advice;
+#[doc(hidden)]
 pub mod board;
 #[doc(hidden)]
 pub mod client_connection;
@@ -26,10 +27,13 @@ pub mod learner;
 pub mod ledger;
 #[doc(hidden)]
 pub mod liaison;
+#[doc(hidden)]
 pub mod links;
+#[doc(hidden)]
 pub mod listener;
 pub mod message;
 pub(crate) mod neighbours;
+#[doc(hidden)]
 pub mod network;
 #[doc(hidden)]
 pub mod outbox;

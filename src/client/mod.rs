@@ -85,12 +85,10 @@ pub use paying::sending::Legs;
 pub use reading::findings::{Findings, Traced};
 pub use reading::pages::{ChainPages, LogPages};
 pub use reading::reads::FromNode;
-#[doc(hidden)]
-pub use reading::reads::FromNode as Heard;
 pub use reading::report::{PeriodReport, ReportLine, ReportQuery};
 pub use reading::statements::{PastBalance, StatementPages, WholeStatement};
 #[doc(hidden)]
-pub use released::{BalancingPayment, Draft, DraftError};
+pub use released::{BalancingPayment, Draft, DraftError, Heard};
 pub(crate) use sites::payer::Payer;
 #[doc(hidden)]
 pub use sites::payer::parts_at;

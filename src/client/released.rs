@@ -7,6 +7,7 @@ mod payments;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+pub use super::FromNode as Heard;
 pub use balancing::BalancingPayment;
 pub use draft::{Draft, DraftError};
 

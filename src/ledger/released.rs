@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::bank::Bank;
 use super::block::Block;
+pub use super::encumbrances::Encumbrances as Marks;
 use super::entry::Action;
 use super::replay::Replay;
 use crate::types::AccountId;

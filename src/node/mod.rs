@@ -12,6 +12,7 @@ pub mod cluster;
 #[cfg(feature = "cli")]
 pub(crate) mod demo;
 mod links;
+#[doc(hidden)]
 pub mod monitor;
 mod root;
 pub mod server;

@@ -26,11 +26,13 @@ use std::path::PathBuf;
 use crate::types::{Epoch, Hash, Height, NodeId};
 
 pub mod address;
+#[doc(hidden)]
 pub mod audit;
 mod check;
 mod damage;
 pub(crate) mod durable;
 mod horizons;
+#[doc(hidden)]
 pub mod host;
 pub(crate) mod index;
 #[doc(hidden)]
@@ -42,8 +44,11 @@ pub mod memory;
 pub mod plan;
 #[doc(hidden)]
 pub mod record;
+#[doc(hidden)]
 pub mod recover;
+#[doc(hidden)]
 pub mod redb;
+#[doc(hidden)]
 pub mod redis;
 mod replay;
 pub(crate) mod room;
@@ -99,6 +104,7 @@ impl Stream {
 }
 
 /// Names of the fields, which a store holds besides its streams.
+#[doc(hidden)]
 pub mod field {
     /// The epoch of the process that owns the store. Only [`Store::take_epoch`](super::Store::take_epoch) changes it.
     pub const EPOCH: &str = "epoch";

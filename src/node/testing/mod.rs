@@ -6,21 +6,7 @@
 //!   decide when writes are durable and when time passes.
 //! - [`node`], [`ballot`], [`chain`] and the other functions make the values that messages contain.
 //!
-//! ```
-//! use paxos_banking::actors::message::RoleMessage::Apply;
-//! use paxos_banking::effect::Urgency;
-//! use paxos_banking::paxos::Commit;
-//! use paxos_banking::testing::{Recorder, TestNode, chain};
-//!
-//! # #[actix_rt::main]
-//! # async fn main() {
-//! let recorder = Recorder::new(tokio::time::pause);
-//! let learner = TestNode::zombie().learner(&recorder);
-//! let block = chain(1).remove(0);
-//! learner.receive("B", Commit { height: block.height(), hash: block.hash(), block: Some(block.clone()) });
-//! recorder.expect([Apply(block, Urgency::Later).into()]).await;
-//! # }
-//! ```
+//! The [front page](crate) has an example.
 //!
 //! A test is an `#[actix_rt::test]`, and needs these lines in `Cargo.toml`:
 //!
