@@ -1,8 +1,10 @@
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::*;
+use crate::ledger::effect::Record;
 use crate::ledger::entry::OPERATION_BYTES_MAX;
-use crate::ledger::{Action, BlockFault, Found, Genesis, LogOffer, Logs, Reason, Run, Value, Wait};
+use crate::ledger::{Action, Answer, Block, BlockFault, Found, Genesis, LogOffer, Logs, Reason, Run, Value, Wait};
 use crate::types::Hash;
 
 pub(super) fn node(name: &str) -> NodeId {

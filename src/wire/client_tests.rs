@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use super::*;
 use crate::ledger::{Answer, Approval, Reason};
-use crate::types::codec;
+use crate::types::{Height, NodeId, Seq, codec};
 use crate::wire::frame::frame_of;
 
 fn round_trip(reply: &Reply) -> Reply {

@@ -125,7 +125,7 @@ fn a_search_that_finds_nothing_ends_after_its_reads_and_skips_other_periods() {
     let page = |query: &PaymentsQuery| index.payments(query, &Reader::of_all(), 10).unwrap();
     for query in [nothing.clone(), PaymentsQuery { account: Some(chain.accounts[0]), ..nothing.clone() }] {
         let first = page(&query);
-        assert!(first.payments.is_empty() && first.next.is_some_and(|next| next.0 > Height(70)), "{first:?}");
+        assert!(first.payments.is_empty() && first.next.is_some_and(|next| next.height > Height(70)), "{first:?}");
     }
     assert_eq!(page(&PaymentsQuery { from_ms: 5_000, ..nothing }).next, None, "no zone has such a time");
     // Cursors that no node has made.

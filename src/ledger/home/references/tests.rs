@@ -1,10 +1,11 @@
 use super::super::tests::{home, node, request, start, ticket};
 use super::*;
-use crate::ledger::Action;
 use crate::ledger::effect::Effect;
 use crate::ledger::home::{HomeLimits, HomeStart};
-use crate::ledger::{Approval, Cause, HomeAction};
-use crate::ledger::{Bank, Block, Candidate, Change, Entry, LEVEL_NEWEST, LogOffer, Logs, Memory, Value};
+use crate::ledger::{
+    Action, Approval, Bank, Block, Candidate, Cause, Change, Deadline, Entry, HomeAction, LEVEL_NEWEST, LogOffer, Logs,
+    Memory, Request, Value,
+};
 use crate::types::entropy::Entropy;
 use std::sync::Arc;
 
