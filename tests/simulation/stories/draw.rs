@@ -251,7 +251,7 @@ fn list(accounts: &[AccountId]) -> AccountList {
 
 #[test]
 fn every_function_of_the_builder_is_drawn() {
-    let (builder, drawn) = (include_str!("../../../src/client/order.rs"), include_str!("draw.rs"));
+    let (builder, drawn) = (include_str!("../../../src/client/paying/order.rs"), include_str!("draw.rs"));
     let names = builder.split("pub fn ").skip(1).filter_map(|rest| rest.split('(').next());
     // The campaign `tills` opens accounts.
     for name in names.filter(|name| *name != "open") {
