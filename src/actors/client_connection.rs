@@ -133,7 +133,7 @@ pub struct ClientConnection {
     /// The socket, until the actor starts and splits it between reader and writer.
     stream: Option<Socket>,
     access: Option<Access>,
-    /// One permit for each connection that the node may still forward.
+    /// A permit for each connection that the node may still forward.
     forwards: Arc<Semaphore>,
     /// The client's identity, which determines its rights.
     caller: Caller,

@@ -55,7 +55,7 @@ pub struct ListenerActor {
     counts: Option<Arc<Counts>>,
     clients: BTreeMap<u64, ConnectedClient>,
     clients_max: usize,
-    /// One permit for each connection that may still be forwarded.
+    /// A permit for each connection that may still be forwarded.
     forwards: Arc<Semaphore>,
     forwards_max: usize,
     /// The number of the newest connection. Numbers begin at 1, and are the keys of `clients`.
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_beyond_their_remote_part_give_way_before_the_quietest_client() {
+    fn strangers_beyond_their_share_give_way_before_the_quietest_client() {
         let client = |number| (number, true, number);
         let stranger = |number| (number, false, number);
         let clients_max = 4 * STRANGERS_ONE_IN;

@@ -145,7 +145,7 @@ pub struct TcpNetwork {
     sent: sent::SentLog,
     /// The clients that wait for a shop to dial.
     calls: BTreeMap<CallTicket, oneshot::Sender<TcpStream>>,
-    /// One permit for each further connection that this shop may dial for a client now.
+    /// A permit for each further connection that this shop may dial for a client now.
     call_backs: Arc<Semaphore>,
     client_listener: Option<Recipient<AcceptedStream>>,
     /// The settings that this voter passes on.

@@ -50,7 +50,7 @@ impl<T: DeserializeOwned + 'static> FromRequest for Body<T> {
                 text => text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text).into(),
             };
             let wrong = |error| Problem::usage(mistake::describe(&error, &text));
-            // One check of the whole text is quicker than one of each string. The other parser locates a mistake.
+            // A check of the whole text is quicker than one of each string. The other parser locates a mistake.
             let parsed = str::from_utf8(&text).map_or_else(|_| serde_json::from_slice(&text), serde_json::from_str);
             let Object(value) = parsed.map_err(wrong)?;
             Ok(Self(value))

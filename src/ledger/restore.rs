@@ -104,7 +104,7 @@ impl Restored {
     ///
     /// An account keeps its name if that is free there.
     pub(crate) fn rehome_accounts(&mut self, bank: &Bank, nodes: &BTreeSet<NodeId>) {
-        // The new bank begins without remote parts. Each site gets its remote part again with the first payment there.
+        // The new bank begins without remote parts. Each site gets its part again with the first payment there.
         let remote_parts: Vec<_> = self.balances.keys().filter(|account| account.is_remote_part()).copied().collect();
         for remote_part in remote_parts {
             let whole = self.balances.get(&remote_part.whole()).copied();

@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn other_accounts_with_two_dots_are_nobodys_share() {
+    fn other_accounts_with_two_dots_are_nobodys_part() {
         for text in ["alice..A@A", "alice..@B", "..A@B", "alice@B", "alice.A@B", "x..A..B@C"] {
             assert_eq!((account(text).whole(), account(text).is_remote_part()), (account(text), false), "{text}");
         }

@@ -193,7 +193,7 @@ pub struct ListedPayment {
     pub id: TransferId,
     /// The payer.
     pub from: AccountId,
-    /// The site that paid out of its remote part of the account; `None` for the account's own node.
+    /// The site that paid out of its part of the account; `None` for the account's own node.
     pub at: Option<NodeId>,
     /// The payee.
     pub to: AccountId,

@@ -41,7 +41,7 @@ pub enum Sellers {
     /// All accounts. The client needs the right to read them.
     #[default]
     All,
-    /// One account.
+    /// A single account.
     Account(AccountId),
     /// The account with this name at each site, such as `sales`, as far as the client may read them.
     Named(Box<str>),

@@ -37,7 +37,7 @@ pub(super) struct Forwarder {
     pub(super) caller: Caller,
     pub(super) client: Option<SocketAddr>,
     pub(super) ports: Arc<ClientPorts>,
-    /// One permit for each connection that this node may still forward.
+    /// A permit for each connection that this node may still forward.
     pub(super) places: Arc<Semaphore>,
 }
 

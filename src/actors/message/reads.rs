@@ -82,7 +82,7 @@ pub struct ReadHolds {
 pub struct ReadListed {
     /// The accounts, which are no remote parts.
     pub accounts: Vec<AccountId>,
-    /// Returns true if the client may read a remote part. The sums leave out all other remote parts.
+    /// Returns true if the client may read a remote part. The sums leave out the others.
     pub may_read: Box<dyn Fn(AccountId) -> bool + Send>,
     /// Receives the answer, without the beginning of the next page.
     pub reply_to: oneshot::Sender<AccountsPage>,

@@ -79,7 +79,7 @@ impl Dialler {
             if matches!(ended, Ended::Stopping) {
                 return;
             }
-            // It is the peer's job to dial, so its mere absence is not reported.
+            // The peer has to dial, so its mere absence is not reported.
             if !is_first && !ended.is_serious() {
                 continue;
             }

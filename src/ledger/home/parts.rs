@@ -334,7 +334,7 @@ impl Home {
         derive_id(self.me, seq, payment.unix_ms().min(self.clock.newest_ms()))
     }
 
-    /// Opens this site's part of an account, for a payment (S4). Returns true if the remote part will exist.
+    /// Opens this site's part of an account, for a payment (S4). Returns true if the part will exist.
     pub(super) fn open_part(&mut self, step: &mut Step, payment: TransferId, account: AccountId) -> bool {
         if self.book.is_opening(account) {
             return true;

@@ -32,7 +32,7 @@ const WINDOW_BYTES: usize = 1 << 20;
 
 /// The index of one chain.
 pub(super) struct ChainIndex {
-    /// It comes first, so that its threads end before the lock of `rows`.
+    /// This field comes first, so that its threads end before the lock of `rows`.
     pub(super) keys: KeyTable,
     /// Number of keys after which they get a file.
     pub(super) recent_keys_max: usize,

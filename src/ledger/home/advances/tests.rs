@@ -137,7 +137,7 @@ fn pulled(effects: &[Effect<HomeAction>]) -> Vec<u64> {
 }
 
 #[test]
-fn a5_share_advance_and_sale_are_one_write_and_a_retry_adds_nothing() {
+fn a5_opening_advance_and_sale_are_one_write_and_a_retry_adds_nothing() {
     let mut site = Site::new();
     let sale = site.sale(ANN, 12);
     let effects = site.home.submit_legs([ticket(0)], std::slice::from_ref(&sale), false);

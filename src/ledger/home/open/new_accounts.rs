@@ -32,7 +32,7 @@ impl Home {
         self.in_chain(accounts.from).map(|_| payer)
     }
 
-    /// Returns true for a remote part that no block has yet. Other sites give nothing to such a remote part.
+    /// Returns true for a remote part that no block has yet. Other sites give nothing to such a part.
     pub(in crate::ledger::home) fn opens_part(&self, payer: AccountId) -> bool {
         payer.is_remote_part() && self.bank.balances().place(payer).is_none()
     }

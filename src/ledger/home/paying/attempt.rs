@@ -204,7 +204,7 @@ impl Home {
         let payer =
             requests().map(|one| one.from).find(|payer| self.usable_place(self.bank.whole_of(*payer)).is_none());
         let payee = requests().map(|one| one.to).find(|payee| self.usable_place(*payee).is_none());
-        // This site has opened the payee's remote part, unless the account of that remote part is missing (A4).
+        // This site has opened the payee's remote part, unless the account of that part is missing (A4).
         payer
             .map(|payer| payer.whole())
             .or(payee.map(|payee| if self.is_home_of(payee) { payee.whole() } else { payee }))

@@ -132,7 +132,7 @@ impl Home {
             return Err(Objection::NotNow(Answer::Expired));
         }
         if let Some(account) = missing_accounts(request, accounts).find(|account| !self.may_be_opened(*account)) {
-            // Clients do not know remote parts, so the refusal names the account of a remote part.
+            // Clients do not know remote parts, so the refusal names the whole account.
             let account = if account == request.from { account.whole() } else { account };
             return Err(Objection::Refused(Reason::UnknownAccount { height: self.bank.height(), account }.into()));
         }

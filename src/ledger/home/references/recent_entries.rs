@@ -20,7 +20,7 @@ pub(in crate::ledger::home) struct RecentEntry {
     keys: [Option<EntryKey>; 2],
 }
 
-/// One of [`Details::keys`].
+/// A key from [`Details::keys`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct EntryKey {
     /// The place of its text among all texts since the start of the node.
