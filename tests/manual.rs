@@ -49,7 +49,7 @@ fn prose(page: impl AsRef<Path>) -> String {
 fn links(page: impl AsRef<Path>) -> Vec<String> {
     let text = prose(page);
     let targets = text.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
-    targets.filter(|target| !target.starts_with("http")).map(str::to_owned).collect()
+    targets.filter(|target| !target.contains("://")).map(str::to_owned).collect()
 }
 
 /// Returns the anchors that GitHub gives the headings of a page.
