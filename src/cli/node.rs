@@ -199,6 +199,7 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
         access: access.clone(),
         room: disk.clone().map(watch_free_space),
         floats: flags.floats,
+        kept_names: flags.kept_names.into_iter().collect(),
         voter_addresses,
         keeper: kept.map(KeptSettings::start_keeper).transpose()?,
     };

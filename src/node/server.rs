@@ -17,7 +17,7 @@ use crate::actors::board::{Absences, BankSummary, HadLink, ReadStatus, Serve, Wh
 use crate::actors::client_connection::Service;
 use crate::actors::counts::{CountWith, Counts};
 use crate::actors::index::{Feed, IndexActor, IndexHealth, IndexPort};
-use crate::actors::ledger::KeepOrdinary;
+use crate::actors::ledger::{KeepOrdinary, OpenShop, ReadUndrained};
 use crate::actors::listener::Drain;
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
 use crate::actors::network::{AttachTo, NetworkTiming, OwnBank, SayFarewell, ServeCalls};
@@ -76,6 +76,8 @@ pub struct MoreListeners {
     pub room: Option<watch::Receiver<Option<u64>>>,
     /// The floats out of which the node advances money while it is cut off, one for each unit (A5).
     pub floats: Vec<Float>,
+    /// The names of the accounts whose money stays at a site without a vote when it is drained, such as `cash` (V8).
+    pub kept_names: BTreeSet<String>,
     /// The addresses that the voters have told an earlier process (D4).
     pub(crate) voter_addresses: VoterAddresses,
     /// The receiver of the settings that they tell this one.
@@ -139,7 +141,7 @@ impl Server {
         };
         let mut node = Node::start_with_shops(node, seams, more.others, Some(network.clone().recipient())).await?;
         let ordinary = more.access.as_ref().map(Access::ordinary).cloned().unwrap_or_default();
-        prepare_for_clients(&mut node, &ordinary).await;
+        prepare_for_clients(&mut node, &ordinary, more.kept_names).await;
         board.do_send(node.summary().clone());
         network.do_send(attachment(&node, genesis.clone(), peers_at, &board));
 
@@ -255,11 +257,12 @@ impl Server {
         }
     }
 
-    /// Drains a site without a vote, and settles its log, so that no money sleeps there while it is off (V8). Does
-    /// nothing at a voter, and at a site that reaches no majority. Takes ten seconds at most.
+    /// Drains a site without a vote, and settles its log, so that no money sleeps there while it is off (V8). Logs
+    /// the money that stays. Does nothing at a voter. Takes ten seconds at most.
     pub async fn drain_site(&self) {
         let Ok(status) = self.status().await else { return };
-        if !status.is_site(status.node) || status.state != State::Ready || status.heirs.contains_key(&status.node) {
+        let has_ledger = matches!(status.state, State::Ready | State::Zombie);
+        if !status.is_site(status.node) || !has_ledger || status.heirs.contains_key(&status.node) {
             return;
         }
         let drained = match status.are_a_majority(&status.peers_up) {
@@ -268,9 +271,14 @@ impl Server {
             }
             false => Err("no majority can be reached".to_owned()),
         };
-        match drained {
-            Ok(_) => info!("drained: the money of shared accounts is at the other sites"),
-            Err(why) => warn!("not drained, so money of shared accounts may stay here until the next start: {why}"),
+        let Ok(left) = self.node.ledger.send(ReadUndrained).await else { return };
+        match (drained, left) {
+            (Ok(_), None) => info!("drained: the money of all customers is at the other sites"),
+            (Err(why), None) => warn!("not drained, but no customer is known to have money here: {why}"),
+            (drained, Some(left)) => {
+                let why = drained.err().unwrap_or_else(|| "it is held, or no other site can take it".to_owned());
+                warn!("not drained, so this money stays here until the next start: {left}: {why}");
+            }
         }
     }
 
@@ -380,10 +388,14 @@ fn new_board(node: &NodeConfig, store: String, addresses: &LocalAddresses, more:
 
 /// Gives the Ledger its clocks, and the facts with which calls are checked. It must have them before any client
 /// connects.
-async fn prepare_for_clients(node: &mut Node, ordinary: &OrdinaryAccounts) {
+async fn prepare_for_clients(node: &mut Node, ordinary: &OrdinaryAccounts, kept_names: BTreeSet<String>) {
     // The steady clock must be first, because it detects jumps of the wall clock.
     node.use_steady_clock(SteadyClock::of_this_machine());
     node.use_clock(wall_clock_ms);
+    let voters = &node.summary().voters;
+    if !voters.is_empty() && !voters.contains(&node.id()) {
+        node.ledger.do_send(OpenShop(kept_names));
+    }
     let _ = node.ledger.send(KeepOrdinary(ordinary.clone())).await;
 }
 

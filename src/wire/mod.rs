@@ -29,6 +29,7 @@ pub(crate) mod lists;
 pub(crate) mod members;
 mod outcome;
 mod recall;
+pub(crate) mod remarks;
 pub(crate) mod report;
 mod sent;
 pub(crate) mod shortcut;

@@ -11,14 +11,15 @@ use crate::client::FromNode;
 use crate::client::render::settled_json;
 use crate::types::shell::paxbank;
 use crate::types::{NodeId, nodes_text};
+use crate::wire::remarks::UNDRAINED;
 
 const EXAMPLES: &str = "Examples:
   paxbank drain B && ssh site-b systemctl stop paxbank";
 
 const NOTES: &str = "\
 Customers who pay at several sites have a part of their money at each of them. While a site is stopped, nobody can
-spend its part, so move it to the other sites first. The site takes no such money until it is started again. Accounts
-that only this site can spend stay as they are.
+spend its part, so move it to the other sites first. The site takes no such money until it is started again. A site
+without a vote gives the money of all its customers to a voter. At any other site, accounts that only it can spend stay.
 
 Drain a site while the others are up. If this fails, the site keeps working as before. If you interrupt the command, the
 site may still finish the drain in the next seconds: paxbank status shows that.
@@ -61,6 +62,11 @@ impl DrainCommand {
                 )
             }
         };
-        Ok(Report { human, json: settled_json(height, &not_heard, node) }.into())
+        let (left, mut json) =
+            (client.remark_of(node, &[UNDRAINED]).await.flatten(), settled_json(height, &not_heard, node));
+        let Some(left) = left else { return Ok(Report { human, json }.into()) };
+        let human = format!("{human}\n{node}: {left}");
+        json["warning"] = left.into();
+        Ok(Report { human, json }.into())
     }
 }

@@ -12,7 +12,7 @@ use crate::cli::files::genesis_file;
 use crate::cli::redis_login::RedisLogin;
 use crate::ledger::{Float, Genesis};
 use crate::store::StoreAddress;
-use crate::types::{Amount, Hash, NodeId, Unit, UnitWord};
+use crate::types::{AccountId, Amount, Hash, NodeId, Unit, UnitWord};
 
 pub(in crate::cli) const EXAMPLES: &str = "Examples:
   A node whose flags are in a file (docs/configuration.md has one):
@@ -106,6 +106,11 @@ pub(in crate::cli) struct NodeFlags {
     #[arg(long = "advance", id = "advance", value_name = "FLOAT=LIMIT", env = "PAXBANK_NODE_ADVANCE",
           value_delimiter = ',', value_parser = float)]
     pub floats: Vec<Float>,
+    /// Names of the accounts whose money stays at a site without a vote when it stops, besides its floats. All other
+    /// money goes to a voter, so that customers can spend it elsewhere.
+    #[arg(long = "keep", id = "keep", value_name = "NAME", env = "PAXBANK_NODE_KEEP", value_delimiter = ',',
+          default_values = ["sales", "cash", "till", "shop"], value_parser = kept_name, hide_short_help = true)]
+    pub kept_names: Vec<String>,
     /// The file that paxbank restore --continue wrote. The node belongs to that bank, and loads the file into an empty
     /// store. Takes the place of --genesis, --opening and --founders.
     #[arg(long, value_name = "FILE", env = "PAXBANK_NODE_RESTORED", hide_short_help = true)]
@@ -190,6 +195,12 @@ pub(in crate::cli) fn peer(text: &str) -> Result<(NodeId, String), String> {
     // A list in the environment can have spaces after its commas.
     let (name, at) = text.trim().split_once('=').ok_or("a peer is NAME=HOST:PORT, such as B=127.0.0.1:7002")?;
     Ok((name.parse().map_err(|error| format!("{error}"))?, address(at)?))
+}
+
+fn kept_name(text: &str) -> Result<String, String> {
+    let account = format!("{}@A", text.trim()).parse::<AccountId>();
+    let wrong = |_| "give the name of an account without its node, such as cash".to_owned();
+    account.map(|account| account.name().to_owned()).map_err(wrong)
 }
 
 fn float(text: &str) -> Result<Float, String> {

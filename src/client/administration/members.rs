@@ -170,6 +170,13 @@ impl Client {
         ClientError::NotReady(Arc::new(NodeError::Failed { node, failure }))
     }
 
+    /// Returns the first reason in a node's status with one of these beginnings. The outer `None` is a silent node.
+    pub(crate) async fn remark_of(&self, node: NodeId, beginnings: &[&str]) -> Option<Option<String>> {
+        let response = self.try_once(node, Instant::now() + STATUS_WITHIN, CallBody::Status).await;
+        let Ok(ReplyBody::Status(status)) = response else { return None };
+        Some(beginnings.iter().find_map(|beginning| status.remark(beginning)).map(str::to_owned))
+    }
+
     async fn not_ready_reason(&self, node: NodeId) -> String {
         let response = self.try_once(node, Instant::now() + STATUS_WITHIN, CallBody::Status).await;
         let Ok(ReplyBody::Status(Status { state, reason, homes, peers_up, .. })) = response else {

@@ -32,6 +32,10 @@ pub(super) struct Floats {
 }
 
 impl Floats {
+    pub(super) fn includes(&self, account: AccountId) -> bool {
+        self.configured.iter().any(|float| float.account() == account)
+    }
+
     /// Counts an advance or a repayment that this node has approved.
     pub(super) fn count(&mut self, mark: DebtMark, float: AccountId, amount: Amount) {
         let sums = match mark {

@@ -7,6 +7,7 @@
 //! part. A *collection* gets the unsettled logs of all nodes for the next block.
 
 mod all_sites;
+mod drain;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::{Home, HomeAction, Step, TransferAccounts};
 use crate::ledger::accounts::Place;
 use crate::ledger::effect::Effect;
-use crate::ledger::{AccountState, Action, Answer, Details, Entry, Operation, Request, Ticket};
+use crate::ledger::{AccountState, Action, Details, Entry, Operation, Request};
 use crate::types::{AccountId, Amount, Hasher, NodeId, Seq, TransferId, sum};
 
 /// The largest number of accounts in one request for money.
@@ -34,7 +35,7 @@ const WHOLE_PART: Amount = Amount::new(u64::MAX);
 pub struct Lack {
     /// The account that is short.
     pub to: AccountId,
-    /// The part that is asked: an account of the receiver.
+    /// The part that is asked: an account of the receiver. A voter opens it if it does not exist (V8).
     pub from: AccountId,
     /// The amount that `to` can spend. Programs up to version 0.3.0 give less for it.
     pub has: Amount,
@@ -51,6 +52,7 @@ pub(super) struct OtherSites {
     unlinked: BTreeSet<NodeId>,
     /// Requests of other homes for remote parts that do not exist here. They wait for the next block.
     early_lacks: Vec<(NodeId, Lack)>,
+    drain: drain::DrainState,
 }
 
 impl OtherSites {
@@ -211,53 +213,6 @@ impl Home {
         }
     }
 
-    /// Gives the other sites all money of their accounts that this one can spend, and takes none back until this
-    /// process ends.
-    ///
-    /// Starts a collection, like [`Home::collect`]. It ends when nothing is left to give. If the client stops waiting,
-    /// the site works normally again.
-    pub fn drain(&mut self, ticket: Ticket) -> Vec<Effect<HomeAction>> {
-        self.set_draining(true);
-        self.membership.start_drain(ticket);
-        let mut step = Step::default();
-        let waiting = self.pending.numbers_with(|part| self.is_draining_payer(part.request.from));
-        step.actions.reply_all(&self.pending.remove_all(waiting), &Answer::NotReady);
-        // The money is given at the end of the collection, which shows the sites that run.
-        let mut effects = self.finish(step);
-        effects.extend(self.collect(ticket));
-        effects
-    }
-
-    /// Gives the money of all shared accounts to other sites, as far as the log has room. Returns true if there was
-    /// any.
-    ///
-    /// The richest site gets it, but another one at each try, because that site may be drained itself. An account keeps
-    /// its money if no other site could take it. Voters come first, because other sites may be switched off (V8).
-    pub(super) fn send_all_funds(&mut self, step: &mut Step, tries: usize, not_heard: &BTreeSet<NodeId>) -> bool {
-        let mut had_funds = false;
-        let accounts = self.bank.balances().names();
-        for from in accounts.filter(|account| self.is_shared(*account)).collect::<Vec<_>>() {
-            let Some(amount) = self.spendable(from).filter(|amount| *amount > Amount::ZERO) else { continue };
-            let is_reachable = |home: NodeId| home != self.me && !not_heard.contains(&home);
-            // A part that owes would repay, and a thief may have caused the debt of a frozen card (A6).
-            let may_take = |part: AccountId| self.owed_by(part) == Amount::ZERO || self.state_of(from).is_open();
-            let others = self.bank.parts_of(from).filter(|(part, _)| is_reachable(self.bank.home_of(*part)));
-            let others = others.filter(|(part, _)| may_take(*part));
-            let mut others: Vec<_> = others.map(|part| (Reverse(self.part_spendable(part)), part.0)).collect();
-            let is_at_voter = |(_, part): &(_, AccountId)| !self.voters.is_site(self.bank.home_of(*part));
-            if others.iter().any(is_at_voter) {
-                others.retain(is_at_voter);
-            }
-            others.sort_unstable();
-            let Some((_, to)) = others.get(tries % others.len().max(1)).copied() else { continue };
-            had_funds = true;
-            if self.has_room() {
-                self.append_own_transfer(step, self.id_of_now(), (from, to, amount), None);
-            }
-        }
-        had_funds
-    }
-
     /// Appends a transfer that no client has requested: between parts of an account, or between a part and a float.
     pub(super) fn append_own_transfer(
         &mut self,
@@ -278,7 +233,7 @@ impl Home {
             self.repay_debts(&mut step);
             for lack in lacks.iter().take(LACKS_MAX) {
                 if self.bank.balance(lack.to).is_some() {
-                    self.send_requested_funds(&mut step, by, *lack);
+                    self.decide_lack(&mut step, by, *lack);
                 } else if self.sites.early_lacks.len() < LACKS_MAX {
                     self.sites.early_lacks.push((by, *lack));
                 }
@@ -292,8 +247,14 @@ impl Home {
     pub(super) fn decide_early_lacks(&mut self, step: &mut Step) {
         for (by, lack) in std::mem::take(&mut self.sites.early_lacks) {
             if self.is_ready() && !self.is_paused() {
-                self.send_requested_funds(step, by, lack);
+                self.decide_lack(step, by, lack);
             }
+        }
+    }
+
+    fn decide_lack(&mut self, step: &mut Step, by: NodeId, lack: Lack) {
+        if !self.send_requested_funds(step, by, lack) {
+            self.open_part_for_drain(step, by, lack);
         }
     }
 

@@ -3,7 +3,7 @@ use super::*;
 use crate::ledger::cause::Deadline;
 use crate::ledger::home::{HomeLimits, HomeStart};
 use crate::ledger::request::Wait;
-use crate::ledger::{Answer, ArrivalNumber, Bank, Described, Details, Genesis, LEVEL_WITH_UNIT, Past, Reason};
+use crate::ledger::{Answer, ArrivalNumber, Bank, Described, Details, Genesis, LEVEL_WITH_UNIT, Past, Reason, Ticket};
 
 fn account(text: &str) -> AccountId {
     text.parse().unwrap()

@@ -41,7 +41,7 @@ impl Home {
     }
 
     /// Returns true if this node and the peers that it has a link with are no majority, so that no settlement can end.
-    pub(super) fn is_cut_off(&self) -> bool {
+    pub(in crate::ledger::home) fn is_cut_off(&self) -> bool {
         let linked =
             self.bank.nodes().filter(|node| !self.sites.unlinked().contains(node) && self.voters.include(*node));
         linked.count() < self.voters.majority()

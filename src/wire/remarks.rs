@@ -1,0 +1,13 @@
+//! The beginnings of those reasons in a node's status that commands pass on.
+
+use super::client::Status;
+
+/// A drain has ended, and has left money at the site (V8).
+pub(crate) const UNDRAINED: &str = "accounts that keep money here, because it is held or no other site can take it";
+
+impl Status {
+    /// Returns the one of the node's reasons that begins like this.
+    pub(crate) fn remark(&self, beginning: &str) -> Option<&str> {
+        self.reason.as_deref()?.split("; ").find(|reason| reason.starts_with(beginning))
+    }
+}
