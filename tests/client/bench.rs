@@ -85,12 +85,13 @@ async fn rounds_restarts_and_catching_up_are_measured() {
 #[tokio::test]
 async fn a_site_that_is_cut_off_serves_more_customers_with_advances_and_collects_them() {
     let measured = bench(&["outage", "--processes", "3"]).await;
-    let [with, without] = &measured[..] else { panic!("{measured:?}") };
+    let [with, without, weekend] = &measured[..] else { panic!("{measured:?}") };
     let number = |of: &Value, name: &str| of[name].as_u64().unwrap();
     assert!(number(with, "covered") > 0 && with["served"].as_f64() >= Some(0.9), "{with}");
     assert!(number(with, "repaid") > 0, "{with}");
     assert_eq!(number(with, "advanced"), number(with, "repaid") + number(with, "lost"), "{with}");
     assert!(number(without, "approved") < number(without, "covered") && without["advanced"] == 0, "{without}");
+    assert!(number(weekend, "covered") > 100 && weekend["served"].as_f64() >= Some(0.99), "{weekend}");
 }
 
 #[tokio::test]

@@ -3,6 +3,8 @@
 //! Each customer has a card at her own site, and shops there for half of her purchases. Each till sends its sales to its
 //! own node, with order numbers. The last site is cut off for the middle third of the run.
 
+mod weekend;
+
 use std::cell::RefCell;
 use std::time::Duration;
 
@@ -57,9 +59,14 @@ struct FloatSums {
     owed: u64,
 }
 
+/// A client of a site's node, and the account of its shop.
+struct Till {
+    client: Client,
+    shop: AccountId,
+}
+
 struct Shops {
-    /// For each site, a client of its node, and the account of its shop.
-    tills: Vec<(Client, AccountId)>,
+    tills: Vec<Till>,
     has_floats: bool,
     third: Duration,
     outage: RefCell<Outage>,
@@ -86,14 +93,43 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
             let floats = shops.run(&mut bank, CUSTOMERS_A_SECOND * bench.seconds.get()).await?;
             shops.report(report, floats);
         }
+        weekend::measure(bench, sites, report).await?;
     }
     Ok(())
 }
 
+impl Till {
+    fn of(bank: &LocalBank, site: usize) -> Result<Self, Failure> {
+        Ok(Self { client: bank.client_of(site)?, shop: AccountId::of_node(bank.id(site)) })
+    }
+
+    /// Opens and loads a card.
+    async fn sell_card(&self, number: usize) -> Result<AccountId, Failure> {
+        let Self { client, shop } = self;
+        let account = AccountId::new(&format!("c{number}"), shop.home()).expect("a letter and digits are a name");
+        client.open(Opening { id: client.new_id(), account, wait: Wait::Local }, TIMEOUT).await?;
+        let load = Payment::new(client.new_id(), *shop, account, Amount::new(CARD));
+        match client.pay(&load, Wait::Settled, TIMEOUT).await?.outcome {
+            Outcome::Approved(_) => Ok(account),
+            outcome => Err(Failure::usage(format!("the card {account} was not loaded: {outcome:?}"))),
+        }
+    }
+
+    async fn sell(&self, card: AccountId, order: u32, price: u64) -> Result<Outcome, Failure> {
+        let from = self.part_of(card);
+        let details = Details::new(&format!("order {order}"), "", None).expect("the reference is short");
+        let sale = Payment::new(self.client.new_id_for(from), from, self.shop, Amount::new(price)).with(details);
+        Ok(self.client.pay_alone(&sale, Wait::Local, TIMEOUT).await?.outcome)
+    }
+
+    fn part_of(&self, card: AccountId) -> AccountId {
+        card.at(self.shop.home()).expect("a card has a part at every site")
+    }
+}
+
 impl Shops {
     fn new(bank: &LocalBank, has_floats: bool, third: Duration) -> Result<Self, Failure> {
-        let till = |index| Ok((bank.client_of(index)?, AccountId::of_node(bank.id(index))));
-        let tills = (0..bank.len()).map(till).collect::<Result<_, Failure>>()?;
+        let tills = (0..bank.len()).map(|site| Till::of(bank, site)).collect::<Result<_, _>>()?;
         let answers = Histogram::new(3).expect("three digits are allowed");
         let outage = Outage { is_on: false, is_known: false, covered: 0, approved: 0, uncovered: 0, answers };
         Ok(Self { tills, has_floats, third, outage: RefCell::new(outage) })
@@ -101,7 +137,8 @@ impl Shops {
 
     /// Lets the customers shop through an outage, and waits until the floats have all that they can get back.
     async fn run(&self, bank: &mut LocalBank, customers: usize) -> Result<FloatSums, Failure> {
-        let cards = try_join_all((0..customers).map(|number| self.sell_card(number))).await?;
+        let cards =
+            try_join_all((0..customers).map(|number| self.tills[number % self.tills.len()].sell_card(number))).await?;
         let (began, mut entropy) = (Instant::now(), Entropy::from_seed(1));
         let shopping =
             cards.iter().enumerate().map(|(number, card)| self.shop((number, *card), began, entropy.split()));
@@ -114,18 +151,6 @@ impl Shops {
                 return Ok(floats);
             }
             sleep(ROUND_TRIP).await;
-        }
-    }
-
-    /// Opens and loads a card.
-    async fn sell_card(&self, number: usize) -> Result<AccountId, Failure> {
-        let (client, shop) = &self.tills[number % self.tills.len()];
-        let account = AccountId::new(&format!("c{number}"), shop.home()).expect("a letter and digits are a name");
-        client.open(Opening { id: client.new_id(), account, wait: Wait::Local }, TIMEOUT).await?;
-        let load = Payment::new(client.new_id(), *shop, account, Amount::new(CARD));
-        match client.pay(&load, Wait::Settled, TIMEOUT).await?.outcome {
-            Outcome::Approved(_) => Ok(account),
-            outcome => Err(Failure::usage(format!("the card {account} was not loaded: {outcome:?}"))),
         }
     }
 
@@ -171,23 +196,20 @@ impl Shops {
         (card, order, price): (AccountId, u32, u64),
         has_money: bool,
     ) -> Result<bool, Failure> {
-        let (client, shop) = &self.tills[site];
-        let from = card.at(shop.home()).expect("a card has a part at every site");
-        let details = Details::new(&format!("order {order}"), "", None).expect("the reference is short");
-        let sale = Payment::new(client.new_id_for(from), from, *shop, Amount::new(price)).with(details);
+        let till = &self.tills[site];
         let (is_counted, is_known) = {
             let outage = self.outage.borrow();
             (outage.is_on && site + 1 == self.tills.len(), outage.is_known)
         };
         let began = Instant::now();
-        let outcome = client.pay_alone(&sale, Wait::Local, TIMEOUT).await?.outcome;
+        let outcome = till.sell(card, order, price).await?;
         let (took, is_approved) = (began.elapsed(), matches!(outcome, Outcome::Approved(_)));
         if !is_counted {
             return Ok(is_approved);
         }
         let is_within_limit = match outcome {
             Outcome::Refused(Reason::InsufficientFunds { spendable, .. }) => {
-                self.read_debt(site, from).await? + price.saturating_sub(spendable.units()) <= LIMIT
+                self.read_debt(site, till.part_of(card)).await? + price.saturating_sub(spendable.units()) <= LIMIT
             }
             _ => true,
         };
@@ -209,7 +231,7 @@ impl Shops {
         if !self.has_floats {
             return Ok(0);
         }
-        let ((client, shop), mut after) = (&self.tills[site], None);
+        let (Till { client, shop }, mut after) = (&self.tills[site], None);
         loop {
             let page = client.debts(float(shop.home()), after, DEBTS_AT_ONCE, TIMEOUT).await?.told;
             match (page.debts.iter().find(|debt| debt.account == part), page.next) {
@@ -222,7 +244,7 @@ impl Shops {
 
     async fn read_floats(&self) -> Result<FloatSums, Failure> {
         let mut sums = FloatSums::default();
-        for (client, shop) in self.tills.iter().filter(|_| self.has_floats) {
+        for Till { client, shop } in self.tills.iter().filter(|_| self.has_floats) {
             let page = client.debts(float(shop.home()), None, 1, TIMEOUT).await?.told;
             sums.advanced += page.advanced.units();
             sums.repaid += page.repaid.units();
