@@ -9,6 +9,9 @@ use crate::types::shell::paxbank;
 /// The command that lets the bank accept a node with a new store.
 const REPLACE_HINT: &str = " (paxbank members replace)";
 
+/// The beginning of the refusal for a node of a lost bank, and of the reason why a shop then stops (B8).
+pub(crate) const RESTORED: &str = "the bank was restored";
+
 /// Returns a store error as text, with the command that helps.
 pub(crate) fn store_error_text(error: &StoreError) -> String {
     use StoreError::{Corrupt, Gap, OtherArchive, Unsafe, WentBack};
@@ -37,6 +40,7 @@ pub(crate) fn halt_text(reason: &HaltReason) -> String {
                  nobody else has"
             )
         }
+        HaltReason::Store(why) if why.starts_with(RESTORED) => why.clone(),
         _ => reason.to_string(),
     }
 }

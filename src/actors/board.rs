@@ -14,6 +14,8 @@ use tokio::time::Instant;
 pub(crate) use absences::{Absences, SiteClosed};
 use room::Room;
 pub(crate) use shops::{BankGrown, Relayed, WhenGrown};
+pub(crate) use status::Remark;
+pub(crate) use stores::ReturnShown;
 pub use stores::StoreShown;
 use stores::Stores;
 
@@ -145,6 +147,7 @@ pub struct Board {
     stores: Stores,
     absences: Option<Absences>,
     halted: Option<HaltReason>,
+    remark: Option<String>,
     /// Senders of `WhenHalted` that wait for the halt.
     waiting: Vec<oneshot::Sender<HaltReason>>,
     listener: Option<Recipient<Halted>>,
@@ -218,6 +221,7 @@ impl Board {
             stores: Stores::default(),
             absences: None,
             halted: None,
+            remark: None,
             waiting: Vec::new(),
             listener: None,
             indexes: None,
@@ -360,6 +364,14 @@ impl Handler<StoreShown> for Board {
 
     fn handle(&mut self, shown: StoreShown, _: &mut Context<Self>) {
         self.stores.record(shown, self.status.peers_up.contains(&shown.peer));
+    }
+}
+
+impl Handler<ReturnShown> for Board {
+    type Result = ();
+
+    fn handle(&mut self, shown: ReturnShown, _: &mut Context<Self>) {
+        self.stores.record_return(shown, self.status.peers_up.contains(&shown.0));
     }
 }
 

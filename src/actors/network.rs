@@ -51,6 +51,7 @@ mod newcomers;
 mod openings;
 mod peers;
 mod queue;
+mod restored;
 mod sent;
 pub(crate) mod settings;
 
@@ -61,6 +62,7 @@ pub(crate) use genesis::fetch_genesis;
 pub(crate) use newcomers::ReadNewcomer;
 pub(crate) use peers::{Acquainted, AttachTo, OwnBank};
 use queue::{Queued, SendQueue};
+pub(crate) use restored::{AdmittedStore, AfterRestore, WhenReturned};
 pub use sent::ReadSent;
 use settings::{ToldSettings, VoterAddresses, VoterSettings};
 
@@ -136,6 +138,8 @@ pub struct TcpNetwork {
     /// The Board, which shows operators the store of each peer that connects.
     stores: Option<Recipient<StoreShown>>,
     farewells: Option<Recipient<SiteClosed>>,
+    /// The sender of [`WhenReturned`].
+    returned: Option<oneshot::Sender<AdmittedStore>>,
     /// Limits the log lines about incoming connections. The field `unsaid` of a line counts those left out before it.
     lines: LogLimiter,
     /// The tasks that dial and accept peers. They end when this actor is dropped.
@@ -203,6 +207,7 @@ impl TcpNetwork {
             board,
             stores: None,
             farewells: None,
+            returned: None,
             lines: LogLimiter::default(),
             tasks: Vec::new(),
             access: None,

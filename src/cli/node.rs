@@ -1,6 +1,7 @@
 //! `paxbank node`: runs one node of a bank until a signal arrives.
 
 mod access;
+mod comeback;
 pub(super) mod flags;
 pub(super) mod http;
 pub(super) mod kept;
@@ -19,6 +20,7 @@ use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};
 use tracing::{Level, info, warn};
 
+use self::comeback::{Comeback, Repeater};
 pub(super) use self::flags::NodeFlags;
 use self::flags::{Excused, LogFormat, not_reachable};
 use self::http::Served;
@@ -32,7 +34,7 @@ use super::signals::Signals;
 use super::{Failure, Report, log};
 use crate::actors::advice::store_error_text;
 use crate::actors::listener::allow_more_files;
-use crate::actors::network::NetworkTiming;
+use crate::actors::network::{AdmittedStore, NetworkTiming};
 use crate::ledger::Genesis;
 use crate::node::server::{MoreListeners, Server, ServerConfig};
 use crate::node::{NodeConfig, Others, Timing, abort_on_panic};
@@ -76,7 +78,11 @@ impl RunNode {
             match ended? {
                 NodeEnd::Stopped(report) => return Ok(report),
                 // The actors and sockets of the node have ended with the system.
-                NodeEnd::Outdated { ports: [peers, clients], http, met, keep_alive: given } => {
+                NodeEnd::Outdated { ports: [peers, clients], http, met, admitted, keep_alive: given } => {
+                    if let (Some(admitted), Some(mut comeback)) = (&admitted, flags.comeback()?) {
+                        comeback.begin(flags.origin()?.cluster(), admitted.genesis.cluster())?;
+                    }
+                    previous.admitted = admitted;
                     keep_alive = Some(given);
                     previous.met.extend(met);
                     previous.was_running = true;
@@ -96,6 +102,8 @@ struct PreviousRun {
     was_running: bool,
     /// Nodes that connected, and knew this node with another store.
     met: BTreeSet<NodeId>,
+    /// The store to create for a restored bank.
+    admitted: Option<Box<AdmittedStore>>,
 }
 
 /// Result of a node's run.
@@ -110,6 +118,7 @@ enum NodeEnd {
         http: Option<u16>,
         /// Nodes that connected, and knew this node with another store.
         met: BTreeSet<NodeId>,
+        admitted: Option<Box<AdmittedStore>>,
         /// Signs of life for the supervisor until the node serves clients again.
         keep_alive: KeepAlive,
     },
@@ -131,7 +140,7 @@ async fn serve(
 ) -> Result<NodeEnd, Failure> {
     // Signals during the start also end the node.
     let mut signals = Signals::new()?;
-    let id = flags.id;
+    let (id, can_return) = (flags.id, matches!(flags.store(), Ok(StoreAddress::Redb(_))));
     let mut start = Box::pin(start(flags, previous));
     let (server, http) = tokio::select! {
         biased;
@@ -145,7 +154,7 @@ async fn serve(
         started = &mut start => started?,
     };
     drop(keep_alive);
-    until_signal((server, http), signals, exit_at_once).await
+    until_signal((server, http), can_return, signals, exit_at_once).await
 }
 
 async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Option<Served>), Failure> {
@@ -154,7 +163,8 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
     // Listen first. A second process of the same node fails here, before it takes the store from the first one.
     let mut peer_listeners = listen(flags.peer_listen(), "--peer-listen").await?;
     let mut client_listeners = listen(&flags.client_listen, "--client-listen").await?;
-    let access = flags.load_access()?;
+    let repeater = flags.comeback()?.map(Comeback::resume).transpose()?.flatten();
+    let access = flags.load_access()?.map(|access| access.with_own_token(repeater.as_ref().map(Repeater::token)));
     let http = flags.http_sockets(access.as_ref()).await?;
     if access.is_none() {
         warn_if_exposed(&peer_listeners)?;
@@ -168,6 +178,9 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
     let disk = address.directory().cloned();
     let mut store =
         open_store(&address, &flags, cluster, previous.was_running).await.map_err(|error| cannot_start(&error))?;
+    if let Some(admitted) = previous.admitted {
+        origin::create_admitted(&mut *store, id, *admitted).await.map_err(|error| cannot_start(&error))?;
+    }
     let genesis = origin.prepare(&mut *store, &flags, access.as_ref(), cannot_start).await?;
     flags.check_floats(&genesis)?;
     let has_no_address = |node: &&NodeId| !flags.dial_out && **node != id && !peers.contains_key(node);
@@ -205,6 +218,7 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
     };
     let server = Server::start_at(config, more, Entropy::from_os()).await.map_err(|error| cannot_start(&error))?;
     warn_of_missing_peers(&server, without_address);
+    repeater.map(|repeater| repeater.start(&server, access.as_ref())).transpose()?;
     let http = http.map(|sockets| sockets.serve(&server, access, disk.into_iter().collect())).transpose()?;
     Ok((server, http))
 }
@@ -301,6 +315,15 @@ pub(super) fn cannot_start(error: &StoreError) -> Failure {
     if error.is_damage() { Failure::damage(text) } else { Failure::usage(text) }
 }
 
+/// Waits until the node has to start again: with links to further nodes, or with a new store in a restored bank.
+async fn until_outdated(server: &Server, can_return: bool) -> (BTreeSet<NodeId>, Option<Box<AdmittedStore>>) {
+    tokio::select! {
+        biased;
+        met = server.let_in() => (met, None),
+        Some(admitted) = server.returned(), if can_return => (BTreeSet::new(), Some(admitted.into())),
+    }
+}
+
 /// Serves until a signal arrives.
 ///
 /// A node that has stopped for good still reports its status until then, and its process fails afterwards. If another
@@ -308,6 +331,7 @@ pub(super) fn cannot_start(error: &StoreError) -> Failure {
 /// store back from a process that was started by mistake.
 async fn until_signal(
     (server, http): (Server, Option<Served>),
+    can_return: bool,
     mut signals: Signals,
     exit_at_once: &Cell<bool>,
 ) -> Result<NodeEnd, Failure> {
@@ -317,7 +341,7 @@ async fn until_signal(
         signal = signals.next() => signal,
         never = supervisor.watch(&server) => match never {},
         () = server.overtaken() => "another process of this node took over",
-        met = server.let_in() => {
+        (met, admitted) = until_outdated(&server, can_return) => {
             let keep_alive = supervisor.starting_again();
             let ports = [server.peer_address().port(), server.client_address().port()];
             let at = http.as_ref().map(|http| http.address().port());
@@ -325,7 +349,7 @@ async fn until_signal(
                 http.stop(false).await;
             }
             server.stop_to_start_again().await;
-            return Ok(NodeEnd::Outdated { ports, http: at, met, keep_alive });
+            return Ok(NodeEnd::Outdated { ports, http: at, met, admitted, keep_alive });
         }
     };
     supervisor.stopping();

@@ -289,6 +289,12 @@ impl Client {
         find_other().map(|other| [first, other])
     }
 
+    /// Keeps the client from connecting with other nodes than the given ones, which would see its token.
+    pub(crate) fn confined(self) -> Self {
+        self.directory.confine();
+        self
+    }
+
     /// Hands orders to this node without a socket.
     #[cfg(feature = "http")]
     pub(crate) fn in_process_of(self, own_node: OwnNode) -> Self {

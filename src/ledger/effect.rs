@@ -194,7 +194,7 @@ pub enum HaltReason {
         /// True if no block is settled yet. Then only approvals can be lost.
         nothing_settled: bool,
     },
-    /// The store has failed permanently (R13).
+    /// The store has failed permanently (R13), or a restore has ended it (B8).
     Store(String),
 }
 

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{Actor, Addr};
+use actix::{Actor, Addr, Recipient};
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
@@ -13,14 +13,16 @@ use tracing::{info, warn};
 
 use super::monitor::Monitor;
 use super::{Node, NodeConfig, NotRunning, Others, Seams};
-use crate::actors::board::{Absences, BankSummary, HadLink, ReadStatus, Serve, WhenGrown, WhenHalted};
+use crate::actors::board::{Absences, BankSummary, HadLink, ReadStatus, Remark, Serve, WhenGrown, WhenHalted};
 use crate::actors::client_connection::Service;
 use crate::actors::counts::{CountWith, Counts};
 use crate::actors::index::{Feed, IndexActor, IndexHealth, IndexPort};
 use crate::actors::ledger::{KeepOrdinary, OpenShop, ReadUndrained};
 use crate::actors::listener::Drain;
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
-use crate::actors::network::{AttachTo, NetworkTiming, OwnBank, SayFarewell, ServeCalls};
+use crate::actors::network::{
+    AdmittedStore, AfterRestore, AttachTo, NetworkTiming, OwnBank, SayFarewell, ServeCalls, WhenReturned,
+};
 use crate::actors::steady::SteadyClock;
 use crate::actors::task::Task;
 use crate::actors::{Board, ListenerActor, TcpNetwork};
@@ -243,6 +245,17 @@ impl Server {
         }
     }
 
+    /// Waits until this shop has stopped after a restore, and the restored bank has admitted a new store for it (B8).
+    pub(crate) async fn returned(&self) -> Option<AdmittedStore> {
+        let (reply_to, admitted) = oneshot::channel();
+        self.network.do_send(WhenReturned(reply_to));
+        admitted.await.ok()
+    }
+
+    pub(crate) fn remarks(&self) -> Recipient<Remark> {
+        self.board.clone().recipient()
+    }
+
     /// Waits until the node has stopped because another process has taken its store. The store reports this, or a peer
     /// that was connected to this process.
     ///
@@ -402,7 +415,10 @@ async fn prepare_for_clients(node: &mut Node, ordinary: &OrdinaryAccounts, kept_
 /// Returns the message that gives the network the links of a node.
 fn attachment(node: &Node, genesis: Arc<Genesis>, peers_at: String, board: &Addr<Board>) -> AttachTo {
     let BankSummary { nodes, voters, addresses, has_joined, changed, dials, .. } = node.summary().clone();
+    let earlier = node.earlier.clone().unwrap_or_default();
+    let restore = AfterRestore { earlier, root: node.root.clone().recipient(), board: board.clone().recipient() };
     let (incarnation, root, board) = (node.incarnation(), node.acquainted(), board.clone().recipient());
-    let bank = OwnBank { genesis, nodes, voters, addresses, peers_at, has_joined, incarnation, changed, root, board };
+    let bank =
+        OwnBank { genesis, nodes, voters, addresses, peers_at, has_joined, incarnation, changed, root, board, restore };
     AttachTo { ports: node.links().clone(), shop_ports: node.shop_links().clone(), dials, bank }
 }

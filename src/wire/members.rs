@@ -20,6 +20,9 @@ pub struct PeerStatus {
     /// New store with which the peer was recently rejected, because the bank knows another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub newcomer: Option<Incarnation>,
+    /// The newcomer is a shop of the lost bank, which repeats its lost approvals once it is let in. Version 8.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub returns: bool,
     /// The link is encrypted, and the peer has shown its certificate.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub secured: bool,

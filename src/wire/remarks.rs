@@ -5,6 +5,12 @@ use super::client::Status;
 /// A drain has ended, and has left money at the site (V8).
 pub(crate) const UNDRAINED: &str = "accounts that keep money here, because it is held or no other site can take it";
 
+/// A shop has returned to a restored bank, and is at work on its lost approvals (B8).
+pub(crate) const REPEATING: &str = "it is repeating its approvals of the lost bank";
+
+/// That shop has tried, and some are missing.
+pub(crate) const NOT_REPEATED: &str = "approvals of the lost bank are missing";
+
 impl Status {
     /// Returns the one of the node's reasons that begins like this.
     pub(crate) fn remark(&self, beginning: &str) -> Option<&str> {

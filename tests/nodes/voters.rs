@@ -1,6 +1,7 @@
 //! Tests of a bank with named voters, and with sites that have no vote and are switched off (V1 to V9).
 
 mod night;
+mod restored;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

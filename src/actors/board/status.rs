@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use actix::{Context, Handler, MessageResult};
+use actix::{Context, Handler, Message as ActixMessage, MessageResult};
 use tokio::time::Instant;
 
 use super::{Board, ReadStatus};
@@ -18,6 +18,19 @@ use crate::wire::connect::is_dial_out;
 /// The largest number of missing peers that the status names.
 const NAMED_MAX: usize = 4;
 
+/// Sets or removes a reason that the owner of the node adds to its status.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct Remark(pub(crate) Option<String>);
+
+impl Handler<Remark> for Board {
+    type Result = ();
+
+    fn handle(&mut self, Remark(remark): Remark, _: &mut Context<Self>) {
+        self.remark = remark;
+    }
+}
+
 impl Handler<ReadStatus> for Board {
     type Result = MessageResult<ReadStatus>;
 
@@ -26,7 +39,7 @@ impl Handler<ReadStatus> for Board {
         let behind = longest.0.saturating_sub(self.status.height.0);
         let index = self.index_health.as_ref().filter(|_| self.status.state == State::Ready);
         let troubles = || join_reasons([self.trouble(), index.and_then(IndexHealth::trouble)]);
-        let reason = self.status.reason.clone().or_else(troubles);
+        let reason = self.status.reason.clone().or_else(|| join_reasons([troubles(), self.remark.clone()]));
         let read = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
         // The level of the chain is known to the store, and not to the Board.
         let mut levels = Levels::new(LEVEL_FIRST, read.chain([(self.status.node, LEVEL_NEWEST)]).collect());

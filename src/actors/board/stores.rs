@@ -27,6 +27,11 @@ pub struct StoreShown {
     pub secured: bool,
 }
 
+/// A shop of the lost bank has stopped, and waits until this new store is let in (B8).
+#[derive(Clone, Copy, ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct ReturnShown(pub(crate) NodeId, pub(crate) Incarnation);
+
 /// The stores that were shown lately.
 #[derive(Default)]
 pub(super) struct Stores {
@@ -34,6 +39,8 @@ pub(super) struct Stores {
     let_in: BTreeMap<NodeId, (Incarnation, bool)>,
     /// The stores that were not let in, and when each was last shown.
     newcomers: BTreeMap<NodeId, (Incarnation, Instant)>,
+    /// Those of them that shops of the lost bank have proposed.
+    returning: BTreeMap<NodeId, Incarnation>,
 }
 
 impl Stores {
@@ -51,6 +58,12 @@ impl Stores {
         }
     }
 
+    pub(super) fn record_return(&mut self, ReturnShown(peer, incarnation): ReturnShown, is_up: bool) {
+        self.record(StoreShown { peer, incarnation, let_in: false, secured: false }, is_up);
+        self.returning.insert(peer, incarnation);
+        self.returning.retain(|peer, _| self.newcomers.contains_key(peer));
+    }
+
     pub(super) fn newcomers(&self) -> impl Iterator<Item = &NodeId> {
         self.newcomers.keys()
     }
@@ -62,5 +75,6 @@ impl Stores {
         }
         let newcomer = self.newcomers.get(peer).filter(|(_, shown)| shown.elapsed() < SHOWN_FOR);
         seen.newcomer = newcomer.map(|(incarnation, _)| *incarnation);
+        seen.returns = seen.newcomer.is_some_and(|store| self.returning.get(peer) == Some(&store));
     }
 }

@@ -17,7 +17,7 @@ use crate::wire::client::{CallBody, Failure, FailureCode, Hold, READS_EXTENDED, 
 /// The client of a connection.
 #[derive(Clone)]
 pub(crate) enum Caller {
-    /// A client of a node without an access file, which can do everything.
+    /// A client of a node without an access file, or the node itself. It can do everything.
     Anybody,
     /// A client with the rights in the access file.
     Known(Access, Authentication),
@@ -147,8 +147,10 @@ impl Reads {
 impl Caller {
     /// Stores the token of the client's `hello`.
     pub(super) fn set_token(&mut self, token: Option<Fingerprint>) {
-        if let Self::Known(_, authentication @ Authentication::Token(_)) = self {
-            *authentication = Authentication::Token(token);
+        let Self::Known(access, Authentication::Token(shown)) = self else { return };
+        *shown = token;
+        if token.is_some_and(|token| access.is_own_token(token)) {
+            *self = Self::Anybody;
         }
     }
 

@@ -158,6 +158,7 @@ async fn answer(
             Ok(Errand::GenesisRequest { node, cluster }) => {
                 return send_genesis(connection, network, node, cluster).await;
             }
+            Ok(Errand::Return(request)) => return request.answer(connection, network).await,
             Ok(Errand::CallBack { ticket }) => {
                 let stream = connection.from.into_inner().into_tcp(connection.to).map_err(FrameError::Io)?;
                 return network.send(CalledBack(ticket, stream)).await.map_err(|_| Ended::Stopping);
@@ -175,6 +176,10 @@ async fn answer(
                 who = peer.to_string();
                 let add = paxbank("members add").arg(peer);
                 let reason = format!("the bank has no node {peer}; if it is to be one, run {add}");
+                return Err(connection.refuse(reason).await);
+            }
+            Err(NoLink::LostBank(reason)) => {
+                who = peer.to_string();
                 return Err(connection.refuse(reason).await);
             }
             Err(NoLink::OtherBank) => {

@@ -9,8 +9,9 @@ use tracing::warn;
 
 use super::connection::{Connection, Ended, REASON_MAX, show_newcomer};
 use super::peers::ReadAddresses;
+use super::restored::MetRestored;
 use super::{ConnectionReport, NetworkTiming, TcpNetwork};
-use crate::actors::advice::link_refusal_text;
+use crate::actors::advice::{RESTORED, link_refusal_text};
 use crate::actors::links::LinkPort;
 use crate::actors::message::{Introduce, Introduced};
 use crate::paxos::Hello;
@@ -76,8 +77,12 @@ impl Dialler {
             self.address = addresses.swap_remove(attempt % addresses.len());
             let began = Instant::now();
             let ended = self.dial().await.err().unwrap_or(Ended::Replaced);
-            if matches!(ended, Ended::Stopping) {
-                return;
+            match &ended {
+                Ended::Stopping => return,
+                Ended::RefusedByPeer(refusal) if refusal.starts_with(RESTORED) => {
+                    self.network.do_send(MetRestored(self.peer, refusal.clone()));
+                }
+                _ => {}
             }
             // The peer has to dial, so its mere absence is not reported.
             if !is_first && !ended.is_serious() {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::restored::ReturnRequest;
 use super::settings::VoterSettings;
 use crate::paxos::Message;
 use crate::paxos::liaison::ShopMessage;
@@ -49,7 +50,13 @@ pub(super) type CallTicket = [u64; 2];
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub(super) enum Errand {
     /// Answers CALL. All further bytes are those between the client and the shop.
-    CallBack { ticket: CallTicket },
+    CallBack {
+        ticket: CallTicket,
+    },
     /// Asks for what a node needs to create its store (D4).
-    GenesisRequest { node: NodeId, cluster: Hash },
+    GenesisRequest {
+        node: NodeId,
+        cluster: Hash,
+    },
+    Return(ReturnRequest),
 }

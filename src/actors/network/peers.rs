@@ -7,7 +7,7 @@ use actix::{AsyncContext as _, Context, Handler, Message as ActixMessage, Messag
 
 use super::dialler::{Dialler, Turn};
 use super::settings::SETTINGS_INTERVAL;
-use super::{Attach, TcpNetwork, connection};
+use super::{AfterRestore, Attach, TcpNetwork, connection};
 use crate::actors::board::{Relayed, StoreShown};
 use crate::actors::liaison::{AddedLink, IncomingShop};
 use crate::actors::links::LinkPort;
@@ -45,6 +45,7 @@ pub(crate) struct OwnBank {
     pub(crate) changed: Height,
     pub(crate) root: Recipient<Acquainted>,
     pub(crate) board: Recipient<Relayed>,
+    pub(crate) restore: AfterRestore,
 }
 
 /// Tells the root of this node that the named node, to which it has no link, knows more about the bank. Its HELLO knows
@@ -133,7 +134,7 @@ impl TcpNetwork {
     }
 
     /// Returns the configured address of a peer, or else those that the chain and the voters have (V6).
-    fn addresses_of(&self, peer: NodeId) -> Vec<String> {
+    pub(super) fn addresses_of(&self, peer: NodeId) -> Vec<String> {
         if let Some(configured) = self.configured.get(&peer) {
             return vec![configured.clone()];
         }
@@ -170,6 +171,8 @@ pub(super) struct FindLink(pub(super) Box<Hello>, pub(super) Option<String>);
 pub(super) enum NoLink {
     /// The node has the cluster id of this bank. Operators see it in the status, so that they can add it.
     Newcomer,
+    /// This bank was restored from that of the node, which gets this refusal.
+    LostBank(String),
     OtherBank,
 }
 
@@ -178,6 +181,9 @@ impl Handler<FindLink> for TcpNetwork {
 
     fn handle(&mut self, FindLink(hello, address): FindLink, _: &mut Context<Self>) -> Self::Result {
         let Hello { node: peer, incarnation, .. } = *hello;
+        if let Some(refusal) = self.refusal_of_lost(peer, hello.cluster) {
+            return Err(NoLink::LostBank(refusal));
+        }
         if let Some(port) = self.ports.get(&peer) {
             return Ok(port.clone());
         }

@@ -6,7 +6,7 @@
 mod authority;
 mod folder;
 mod show;
-mod token;
+pub(super) mod token;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

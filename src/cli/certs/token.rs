@@ -13,11 +13,7 @@ pub(super) struct MakeToken {}
 impl MakeToken {
     #[expect(clippy::unused_self, reason = "as all commands")]
     pub(super) fn run(self) -> Result<Report, String> {
-        let mut bytes = [0; 32];
-        getrandom::fill(&mut bytes).map_err(|error| format!("this system gives no random bytes: {error}"))?;
-        let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-        // Tools that search published files for secrets recognize this prefix.
-        let token = format!("pxb_{digits}");
+        let token = new_token()?;
         let fingerprint = Fingerprint::of(token.as_bytes());
         let human = format!(
             "{token}\n# give it only to the client, as PAXBANK_TOKEN; add to the access file, below [client.NAME]:\ntokens = \
@@ -25,4 +21,12 @@ impl MakeToken {
         );
         Ok(Report { human, json: json!({ "token": token, "fingerprint": fingerprint.to_string() }) })
     }
+}
+
+pub(in crate::cli) fn new_token() -> Result<String, String> {
+    let mut bytes = [0; 32];
+    getrandom::fill(&mut bytes).map_err(|error| format!("this system gives no random bytes: {error}"))?;
+    let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+    // Tools that search published files for secrets recognize this prefix.
+    Ok(format!("pxb_{digits}"))
 }

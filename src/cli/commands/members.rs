@@ -1,6 +1,7 @@
 //! `paxbank members`: lists, adds, replaces and removes the nodes of a bank, and names its voters.
 
 mod lost;
+mod returning;
 mod voters;
 
 use std::time::Duration;
@@ -20,6 +21,7 @@ use crate::types::shell::{option, paxbank};
 use crate::types::{Height, NodeId};
 use crate::wire::client::MemberStatus;
 use lost::Lost;
+pub(in crate::cli) use lost::own_lost_approvals;
 use voters::NameVoters;
 
 const EXAMPLES: &str = "Examples:
@@ -45,8 +47,11 @@ clients.
 
 The unsettled approvals of the node are lost. If its old store is found later, a node that is started with it stops.
 
-Exit status: 0 the node is back, 2 wrong use, or the node has not lost its store, 3 not in time: run it again, which
-is safe; 130 interrupted.";
+After paxbank restore --continue, a site without a vote stops by itself. Leave it running: this command gives it a new
+store, and the site makes the approvals of its old one again.
+
+Exit status: 0 the node is back, 1 it is back, and some of these approvals are missing, 2 wrong use, or the node has not
+lost its store, 3 not in time: run it again, which is safe; 130 interrupted.";
 
 /// Lists the nodes of the bank, adds or removes a node, names the voters, and readmits a node that has lost its store.
 #[derive(Args)]
@@ -245,6 +250,9 @@ fn line(member: &MemberStatus, responder: NodeId) -> String {
     if let Some(heir) = member.heir {
         return format!("{node}  has left; {heir} serves its customers");
     }
+    if member.peer.returns {
+        return format!("{node}  has stopped, because the bank was restored: {}", paxbank("members replace").arg(node));
+    }
     if member.outside {
         return format!("{node}  does not belong to the bank, and is there: {}", paxbank("members add").arg(node));
     }
@@ -277,6 +285,9 @@ fn seconds(ms: u64) -> impl std::fmt::Display {
 impl Replace {
     async fn run(self) -> Result<Finished, Failure> {
         let (client, lost) = (self.nodes.client()?, self.node);
+        if returning::is_returning(&client, lost, self.deadline.deadline).await {
+            return returning::bring_back(&client, lost, self.deadline.deadline).await;
+        }
         if !self.yes {
             confirm(&loss_warning(lost), "Is its old store gone for good?")?;
         }

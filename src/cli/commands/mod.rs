@@ -58,7 +58,9 @@ use clap::{Args, Subcommand, ValueEnum};
 
 pub(super) use shell::converse;
 
+pub(super) use self::members::own_lost_approvals;
 pub(super) use self::restore::{ChainProgress, RestoredFile};
+pub(super) use self::run::repeat_approvals;
 use super::{Failure, Finished, Output, remark};
 use crate::client::{Client, ClientError, ClientOptions};
 use crate::ledger::{AccountState, Wait};

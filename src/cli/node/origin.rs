@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::flags::NodeFlags;
-use crate::actors::network::fetch_genesis;
+use crate::actors::network::{AdmittedStore, fetch_genesis};
 use crate::cli::Failure;
 use crate::cli::commands::{ChainProgress, RestoredFile};
 use crate::ledger::home::HORIZON_AHEAD;
@@ -35,8 +35,14 @@ pub(in crate::cli) enum BankOrigin {
 }
 
 impl NodeFlags {
-    /// Returns the bank that these settings describe.
+    /// Returns the bank that these settings describe, or the restored one that has taken the node back (B8).
     pub(in crate::cli) fn origin(&self) -> Result<BankOrigin, Failure> {
+        let configured = self.configured_origin()?;
+        let successor = self.comeback()?.and_then(|comeback| comeback.successor_of(configured.cluster()));
+        Ok(successor.map_or(configured, BankOrigin::Voters))
+    }
+
+    fn configured_origin(&self) -> Result<BankOrigin, Failure> {
         let Some(path) = &self.restored else {
             let is_invited = self.dial_out && self.founders.is_empty() && self.genesis.is_none();
             return Ok(match self.bank {
@@ -155,6 +161,20 @@ fn restored_as(genesis: &Genesis, cluster: Hash) -> Result<Genesis, Failure> {
     )))
 }
 
+fn new_store(me: NodeId, genesis: Genesis, incarnation: Incarnation) -> RecoverOptions {
+    let ids_remembered_max = HomeLimits::default().ids_remembered_max;
+    RecoverOptions { me, genesis, token: Entropy::from_os().number(), incarnation, ids_remembered_max }
+}
+
+/// Makes an empty store the one that the restored bank has admitted.
+pub(super) async fn create_admitted(
+    store: &mut dyn Store,
+    me: NodeId,
+    admitted: AdmittedStore,
+) -> Result<(), StoreError> {
+    ChainLoader::open(store, new_store(me, admitted.genesis, admitted.incarnation)).await.map(drop)
+}
+
 /// Writes the chain of the file into a store that is empty, or has a part of it.
 async fn load(
     file: &RestoredFile,
@@ -164,14 +184,7 @@ async fn load(
 ) -> Result<(), Failure> {
     // The store gets nothing of a damaged file.
     file.verify().await?;
-    let mut entropy = Entropy::from_os();
-    let options = RecoverOptions {
-        me,
-        genesis: file.genesis.clone(),
-        token: entropy.number(),
-        incarnation: Incarnation(entropy.number()),
-        ids_remembered_max: HomeLimits::default().ids_remembered_max,
-    };
+    let options = new_store(me, file.genesis.clone(), Incarnation(Entropy::from_os().number()));
     let mut loader = ChainLoader::open(store, options).await.map_err(|error| store_failure(&error))?;
     let (mut blocks, mut progress) = (file.blocks()?, ChainProgress::new(Some(file.height)));
     while let Some(block) = blocks.next_block()? {

@@ -60,6 +60,8 @@ struct KnownNodes {
     at_given: BTreeMap<String, NodeId>,
     /// True if one of these nodes advertises another address, so the client may be outside the bank's network.
     is_outside: bool,
+    /// True if the client talks only to the nodes at the given addresses.
+    is_confined: bool,
     /// The peers with a working link, by the node that has reported them, with the time of the report.
     links: BTreeMap<NodeId, (BTreeSet<NodeId>, Instant)>,
     /// Empty unless a block has named the voters.
@@ -105,6 +107,10 @@ impl Directory {
 
     pub(in crate::client) fn given(&self) -> &[String] {
         &self.given
+    }
+
+    pub(in crate::client) fn confine(&self) {
+        locked(&self.known).is_confined = true;
     }
 
     fn is_given(&self, address: &str) -> bool {
@@ -318,6 +324,10 @@ impl Directory {
         route: (&[SocketAddr], Option<NodeId>),
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NodeError> {
+        if locked(&self.known).is_confined && (route.1.is_some() || !self.is_given(address)) {
+            let why = "this client asks only its own node".to_owned();
+            return Err(NodeError::Unreachable { address: address.to_owned(), why });
+        }
         let within = self.connect_within.min(until.saturating_duration_since(Instant::now()));
         let opened =
             timeout_at(until, NodeConnection::open(address, route, within, (&self.greeter, &self.units))).await;

@@ -177,7 +177,6 @@ impl Identity {
     }
 
     /// Returns an identity without a key that trusts the same authorities.
-    #[cfg(feature = "http")]
     pub(crate) fn without_key(&self) -> Self {
         Self { own: None, token: None, ..self.clone() }
     }

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{CheckResults, access};
+use crate::actors::advice::RESTORED;
 use crate::cli::commands::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{Client, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
 use crate::ledger::members::ENDED_STORE;
 use crate::ledger::{LEVEL_NEWEST, LEVEL_WITH_UNIT};
+use crate::types::shell::paxbank;
 use crate::types::{Height, NodeId, nodes_text};
 
 const UNREACHABLE_ADVICE: &str = "start it, or see whether its client port can be reached from here";
@@ -16,7 +18,8 @@ pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
     match client.status().await {
         Ok(report) => {
             check_bank(&report, findings);
-            check_sites_of_lost_bank(client, &report, findings).await;
+            let of_lost_bank = check_sites_of_lost_bank(client, &report, findings).await;
+            report.sites_off().difference(&of_lost_bank).for_each(|site| check_site_off(*site, &report, findings));
         }
         Err(error) => match error.node_error().as_deref() {
             Some(NodeError::Nobody { failed }) => {
@@ -65,25 +68,27 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     check_clocks(report, findings);
     access::check_all(&statuses, findings);
     if report.voters().is_some() {
-        check_sites(&statuses, report, findings);
+        check_founders(&statuses, findings);
         findings.merge_nodes();
     }
 }
 
-/// Names the sites without a vote that are off, and checks that their absence cannot lead to a second bank (V7, V8).
-fn check_sites(statuses: &[&Status], report: &StatusReport, findings: &mut CheckResults) {
-    for site in report.sites_off() {
-        let last = report.last_heard(site);
-        let message = format!("site {site} is off: {}", LastHeard::text(last));
-        match last.is_some_and(|last| last.is_closed) {
-            true => findings.ok("bank", message),
-            false => findings.warning(
-                "bank",
-                message,
-                "start it, or repair its line; until then, reports may lack its last sales",
-            ),
-        }
+/// Names a site without a vote that is off (V8).
+fn check_site_off(site: NodeId, report: &StatusReport, findings: &mut CheckResults) {
+    let last = report.last_heard(site);
+    let message = format!("site {site} is off: {}", LastHeard::text(last));
+    match last.is_some_and(|last| last.is_closed) {
+        true => findings.ok("bank", message),
+        false => findings.warning(
+            "bank",
+            message,
+            "start it, or repair its line; until then, reports may lack its last sales",
+        ),
     }
+}
+
+/// Checks that the absence of sites cannot lead to a second bank (V7).
+fn check_founders(statuses: &[&Status], findings: &mut CheckResults) {
     for status in statuses.iter().filter(|status| status.access.as_ref().is_some_and(|access| access.may_begin_anew)) {
         let message =
             "if the founders lost their stores while the other sites are off, they would begin the bank again";
@@ -95,21 +100,37 @@ fn check_sites(statuses: &[&Status], report: &StatusReport, findings: &mut Check
     }
 }
 
-/// Names the sites that have not come back since the bank was restored. They look as if they were off, but one that
-/// runs on its old store still approves payments (B4).
-async fn check_sites_of_lost_bank(client: &Client, report: &StatusReport, findings: &mut CheckResults) {
-    let off = report.sites_off();
-    if off.is_empty() {
-        return;
+/// Names and returns the sites that have not come back since the bank was restored. They look as if they were off, but
+/// one that is cut off still approves payments (B4, B8).
+async fn check_sites_of_lost_bank(
+    client: &Client,
+    report: &StatusReport,
+    findings: &mut CheckResults,
+) -> BTreeSet<NodeId> {
+    let (off, mut named) = (report.sites_off(), BTreeSet::new());
+    if client.lineage().is_none_or(|lineage| lineage.earlier().is_empty()) {
+        return named;
     }
-    let Ok(members) = client.members(STATUS_WITHIN).await else { return };
-    for site in members.told.iter().filter(|site| off.contains(&site.node) && site.peer.store == Some(ENDED_STORE)) {
-        let message =
-            "has not come back since the restore; on its old store it approves payments that are never settled";
-        let advice = "stop it, start it with an empty store and --bank, and run paxbank members replace; paxbank members \
-                      lost lists its approvals";
-        findings.problem(&format!("node {}", site.node), message, advice);
+    for site in client.members(STATUS_WITHIN).await.map(|members| members.told).unwrap_or_default() {
+        let replace = paxbank("members replace").arg(site.node);
+        let subject = format!("node {}", site.node);
+        if site.peer.returns && site.heir.is_none() {
+            let message =
+                format!("has stopped, because the bank was restored: {replace} brings it back with its sales");
+            findings.problem(&subject, message, None);
+        } else if off.contains(&site.node) && site.peer.store == Some(ENDED_STORE) {
+            let message =
+                "has not come back since the restore; on its old store it approves payments that this bank lacks";
+            let advice = "start it, or repair its line, and run paxbank members replace; a former voter, a node on Redis \
+                          or one of an earlier release needs an empty store and --bank first, and paxbank members lost \
+                          lists its approvals";
+            findings.problem(&subject, message, advice);
+        } else {
+            continue;
+        }
+        named.insert(site.node);
     }
+    named
 }
 
 fn ready_text(ready: usize, report: &StatusReport) -> String {
@@ -145,7 +166,8 @@ fn check_node(subject: &str, status: &Status, off: &BTreeSet<NodeId>, findings: 
     let reason = reason.as_deref();
     match state {
         State::Stopped => {
-            let advice = "check whether it was started with the right store";
+            let has_advice = reason.is_some_and(|reason| reason.starts_with(RESTORED));
+            let advice = (!has_advice).then_some("check whether it was started with the right store");
             return findings.problem(subject, format!("stopped for good: {}", reason.unwrap_or("no reason")), advice);
         }
         State::Baby => {

@@ -5,6 +5,7 @@ mod rows;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
@@ -14,14 +15,15 @@ use self::rows::Loss;
 use crate::cli::commands::forks::lineage_for;
 use crate::cli::commands::survivors::StoreOpener;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
-use crate::cli::files::approvals;
+use crate::cli::files::approvals::{self, LostApproval};
 use crate::cli::{Failure, Finished, RedisLogin, Report};
+use crate::client::Client;
 use crate::client::json::EntryJson;
 use crate::ledger::Action;
 use crate::ledger::home::is_of_home;
 use crate::store::StoreAddress;
 use crate::types::shell::paxbank;
-use crate::types::{FurtherUnit, Height, Unit, UnitTable};
+use crate::types::{FurtherUnit, Height, NodeId, Unit, UnitTable};
 
 const LOST_EXAMPLES: &str = "Examples:
   paxbank members lost --store redb:old > lost.csv
@@ -57,38 +59,58 @@ impl Lost {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let (client, within) = (self.nodes.client()?, self.deadline.deadline);
         let store = self.redis.log_in(self.store).map_err(Failure::usage)?;
-        client.members(within).await?;
-        let units = client.units_for_parsing(within).await?;
-        let (mut losses, mut logs, mut lost_at) = (Vec::new(), Vec::new(), Height(u64::MAX));
-        // The stores in one Redis may have the same blocks above the fork.
-        let (mut entries, mut supplies) = (BTreeSet::new(), BTreeSet::new());
-        for mut store in (StoreOpener { copies_in: None, archives: self.archive.as_slice() }).open(store)? {
-            let (node, cluster) = (store.content.log.node, store.content.genesis.cluster());
-            let lineage = lineage_for(&client, cluster).await;
-            let fork = lineage.fork_of(cluster);
-            if fork.is_none() && cluster != lineage.cluster() {
-                return Err(Failure::usage(format!("this store of {node} belongs to another bank")));
-            }
-            let old = OldStore::read(&mut store, fork)?;
-            let Some(end) = old.end(&client, within).await? else {
-                return Err(Failure::usage(format!(
-                    "the bank still uses this store of {node}: start the node with it"
-                )));
-            };
-            check_units(&old.units, &units)?;
-            let is_lost = |loss: &Loss| !matches!(loss, Loss::Entry(entry, _) if end.includes(entry));
-            losses.extend(old.settled.into_iter().filter(is_lost));
-            logs.extend(old.log.into_iter().filter(is_lost));
-            lost_at = lost_at.min(end.height);
-        }
-        losses.append(&mut logs);
-        losses.retain(|loss| match loss {
-            Loss::Entry(entry, _) => entries.insert((entry.origin, entry.seq)),
-            Loss::Supply(supply) => supplies.insert(supply.id),
-        });
+        let (losses, lost_at) = find_losses(&client, store, self.archive.as_slice(), within).await?;
         let lost: Vec<_> = losses.iter().filter_map(entry_json).collect();
         Ok(Report { human: approvals::write(&rows::approvals(&losses, lost_at)), json: json!({ "lost": lost }) }.into())
     }
+}
+
+/// Returns the lost approvals that a node has made itself, from its old store.
+pub(in crate::cli) async fn own_lost_approvals(
+    client: &Client,
+    (node, store): (NodeId, StoreAddress),
+    within: Duration,
+) -> Result<Vec<LostApproval>, Failure> {
+    let (mut losses, lost_at) = find_losses(client, store, &[], within).await?;
+    losses.retain(|loss| matches!(loss, Loss::Entry(entry, _) if entry.origin == node));
+    Ok(rows::approvals(&losses, lost_at))
+}
+
+/// Returns what the stores at an address have and the bank lacks, and the first block that has ended one of them.
+async fn find_losses(
+    client: &Client,
+    store: StoreAddress,
+    archives: &[PathBuf],
+    within: Duration,
+) -> Result<(Vec<Loss>, Height), Failure> {
+    client.members(within).await?;
+    let units = client.units_for_parsing(within).await?;
+    let (mut losses, mut logs, mut lost_at) = (Vec::new(), Vec::new(), Height(u64::MAX));
+    // The stores in one Redis may have the same blocks above the fork.
+    let (mut entries, mut supplies) = (BTreeSet::new(), BTreeSet::new());
+    for mut store in (StoreOpener { copies_in: None, archives }).open(store)? {
+        let (node, cluster) = (store.content.log.node, store.content.genesis.cluster());
+        let lineage = lineage_for(client, cluster).await;
+        let fork = lineage.fork_of(cluster);
+        if fork.is_none() && cluster != lineage.cluster() {
+            return Err(Failure::usage(format!("this store of {node} belongs to another bank")));
+        }
+        let old = OldStore::read(&mut store, fork)?;
+        let Some(end) = old.end(client, within).await? else {
+            return Err(Failure::usage(format!("the bank still uses this store of {node}: start the node with it")));
+        };
+        check_units(&old.units, &units)?;
+        let is_lost = |loss: &Loss| !matches!(loss, Loss::Entry(entry, _) if end.includes(entry));
+        losses.extend(old.settled.into_iter().filter(is_lost));
+        logs.extend(old.log.into_iter().filter(is_lost));
+        lost_at = lost_at.min(end.height);
+    }
+    losses.append(&mut logs);
+    losses.retain(|loss| match loss {
+        Loss::Entry(entry, _) => entries.insert((entry.origin, entry.seq)),
+        Loss::Supply(supply) => supplies.insert(supply.id),
+    });
+    Ok((losses, lost_at))
 }
 
 /// Fails if the lost bank got a unit above the fork that the restored one lacks. Accounts that are opened without their

@@ -51,6 +51,7 @@ use ids::Ids;
 use kept_id::KeptId;
 use lines::Checked;
 use preview::Preview;
+pub(in crate::cli) use replay::repeat_approvals;
 use results::Results;
 pub(super) use rounded::DoubtfulPayment;
 use sender::Sender;

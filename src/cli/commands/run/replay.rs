@@ -69,29 +69,48 @@ impl RunFile {
         if *dry_run {
             return Ok(report::preview(&approvals).into());
         }
-        let within = deadline.deadline;
-        let earlier = SinceLoss::find(client, &approvals, within).await?;
-        let ending_holds = approvals.iter().filter_map(|approval| approval.details.from_hold).collect();
-        let mut replay = TableReplay { client, within, earlier, by_lost_id: BTreeMap::new(), ending_holds };
-        let mut report = ReplayReport::new(output);
-        for step in approvals.chunk_by(|one, next| one.group.is_some() && one.group == next.group) {
-            // Later rows may need the money or the state of an undecided one.
-            let ends = if report.is_stuck() {
-                step.iter().map(|_| RowEnd::HeldBack).collect()
-            } else {
-                replay.make(step).await
-            };
-            for (approval, end) in step.iter().zip(ends) {
-                replay.remember(approval, &end);
-                report.record(approval, &end);
-            }
-        }
+        let (within, mut report) = (deadline.deadline, ReplayReport::new(output));
+        make_all(client, &approvals, within, |approval, end| report.record(approval, end)).await?;
         // Only a block takes a freeze to the other sites.
         if let Err(error) = client.settle(None, within).await {
             remark(format_args!("the approved rows are not settled yet: {error}"));
         }
         Ok(report.finish())
     }
+}
+
+/// Makes lost approvals again, and has them settled. Returns a line for each one that the bank still lacks.
+pub(in crate::cli) async fn repeat_approvals(
+    client: &Client,
+    approvals: &[LostApproval],
+    within: Duration,
+) -> Result<Vec<String>, Failure> {
+    let mut missing = Vec::new();
+    make_all(client, approvals, within, |approval, end| missing.extend(end.complaint(approval))).await?;
+    client.settle(None, within).await?;
+    Ok(missing)
+}
+
+async fn make_all(
+    client: &Client,
+    approvals: &[LostApproval],
+    within: Duration,
+    mut record: impl FnMut(&LostApproval, &RowEnd),
+) -> Result<(), Failure> {
+    let earlier = SinceLoss::find(client, approvals, within).await?;
+    let ending_holds = approvals.iter().filter_map(|approval| approval.details.from_hold).collect();
+    let mut replay = TableReplay { client, within, earlier, by_lost_id: BTreeMap::new(), ending_holds };
+    let mut is_stuck = false;
+    for step in approvals.chunk_by(|one, next| one.group.is_some() && one.group == next.group) {
+        // Later rows may need the money or the state of an undecided one.
+        let ends = if is_stuck { step.iter().map(|_| RowEnd::HeldBack).collect() } else { replay.make(step).await };
+        for (approval, end) in step.iter().zip(ends) {
+            is_stuck |= end.is_undecided();
+            replay.remember(approval, &end);
+            record(approval, &end);
+        }
+    }
+    Ok(())
 }
 
 /// Returns the key of a row. A payment whose amount was corrected gets another one, and its reference then conflicts.

@@ -55,7 +55,7 @@ impl RowEnd {
     }
 
     /// Returns true if the row may still be made, now or by a later run.
-    fn is_undecided(&self) -> bool {
+    pub(super) fn is_undecided(&self) -> bool {
         match self {
             Self::Answered(_, receipt) => matches!(receipt.outcome, Outcome::Unknown(_)),
             Self::Failed(error) => {
@@ -64,6 +64,12 @@ impl RowEnd {
             Self::Supplied | Self::Needless(_) | Self::Overpaid(..) => false,
             Self::HeldBack => true,
         }
+    }
+
+    /// Describes the row and its result, unless the bank has the row.
+    pub(super) fn complaint(&self, row: &LostApproval) -> Option<String> {
+        let outcome = self.outcome(row);
+        (outcome.outcome != OutcomeCode::Approved).then(|| format!("{}: {}", row_text(row), sentence(&outcome)))
     }
 
     fn outcome(&self, row: &LostApproval) -> OutcomeJson {
@@ -101,21 +107,14 @@ pub(super) struct ReplayReport {
     began: Instant,
     rows: Vec<Value>,
     counts: ReplayCounts,
-    is_stuck: bool,
 }
 
 impl ReplayReport {
     pub(super) fn new(output: Output) -> Self {
-        Self { output, began: Instant::now(), rows: Vec::new(), counts: ReplayCounts::default(), is_stuck: false }
-    }
-
-    /// Returns true if a row is undecided.
-    pub(super) fn is_stuck(&self) -> bool {
-        self.is_stuck
+        Self { output, began: Instant::now(), rows: Vec::new(), counts: ReplayCounts::default() }
     }
 
     pub(super) fn record(&mut self, row: &LostApproval, end: &RowEnd) {
-        self.is_stuck |= end.is_undecided();
         let outcome = end.outcome(row);
         self.counts.paid_before += u64::from(outcome.paid_before.is_some() || matches!(end, RowEnd::Needless(_)));
         *match outcome.outcome {

@@ -1,0 +1,175 @@
+//! A shop of a lost bank meets a voter of the restored one (B8).
+//!
+//! The voter refuses its HELLO, and the shop stops. It then proposes a new store with RETURN, until an operator has let
+//! that in. The old store is untouched until then.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix::{Addr, Context, Handler, Message as ActixMessage, Recipient, ResponseFuture};
+use futures_util::future::select_all;
+use serde::{Deserialize, Serialize};
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+
+use super::connection::{Connection, Ended};
+use super::frames::Errand;
+use super::{NetworkTiming, TcpNetwork};
+use crate::actors::advice::RESTORED;
+use crate::actors::board::ReturnShown;
+use crate::actors::message::{Halt, Introduce};
+use crate::actors::task::Task;
+use crate::ledger::effect::HaltReason;
+use crate::ledger::{Fork, Genesis, Voters};
+use crate::types::shell::paxbank;
+use crate::types::text::is_address;
+use crate::types::{Hash, Incarnation, NodeId};
+use crate::wire::access::Access;
+
+/// Pause between two RETURNs to one voter.
+const RETURN_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The facts and the receivers that a network needs after a restore.
+pub(crate) struct AfterRestore {
+    /// The earlier cluster ids of this node's bank.
+    pub(crate) earlier: Arc<[Fork]>,
+    pub(crate) root: Recipient<Halt>,
+    pub(crate) board: Recipient<ReturnShown>,
+}
+
+/// RETURN: a shop of the lost bank `cluster` has stopped, and would go on with this new store.
+#[derive(Clone, Serialize, Deserialize, ActixMessage)]
+#[rtype(result = "Option<Hash>")]
+pub(super) struct ReturnRequest {
+    node: NodeId,
+    cluster: Hash,
+    store: Incarnation,
+    peer_address: String,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+enum ReturnReply {
+    /// The id of the restored bank, once its chain names the store.
+    LetIn { cluster: Option<Hash> },
+}
+
+/// The store that a restored bank has admitted for this shop. It does not exist yet.
+#[derive(Clone)]
+pub(crate) struct AdmittedStore {
+    pub(crate) genesis: Genesis,
+    pub(crate) incarnation: Incarnation,
+}
+
+/// Says that the owner of this node can give it a new store, and asks for a notice when that is due.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct WhenReturned(pub(crate) oneshot::Sender<AdmittedStore>);
+
+/// The node at the address of this peer has refused this one as a node of a lost bank, in these words.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(super) struct MetRestored(pub(super) NodeId, pub(super) String);
+
+impl TcpNetwork {
+    /// Returns the refusal for a node of the bank `cluster`, if this bank was restored from that one.
+    pub(super) fn refusal_of_lost(&self, node: NodeId, cluster: Hash) -> Option<String> {
+        let bank = self.bank.as_ref()?;
+        let fork = bank.restore.earlier.iter().find(|fork| fork.cluster == cluster)?.height;
+        let (lost, restored) = (cluster.short(), bank.genesis.cluster());
+        Some(format!("{RESTORED} as {restored} after block {fork}, and {node} belongs to bank {lost}, the lost one"))
+    }
+}
+
+impl Handler<WhenReturned> for TcpNetwork {
+    type Result = ();
+
+    fn handle(&mut self, WhenReturned(reply_to): WhenReturned, _: &mut Context<Self>) {
+        self.returned = Some(reply_to);
+    }
+}
+
+impl Handler<MetRestored> for TcpNetwork {
+    type Result = ();
+
+    fn handle(&mut self, MetRestored(peer, refusal): MetRestored, _: &mut Context<Self>) {
+        let Some(bank) = self.bank.as_ref().filter(|_| self.is_voter(peer) && !self.is_voter(self.me)) else { return };
+        // A bank that still settles is not lost, so the peer is a rehearsal.
+        if Voters::named(&bank.voters).are_enough(self.connections.keys()) {
+            return;
+        }
+        let replace = paxbank("members replace").arg(self.me);
+        let advice = match self.returned {
+            Some(_) => format!("Leave it running: {replace} brings it back with its unsettled sales"),
+            None => format!(
+                "Start it with an empty store and --bank, and run {replace}; paxbank members lost lists its sales"
+            ),
+        };
+        let why = format!("{refusal}, says {peer}. Its sales would never be settled. {advice}");
+        bank.restore.root.do_send(Halt(HaltReason::Store(why)));
+        let Some(reply_to) = self.returned.take() else { return };
+        let (genesis, incarnation) = (bank.genesis.clone(), Incarnation(self.entropy.number()));
+        let peer_address = bank.peers_at.clone();
+        let request = ReturnRequest { node: self.me, cluster: genesis.cluster(), store: incarnation, peer_address };
+        let voters = bank.voters.iter().flat_map(|voter| self.addresses_of(*voter).into_iter().map(|at| (*voter, at)));
+        let ask = |voter| Box::pin(request.clone().repeat(voter, self.access.clone(), self.timing));
+        let requests: Vec<_> = voters.map(ask).collect();
+        if !requests.is_empty() {
+            self.tasks.push(Task::spawn(async move {
+                let (cluster, ..) = select_all(requests).await;
+                drop(reply_to.send(AdmittedStore { genesis: genesis.restored_as(cluster), incarnation }));
+            }));
+        }
+    }
+}
+
+impl Handler<ReturnRequest> for TcpNetwork {
+    type Result = ResponseFuture<Option<Hash>>;
+
+    fn handle(&mut self, request: ReturnRequest, _: &mut Context<Self>) -> Self::Result {
+        let ReturnRequest { node, cluster, store, peer_address } = request;
+        let bank = self.refusal_of_lost(node, cluster).and(self.bank.as_ref());
+        let bank = bank.map(|bank| (bank.genesis.cluster(), bank.restore.board.clone()));
+        let port = self.ports.get(&node).cloned();
+        // The lost bank may have added the shop above the fork.
+        if bank.is_some() && port.is_none() && is_address(&peer_address) {
+            self.record_newcomer((node, store), peer_address);
+        }
+        Box::pin(async move {
+            let (restored, board) = bank?;
+            if let Some(port) = port
+                && port.introduce.send(Introduce).await.ok()?.hello.known.incarnation == Some(store)
+            {
+                return Some(restored);
+            }
+            drop(board.try_send(ReturnShown(node, store)));
+            None
+        })
+    }
+}
+
+impl ReturnRequest {
+    /// Asks a voter until the store is let in. Returns the id of the restored bank.
+    async fn repeat(self, (voter, address): (NodeId, String), access: Option<Access>, timing: NetworkTiming) -> Hash {
+        loop {
+            let reply = async {
+                let mut connection = Connection::dial((voter, &address), access.as_ref(), true, timing).await?;
+                connection.send(&Errand::Return(self.clone())).await?;
+                connection.read().await
+            };
+            if let Ok(ReturnReply::LetIn { cluster: Some(cluster) }) = reply.await {
+                return cluster;
+            }
+            sleep(RETURN_INTERVAL).await;
+        }
+    }
+
+    /// Answers a shop. In a bank with certificates, it needs one of its name.
+    pub(super) async fn answer(self, mut connection: Connection, network: &Addr<TcpNetwork>) -> Result<(), Ended> {
+        if let Err(reason) = connection.check_identity(self.node) {
+            return Err(connection.refuse(reason).await);
+        }
+        let cluster = network.send(self).await.map_err(|_| Ended::Stopping)?;
+        connection.send(&ReturnReply::LetIn { cluster }).await
+    }
+}

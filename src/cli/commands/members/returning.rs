@@ -1,0 +1,74 @@
+//! `paxbank members replace` for a shop that has stopped because the bank was restored (B8).
+
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::INTERRUPTED;
+use crate::cli::signals::unless_interrupted;
+use crate::cli::{Failure, Finished, Report};
+use crate::client::{Client, ClientError, FromNode, MemberStatus, STATUS_WITHIN};
+use crate::ledger::members::ENDED_STORE;
+use crate::types::NodeId;
+use crate::wire::remarks::{NOT_REPEATED, REPEATING};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+async fn member(client: &Client, shop: NodeId) -> Option<MemberStatus> {
+    client.members(STATUS_WITHIN).await.ok()?.told.into_iter().find(|member| member.node == shop)
+}
+
+/// Returns true if a node comes back with the approvals of its old store, so that none is given up.
+pub(super) async fn is_returning(client: &Client, shop: NodeId, within: Duration) -> bool {
+    let began = Instant::now();
+    while let Some(MemberStatus { peer, outside, heir: None, votes, .. }) = member(client, shop).await {
+        if votes == Some(true) {
+            break;
+        }
+        if !outside && peer.store != Some(ENDED_STORE) {
+            // An earlier command may have let it in.
+            return peer.away_ms.is_none()
+                && client.remark_of(shop, &[REPEATING, NOT_REPEATED]).await.flatten().is_some();
+        }
+        if peer.newcomer.is_some() || began.elapsed() > within {
+            return peer.returns;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    false
+}
+
+/// Lets the shop in, and waits until it has repeated its approvals.
+pub(super) async fn bring_back(client: &Client, shop: NodeId, within: Duration) -> Result<Finished, Failure> {
+    let admission = async {
+        match member(client, shop).await {
+            // The lost bank has added the shop above the fork.
+            Some(member) if member.outside || member.peer.away_ms.is_none() && member.lost_after.is_none() => {
+                client.add(shop, within).await
+            }
+            _ => client.replace(shop, within).await,
+        }
+    };
+    let returned = async {
+        let admitted = admission.await?;
+        Ok::<_, ClientError>((admitted, wait_for_approvals(client, shop, within).await))
+    };
+    let (FromNode { node, told }, (status, result)) = unless_interrupted(returned, INTERRUPTED).await?;
+    let human = format!("{shop} is back, and serves its customers (from node {node} at height {told}); {result}.");
+    let json = json!({ "replaced": shop, "height": told, "node": node, "repeated": status == 0, "message": result });
+    Ok(Finished { report: Some(Report { human, json }), status })
+}
+
+/// Returns the exit status of the command, and the result in words.
+async fn wait_for_approvals(client: &Client, shop: NodeId, within: Duration) -> (u8, String) {
+    let began = Instant::now();
+    loop {
+        match client.remark_of(shop, &[REPEATING, NOT_REPEATED]).await {
+            Some(None) => return (0, "all that it had approved in the lost bank is settled in this one".to_owned()),
+            Some(Some(missing)) if missing.starts_with(NOT_REPEATED) => return (1, missing),
+            _ if began.elapsed() > within => return (3, format!("{REPEATING}, as long as paxbank status says so")),
+            _ => sleep(POLL_INTERVAL).await,
+        }
+    }
+}

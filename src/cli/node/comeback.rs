@@ -1,0 +1,118 @@
+//! Takes a shop from a lost bank to the restored one, once an operator has let it in (B8).
+//!
+//! A file beside the store records each stage before it begins, so the next start continues after a crash.
+
+mod repeating;
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use tracing::info;
+
+pub(super) use self::repeating::Repeater;
+use super::flags::NodeFlags;
+use crate::cli::Failure;
+use crate::cli::certs::write_file;
+use crate::store::StoreAddress;
+use crate::store::durable::{create_parents, sync_name};
+use crate::types::{Hash, NodeId};
+
+/// The last return of a shop with an embedded store.
+pub(super) struct Comeback {
+    node: NodeId,
+    directory: PathBuf,
+    record: ComebackRecord,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct ComebackRecord {
+    bank: Hash,
+    /// The lost banks that the settings of the shop may still name, the oldest first.
+    lost: Vec<Hash>,
+    stage: ComebackStage,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum ComebackStage {
+    /// The old store is being moved aside.
+    Moving,
+    /// Its approvals are being made again.
+    Repeating,
+    #[default]
+    Done,
+}
+
+impl NodeFlags {
+    /// Reads the state of this node's return. Returns `None` if its store cannot be moved aside.
+    pub(super) fn comeback(&self) -> Result<Option<Comeback>, Failure> {
+        let StoreAddress::Redb(directory) = self.store()? else { return Ok(None) };
+        let mut comeback = Comeback { node: self.id, directory, record: ComebackRecord::default() };
+        let file = comeback.file();
+        if file.exists() {
+            let record = fs::read(&file).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+            let cannot = |error| Failure::usage(format!("{} cannot be read: {error}", file.display()));
+            comeback.record = record.map_err(cannot)?;
+        }
+        Ok(Some(comeback))
+    }
+}
+
+impl Comeback {
+    /// Returns the bank that the shop has joined in place of `configured`.
+    pub(super) fn successor_of(&self, configured: Hash) -> Option<Hash> {
+        self.record.lost.contains(&configured).then_some(self.record.bank)
+    }
+
+    /// Records that the shop leaves the bank `lost` for `bank`.
+    pub(super) fn begin(&mut self, lost: Hash, bank: Hash) -> Result<(), Failure> {
+        self.record.lost.push(lost);
+        self.record.bank = bank;
+        self.enter(ComebackStage::Moving)
+    }
+
+    /// Moves the old store aside, if that is due. Returns the work that is left for the running node.
+    pub(super) fn resume(mut self) -> Result<Option<Repeater>, Failure> {
+        if self.record.stage == ComebackStage::Moving {
+            let aside = self.old_store();
+            let cannot =
+                |error| Failure::usage(format!("the old store cannot be moved to {}: {error}", aside.display()));
+            self.move_store(&aside).map_err(cannot)?;
+            info!("the store of the lost bank is now in {}", aside.display());
+            self.enter(ComebackStage::Repeating)?;
+        }
+        (self.record.stage == ComebackStage::Repeating).then(|| Repeater::new(self)).transpose()
+    }
+
+    fn move_store(&self, aside: &Path) -> io::Result<()> {
+        let database = format!("{}.redb", self.node);
+        create_parents(&aside.join(&database))?;
+        for entry in fs::read_dir(&self.directory)?.collect::<io::Result<Vec<_>>>()? {
+            if entry.file_name().to_string_lossy().starts_with(&database) {
+                match fs::rename(entry.path(), aside.join(entry.file_name())) {
+                    // The index of the stopped node may just have removed a file.
+                    Err(error) if error.kind() == ErrorKind::NotFound => {}
+                    moved => moved?,
+                }
+            }
+        }
+        sync_name(&aside.join(&database)).and_then(|()| sync_name(aside))
+    }
+
+    fn enter(&mut self, stage: ComebackStage) -> Result<(), Failure> {
+        self.record.stage = stage;
+        let text = serde_json::to_string_pretty(&self.record).map_err(|error| Failure::usage(error.to_string()))?;
+        write_file(&self.file(), &text, 0o600).map_err(Failure::usage)
+    }
+
+    fn file(&self) -> PathBuf {
+        self.directory.join(format!("{}.restored.json", self.node))
+    }
+
+    fn old_store(&self) -> PathBuf {
+        let lost = self.record.lost.last().copied().unwrap_or_default();
+        self.directory.join(format!("{}.lost-{}", self.node, lost.short()))
+    }
+}

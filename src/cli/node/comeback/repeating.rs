@@ -1,0 +1,113 @@
+//! Makes the approvals of a shop's old store again, as a client of its own node. So all rules for new sales hold, and the
+//! shop needs no right at any other node.
+
+use std::time::Duration;
+
+use actix::Recipient;
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use super::{Comeback, ComebackStage};
+use crate::actors::board::Remark;
+use crate::cli::Failure;
+use crate::cli::certs::token::new_token;
+use crate::cli::commands::{own_lost_approvals, repeat_approvals};
+use crate::cli::files::approvals::LostApproval;
+use crate::client::{Client, ClientOptions};
+use crate::node::server::Server;
+use crate::store::StoreAddress;
+use crate::wire::access::Access;
+use crate::wire::remarks::{NOT_REPEATED, REPEATING};
+
+/// Time limit for each request.
+const WITHIN: Duration = Duration::from_secs(10);
+
+/// The pauses between tries, which double. A sale may need a card or a top-up of a shop that returns later.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(600);
+
+pub(in crate::cli::node) struct Repeater {
+    comeback: Comeback,
+    token: String,
+    /// The approvals, once they were read.
+    approvals: Option<Vec<LostApproval>>,
+    /// Number of those that were missing after the last try.
+    missing: usize,
+}
+
+impl Repeater {
+    pub(super) fn new(comeback: Comeback) -> Result<Self, Failure> {
+        Ok(Self { comeback, token: new_token().map_err(Failure::usage)?, approvals: None, missing: 0 })
+    }
+
+    /// Returns the token to which the node must grant all rights.
+    pub(in crate::cli::node) fn token(&self) -> &str {
+        &self.token
+    }
+
+    /// Works on a thread of its own, because it reads a whole chain. Ends with the runtime of the node.
+    pub(in crate::cli::node) fn start(self, server: &Server, access: Option<&Access>) -> Result<(), Failure> {
+        let identity = access.map(|access| access.now().identity().without_key().with_token(&self.token));
+        let client =
+            Client::with_optional_identity([server.client_address().to_string()], ClientOptions::default(), identity)?;
+        let (client, status) = (client.confined().adopting_bank_unit(), server.remarks());
+        status.do_send(Remark(Some(REPEATING.to_owned())));
+        let (mut node_runs, node_ended) = oneshot::channel::<()>();
+        actix_rt::spawn(async move { node_runs.closed().await });
+        let work = move || {
+            actix_rt::System::new().block_on(async {
+                tokio::select! {
+                    biased;
+                    _ = node_ended => {}
+                    () = self.run(&client, &status) => {}
+                }
+            });
+        };
+        let thread = std::thread::Builder::new().name("comeback".to_owned()).spawn(work);
+        thread.map(drop).map_err(|error| Failure::usage(format!("no thread can be started: {error}")))
+    }
+
+    async fn run(mut self, client: &Client, status: &Recipient<Remark>) {
+        let (old_store, mut pause) = (self.comeback.old_store(), PAUSE_MIN);
+        // The new store fetches the whole chain first.
+        while client.settle(Some(self.comeback.node), WITHIN).await.is_err() {
+            sleep(PAUSE_MIN).await;
+        }
+        while old_store.exists() {
+            let why = match self.try_all(client).await {
+                Ok(0) => break,
+                Ok(missing) => format!("{missing}, which its log names"),
+                Err(failure) => failure.message.replace("; ", ", "),
+            };
+            let advice = format!("It tries again until {} is moved away", old_store.display());
+            status.do_send(Remark(Some(format!("{NOT_REPEATED}: {why}. {advice}"))));
+            sleep(pause).await;
+            pause = PAUSE_MAX.min(2 * pause);
+        }
+        if let Err(failure) = self.comeback.enter(ComebackStage::Done) {
+            warn!("{}; the next start checks the old store again", failure.message);
+        }
+        status.do_send(Remark(None));
+    }
+
+    /// Returns the number of approvals that the bank still lacks.
+    async fn try_all(&mut self, client: &Client) -> Result<usize, Failure> {
+        let store = (self.comeback.node, StoreAddress::Redb(self.comeback.old_store()));
+        let approvals = match &mut self.approvals {
+            Some(approvals) => approvals,
+            unread => unread.insert(own_lost_approvals(client, store, WITHIN).await?),
+        };
+        let missing = repeat_approvals(client, approvals, WITHIN).await?;
+        info!(
+            "{} of {} approvals of the lost bank are settled again",
+            approvals.len() - missing.len(),
+            approvals.len()
+        );
+        if missing.len() != self.missing {
+            missing.iter().for_each(|line| warn!("missing since the restore: {line}"));
+        }
+        self.missing = missing.len();
+        Ok(self.missing)
+    }
+}

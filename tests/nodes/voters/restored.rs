@@ -1,0 +1,49 @@
+//! Tests of shops that sell on while their voters are lost and restored (B8).
+
+use paxos_banking::client::State;
+
+use super::Shops;
+
+#[tokio::test]
+async fn b8_shops_of_a_lost_bank_stop_and_one_command_brings_each_back_with_its_sales() {
+    let mut bank = Shops::start().await;
+    bank.add("S").await;
+    bank.load("card@S", 50).await;
+    bank.ok("open sales@S").await;
+    bank.ok("export chain.jsonl").await;
+    // The backup lacks the shop T, its customer, and a sale that needs her.
+    bank.add("T").await;
+    for command in ["open guest@T", "transfer A guest@T 9 --at T --wait settled", "transfer guest@T sales@S 7 --at S"] {
+        bank.ok(command).await;
+    }
+    let file = format!("--restored={}", bank.directory.path().join("restored.jsonl").display());
+    bank.ok("restore chain.jsonl --continue --voters A --out restored.jsonl").await;
+    bank.kill(&["A"]).await;
+    let sale = "transfer card@S sales@S 5 --at S --alone --reference R-1";
+    bank.ok(sale).await;
+
+    std::fs::remove_dir_all(bank.directory.path().join("A")).unwrap();
+    bank.run("A", &[&file]).await;
+    bank.nodes["A"].logged("S belongs to bank").await;
+    bank.nodes["S"].logged("paxbank members replace S brings it back").await;
+    bank.until("S", |status| status.state == State::Stopped).await;
+    bank.until("A", |status| {
+        status.state == State::Ready && status.peers.values().filter(|peer| peer.returns).count() == 2
+    })
+    .await;
+    let doctor = bank.ends("doctor", 1, "members replace T brings it back").await;
+    assert!(doctor.contains("members replace S brings it back") && !doctor.contains("is off"), "{doctor}");
+
+    bank.ends("members replace S", 1, "approvals of the lost bank are missing: 1,").await;
+    assert_eq!(bank.json("balance sales@S").await["settled"], 5);
+    // The shop goes on after a crash, with the settings of the lost bank.
+    bank.kill(&["S"]).await;
+    bank.ends("members replace T", 0, "is settled in this one").await;
+    bank.run("S", &[]).await;
+    bank.until("S", |status| status.state == State::Ready && status.reason.is_none()).await;
+    bank.ok(sale).await;
+    for (account, total) in [("sales@S", 12), ("card@S", 45), ("guest@T", 2)] {
+        assert_eq!(bank.json(&format!("balance {account}")).await["total"], total, "{account}");
+    }
+    bank.ok("doctor").await;
+}
