@@ -11,7 +11,7 @@ use actix::{Actor, Context, Handler, Message as ActixMessage, Recipient};
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-pub(crate) use absences::{Absences, SiteClosed};
+pub(crate) use absences::{Absences, FloatsHeard, ReadPeerFloats, SiteClosed};
 use room::Room;
 pub(crate) use shops::{BankGrown, Relayed, WhenGrown};
 pub(crate) use status::Remark;

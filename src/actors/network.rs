@@ -45,6 +45,7 @@ mod calls;
 mod connection;
 mod dialler;
 mod farewell;
+mod floats;
 mod frames;
 mod genesis;
 mod newcomers;
@@ -121,7 +122,7 @@ pub struct TcpNetwork {
     configured: BTreeMap<NodeId, String>,
     bank: Option<OwnBank>,
     /// The addresses of nodes that want to join the bank.
-    newcomers: BTreeMap<(NodeId, Incarnation), String>,
+    newcomers: BTreeMap<(NodeId, Incarnation), newcomers::Applicant>,
     /// The links of this node.
     ports: BTreeMap<NodeId, LinkPort>,
     shop_ports: BTreeMap<NodeId, Recipient<IncomingShop>>,
@@ -138,6 +139,7 @@ pub struct TcpNetwork {
     /// The Board, which shows operators the store of each peer that connects.
     stores: Option<Recipient<StoreShown>>,
     farewells: Option<Recipient<SiteClosed>>,
+    floats: Option<floats::FloatExchange>,
     /// The sender of [`WhenReturned`].
     returned: Option<oneshot::Sender<AdmittedStore>>,
     /// Limits the log lines about incoming connections. The field `unsaid` of a line counts those left out before it.
@@ -207,6 +209,7 @@ impl TcpNetwork {
             board,
             stores: None,
             farewells: None,
+            floats: None,
             returned: None,
             lines: LogLimiter::default(),
             tasks: Vec::new(),
@@ -343,6 +346,7 @@ impl Handler<Opened> for TcpNetwork {
         port.connected.do_send(Connected(true));
         port.incoming.do_send(Incoming(Message::Hello(hello)));
         self.pass_on_settings();
+        self.announce_floats(peer);
         MessageResult((number, self.shop_ports.get(&peer).cloned()))
     }
 }
@@ -463,6 +467,7 @@ impl Handler<Noticed> for TcpNetwork {
         match notice {
             Notice::Call { ticket, client } => self.call_back(peer, ticket, client, ctx),
             Notice::Settings(settings) => self.on_settings(peer, settings),
+            Notice::Floats(floats) => self.on_floats(peer, floats),
         }
     }
 }

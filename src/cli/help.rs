@@ -8,7 +8,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
         "Money",
         &["transfer", "cancel", "run", "outcome", "hold", "holds", "release", "supply", "unit", "settle", "drain"],
     ),
-    ("Accounts", &["open", "freeze", "close", "reopen"]),
+    ("Accounts", &["open", "freeze", "replace", "close", "reopen"]),
     (
         "Reading",
         &[

@@ -94,7 +94,8 @@ pub(crate) use sites::payer::Payer;
 pub use sites::payer::parts_at;
 
 pub use crate::ledger::{
-    Debt, DebtMark, DebtsPage, Details, DetailsError, PartBalance, PayerBalance, PaymentPart, WholeBalance,
+    Debt, DebtMark, DebtsPage, Details, DetailsError, LeftBehind, Obstacle, PartBalance, PayerBalance, PaymentPart,
+    WholeBalance,
 };
 pub use crate::wire::client::{
     AccountsPage, AccountsQuery, Balance, CursorError, Gaps, Hold, HoldPage, LastHeard, ListedAccount, ListedPayment,

@@ -34,6 +34,7 @@ mod pool;
 mod probes;
 mod queries;
 mod report;
+mod successors;
 mod tables;
 mod tour;
 mod turnover;
@@ -208,6 +209,7 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(report::download_report)
                 .service(turnover::get_turnover)
                 .service(accounts::set_state)
+                .service(successors::replace_account)
                 .service(accounts::get_balance)
                 .service(debts::get_debts)
                 .service(accounts::get_whole_statement)

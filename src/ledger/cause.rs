@@ -102,6 +102,12 @@ causes! {
     OverLimit = "over_limit",
     /// The client may not read the debit account, and does not get the cause.
     Withheld = "withheld",
+    /// The account that was to be replaced has another successor, which the reason names.
+    Replaced = "replaced",
+    /// The account that was to be the successor is frozen or closed.
+    NotOpen = "not_open",
+    /// Only the site that the reason names as not heard can refund the payment now.
+    RefundElsewhere = "refund_elsewhere",
 }
 
 impl Cause {
@@ -123,6 +129,8 @@ impl Cause {
                 | OverLimit
                 | Together
                 | Withheld
+                | Self::Replaced
+                | Self::NotOpen
         )
     }
 }

@@ -14,7 +14,7 @@ use super::debts::DebtMark;
 use super::level::{LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
 use crate::types::codec::ValueReader;
 use crate::types::{AccountId, Amount, Hasher, NoPart, NodeId, TransferId};
-use keys::{OrderKey, ReferenceKind, StoredKeys};
+use keys::{OrderKey, ReferenceKind, RelatedAccount, StoredKeys};
 
 /// The longest reference of a payment, in bytes.
 pub const REFERENCE_BYTES_MAX: usize = 64;
@@ -48,6 +48,10 @@ pub struct Details {
     pub reference_kind: ReferenceKind,
     /// The key of the order that the entry belongs to.
     pub order_key: Option<OrderKey>,
+    /// The account that gets all money of the account which this entry freezes, now and later (C1).
+    pub successor: Option<Box<AccountId>>,
+    /// The account that got the payment which another account refunds (C6). A node rejects a request that has it.
+    pub paid_to: Option<Box<AccountId>>,
 }
 
 /// The reason why texts cannot be details.
@@ -149,6 +153,11 @@ impl Details {
         self.replaces.as_deref().copied().unwrap_or(to)
     }
 
+    /// Returns the account that got the payment which a refund out of `from` gives back.
+    pub(crate) fn refunded_payee(&self, from: AccountId) -> AccountId {
+        self.paid_to.as_deref().copied().unwrap_or(from)
+    }
+
     /// Returns true for a hold, and for the release of a hold.
     pub(crate) fn is_hold(&self, amount: Amount) -> bool {
         self.until_ms.is_some() || self.from_hold.is_some() && amount == Amount::ZERO
@@ -163,7 +172,7 @@ impl Details {
     /// Removes all details that need a higher format level than this one, for a program that does not know them.
     pub(crate) fn leave_out_above(&mut self, level: u8) {
         if level < LEVEL_SIXTH {
-            (self.reference_kind, self.order_key) = Default::default();
+            (self.reference_kind, self.order_key, self.successor, self.paid_to) = Default::default();
         }
         if level < LEVEL_FIFTH {
             (self.debt, self.replaces) = (None, None);
@@ -200,7 +209,7 @@ impl Details {
         let length = |text: &Option<Box<str>>| text.as_ref().map_or(0, |text| text.len());
         let (terms, mark) =
             (if self.has_terms() { 40 } else { 0 }, NodeMark::of(self).map_or(0, NodeMark::bytes_bound));
-        let keys = StoredKeys::of(self).map_or(0, |_| 4 + StoredKeys::BYTES_MAX);
+        let keys = StoredKeys::of(self).map_or(0, |keys| 4 + keys.bytes_bound());
         24 + length(&self.reference) + length(&self.note) + terms + mark + keys
     }
 
@@ -350,7 +359,12 @@ impl<Text: AsRef<str>> TryFrom<StoredDetails<Text>> for Details {
             _ => return Err(DetailsError::Refund),
         };
         let StoredTerms(until_ms, from_hold, together, mark) = terms.unwrap_or_default();
-        let StoredKeys(kind, order_key) = keys.unwrap_or_default();
+        let StoredKeys(kind, order_key, related) = keys.unwrap_or_default();
+        let (successor, paid_to) = match related {
+            Some(RelatedAccount::Successor(account)) => (Some(account), None),
+            Some(RelatedAccount::PaidTo(account)) => (None, Some(account)),
+            None => (None, None),
+        };
         let (debt, replaces) = match mark {
             Some(NodeMark::Debt(debt)) => (Some(debt), None),
             Some(NodeMark::Replaces { replaces }) => (None, Some(Box::new(replaces))),
@@ -358,7 +372,7 @@ impl<Text: AsRef<str>> TryFrom<StoredDetails<Text>> for Details {
         };
         let until_ms = (until_ms > 0).then_some(until_ms);
         let texts = Self::as_stored(reference.as_ref(), note.as_ref(), refund_of)?.naming(kind);
-        Ok(Self { until_ms, from_hold, together, debt, replaces, order_key, ..texts })
+        Ok(Self { until_ms, from_hold, together, debt, replaces, order_key, successor, paid_to, ..texts })
     }
 }
 

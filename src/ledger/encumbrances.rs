@@ -1,4 +1,4 @@
-//! Holds, debts, and accounts that are frozen or closed.
+//! Holds, debts, and accounts that are frozen, closed or replaced.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -33,6 +33,11 @@ pub(super) enum AccountEvent {
     Held(HoldId, Held),
     Ended(HoldId),
     State(AccountId, AccountState),
+    /// The freeze of a part, which names the successor of its account (C1).
+    Replaced {
+        part: AccountId,
+        successor: AccountId,
+    },
     /// An advance or a repayment, with its amount.
     Debt(DebtMark, Debt),
 }
@@ -41,8 +46,9 @@ impl AccountEvent {
     /// Returns the event of an entry, if it has one. Most transfers have none.
     pub(super) fn of(operation: &Operation, details: Option<&Details>) -> Option<Self> {
         let ended = |from| details.and_then(|details| details.from_hold).map(|id| Self::Ended((from, id)));
+        let is_claim = || details.is_some_and(|details| details.paid_to.is_some());
         match operation.action {
-            Action::Hold { from, to, amount } if amount > Amount::ZERO => {
+            Action::Hold { from, to, amount } if amount > Amount::ZERO || is_claim() => {
                 let Details { until_ms, note, .. } = details?;
                 Some(Self::Held((from, operation.id), Held { to, amount, until_ms: (*until_ms)?, note: note.clone() }))
             }
@@ -52,7 +58,10 @@ impl AccountEvent {
                 Some(mark @ DebtMark::Repayment) => Some(Self::Debt(mark, Debt::new(from, to, amount))),
                 None => ended(from),
             },
-            Action::Set { account, state } => Some(Self::State(account, state)),
+            Action::Set { account, state } => Some(match details.and_then(|details| details.successor.as_deref()) {
+                Some(&successor) if state == AccountState::Frozen => Self::Replaced { part: account, successor },
+                _ => Self::State(account, state),
+            }),
             Action::Open { .. } => None,
         }
     }
@@ -73,6 +82,10 @@ impl AccountEvent {
                 account.hash_into(hasher.text("state"));
                 hasher.number(*state as u64);
             }
+            Self::Replaced { part, successor } => {
+                part.hash_into(hasher.text("replaced"));
+                successor.hash_into(hasher);
+            }
             Self::Debt(mark, Debt { account, float, amount }) => {
                 account.hash_into(hasher.text(mark.name()));
                 float.hash_into(hasher);
@@ -92,6 +105,10 @@ pub struct Encumbrances {
     by_account: BTreeSet<(AccountId, HoldId)>,
     /// The accounts that are frozen or closed.
     states: BTreeMap<AccountId, AccountState>,
+    /// The successors, by the replaced account and by its part whose freeze names them.
+    successors: BTreeMap<(AccountId, AccountId), AccountId>,
+    /// The holds of 0, with which sites claim payments for a refund (C7).
+    claims: BTreeSet<HoldId>,
     debts: Debts,
 }
 
@@ -100,7 +117,14 @@ impl Encumbrances {
         match event {
             AccountEvent::Held(id, held) => self.set_hold(id, Some(held)),
             AccountEvent::Ended(id) => self.set_hold(id, None),
-            AccountEvent::State(account, AccountState::Open) => drop(self.states.remove(&account)),
+            AccountEvent::State(account, AccountState::Open) => {
+                self.states.remove(&account);
+                self.successors.remove(&(account.whole(), account));
+            }
+            AccountEvent::Replaced { part, successor } => {
+                self.states.insert(part, AccountState::Frozen);
+                self.successors.insert((part.whole(), part), successor);
+            }
             AccountEvent::State(account, state) => drop(self.states.insert(account, state)),
             AccountEvent::Debt(mark, debt) => self.debts.apply(mark, debt),
         }
@@ -122,10 +146,12 @@ impl Encumbrances {
                 self.by_account.remove(&entry);
             }
             *sum -= units(&before);
+            self.claims.remove(&id);
         }
         if let Some(held) = held {
             self.by_account.extend(both(&held));
             *sum += units(&held);
+            self.claims.extend((held.amount == Amount::ZERO).then_some(id));
             self.holds.insert(id, held);
         }
         if *sum == 0 {
@@ -177,6 +203,28 @@ impl Encumbrances {
     /// together what it can do (L9).
     pub fn state(&self, account: AccountId) -> AccountState {
         self.states.get(&account).copied().unwrap_or_default()
+    }
+
+    /// Returns the claims of payments (C7).
+    pub(super) fn claims(&self) -> impl Iterator<Item = (HoldId, &Held)> {
+        self.claims.iter().filter_map(|id| Some((*id, self.holds.get(id)?)))
+    }
+
+    #[inline]
+    pub(super) fn has_successors(&self) -> bool {
+        !self.successors.is_empty()
+    }
+
+    /// Returns each part whose freeze names a successor, with that successor.
+    pub fn successors(&self) -> impl Iterator<Item = (AccountId, AccountId)> {
+        self.successors.iter().map(|((_, part), successor)| (*part, *successor))
+    }
+
+    /// Like [`Encumbrances::successors`], for the parts of one account.
+    pub(super) fn successors_of(&self, account: AccountId) -> impl Iterator<Item = (AccountId, AccountId)> {
+        let whole = account.whole();
+        let own = self.successors.range((whole, AccountId::FIRST)..).take_while(move |((of, _), _)| *of == whole);
+        own.map(|((_, part), successor)| (*part, *successor))
     }
 
     /// Returns the accounts that are frozen or closed.

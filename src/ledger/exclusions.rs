@@ -25,6 +25,14 @@ pub(crate) struct Exclusion {
     applies_to: fn(&LegOptions<'_>) -> bool,
 }
 
+/// Only clients check this exclusion, because a node gets the release and the new hold as two legs (L10).
+pub(crate) const REPLACED_HOLD_AMONG_LEGS: Exclusion = Exclusion {
+    subject: "a batch or a group",
+    excluded: "`instead_of`",
+    reason: "a hold that replaces another one is a group of its own",
+    applies_to: |_| false,
+};
+
 const EXCLUSIONS: &[Exclusion] = &[
     Exclusion {
         subject: "a refund",
@@ -65,6 +73,7 @@ const EXCLUSIONS: &[Exclusion] = &[
         reason: "only the other sites know what the payee has there",
         applies_to: |leg| leg.price == Price::FillTo && leg.manner.is_alone,
     },
+    REPLACED_HOLD_AMONG_LEGS,
 ];
 
 impl LegOptions<'_> {

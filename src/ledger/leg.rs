@@ -111,7 +111,12 @@ impl Leg {
     /// Returns the format level that the entries need, apart from their names.
     pub(crate) fn level(&self) -> u8 {
         let details = &self.payment.details;
-        let of_details = if details.is_empty() { LEVEL_FIRST } else { details.level() };
+        let of_details = match details.paid_to {
+            // Without the level for this mark, the refusal names the shop that can refund (C7).
+            Some(_) => Details { paid_to: None, ..details.clone() }.level(),
+            None if details.is_empty() => LEVEL_FIRST,
+            None => details.level(),
+        };
         match self.may_pay_nothing() {
             true => LEVEL_FIFTH.max(of_details),
             false if self.others.is_empty() => of_details,

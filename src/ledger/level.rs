@@ -24,7 +24,8 @@ pub const LEVEL_FOURTH: u8 = 4;
 /// advances (A5), and named voters (V1).
 pub const LEVEL_FIFTH: u8 = 5;
 
-/// Adds references of holds, releases, openings and changes of state, and the keys of whole orders (K1, K4).
+/// Adds references of holds, releases, openings and changes of state, the keys of whole orders (K1, K4), successors
+/// of accounts (C1), and refunds at other shops (C6).
 pub const LEVEL_SIXTH: u8 = 6;
 
 /// The highest level that this program can read.

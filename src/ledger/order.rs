@@ -11,7 +11,7 @@ use super::extras::TOGETHER_MAX;
 use super::leg::Leg;
 use super::past::{Described, Past};
 use super::request::{Opening, Request, Wait};
-use crate::types::{AccountId, AccountList, PAYERS_MAX, TransferId};
+use crate::types::{AccountId, AccountList, Amount, PAYERS_MAX, TransferId};
 use released::UpTo;
 
 /// Maximum duration of a hold: 400 days, in milliseconds.
@@ -69,10 +69,12 @@ pub struct AccountOrder {
     pub operation: Operation,
     /// The event that the client waits for.
     pub wait: Wait,
-    /// The reference, if there is one.
+    /// The reference and the successor, if there are any.
     pub details: Details,
     /// The earlier use of the reference, from the index.
     pub past: Past,
+    /// The largest sum that the client may move to a successor.
+    pub most: Option<Amount>,
 }
 
 impl AccountOrder {
@@ -86,12 +88,17 @@ impl AccountOrder {
             Some(state) => (Action::Set { account, state }, ReferenceKind::State),
             None => (Action::Open { account }, ReferenceKind::Opening),
         };
-        let details = Details { reference: texts.reference, ..Details::default() }.naming(kind);
-        Self { operation: Operation { id, action }, wait, details, past: Past::default() }
+        let details =
+            Details { reference: texts.reference, successor: texts.successor, ..Details::default() }.naming(kind);
+        Self { operation: Operation { id, action }, wait, details, past: Past::default(), most: None }
     }
 
     pub(crate) fn account(&self) -> AccountId {
         self.operation.account()
+    }
+
+    pub(crate) fn successor(&self) -> Option<AccountId> {
+        self.details.successor.as_deref().copied()
     }
 
     /// Returns the new state, or `None` for an opening.
@@ -115,6 +122,8 @@ pub(crate) enum FormError {
     DebtMark,
     #[error("only a node names the account that a payee replaces; send the payment without `replaces`")]
     Replaces,
+    #[error("only a freeze has a `successor`, and only a node adds `paid_to`; send the request without them")]
+    RelatedAccount,
     #[error(
         "the transfers of one payment are 1 to {PAYERS_MAX}, and differ only in their payers; those of a refund in their payees"
     )]
@@ -131,6 +140,9 @@ impl Order {
             Self::Legs { legs, together } => {
                 let is_group_alone = *together && legs.iter().any(|leg| leg.manner.is_alone);
                 legs.iter().try_for_each(|leg| check_leg(leg, is_group_alone))
+            }
+            Self::Account(order) if order.successor().is_some() && order.state() != Some(AccountState::Frozen) => {
+                Err(FormError::RelatedAccount)
             }
             _ if self.new_state().is_some() && self.ids() == [EXPIRY_ID.into()] => Err(FormError::ReservedId),
             _ => Ok(()),
@@ -234,6 +246,7 @@ fn check_leg(leg: &Leg, is_group_alone: bool) -> Result<(), FormError> {
     match details {
         _ if details.debt.is_some() => Err(FormError::DebtMark),
         _ if details.replaces.is_some() => Err(FormError::Replaces),
+        _ if details.successor.is_some() || details.paid_to.is_some() => Err(FormError::RelatedAccount),
         _ if details.together > 0 => Err(FormError::Group),
         _ if !details.has_reference_kind_of_leg(first.amount) => Err(FormError::ReferenceKind),
         _ if is_list && !is_well_formed() => Err(FormError::List),

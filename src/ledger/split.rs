@@ -1,9 +1,10 @@
 //! The price of a leg, and the amounts that its home reports (L14 to L18).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::Obstacle;
 use crate::types::{AccountId, Amount, Hasher, NodeId, TransferId};
 
 /// The meaning of a payment's amount.
@@ -63,6 +64,16 @@ impl PayerBalance {
     }
 }
 
+/// The money of an emptied account that the payee has not got.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LeftBehind {
+    /// The sum of its holds.
+    pub held: Amount,
+    /// The sum of its debts that other sites have not collected yet.
+    pub owed: Amount,
+}
+
 /// The facts that a home adds to its decision about a leg.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Split {
@@ -79,6 +90,15 @@ pub struct Split {
     /// The part that has used the reference of the request, if that is at another site.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub used_by: Option<AccountId>,
+    /// The holds and debts of the payers of a pay-out, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub left_behind: Option<LeftBehind>,
+    /// The sites that a pay-out has not reached. They may have taken money for its payers, or advanced some.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub not_heard: BTreeSet<NodeId>,
+    /// The circumstance of a refusal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<Obstacle>,
 }
 
 /// Returns the id of an entry of a refund to several payers. The first entry has the id of the request.

@@ -134,6 +134,7 @@ impl Server {
         let network = TcpNetwork::new(id, peer_listener, peers, network, entropy.split(), board.clone().recipient());
         let network = network.and_at(more.peers).showing(board.clone().recipient());
         let network = network.dialling_out(addresses.dials_out).keeping(more.voter_addresses, more.keeper);
+        let network = network.with_floats(&more.floats, board.clone().recipient());
         let network = network.with_farewells(board.clone().recipient()).with_access(more.access.clone()).start();
         let seams = Seams {
             store: Box::new(StoreThread::spawn(store)?),
@@ -152,6 +153,7 @@ impl Server {
             ports.newcomers = Some(network.clone().recipient());
             (ports.network, ports.ordinary) = (Some(network.clone().recipient()), ordinary);
             ports.calls = Some(network.clone().recipient());
+            ports.peer_floats = Some(board.clone().recipient());
             ports.floats = more.floats.iter().map(Float::account).collect();
         }
         if let Ok(index) = &index {

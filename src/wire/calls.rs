@@ -35,6 +35,8 @@ pub(crate) enum Right<'a> {
     Open(AccountId),
     /// Freezing, closing and reopening this account.
     Freeze(AccountId),
+    /// Freezing the first account, and spending from both: the second one pays the debts of the first.
+    Replace(AccountId, AccountId),
     /// Reading this account.
     Read(AccountId),
     /// Reading all accounts.
@@ -104,8 +106,12 @@ impl CallBody {
             Self::Account { id, account, state: None, .. } => {
                 ("open", ORDERS, Right::Open(*account), About(account), Order(*id))
             }
+            Self::Account { id, account, successor: Some(new), .. } => {
+                ("replace-account", ORDERS, Right::Replace(*account, *new), About(account), Order(*id))
+            }
             Self::Account { id, account, .. } => ("set", ORDERS, Right::Freeze(*account), About(account), Order(*id)),
             Self::Used { account, .. } => ("used", ORDERS, Right::Cancel(*account), Never, Lookup),
+            Self::Lenders { account } => ("lenders", ORDERS, Right::Read(*account), Never, Question),
             Self::Holds { account } => ("holds", 5, Right::Read(*account), About(account), Question),
             Self::HoldPage { account, .. } => {
                 ("holds", KNOWS_ALL_SITES, Right::Read(*account), About(account), Question)
@@ -158,6 +164,7 @@ impl CallBody {
         let among = |Transfer(_, from, to, _): &Transfer| [*from, *to].into_iter().find(|one| matches(one));
         match (self.row().right, self) {
             (Right::Debit(transfers, _), _) => transfers.iter().find_map(among),
+            (Right::Replace(old, new), _) => [old, new].into_iter().find(matches),
             (Right::Legs(legs), _) => legs.iter().flat_map(|leg| &leg.transfers).find_map(among),
             (Right::Cancel(account) | Right::Open(account) | Right::Freeze(account) | Right::Read(account), _)
             | (_, &Self::Supply { to: account, .. }) => Some(account).filter(matches),

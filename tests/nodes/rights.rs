@@ -30,13 +30,15 @@ pub enum Needs {
     Members,
     Supply,
     Freeze,
+    /// Freezing a card, and spending from it and from another one.
+    Replace,
     /// Not tested: the command asks no node, or only in ways that other entries cover.
     Local,
 }
-use Needs::{All, Debit, Freeze, Local, Members, Nothing, Open, Read, Settle, Supply};
+use Needs::{All, Debit, Freeze, Local, Members, Nothing, Open, Read, Replace, Settle, Supply};
 
 /// The clients, with their sections of the access file, and the rights that these include.
-pub const CLIENTS: [(&str, &str, &[Needs]); 10] = [
+pub const CLIENTS: [(&str, &str, &[Needs]); 11] = [
     ("nobody", "", &[]),
     ("reader", "read = ['A']", &[Read]),
     ("payer", "most = 100\ndebit = ['A*@A']", &[Read, Debit]),
@@ -47,6 +49,7 @@ pub const CLIENTS: [(&str, &str, &[Needs]); 10] = [
     ("operator", "may = ['members']", &[Members]),
     ("treasurer", "may = ['supply']", &[Supply]),
     ("support", "may = ['freeze']", &[Freeze]),
+    ("desk", "freeze = ['lost-*@A']\ndebit = ['lost-*@A']", &[Replace]),
 ];
 
 /// All commands with their arguments. NEW stands for an unused id, and CLIENT for the client's name.
@@ -57,6 +60,7 @@ pub const COMMANDS: &[(&str, Needs, &str)] = &[
     ("holds", Read, "A"),
     ("release", Read, "NEW A"),
     ("freeze", Freeze, "nobody@A"),
+    ("replace", Replace, "lost-1@A lost-2@A"),
     ("close", Freeze, "nobody@A"),
     ("reopen", Freeze, "nobody@A"),
     ("outcome", Nothing, "NEW"),
@@ -130,6 +134,7 @@ pub const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("get /v1/accounts/{account}/holds", Read, "/v1/accounts/A/holds", ""),
     // The payee releases the hold.
     ("post /v1/holds/{id}/release", Debit, "/v1/holds/NEW/release", r#"{"from": "B", "to": "A"}"#),
+    ("post /v1/accounts/{account}/replace", Replace, "/v1/accounts/lost-1@A/replace", r#"{"to": "lost-2@A"}"#),
     ("post /v1/accounts/{account}/state", Freeze, "/v1/accounts/nobody@A/state", r#"{"state": "frozen"}"#),
     ("post /v1/accounts", Open, "/v1/accounts", r#"{"account": "card-http-CLIENT@A"}"#),
     ("get /v1/accounts/{account}", Read, "/v1/accounts/A", ""),

@@ -171,7 +171,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await says(said, /gift-1@C is frozen\. Refused: .*exists/);
         await fill(page, { 'new card': 'gift-2' });
         await press(page, 'Freeze and replace');
-        await says(said, /gift-2@C replaces this card, and got 25\.00\sEUR\.$/);
+        await says(said, /gift-2@C replaces this card, and has 25\.00\sEUR\.$/);
         await page.getByText('It is frozen').waitFor();
         await look(page, 'replaced');
         await page.goto(`${at}/#/payments/${sale.id}`);

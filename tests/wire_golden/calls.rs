@@ -96,9 +96,10 @@ fn asks() -> Vec<Example> {
         },
         Account: "call.account" => CallBody::Account {
             id: id('V'), account: account("x@A"), state: Some(AccountState::Frozen), reference: "lost-1".into(),
-            wait: Wait::Settled, within_ms: 5_000,
+            successor: None, wait: Wait::Settled, within_ms: 5_000,
         },
         Used: "call.used" => CallBody::Used { account: account("A"), key: keyed() },
+        Lenders: "call.lenders" => CallBody::Lenders { account: account("x@A") },
         Cancel: "call.cancel" => CallBody::Cancel { id: id('V'), account: account("A") },
         Open: "call.open" => CallBody::Open {
             id: id('V'), account: account("x@A"), wait: Wait::Settled, within_ms: 5_000,
@@ -365,6 +366,7 @@ fn replies() -> Vec<Example> {
             condition: Condition::Ready, peers_up: [node("B")].into(), voters: [].into(), known: vec![Known::Approved],
         },
         Used: "reply.used" => ReplyBody::Used(Some((id('V'), Amount::new(40)))),
+        Lenders: "reply.lenders" => ReplyBody::Lenders(vec![(node("B"), Amount::new(20))]),
         Balance: "reply.balance" => ReplyBody::Balance(balance),
         WholeBalance: "reply.whole_balance" => ReplyBody::WholeBalance {
             balance: whole_balance(), peers_up: [node("B")].into(),

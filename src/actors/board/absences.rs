@@ -1,4 +1,4 @@
-//! Remembers when each peer was last heard, and whether it stopped with everything settled (V10).
+//! Remembers when each peer was last heard, whether it stopped with everything settled (V10), and its floats (A9).
 //!
 //! A bank with named voters keeps this in a small file, because voters may restart while shops are off. The file is
 //! never synced. Without it, a site counts as not heard.
@@ -14,6 +14,7 @@ use tracing::debug;
 
 use super::Board;
 use crate::actors::message::{Happened, HelloHeard, LinkChanged};
+use crate::ledger::Float;
 use crate::types::{Hash, Height, NodeId, codec};
 use crate::wire::client::LastHeard;
 use crate::wire::wall_clock_ms;
@@ -26,10 +27,22 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(60);
 #[rtype(result = "()")]
 pub(crate) struct SiteClosed(pub(crate) NodeId, pub(crate) Height);
 
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+/// A peer has announced its floats.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct FloatsHeard(pub(crate) NodeId, pub(crate) Vec<String>);
+
+/// Asks for the floats that each peer has announced last.
+#[derive(ActixMessage)]
+#[rtype(result = "Vec<(NodeId, Float)>")]
+pub(crate) struct ReadPeerFloats;
+
+#[derive(Clone, Default, Serialize, Deserialize)]
 struct Contact {
     heard_ms: u64,
     closed_at: Option<Height>,
+    #[serde(default)]
+    floats: Vec<String>,
 }
 
 type Contacts = BTreeMap<NodeId, Contact>;
@@ -69,7 +82,7 @@ impl Absences {
 
     /// Returns what a node at this height knows of a peer to which it has no link.
     pub(super) fn last_heard(&self, peer: NodeId, height: Height) -> Option<LastHeard> {
-        let Contact { heard_ms, closed_at } = *self.contacts.get(&peer)?;
+        let Contact { heard_ms, closed_at, .. } = *self.contacts.get(&peer)?;
         Some(LastHeard { at_ms: heard_ms, is_closed: closed_at.is_some_and(|closed_at| closed_at <= height) })
     }
 
@@ -95,7 +108,8 @@ impl Absences {
     }
 
     fn set(&mut self, peer: NodeId, closed_at: Option<Height>) {
-        self.contacts.insert(peer, Contact { heard_ms: wall_clock_ms(), closed_at });
+        let contact = self.contacts.entry(peer).or_default();
+        (contact.heard_ms, contact.closed_at) = (wall_clock_ms(), closed_at);
         self.saved_ms = 0;
     }
 
@@ -133,6 +147,30 @@ impl Handler<SiteClosed> for Board {
 
     fn handle(&mut self, SiteClosed(peer, height): SiteClosed, _: &mut Context<Self>) {
         self.change_absences(|absences| absences.set(peer, Some(height)));
+    }
+}
+
+impl Handler<FloatsHeard> for Board {
+    type Result = ();
+
+    fn handle(&mut self, FloatsHeard(peer, floats): FloatsHeard, _: &mut Context<Self>) {
+        self.change_absences(|absences| {
+            if absences.contacts.get(&peer).map_or(&[][..], |contact| &contact.floats) != floats {
+                let heard_now = || Contact { heard_ms: wall_clock_ms(), ..Contact::default() };
+                absences.contacts.entry(peer).or_insert_with(heard_now).floats = floats;
+                absences.saved_ms = 0;
+            }
+        });
+    }
+}
+
+impl Handler<ReadPeerFloats> for Board {
+    type Result = Vec<(NodeId, Float)>;
+
+    fn handle(&mut self, _: ReadPeerFloats, _: &mut Context<Self>) -> Self::Result {
+        let contacts = self.absences.iter().flat_map(|absences| &absences.contacts);
+        let floats = contacts.flat_map(|(peer, contact)| contact.floats.iter().map(|float| (*peer, float)));
+        floats.filter_map(|(peer, float)| Some((peer, float.parse().ok()?))).collect()
     }
 }
 

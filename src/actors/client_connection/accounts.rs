@@ -9,7 +9,9 @@ use super::caller::Reads;
 use super::questions::{PATIENCE, await_reply};
 use super::{Service, failure, stopped};
 use crate::actors::message::{AccountView, ReadHolds, ReadHoldsAfter, ReadWholeBalance};
+use crate::client::render::obstacle_text;
 use crate::ledger::HoldId;
+use crate::ledger::Obstacle;
 use crate::types::{AccountId, Amount, Height, NodeId};
 use crate::wire::client::{
     Balance, Failure, FailureCode, HOLDS_TOLD_MAX, Hold, HoldPage, ReadLevel, ReplyBody, Status,
@@ -143,9 +145,15 @@ impl Service {
 
     pub(super) async fn unknown_account(&self, account: AccountId, height: Height) -> Failure {
         // The account may be opened by a block that this node lacks.
-        self.check_ready().await.err().unwrap_or_else(|| {
-            failure(FailureCode::UnknownAccount, format!("there is no account {account} at height {height}"))
-        })
+        if let Err(failure) = self.check_ready().await {
+            return failure;
+        }
+        let (home, mut message) = (account.whole().home(), format!("there is no account {account} at height {height}"));
+        let status = self.board_status().await.ok().filter(|_| home != self.node);
+        if status.is_some_and(|status| status.homes.contains_key(&home) && !status.peers_up.contains(&home)) {
+            message = format!("{message}; {}", obstacle_text(Obstacle::MayBeNew));
+        }
+        failure(FailureCode::UnknownAccount, message)
     }
 }
 

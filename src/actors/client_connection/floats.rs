@@ -9,6 +9,7 @@ use tracing::warn;
 use super::accounts::check_height;
 use super::questions::{PATIENCE, await_reply};
 use super::{Service, stopped};
+use crate::actors::board::ReadPeerFloats;
 use crate::actors::ledger::ReadDebts;
 use crate::ledger::LEVEL_FIFTH;
 use crate::types::{AccountId, Height};
@@ -43,6 +44,17 @@ impl Service {
             Some(page) => Ok(ReplyBody::Debts(page)),
             None => Err(self.unknown_account(float, height).await),
         }
+    }
+
+    /// Returns the most that each peer advances to an account (A9).
+    pub(super) async fn lenders(&self, account: AccountId) -> Result<ReplyBody, Failure> {
+        let floats = match &self.ports.peer_floats {
+            Some(board) => board.send(ReadPeerFloats).await.map_err(|_| stopped())?,
+            None => Vec::new(),
+        };
+        let units = self.ports.ordinary.units();
+        let of_unit = floats.into_iter().filter(|(_, float)| units.is_one_unit(float.account(), account));
+        Ok(ReplyBody::Lenders(of_unit.filter_map(|(site, float)| Some((site, float.limit(&units).ok()?))).collect()))
     }
 
     /// Raises the chain to the format level of advances, and tries until it has that level. A site that is cut off could

@@ -15,6 +15,7 @@ use crate::actors::network::ReadNewcomer;
 use crate::ledger::members::{MemberObjection, View};
 use crate::ledger::voters::{NODES_EVER_MAX, NODES_MAX, SITES_MAX};
 use crate::ledger::{Addition, Change, Election, LEVEL_FIFTH, LEVEL_SIXTH, Members};
+use crate::paxos::message::protocol_for;
 use crate::types::shell::paxbank;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{Failure, FailureCode, MemberStatus, ReplyBody, Status};
@@ -124,10 +125,11 @@ impl Service {
     /// Completes an addition for a bank with named voters (V6), and raises the format level for a large one (V9).
     async fn prepare_addition(&self, mut addition: Addition, view: &View<'_>) -> Result<Addition, Failure> {
         let Addition { node, incarnation, .. } = addition;
-        let address = match &self.ports.newcomers {
+        let applicant = match &self.ports.newcomers {
             Some(network) => network.send(ReadNewcomer((node, incarnation))).await.map_err(|_| stopped())?,
             None => None,
         };
+        let (address, newest) = applicant.map(|applicant| (applicant.address, applicant.newest)).unzip();
         if view.members.voters().is_none() {
             return match address.as_deref().is_some_and(is_dial_out) {
                 true => Err(refusal(view, node, MemberObjection::DialsOut(node))),
@@ -136,6 +138,9 @@ impl Service {
         }
         if !view.members.has_room(view.nodes.len(), LEVEL_FIFTH) {
             self.ensure_level(LEVEL_SIXTH, "further sites").await?;
+        } else if newest >= Some(protocol_for(LEVEL_SIXTH)) && self.can_rise_to(LEVEL_SIXTH).await? {
+            // A shop raises no level, and needs this one for lost cards, also while it is cut off (C8).
+            self.ensure_level(LEVEL_SIXTH, "shops").await?;
         }
         addition.known.retain(|known, _| view.members.store_of(*known).is_none());
         Ok(addition.at(address))

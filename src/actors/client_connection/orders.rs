@@ -18,7 +18,7 @@ use crate::actors::message::SubmitOrder;
 use crate::ledger::{
     AccountOrder, Allowance, Deadline, Described, Details, Leg, Manner, Opening, Order, Past, Price, Request, Wait,
 };
-use crate::types::{Amount, PAYERS_MAX};
+use crate::types::{AccountId, Amount, PAYERS_MAX};
 use crate::wire::client::{CallBody, CallLeg, DESCRIBED_MAX, Failure, FailureCode, Transfer};
 
 /// A call whose order has not gone to the Ledger yet.
@@ -47,8 +47,9 @@ pub(super) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
         CallBody::Set { id, account, state, wait, within_ms } => {
             (Ok(Order::Set { id, account, state, wait }), within(within_ms))
         }
-        CallBody::Account { id, account, state, reference, wait, within_ms } => {
+        CallBody::Account { id, account, state, reference, successor, wait, within_ms } => {
             let texts = Details::new(&reference, "", None).map_err(|error| bad_call(error.to_string()));
+            let texts = texts.map(|texts| Details { successor: successor.map(Box::new), ..texts });
             let order = texts.map(|texts| AccountOrder::new((id, account, state), wait, texts));
             (order.map(|order| Order::Account(order.into())), within(within_ms))
         }
@@ -117,6 +118,16 @@ pub(super) fn bad_call(message: impl Into<String>) -> Failure {
 }
 
 impl Reads {
+    /// Returns the largest sum that the client may pay out of an account at a time.
+    fn most_out_of(&self, account: AccountId) -> Option<Amount> {
+        let mut most = None;
+        self.is_granted(|grants, ordinary| {
+            most = grants.most_out_of(&ordinary.units(), account);
+            true
+        });
+        most
+    }
+
     /// Gives a leg those rights of the client that only the home can apply.
     fn grant(&self, leg: &mut Leg) {
         leg.tells_balance = leg.tells_balance && leg.payers().all(|part| self.may_read(part.request.from.whole()));
@@ -124,10 +135,7 @@ impl Reads {
         if leg.price.is_fixed() {
             return;
         }
-        self.is_granted(|grants, ordinary| {
-            leg.allowance.most = grants.most_out_of(&ordinary.units(), leg.payment.request.from);
-            true
-        });
+        leg.allowance.most = self.most_out_of(leg.payment.request.from);
         let payers = leg.payers().map(|part| part.request.from).filter(|_| leg.price == Price::All);
         leg.allowance.may_empty =
             payers.filter(|payer| self.is_granted(|grants, ordinary| grants.may_freeze_in(ordinary, *payer))).collect();
@@ -154,6 +162,8 @@ impl ClientConnection {
         if let Order::Legs { legs, .. } = &mut order {
             let reads = self.caller.reads();
             legs.iter_mut().for_each(|leg| reads.grant(leg));
+        } else if let Order::Account(order) = &mut order {
+            order.most = self.caller.reads().most_out_of(order.account());
         }
         if self.service.needs_preparation(&order) {
             self.queued.push_back(QueuedOrder { slot, order: None });

@@ -9,6 +9,7 @@ use super::orders::bad_call;
 use super::questions::await_reply;
 use super::{Service, stopped};
 use crate::actors::index::{ReadPast, Statements};
+use crate::ledger::home::PATIENCE_MS;
 use crate::ledger::{
     AccountState, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_SIXTH, LEVEL_WITH_EXTRAS,
     LEVEL_WITH_UNIT, Leg, Order, Past,
@@ -65,6 +66,9 @@ impl Service {
             self.allow_level(LEVEL_FIFTH, EXTENDED_NAMES).await?;
         }
         if let Order::Account(order) = &mut order {
+            if order.successor().is_some() {
+                self.allow_level(LEVEL_SIXTH, "replaced accounts").await?;
+            }
             self.prepare_reference(index, order).await?;
         }
         let settlement = match (order.new_state(), &mut order) {
@@ -76,6 +80,11 @@ impl Service {
                     None => self.settlement_for_holds(legs).await?,
                     settlement => settlement,
                 }
+            }
+            // The logs of other sites may have debts, and the opening of the successor (C1).
+            (_, Order::Account(order)) if order.successor().is_some() => {
+                let within = Duration::from_millis(PATIENCE_MS);
+                (!self.is_cut_off().await?).then_some(AwaitedSettlement { within, optional_from: Deadline(0) })
             }
             (Some(state), _) => {
                 self.allow_level(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
@@ -177,21 +186,30 @@ impl Service {
         queries: Vec<PastQuery>,
         durable: Option<Height>,
     ) -> Result<Vec<Past>, Failure> {
+        self.ask_for_order(index, |reply_to| Question::Past(queries, reply_to), durable).await
+    }
+
+    /// Like [`Service::ask_past`], for any question.
+    pub(super) async fn ask_for_order<T>(
+        &self,
+        index: &Statements,
+        question: impl FnOnce(oneshot::Sender<Result<T, Failure>>) -> Question,
+        durable: Option<Height>,
+    ) -> Result<T, Failure> {
         let index = index
             .as_ref()
             .map_err(|why| bad_call(format!("references and refunds need the index of the payer's home: {why}")))?;
-        let (reply_to, past) = oneshot::channel();
-        index
-            .questions
-            .send(ReadPast { question: Question::Past(queries, reply_to), durable })
-            .await
-            .map_err(|_| stopped())?;
-        await_reply(past, INDEX_WITHIN).await?
+        let (reply_to, answer) = oneshot::channel();
+        index.questions.send(ReadPast { question: question(reply_to), durable }).await.map_err(|_| stopped())?;
+        await_reply(answer, INDEX_WITHIN).await?
     }
 
     /// Fills in `past` for the requests that have a reference or are refunds. With `durable`, the answer of the index
     /// includes the blocks up to that height.
     async fn look_up_at(&self, index: &Statements, legs: &mut [Leg], durable: Option<Height>) -> Result<(), Failure> {
+        if legs.iter().any(|leg| leg.payment.details.refund_of.is_some()) {
+            Box::pin(self.find_sales(index, legs)).await?;
+        }
         let needs_index = |details: &Details| details.reference.is_some() || details.refund_of.is_some();
         let mut asked: Vec<_> =
             legs.iter_mut().flat_map(Leg::parts_mut).filter(|part| needs_index(&part.details)).collect();
@@ -209,9 +227,6 @@ impl Service {
         let queries = asked.iter().map(query).collect();
         let past = self.ask_past(index, queries, durable).await?;
         for (transfer, past) in asked.into_iter().zip(past) {
-            // The payment to refund may be one of a frozen account that the payee has replaced (L18).
-            transfer.details.replaces =
-                past.paid.map(|paid| paid.by).filter(|by| *by != transfer.request.to).map(Box::new);
             transfer.past = past;
         }
         Ok(())

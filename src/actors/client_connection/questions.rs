@@ -268,6 +268,7 @@ impl Service {
             CallBody::Remove { node, heir, within_ms } => {
                 self.remove(node, heir, within(within_ms), client_version).await
             }
+            CallBody::Lenders { account } => self.lenders(account).await,
             CallBody::Statement(_)
             | CallBody::Refer { .. }
             | CallBody::Used { .. }

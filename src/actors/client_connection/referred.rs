@@ -68,7 +68,7 @@ impl Answerer {
 struct Unsettled {
     /// The payments with the reference, the newest first.
     found: Vec<Referred>,
-    /// All refunds, by the account that gives back, the id of the payment, and its payer.
+    /// All refunds, by the account that was paid, the id of the payment, and its payer.
     refunds: BTreeMap<(AccountId, TransferId, AccountId), Amount>,
 }
 
@@ -85,7 +85,9 @@ impl Service {
                 let (id, Action::Transfer { from, to, amount }) = (operation.id, operation.action) else { continue };
                 let Some(details) = extras.details(*seq) else { continue };
                 if let Some(payment) = details.refund_of {
-                    let sum = refunds.entry((from, payment, details.refunded_payer(to).whole())).or_default();
+                    let sum = refunds
+                        .entry((details.refunded_payee(from), payment, details.refunded_payer(to).whole()))
+                        .or_default();
                     *sum = sum.checked_add(amount).unwrap_or(*sum);
                 }
                 let relabeled = relabeler.relabel(operation, Some(details));

@@ -1,15 +1,64 @@
-//! Finds the refunds that need a settlement, because their payments may be in the log of another site (R15, A4).
+//! Prepares refunds: finds the accounts of their payments (C5, C6), and the refunds that need a settlement, because their
+//! payments may be in the log of another site (R15, A4).
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::preparing::{AwaitedSettlement, SETTLED_WITHIN};
 use super::{Service, WITHIN_MAX, stopped};
-use crate::actors::message::Recall;
+use crate::actors::index::Statements;
+use crate::actors::message::{ReadReplacements, Recall};
 use crate::ledger::home::PATIENCE_MS;
-use crate::ledger::{Deadline, Described, Found, Leg, Verdict};
+use crate::ledger::{Deadline, Described, Found, LEVEL_SIXTH, Leg, Verdict};
+use crate::store::index::{PossiblePayer, Question, Replacements, SaleQuery};
+use crate::types::{AccountId, Amount};
 use crate::wire::client::Failure;
 
 impl Service {
+    /// Gives each refund a part for each payer that its payees have replaced, and names the shop that was paid.
+    pub(super) async fn find_sales(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
+        let is_as_sent = |part: &Described| part.details.replaces.is_none() && part.details.paid_to.is_none();
+        let is_open = |leg: &&mut Leg| leg.payment.details.refund_of.is_some() && leg.parts().all(is_as_sent);
+        let refunds: Vec<_> = legs.iter_mut().filter(is_open).collect();
+        let (height, pairs) = self.ports.replacements.send(ReadReplacements).await.map_err(|_| stopped())?;
+        let mut unsettled = Replacements::default();
+        pairs.into_iter().for_each(|(old, new)| unsettled.add(old, new));
+        let queries = refunds.iter().flat_map(|leg| sale_queries(leg)).collect();
+        let question = |reply_to| Question::Payers(queries, unsettled, reply_to);
+        let mut answers = self.ask_for_order(index, question, Some(height)).await?.into_iter();
+        for leg in refunds {
+            let mut payers: Vec<_> = answers.by_ref().take(leg.parts().count()).collect();
+            for of_payee in &mut payers {
+                self.add_own_sales(&leg.payment, of_payee).await?;
+            }
+            assign_payers(leg, &payers);
+            if leg.parts().any(|part| part.details.paid_to.is_some()) {
+                self.allow_level_if_possible(LEVEL_SIXTH, "refunds at other shops").await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the payments that this node has approved, and that its index may lack.
+    async fn add_own_sales(&self, refund: &Described, payers: &mut [PossiblePayer]) -> Result<(), Failure> {
+        let own = refund.request.from;
+        let is_as_named = matches!(payers, [only] if only.payee.is_none_or(|payee| payee == own));
+        let Some(id) = refund.details.refund_of.filter(|_| !is_as_named) else { return Ok(()) };
+        let ids = payers.iter().map(|payer| (id, self.own_part_of(payer.account))).collect();
+        let (_, found) = self.ports.recall.send(Recall(ids)).await.map_err(|_| stopped())?;
+        for (payer, found) in payers.iter_mut().zip(found) {
+            let approved = found.filter(|found| matches!(found.verdict, Verdict::Approved(_)));
+            if approved.is_some_and(|found| found.to == own && found.amount > Amount::ZERO) {
+                payer.payee = Some(own);
+            }
+        }
+        Ok(())
+    }
+
+    fn own_part_of(&self, account: AccountId) -> AccountId {
+        account.whole().at(self.node).unwrap_or(account)
+    }
+
     /// Returns the settlement to wait for, if neither the index nor this node has the payment of a refund.
     pub(super) async fn settlement_for_refunds(&self, legs: &[Leg]) -> Result<Option<AwaitedSettlement>, Failure> {
         let Some(until) = self.first_deadline_of_unknown(legs).await? else { return Ok(None) };
@@ -38,7 +87,7 @@ impl Service {
             return Ok(None);
         }
         let own_payment = |Described { request, details, .. }: &Described| {
-            Some((details.refund_of?, request.to.whole().at(self.node).unwrap_or(request.to)))
+            Some((details.refund_of?, self.own_part_of(details.refunded_payer(request.to))))
         };
         let ids = missing.iter().flat_map(|leg| leg.parts()).filter_map(own_payment).collect();
         let (_, found) = self.ports.recall.send(Recall(ids)).await.map_err(|_| stopped())?;
@@ -55,5 +104,35 @@ impl Service {
     pub(super) async fn is_cut_off(&self) -> Result<bool, Failure> {
         let status = self.status().await?;
         Ok(!status.are_a_majority(status.peers_up.iter().chain([&status.node])))
+    }
+}
+
+fn sale_queries(leg: &Leg) -> impl Iterator<Item = SaleQuery> {
+    leg.parts().filter_map(|Described { request, details, .. }| {
+        let is_of_any_shop = leg.manner.is_alone && !details.has_terms();
+        Some(SaleQuery { payment: details.refund_of?, from: request.from, to: request.to, is_of_any_shop })
+    })
+}
+
+/// Replaces each part of a refund by one for each of its `payers` that has paid. No payer gets two parts.
+fn assign_payers(leg: &mut Leg, payers: &[Vec<PossiblePayer>]) {
+    let mut assigned: BTreeSet<_> = leg.parts().map(|part| part.request.to.whole()).collect();
+    let mut parts = Vec::new();
+    for (named, payers) in leg.parts().zip(payers) {
+        let count = parts.len();
+        for &PossiblePayer { account, payee } in payers.iter().filter(|payer| payer.payee.is_some()) {
+            let mut part = named.clone();
+            part.details.replaces = (account != named.request.to).then(|| account.into());
+            part.details.paid_to = payee.filter(|payee| *payee != named.request.from).map(Box::new);
+            parts.extend((account == named.request.to || assigned.insert(account)).then_some(part));
+        }
+        if parts.len() == count {
+            parts.push(named.clone());
+        }
+    }
+    // A hold and its charge have one entry.
+    let mut parts = parts.into_iter().take(if leg.payment.details.has_terms() { 1 } else { usize::MAX });
+    if let Some(first) = parts.next() {
+        (leg.payment, leg.others) = (first, parts.collect());
     }
 }

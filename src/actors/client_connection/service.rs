@@ -6,11 +6,11 @@ use std::sync::Arc;
 use actix::Recipient;
 
 use super::ChainSearches;
-use crate::actors::board::ReadStatus;
+use crate::actors::board::{ReadPeerFloats, ReadStatus};
 use crate::actors::ledger::{AddUnit, ProposeChange, ReadDebts, SubmitChecked, UseLevel};
 use crate::actors::message::{
     ChangeBank, Collect, FindUse, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed,
-    ReadLog, ReadMembers, ReadTrace, ReadWholeBalance, Recall, StopWaiting,
+    ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadWholeBalance, Recall, StopWaiting,
 };
 use crate::actors::network::{CallShop, ReadNewcomer, ReadSent};
 use crate::actors::steady::SteadyClock;
@@ -33,6 +33,7 @@ pub struct ClientPorts {
     pub trace: Recipient<ReadTrace>,
     pub(crate) recall: Recipient<Recall>,
     pub(crate) find_use: Recipient<FindUse>,
+    pub(crate) replacements: Recipient<ReadReplacements>,
     /// Persistence, which knows whether the store accepts writes.
     pub(crate) cannot_write: Recipient<IsHindered>,
     pub collect: Recipient<Collect>,
@@ -52,6 +53,7 @@ pub struct ClientPorts {
     pub rises_to: u8,
     /// The accounts out of which the node advances money.
     pub(crate) floats: Vec<AccountId>,
+    pub(crate) peer_floats: Option<Recipient<ReadPeerFloats>>,
     /// The earlier cluster ids of the bank (B5). `None` until the node has the block that restored it.
     pub(crate) earlier: Option<Arc<[Fork]>>,
     pub blocks: Recipient<ReadBlocks>,

@@ -105,11 +105,13 @@ impl Service {
         if self.ports.ordinary.level() >= level || self.ports.rises_to < level {
             return Ok(self.ports.ordinary.level() >= level);
         }
+        if self.can_rise_to(level).await? { self.allow_level(level, what).await.map(|()| true) } else { Ok(false) }
+    }
+
+    /// Returns true if the chain may rise to a level by itself, and all nodes read that level.
+    pub(super) async fn can_rise_to(&self, level: u8) -> Result<bool, Failure> {
         let (nodes, status) = (self.nodes(&self.read_members().await?), self.status().await?);
-        match self.check_nodes_read(level, &nodes, levels(&status)?, &BTreeSet::new()) {
-            Ok(()) => self.allow_level(level, what).await.map(|()| true),
-            Err(_) => Ok(false),
-        }
+        Ok(self.ports.rises_to >= level && self.check_nodes_read(level, &nodes, levels(&status)?, &[].into()).is_ok())
     }
 
     /// Raises the chain to the level that a change of the bank's nodes needs. The nodes in `without` need not read it.

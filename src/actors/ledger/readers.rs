@@ -1,5 +1,5 @@
 //! Queries to the Ledger, which change nothing. Each answer waits until the state that it reveals is durable (R3),
-//! except for [`Recall`] and [`FindUse`], whose answers are no outcomes.
+//! except for [`Recall`], [`FindUse`] and [`ReadReplacements`], whose answers are no outcomes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use super::{HeldAction, LedgerActor};
 use crate::actors::message::{
     AccountView, AdminCommand, ChangeBank, Collect, Collected, FindUse, ReadAccount, ReadHolds, ReadHoldsAfter,
-    ReadListed, ReadLog, ReadMembers, ReadTrace, ReadUnsettled, ReadWholeBalance, Recall,
+    ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadUnsettled, ReadWholeBalance, Recall,
 };
 use crate::actors::task::next_turn;
 use crate::ledger::effect::Effect;
@@ -197,6 +197,14 @@ impl Handler<FindUse> for LedgerActor {
 
     fn handle(&mut self, FindUse { account, key, past }: FindUse, _: &mut Context<Self>) -> Self::Result {
         MessageResult(self.core.find_use(account, &key, &past))
+    }
+}
+
+impl Handler<ReadReplacements> for LedgerActor {
+    type Result = MessageResult<ReadReplacements>;
+
+    fn handle(&mut self, _: ReadReplacements, _: &mut Context<Self>) -> Self::Result {
+        MessageResult((self.core.bank().height(), self.core.unsettled_replacements()))
     }
 }
 

@@ -175,6 +175,11 @@ pub(crate) struct FindUse {
     pub(crate) past: Past,
 }
 
+/// Asks the Ledger for its height, and for the accounts that its log replaces, each with the new one.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "(Height, Vec<(AccountId, AccountId)>)")]
+pub(crate) struct ReadReplacements;
+
 /// Asks the Ledger for a new collection. A busy Ledger drops the sender.
 #[derive(Debug, ActixMessage)]
 #[rtype(result = "()")]

@@ -30,7 +30,7 @@ impl Frame {
     }
 }
 
-/// A message of a voter's network to that of a shop. No role sees it.
+/// A message between the networks of two nodes. No role sees it.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub(super) enum Notice {
@@ -40,6 +40,8 @@ pub(super) enum Notice {
         client: Option<SocketAddr>,
     },
     Settings(Arc<VoterSettings>),
+    /// The floats of the sender, as its settings have them (A9).
+    Floats(Vec<String>),
 }
 
 /// A secret that is valid for one connection.

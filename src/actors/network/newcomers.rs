@@ -33,24 +33,32 @@ pub(super) fn address_in(frame: &[u8]) -> Option<String> {
     is_address(&peer_address).then_some(peer_address)
 }
 
+/// The facts about a node that wants to join.
+#[derive(Clone)]
+pub(crate) struct Applicant {
+    pub(crate) address: String,
+    /// The newest version of the peer protocol that it speaks.
+    pub(crate) newest: u32,
+}
+
 impl TcpNetwork {
     /// Records the address at which a node accepts peers that has connected with this store, and is not of the bank.
-    pub(super) fn record_newcomer(&mut self, newcomer: (NodeId, Incarnation), address: String) {
+    pub(super) fn record_newcomer(&mut self, newcomer: (NodeId, Incarnation), address: String, newest: u32) {
         // The map is bounded, because anybody can connect under any name. Nodes that still wait connect again.
         if self.newcomers.len() > 2 * SITES_MAX {
             self.newcomers.clear();
         }
-        self.newcomers.insert(newcomer, address);
+        self.newcomers.insert(newcomer, Applicant { address, newest });
     }
 }
 
 /// Asks for the address of a node that has connected with this store.
 #[derive(ActixMessage)]
-#[rtype(result = "Option<String>")]
+#[rtype(result = "Option<Applicant>")]
 pub(crate) struct ReadNewcomer(pub(crate) (NodeId, Incarnation));
 
 impl Handler<ReadNewcomer> for TcpNetwork {
-    type Result = Option<String>;
+    type Result = Option<Applicant>;
 
     fn handle(&mut self, ReadNewcomer(newcomer): ReadNewcomer, _: &mut Context<Self>) -> Self::Result {
         self.newcomers.get(&newcomer).cloned()

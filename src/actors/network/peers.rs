@@ -197,7 +197,7 @@ impl Handler<FindLink> for TcpNetwork {
             bank.root.do_send(Acquainted(peer));
         }
         if let Some(address) = address {
-            self.record_newcomer((peer, incarnation), address);
+            self.record_newcomer((peer, incarnation), address, hello.newest);
         }
         self.show(StoreShown { peer, incarnation, let_in: false, secured: false });
         Err(NoLink::Newcomer)

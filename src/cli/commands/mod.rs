@@ -76,6 +76,8 @@ pub(super) enum BankCommand {
     Open(open::OpenAccount),
     /// Freezes an account: it can receive money, and pay nothing.
     Freeze(state::SetState),
+    /// Replaces a lost card: freezes it, pays its debts, and moves the rest.
+    Replace(state::ReplaceAccount),
     /// Closes an empty account: it can neither pay nor receive money.
     Close(state::SetState),
     /// Opens a frozen or closed account again.
@@ -121,7 +123,7 @@ impl BankCommand {
             Supply, Transfer, Unit, Upgrade,
         };
         match self {
-            Hold(_) | Release(_) | Freeze(_) | Close(_) | Reopen(_) | Self::Invite(_) => false,
+            Hold(_) | Release(_) | Freeze(_) | Self::Replace(_) | Close(_) | Reopen(_) | Self::Invite(_) => false,
             Transfer(_) | Cancel(_) | Open(_) | Settle(_) | Drain(_) | Upgrade(_) | Unit(_) | Supply(_) | Run(_)
             | Shell(_) | Export(_) | Restore(_) => false,
             Members(members) => members.is_read_only(),
@@ -140,6 +142,7 @@ impl BankCommand {
                 Self::Release(command) => command.run().await,
                 Self::Holds(command) => command.run(output).await,
                 Self::Open(command) => command.run().await,
+                Self::Replace(command) => command.run().await,
                 Self::Freeze(command) => command.run(AccountState::Frozen).await,
                 Self::Close(command) => command.run(AccountState::Closed).await,
                 Self::Reopen(command) => command.run(AccountState::Open).await,

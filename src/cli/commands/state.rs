@@ -1,4 +1,4 @@
-//! `paxbank freeze`, `close` and `reopen`: change the state of an account.
+//! `paxbank freeze`, `close`, `reopen` and `replace`: change the state of an account.
 
 use clap::Args;
 
@@ -7,10 +7,10 @@ use super::transfer::{checked_reference, finished, parse_text};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished};
-use crate::client::ClientError;
 use crate::client::json::{OutcomeJson, ReachJson};
-use crate::client::render::action_text_of;
-use crate::ledger::{AccountState, Action};
+use crate::client::render::{action_text_of, details_text};
+use crate::client::{ClientError, Outcome, Receipt};
+use crate::ledger::{AccountState, Action, Details, Reason};
 use crate::types::shell::paxbank;
 use crate::types::text::printable;
 use crate::types::{AccountId, NodeId, TransferId, Unit, nodes_text};
@@ -33,12 +33,44 @@ Exit status: 0 done, 1 refused: there is no such account, or it is to be closed 
 reachable and nothing sent, 4 outcome unknown, or a site that did not respond keeps the account frozen: run it again
 with --id.";
 
+const REPLACE_EXAMPLES: &str = "Examples:
+  paxbank open card1043@A && paxbank replace card1042@A card1043@A
+  paxbank replace card1042@A card7@B --at B --wait local    at site B, which is cut off from the others";
+
+const REPLACE_NOTES: &str = "\
+The old account is frozen. Each site pays its debts with the money that it has of it, and moves the rest to the new
+account. Sites that are off do that when they return, and the command names them. Top-ups, refunds, released holds and
+debts that reach the old account later follow, until it is reopened. Its payments can be refunded to the new one.
+
+It is safe to repeat the command. It needs the rights to freeze the old account, and to debit both.
+
+Exit status: 0 done, 1 refused, and nothing is frozen; 2 wrong use, 3 no node reachable and nothing sent, 4 outcome
+unknown, or not settled in time.";
+
+/// Replaces a lost card.
+#[derive(Args)]
+#[command(before_long_help = REPLACE_EXAMPLES, after_long_help = REPLACE_NOTES)]
+pub(in crate::cli) struct ReplaceAccount {
+    /// The account of the lost card.
+    old: AccountId,
+    /// The account of the new card, which must be open.
+    new: AccountId,
+    #[command(flatten)]
+    change: StateArgs,
+}
+
 /// Freezes an account, closes it, or opens it again.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct SetState {
     /// The account.
     account: AccountId,
+    #[command(flatten)]
+    change: StateArgs,
+}
+
+#[derive(Args)]
+struct StateArgs {
     /// The only site to ask [default: the account's home, or another site; all sites to reopen].
     #[arg(long, value_name = "NODE")]
     at: Option<NodeId>,
@@ -60,16 +92,40 @@ pub(in crate::cli) struct SetState {
 
 impl SetState {
     pub(super) async fn run(self, state: AccountState) -> Result<Finished, Failure> {
-        let (client, account, within) = (self.nodes.client()?, self.account, self.deadline.deadline);
+        self.change.run(self.account, state, None).await
+    }
+}
+
+impl ReplaceAccount {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        self.change.run(self.old, AccountState::Frozen, Some(self.new)).await
+    }
+}
+
+impl StateArgs {
+    async fn run(
+        self,
+        account: AccountId,
+        state: AccountState,
+        successor: Option<AccountId>,
+    ) -> Result<Finished, Failure> {
+        let (client, within) = (&self.nodes.client()?, self.deadline.deadline);
         let part =
             self.at.map(|site| account.at(site)).transpose().map_err(|error| Failure::usage(error.to_string()))?;
         let reference = checked_reference(&self.reference)?;
         let mut signals = Signals::new()?;
         let action = Action::Set { account, state };
-        let what = action_text_of(&action);
+        let details = Details { successor: successor.map(Box::new), ..Details::default() };
+        let what = action_text_of(&action) + &details_text(Some(&details));
         let wait = self.wait.into();
-        let sending = Sending { client: &client, what: &what, action, id: self.id, within, typed: Typed::CommandLine };
-        let send = |id, within| client.set_state_of((id, reference.as_deref()), (account, part), state, wait, within);
+        let sending = Sending { client, what: &what, action, id: self.id, within, typed: Typed::CommandLine };
+        let name = reference.as_deref();
+        let send = |id, within| async move {
+            match successor {
+                Some(new) => client.replace_account((id, name), (account, part), new, wait, within).await,
+                None => client.set_state_of((id, name), (account, part), state, wait, within).await,
+            }
+        };
         let (id, result) = sending.run(send, signals.next()).await?;
         let reach = result.as_ref().map(|receipt| OutcomeJson::of(id, receipt, account).reach).unwrap_or_default();
         if let (Err(error @ ClientError::Conflict(_)), Some(reference), None) = (&result, &reference, self.id) {
@@ -77,15 +133,27 @@ impl SetState {
             return Err(Failure { message, ..error.clone().into() });
         }
         let present = result.as_ref().ok().and_then(|receipt| receipt.state).filter(|present| *present != state);
+        let moved = successor.zip(result.as_ref().ok()).and_then(|(new, receipt)| successor_text(new, receipt));
         let mut finished = finished(&what, (id, account, None), wait, result, Typed::CommandLine)?;
         let remark = present.map(|present| format!("Nothing has changed now: the account is {}.", present.name()));
         let remark =
             reach_text(&reach, account, state).filter(|_| remark.is_none() || reach.is_incomplete()).or(remark);
-        if let (Some(report), Some(remark)) = (&mut finished.report, remark) {
-            report.human.push_str(&format!("\n{remark}"));
+        if let Some(report) = &mut finished.report {
+            moved.into_iter().chain(remark).for_each(|line| report.human.push_str(&format!("\n{line}")));
         }
         Ok(if reach.is_incomplete() { Finished { status: 4, ..finished } } else { finished })
     }
+}
+
+/// Returns a line about the new account of a replacement.
+fn successor_text(new: AccountId, receipt: &Receipt) -> Option<String> {
+    if let Outcome::Refused(Reason::UnknownAccount { account, .. }) = receipt.outcome {
+        let advice = format!("Nothing is frozen or moved. To open the new account: {}", paxbank("open").arg(new));
+        return (account == new && receipt.cause.is_none()).then_some(advice);
+    }
+    let has = Unit::of(new).show(receipt.balance?.amount);
+    let is_all = receipt.not_heard.is_empty() && receipt.out_of_reach.is_empty() && receipt.left_behind.is_none();
+    Some(format!("{new} has {has}.{}", if is_all { "" } else { " Any further money follows by itself." }))
 }
 
 /// Returns what people must know about the sites that an approved change has not reached.
@@ -101,10 +169,13 @@ fn reach_text(reach: &ReachJson, account: AccountId, state: AccountState) -> Opt
                 .can_still_pay
                 .map_or_else(|| "the money that is there".to_owned(), |sum| Unit::of(account).show(sum).to_string());
             format!(
-                "Not heard: {sites}. Until the freeze arrives there, {money} can still be paid. At a site that \
-                 runs and is cut off: {}",
+                "Not heard: {sites}. Until the freeze arrives there, {money} can still be paid, counting known limits \
+                 of advances. At a site that runs and is cut off: {}",
                 paxbank("freeze").arg(account).option("at", site)
             )
+        }
+        (Some(_), _) if state == AccountState::Closed => {
+            format!("Not heard: {sites}. Money that was paid in there stays on the account, unless that is replaced.")
         }
         (Some(_), true) => {
             format!("Not heard: {sites}. The account stays frozen: run this again when all sites respond.")

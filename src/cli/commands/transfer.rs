@@ -209,11 +209,12 @@ pub(super) async fn ask<T>(
             advice_on_cancelling(id, from, is_order)
         }
         // Users cannot open a remote part: only its site can.
-        Ok(Receipt { outcome: Outcome::Refused(Reason::UnknownAccount { account, .. }), cause: None, .. })
-            if !account.is_remote_part() =>
-        {
-            advice_on_missing(client, *account, within, typed).await.unwrap_or_default()
-        }
+        Ok(Receipt {
+            outcome: Outcome::Refused(Reason::UnknownAccount { account, .. }),
+            cause: None,
+            obstacle: None,
+            ..
+        }) if !account.is_remote_part() => advice_on_missing(client, *account, within, typed).await.unwrap_or_default(),
         Ok(Receipt { cause: Some(Cause::PaidBefore(_)), .. }) | Err(_) => String::new(),
         Ok(_) => other_site.map(stand_in_warning).unwrap_or_default(),
     };

@@ -39,12 +39,14 @@ pub(in crate::cli) enum ApprovalKind {
     Release,
     Open,
     Set(AccountState),
+    /// A freeze whose payee is the successor (C1).
+    Replace,
     /// New money. The amount is the new total.
     Supply,
 }
 
 impl ApprovalKind {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Pay,
         Self::PayOut,
         Self::Hold,
@@ -53,6 +55,7 @@ impl ApprovalKind {
         Self::Set(AccountState::Frozen),
         Self::Set(AccountState::Closed),
         Self::Set(AccountState::Open),
+        Self::Replace,
         Self::Supply,
     ];
 
@@ -66,12 +69,13 @@ impl ApprovalKind {
             Self::Set(AccountState::Frozen) => "freeze",
             Self::Set(AccountState::Closed) => "close",
             Self::Set(AccountState::Open) => "reopen",
+            Self::Replace => "replace",
             Self::Supply => "supply",
         }
     }
 
     fn has_payee(self) -> bool {
-        matches!(self, Self::Pay | Self::PayOut | Self::Hold | Self::Release)
+        matches!(self, Self::Pay | Self::PayOut | Self::Hold | Self::Release | Self::Replace)
     }
 
     fn has_amount(self) -> bool {

@@ -5,7 +5,7 @@ mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) use reasons::{cause_text, reason_text_in};
+pub(crate) use reasons::{cause_text, obstacle_text, reason_text_in};
 pub use reasons::{reason_text, refusal_text};
 pub use values::{
     balance_json, balances_json, block_json, entry_json, genesis_json, reason_json, refusal_json, replays_json,
@@ -32,7 +32,9 @@ pub fn details_text(details: Option<&Details>) -> String {
     let hold = details.from_hold.map(|id| format!(" out of the hold {id}"));
     let debt = details.debt.map(|mark| format!(" [{}]", mark.name()));
     let replaces = details.replaces.as_ref().map(|old| format!(" [replaces {old}]"));
-    [reference, refund, until, hold, debt, replaces, note].into_iter().flatten().collect()
+    let successor = details.successor.as_ref().map(|new| format!(" [replaced by {new}]"));
+    let paid_to = details.paid_to.as_ref().map(|payee| format!(" [paid to {payee}]"));
+    [reference, refund, until, hold, debt, replaces, successor, paid_to, note].into_iter().flatten().collect()
 }
 
 /// Returns the genesis as one line of text.
@@ -260,7 +262,11 @@ pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
     let parts = (!parts.is_empty()).then(|| format!("; {}", parts.join(", ")));
     let sites = || crate::types::nodes_text(&split.out_of_reach_at);
     let out_of_reach = split.out_of_reach.map(|amount| format!("; {} out of reach at {}", unit.show(amount), sites()));
-    [paid, rest, parts, out_of_reach].into_iter().flatten().collect()
+    let held = split.held.map(|held| format!("; {} held", unit.show(held)));
+    let owed = split.owed.map(|owed| format!("; {} owed for advances, which are paid first", unit.show(owed)));
+    let missed = Some(&outcome.reach.not_heard).filter(|sites| outcome.is_chosen && !sites.is_empty());
+    let missed = missed.map(|sites| format!("; not heard: {}, where more may have been paid in", nodes_text(sites)));
+    [paid, rest, parts, out_of_reach, held, owed, missed].into_iter().flatten().collect()
 }
 
 /// Returns a request as text: `promo@A,ann@A→shop@B up to 50 at B`. `action` is that of its first account.

@@ -15,6 +15,7 @@ pub(super) mod receipt;
 pub(super) mod refunds;
 mod replacing;
 mod states;
+mod successors;
 mod transfers;
 
 pub(super) mod sending;

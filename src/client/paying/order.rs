@@ -46,6 +46,8 @@ pub struct AccountChange {
     pub(in crate::client) account: AccountId,
     /// The new state, or `None` for an opening.
     pub(in crate::client) state: Option<AccountState>,
+    pub(in crate::client) successor: Option<AccountId>,
+    pub(in crate::client) site: Option<NodeId>,
     pub(in crate::client) texts: Result<Details, DetailsError>,
 }
 
@@ -185,12 +187,34 @@ impl Order<ManyLegs> {
 impl Order<AccountChange> {
     /// Returns the opening of an empty account, at the home in its name. Other nodes can use it once it is settled.
     pub fn open(account: AccountId) -> Self {
-        Self::of(AccountChange { id: None, account, state: None, texts: Ok(Details::default()) })
+        Self::of(AccountChange {
+            id: None,
+            account,
+            state: None,
+            successor: None,
+            site: None,
+            texts: Ok(Details::default()),
+        })
     }
 
     /// Returns an order that freezes, closes or reopens an account, like [`set_state`](crate::client::Client::set_state).
     pub fn set_state(account: AccountId, state: AccountState) -> Self {
         Self::of(AccountChange { state: Some(state), ..Self::open(account).legs })
+    }
+
+    /// Returns an order that freezes `old`, pays its debts, and moves the rest of its money to `new`, which must be open.
+    /// Money and debts that reach `old` later follow, until it is reopened. Its payments can be refunded to `new`.
+    ///
+    /// Any site can decide the order. With [`Order::settled`], the sites that respond have moved their money, and the
+    /// receipt has the `balance` of `new`, the sites that were `not_heard`, and the money that is `out_of_reach` there.
+    pub fn replace(old: AccountId, new: AccountId) -> Self {
+        Self::of(AccountChange { successor: Some(new), ..Self::set_state(old, AccountState::Frozen).legs })
+    }
+
+    /// Sends a change of state or a replacement to this site only, which may be cut off. An opening goes to its home.
+    pub fn at(mut self, site: NodeId) -> Self {
+        self.legs.site = Some(site);
+        self
     }
 
     /// Names the order. An account uses a reference once, so a retry gets the first answer, and changes nothing.

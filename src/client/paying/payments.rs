@@ -88,7 +88,12 @@ impl Client {
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
         let Opening { id, account, wait } = opening;
-        self.send_account_request(AccountRequest { id, account, state: None, reference }, wait, deadline).await
+        self.send_account_request(
+            AccountRequest { id, account, state: None, reference, successor: None },
+            wait,
+            deadline,
+        )
+        .await
     }
 
     /// Sends an opening or a change of state to the site of its account.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::leg::CheckedLeg;
 use crate::client::error::Outcome;
-use crate::ledger::{AccountState, Cause, PayerBalance, PaymentPart};
+use crate::ledger::{AccountState, Cause, LeftBehind, Obstacle, PayerBalance, PaymentPart};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
 /// The result of a payment or of a cancellation.
@@ -24,7 +24,7 @@ pub struct Receipt {
     /// The sum that an approved leg has paid or held.
     pub amount: Option<Amount>,
     /// The money that the payers of a single payment have left. `None` in a batch or a group, and if the client may not
-    /// read the payers.
+    /// read the payers. After a [replacement](crate::client::Order::replace), the money of the new account.
     pub balance: Option<PayerBalance>,
     /// The sum of the refunds of a payment that was approved before, as far as its site knows them.
     pub refunded: Option<Amount>,
@@ -38,10 +38,11 @@ pub struct Receipt {
     /// that of the payers, and that of an account to fill. After a retry, the money at the sites that are down now.
     pub out_of_reach: BTreeMap<NodeId, Amount>,
     /// Sites that did not respond, and may have approved the payment. Then the outcome is unknown. For an approved
-    /// change of an account's state: the sites that it may not have reached.
+    /// pay-out or change of an account's state: the sites that it may not have reached.
     pub not_heard: BTreeSet<NodeId>,
-    /// The settled money that the sites in `not_heard` have of an account that was frozen. They can pay it until they
-    /// know of the freeze. `None` if the client may not read the account.
+    /// The settled money that the sites in `not_heard` have of an account that was frozen, and the limits of their advances,
+    /// as far as these are known. They can pay it until they know of the freeze. `None` if the client may not read the
+    /// account.
     pub can_still_pay: Option<Amount>,
     /// The earliest time that a new id needs, in milliseconds since 1970. Only set if the id was expired, and an id
     /// with the present time would be expired too.
@@ -53,6 +54,10 @@ pub struct Receipt {
     pub until_ms: Option<u64>,
     /// The present state of the account, if a change of state was repeated and the client may read the account.
     pub state: Option<AccountState>,
+    /// The holds and debts of an account that was emptied or replaced, if it has any.
+    pub left_behind: Option<LeftBehind>,
+    /// Explains the refusal by a site that lacks a line, such as why it made no advance.
+    pub obstacle: Option<Obstacle>,
     /// False if the earlier request with the same reference is no payment.
     pub(crate) is_payment: bool,
 }
@@ -84,6 +89,8 @@ impl Receipt {
             site_clock_ms,
             until_ms: None,
             state: None,
+            left_behind: None,
+            obstacle: None,
             is_payment: true,
         }
     }

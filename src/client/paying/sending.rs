@@ -22,8 +22,9 @@ use super::order::{AccountChange, ManyLegs, Order};
 use super::payments::interrupted;
 use super::transfers::LegRequest;
 use crate::client::{Client, ClientError, ClockLead, Receipt, moment_after};
+use crate::ledger::exclusions::REPLACED_HOLD_AMONG_LEGS;
 use crate::ledger::extras::TOGETHER_MAX;
-use crate::ledger::{Action, Details, Opening, Wait};
+use crate::ledger::{Action, Details, Opening, SiteError, Wait};
 use crate::types::{NodeId, TransferId};
 
 /// Maximum number of ids for one request. The clocks are known by then.
@@ -105,16 +106,16 @@ impl Legs for AccountChange {
     type Receipts = Receipt;
 
     async fn send(order: &Order<Self>, client: &Client) -> Result<Receipt, OrderError> {
-        let (Self { id: given, account, state, .. }, wait) = (order.legs.clone(), order.wait);
+        let (Self { id: given, account, state, successor, site, .. }, wait) = (order.legs.clone(), order.wait);
         let (texts, delivery) = (order.legs.texts.clone()?, Delivery::new(wait, order.deadline));
         let (reference, mut id) = (texts.reference.as_deref(), given.unwrap_or_else(|| client.new_id_for(account)));
+        let named = (account, site.map(|site| account.at(site)).transpose().map_err(SiteError::from)?);
         let mut ids_left = if given.is_some() { 1 } else { IDS_MAX };
         loop {
-            let result = match state {
-                Some(state) => {
-                    client.set_state_of((id, reference), (account, None), state, wait, delivery.left()).await
-                }
-                None => client.open_account(Opening { id, account, wait }, reference, delivery.left()).await,
+            let result = match (state, successor) {
+                (_, Some(new)) => client.replace_account((id, reference), named, new, wait, delivery.left()).await,
+                (Some(state), _) => client.set_state_of((id, reference), named, state, wait, delivery.left()).await,
+                (None, _) => client.open_account(Opening { id, account, wait }, reference, delivery.left()).await,
             };
             ids_left -= 1;
             if ids_left == 0 || !is_time_rejected(&result, delivery.left()) {
@@ -204,9 +205,7 @@ impl Client {
     ) -> Vec<Result<CheckedLeg, OrderError>> {
         let is_group_alone = together && legs.iter().any(|leg| leg.manner.is_alone);
         let check = |leg: &OneLeg| match leg {
-            OneLeg { instead_of: Some(_), .. } => {
-                Err(OrderError::Excluded("a hold that replaces another one is a group of its own".to_owned()))
-            }
+            OneLeg { instead_of: Some(_), .. } => Err(OrderError::Excluded(REPLACED_HOLD_AMONG_LEGS.to_string())),
             OneLeg { manner, site, from, .. } if is_group_alone && !manner.is_alone => {
                 let (manner, site) = (manner.alone(), site.or(Some(from.first().home())));
                 OneLeg { manner, site, ..leg.clone() }.check(|payer| self.new_id_for(payer))

@@ -4,7 +4,7 @@
 //! freeze its own part, and the account is frozen while any part is (L9). So one site is enough to freeze an account,
 //! and all are asked to reopen it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
 use crate::client::sites::survey::Ability;
 use crate::client::{Client, ClientError, NodeError, Outcome, Payer, Receipt, millis, moment_after};
 use crate::ledger::{AccountState, Action, Approval, Cause, Wait};
-use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId, sum};
 use crate::wire::client::{Balance, CallBody, ReadLevel, ReplyBody, State};
 
 /// Time limit for a question to one site, after which the client goes on without it.
@@ -25,17 +25,18 @@ const SITE_WITHIN: Duration = Duration::from_secs(2);
 
 /// A change of an account's state.
 #[derive(Clone, Copy)]
-struct StateChange<'a> {
-    id: TransferId,
-    reference: Option<&'a str>,
-    state: AccountState,
-    wait: Wait,
-    until: Instant,
+pub(super) struct StateChange<'a> {
+    pub(super) id: TransferId,
+    pub(super) reference: Option<&'a str>,
+    pub(super) state: AccountState,
+    pub(super) successor: Option<AccountId>,
+    pub(super) wait: Wait,
+    pub(super) until: Instant,
 }
 
 impl StateChange<'_> {
-    fn new(id: TransferId, state: AccountState, wait: Wait, deadline: Duration) -> Self {
-        Self { id, reference: None, state, wait, until: moment_after(Instant::now(), deadline) }
+    pub(super) fn new(id: TransferId, state: AccountState, wait: Wait, deadline: Duration) -> Self {
+        Self { id, reference: None, state, successor: None, wait, until: moment_after(Instant::now(), deadline) }
     }
 
     fn time_left(self) -> Duration {
@@ -101,6 +102,15 @@ impl Client {
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
         let change = StateChange { reference, ..StateChange::new(id, state, wait, deadline) };
+        self.change_state((account, part), change).await
+    }
+
+    pub(super) async fn change_state(
+        &self,
+        (account, part): (AccountId, Option<AccountId>),
+        change: StateChange<'_>,
+    ) -> Result<Receipt, ClientError> {
+        let StateChange { id, state, .. } = change;
         // A first reopening reports a freeze that remains in its cause.
         let may_repeat_id = self.sent_id(id).is_some() && !state.is_open();
         let mut receipt = match (part, state) {
@@ -138,14 +148,14 @@ impl Client {
             AccountState::Open => {
                 receipt.cause = self.remaining_freeze(part.whole(), approval.origin).await.or(receipt.cause);
             }
-            AccountState::Closed => {}
+            AccountState::Closed => receipt.not_heard = self.unaware_sites(part.whole(), approval, change.wait).await,
         }
         receipt
     }
 
     async fn send_state(&self, part: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
-        let StateChange { id, reference, state, wait, .. } = change;
-        let request = AccountRequest { id, account: part, state: Some(state), reference };
+        let StateChange { id, reference, state, successor, wait, .. } = change;
+        let request = AccountRequest { id, account: part, state: Some(state), reference, successor };
         let receipt = self.send_account_request(request, wait, change.time_left()).await?;
         // Another site has reopened its part under the reference. This one may have missed that request, or have frozen
         // the account since. Its memory of the first id tells which (K1).
@@ -247,20 +257,33 @@ impl Client {
         self.ask_each(sites.into_iter(), until, check, |_, ()| Ok(MoreAnswers::Needed)).await.into_keys().collect()
     }
 
-    /// Returns the settled money of an account at these sites, as `node` knows it. `None` if there are no sites, or if
-    /// the client may not read the account.
+    /// Returns the settled money of an account at these sites, as `node` knows it, and what they may advance to it. `None` if
+    /// there are no sites, or if the client may not read the account.
     async fn money_at(&self, sites: &BTreeSet<NodeId>, account: AccountId, node: NodeId) -> Option<Amount> {
-        let mut sum = (!sites.is_empty()).then_some(Amount::ZERO)?;
+        let mut money = (!sites.is_empty()).then_some(Amount::ZERO)?;
         for part in self.parts_of(Payer::Account(account)) {
             if sites.contains(&self.directory.serving_node(part.home())) {
                 match self.settled_at(node, part, Instant::now() + SITE_WITHIN).await {
-                    Ok(balance) => sum = sum.checked_add(balance.settled)?,
+                    Ok(balance) => money = money.checked_add(balance.settled)?,
                     Err(error) if error.code() == "unknown_account" || is_impossible_part(part, &error) => {}
                     Err(_) => return None,
                 }
             }
         }
-        Some(sum)
+        Some(sum([money, self.advances_at(sites, account, node).await]))
+    }
+
+    /// Returns the most that these sites advance to an account (A9). A shop may know no other shop, so a voter is asked, too.
+    async fn advances_at(&self, sites: &BTreeSet<NodeId>, account: AccountId, node: NodeId) -> Amount {
+        let voter = self.directory.voters().into_iter().find(|voter| *voter != node && !sites.contains(voter));
+        let mut limits = BTreeMap::new();
+        for node in [node].into_iter().chain(voter) {
+            let answer = self.try_once(node, Instant::now() + SITE_WITHIN, CallBody::Lenders { account }).await;
+            if let Ok(ReplyBody::Lenders(lenders)) = answer {
+                limits.extend(lenders.into_iter().filter(|(site, _)| sites.contains(site)));
+            }
+        }
+        sum(limits.into_values())
     }
 
     /// Returns the cause for which an account still cannot pay at `node`, which has just reopened its part.

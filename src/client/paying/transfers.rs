@@ -315,7 +315,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     /// Processes one answer. Returns an error with the reason if the answer is not a decision.
     fn decide(&mut self, index: usize, home_answer: HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
         let HomeAnswer { answer, cause, paid, split } = home_answer;
-        let Split { parts, out_of_reach, balance, refunded, used_by: payer } =
+        let Split { parts, out_of_reach, balance, refunded, used_by: payer, left_behind, not_heard, obstacle } =
             split.map(|split| *split).unwrap_or_default();
         let id = self.orders[index].id();
         // An heir may not know yet that it has taken over the accounts, and then it decides nothing (R18). If the home
@@ -371,7 +371,18 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         let result = result.map(|outcome| match self.unsettled.remove(&index) {
             // The first answer has the amounts.
             Some(first) => Receipt { outcome, ..first },
-            None => Receipt { payer, paid, parts, out_of_reach, balance, refunded, ..Receipt::new(outcome, cause) },
+            None => Receipt {
+                payer,
+                paid,
+                parts,
+                out_of_reach,
+                balance,
+                refunded,
+                left_behind,
+                not_heard,
+                obstacle,
+                ..Receipt::new(outcome, cause)
+            },
         });
         match result {
             Ok(receipt @ Receipt { outcome: Outcome::Approved(Approval { height: None, .. }), .. }) if awaits_block => {

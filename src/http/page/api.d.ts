@@ -40,6 +40,7 @@ interface Reason {
     message?: string;
     spendable_text?: string;
     total_text?: string;
+    obstacle?: string;
     not_heard?: string[];
 }
 
@@ -54,6 +55,9 @@ interface Outcome {
     not_heard?: string[];
     out_of_reach_text?: string;
     out_of_reach_at?: string[];
+    balance_text?: string;
+    held_text?: string;
+    owed_text?: string;
 }
 
 interface ListedAccount { account: string; state: string; total_text: string; held_text: string; owed_text: string }

@@ -120,11 +120,15 @@ export const topUpForm = (card, { site }) => taskForm('Load the card', [moneyFie
     async (values, step) => `${await load(card, values, site, step)} is loaded.`);
 
 /**
- * Returns a sentence about the money that stays on a card because its site did not answer.
- * @type {(outcome: Outcome, card: string) => string}
+ * Returns sentences about the money that stays on a card. `later` says how the money of silent sites is fetched.
+ * @type {(outcome: Outcome, card: string, later?: string) => string}
  */
-const leftBehind = ({ out_of_reach_text: left, out_of_reach_at: sites = [] }, card) => (left
-    ? ` ${sum(left, card)} stays on ${card}, because ${list(sites)} did not answer. Repeat this later for the rest.` : '');
+const leftBehind = ({ out_of_reach_text: left, out_of_reach_at: sites = [], not_heard: silent = [], held_text: held, owed_text: owed }, card, later = 'Repeat this later for the rest.') => [
+    owed && ` ${sum(owed, card)} is owed for advances, which are paid first.`,
+    held && ` ${sum(held, card)} is held.`,
+    left ? ` ${sum(left, card)} stays on ${card}, because ${list(sites)} did not answer. ${later}`
+        : silent.length > 0 && ` ${list(silent)} did not answer, and may have more. ${later}`,
+].filter(Boolean).join('');
 
 /** @type {(card: string, visit: Visit) => HTMLElement} */
 export function payOutForm(card, { site }) {
@@ -144,7 +148,7 @@ export function payOutForm(card, { site }) {
 
 /** @type {(card: string, visit: Visit) => HTMLElement} */
 export const replaceForm = (card, { site }) => el('div', {},
-    el('p', { class: 'hint' }, 'This freezes the card, opens a new one, and moves the money there. The lost card stays frozen.'),
+    el('p', { class: 'hint' }, 'This freezes the card, opens a new one, and moves the money there after its debts. Later top-ups and refunds follow.'),
     taskForm('Freeze and replace', [field('Number or name of the new card', 'card', { required: true })], async ({ card: name }, step) => {
         const to = newAccount(name, site);
         await step(`/v1/accounts/${encodeURIComponent(card)}/state?wait=local&within_ms=4000`, { state: 'frozen' });
@@ -152,7 +156,7 @@ export const replaceForm = (card, { site }) => el('div', {},
             // A typing error must not give the money to another customer.
             if (error.code !== 'account_exists' || !confirm(`${to} exists already. Move the money into it all the same?`)) after(`${card} is frozen.`)(error);
         });
-        const moved = await step(PAY, { from: card, to, all: true, at: site, alone: true, note: 'replaces a lost card' })
+        const moved = await step(`/v1/accounts/${encodeURIComponent(card)}/replace?within_ms=4000`, { to, at: site })
             .catch(after(`${card} is frozen, and ${to} is open.`));
-        return [accountLink(to), ` replaces this card, and got ${sum(moved.amount_text, card)}.${leftBehind(moved, card)}`];
+        return [accountLink(to), ` replaces this card${moved.balance_text ? `, and has ${sum(moved.balance_text, card)}` : ''}.${leftBehind(moved, card, 'The rest follows by itself.')}`];
     }));

@@ -3,15 +3,23 @@
 
 import { list, sum } from './dom.js';
 
+/** @type {Record<string, string>} */
+const NO_ADVANCE = {
+    advance_right: ' This till lacks the right to advances.',
+    advance_limit: ' The card would owe more than the limit.',
+    float_empty: ' The float has too little money.',
+    float_unusable: ' The float cannot be used.',
+};
+
 /**
  * Returns the reason why a payment is refused. Money is named as the cause only if there was too little.
  * @param {{ from: string, amount?: string, at?: string }} payment
  * @param {Reason} reason
  */
-export function refusal({ from, amount = '0', at }, { code, message = '', spendable_text: here, total_text: total, not_heard: silent = [] } = {}) {
+export function refusal({ from, amount = '0', at }, { code, message = '', obstacle = '', spendable_text: here, total_text: total, not_heard: silent = [] } = {}) {
     const who = at ? `site ${at}` : 'its home';
     if (code === 'cut_off') {
-        const rest = BigInt(total ?? 0) < BigInt(amount) ? 'Newer top-ups are unknown here.' : `Only ${sum(here, from)} of that is here, and the rest cannot be advanced.`;
+        const rest = BigInt(total ?? 0) < BigInt(amount) ? 'Newer top-ups are unknown here.' : `Only ${sum(here, from)} of that is here, and the rest cannot be advanced.${NO_ADVANCE[obstacle] ?? ''}`;
         return `Not paid: ${who} cannot reach ${list(silent) || 'the other sites'}. The account had ${sum(total, from)} at all sites when it was last heard of. ${rest}`;
     }
     if (code === 'insufficient_funds' && !silent.length) return `Not paid. ${from} can spend only ${sum(here, from)}.`;

@@ -5,10 +5,10 @@
 
 use std::borrow::Cow;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Details, canonical};
-use crate::types::{Amount, Hasher};
+use crate::types::{AccountId, Amount, Hasher};
 
 /// The kind of request that a reference names. Each kind has references of its own.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -55,25 +55,53 @@ pub struct OrderKey(
     pub u64,
 );
 
-/// The stored form of the details that need format level 6.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::ledger) struct StoredKeys(
-    pub(in crate::ledger) ReferenceKind,
-    #[serde(default, skip_serializing_if = "Option::is_none")] pub(in crate::ledger) Option<OrderKey>,
+/// The stored form of the details that need format level 6. Missing ones at the end are omitted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+pub(super) struct StoredKeys(
+    pub(super) ReferenceKind,
+    #[serde(default)] pub(super) Option<OrderKey>,
+    #[serde(default)] pub(super) Option<RelatedAccount>,
 );
 
-impl StoredKeys {
-    pub(super) const BYTES_MAX: usize = 32;
+/// The stored form of [`Details::successor`] and [`Details::paid_to`]. No entry has both.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum RelatedAccount {
+    Successor(Box<AccountId>),
+    PaidTo(Box<AccountId>),
+}
 
-    pub(in crate::ledger) fn of(details: &Details) -> Option<Self> {
-        Some(Self(details.reference_kind, details.order_key)).filter(|keys| *keys != Self::default())
+impl Serialize for StoredKeys {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self(kind, None, None) => (kind,).serialize(serializer),
+            Self(kind, order_key, None) => (kind, order_key).serialize(serializer),
+            Self(kind, order_key, related) => (kind, order_key, related).serialize(serializer),
+        }
+    }
+}
+
+impl StoredKeys {
+    pub(super) fn of(details: &Details) -> Option<Self> {
+        let successor = details.successor.clone().map(RelatedAccount::Successor);
+        let related = successor.or_else(|| details.paid_to.clone().map(RelatedAccount::PaidTo));
+        Some(Self(details.reference_kind, details.order_key, related)).filter(|keys| *keys != Self::default())
     }
 
-    pub(in crate::ledger) fn hash_into(self, hasher: &mut Hasher) {
-        let Self(kind, order_key) = self;
-        hasher.text(kind.name()).number(order_key.is_some().into());
+    pub(super) fn bytes_bound(&self) -> usize {
+        if self.2.is_some() { 128 } else { 32 }
+    }
+
+    pub(super) fn hash_into(self, hasher: &mut Hasher) {
+        let Self(kind, order_key, related) = self;
+        hasher.text(kind.name()).number(u64::from(order_key.is_some()) + 2 * u64::from(related.is_some()));
         if let Some(OrderKey(key, legs)) = order_key {
             hasher.number(key).number(legs);
+        }
+        match related {
+            Some(RelatedAccount::Successor(account)) => account.hash_into(hasher.text("successor")),
+            Some(RelatedAccount::PaidTo(account)) => account.hash_into(hasher.text("paid_to")),
+            None => {}
         }
     }
 }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::paying::bill::{Bill, Division};
 use super::{Home, Step};
 use crate::ledger::past::Described;
-use crate::ledger::{DebtMark, DebtsPage, Details, Float, LEVEL_FIFTH};
+use crate::ledger::{DebtMark, DebtsPage, Details, Float, LEVEL_FIFTH, Leg, Obstacle};
 use crate::types::{AccountId, Amount, SumError, TransferId, sum};
 use repay::Repayments;
 
@@ -74,14 +74,8 @@ impl Home {
     /// Returns `None` if the order gets no advance, needs none, or lacks money even then.
     pub(super) fn find_advances(&self, bills: &[Bill<'_>]) -> Option<(Division, Vec<Advance>)> {
         let [bill @ Bill { leg, parts, .. }] = bills else { return None };
-        let Described { request, details, .. } = &leg.payment;
-        let is_sale = leg.price.is_fixed() && details.refund_of.is_none() && !details.has_terms();
-        let setting = self.float_of(request.from).filter(|_| is_sale && leg.allowance.may_borrow)?;
-        let (float, limit) = (setting.account(), self.check_float(setting).ok()?);
-        let wholes = || parts.iter().map(|part| self.bank.whole_of(part.request.from));
-        if wholes().any(|whole| whole == float || whole == self.bank.whole_of(request.to)) {
-            return None;
-        }
+        let (float, limit) = self.lender_for(leg, parts.iter().map(|part| part.request.from)).ok()?;
+        let request = &leg.payment.request;
         let here = |payer| self.spendable(payer).unwrap_or_default();
         let mut in_float = self.spendable(float)?;
         let division = self.divide(std::slice::from_ref(bill), |payer| {
@@ -96,6 +90,38 @@ impl Home {
         });
         let advances: Vec<_> = borrowed.collect();
         (division.short.is_none() && !advances.is_empty()).then_some((division, advances))
+    }
+
+    /// Returns the float that may advance money to these payers of a leg, and its limit.
+    fn lender_for(&self, leg: &Leg, payers: impl Iterator<Item = AccountId>) -> Result<(AccountId, Amount), Obstacle> {
+        let Described { request, details, .. } = &leg.payment;
+        let setting = self.float_of(request.from).ok_or(Obstacle::NoFloat)?;
+        let (float, mut wholes) = (setting.account(), payers.map(|payer| self.bank.whole_of(payer)));
+        let is_sale = leg.price.is_fixed() && details.refund_of.is_none() && !details.has_terms();
+        if !is_sale || wholes.any(|whole| whole == float || whole == self.bank.whole_of(request.to)) {
+            return Err(Obstacle::NotASale);
+        }
+        if !leg.allowance.may_borrow {
+            return Err(Obstacle::AdvanceRight);
+        }
+        Ok((float, self.check_float(setting).map_err(|_| Obstacle::FloatUnusable)?))
+    }
+
+    /// Returns why a leg gets no advance, unless its payers have too little even with their `total` at all sites (A8).
+    pub(super) fn obstacle_to_advance(&self, leg: &Leg, is_in_group: bool, total: Amount) -> Option<Obstacle> {
+        let least = if leg.may_pay_less() { Amount::new(1) } else { leg.payment.request.amount };
+        let payers = || leg.payers().map(|part| part.request.from).filter(|payer| self.state_of(*payer).is_open());
+        let (float, limit) = match self.lender_for(leg, payers()) {
+            _ if total < least => return None,
+            Ok(_) if is_in_group => return Some(Obstacle::NotASale),
+            Ok(lender) => lender,
+            Err(obstacle) => return Some(obstacle),
+        };
+        let missing = least.checked_sub(sum(payers().filter_map(|payer| self.spendable(payer))))?;
+        if sum(payers().map(|payer| self.credit_of(payer, float, limit))) < missing {
+            return Some(Obstacle::AdvanceLimit);
+        }
+        (self.spendable(float) < Some(missing)).then_some(Obstacle::FloatEmpty)
     }
 
     /// Returns how much a payer may borrow: what it has at other sites by this site's chain, within the limit.

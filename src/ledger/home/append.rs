@@ -34,6 +34,9 @@ impl Home {
         self.append_metadata(step, seq, operation, details);
         step.appended.push(*operation);
         step.settle |= self.limits.settle_at_entries.is_some_and(|limit| self.book.len() >= limit);
+        if self.holds.open().has_successors() && !self.are_plain(accounts) {
+            operation.action.accounts().into_iter().for_each(|account| self.note_if_replaced(*account));
+        }
         if !self.own_debts().is_empty() {
             self.repay_after(step, operation, details);
         }

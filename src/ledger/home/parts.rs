@@ -89,7 +89,7 @@ impl Home {
     }
 
     /// Returns what an account can spend, as far as this home knows.
-    fn part_spendable(&self, (account, at): (AccountId, Place)) -> Amount {
+    pub(super) fn part_spendable(&self, (account, at): (AccountId, Place)) -> Amount {
         if self.is_home_of(account) {
             return self.book.spendable(at);
         }
@@ -232,6 +232,7 @@ impl Home {
         if self.is_ready() && !self.is_paused() {
             self.repay_debts(&mut step);
             for lack in lacks.iter().take(LACKS_MAX) {
+                self.open_for_payer(&mut step, lack);
                 if self.bank.balance(lack.to).is_some() {
                     self.decide_lack(&mut step, by, *lack);
                 } else if self.sites.early_lacks.len() < LACKS_MAX {
@@ -340,7 +341,7 @@ pub(super) struct FundsRequests(BTreeMap<NodeId, BTreeMap<(AccountId, AccountId)
 
 impl FundsRequests {
     /// Adds a request for money. It replaces an earlier one for the same accounts.
-    fn insert(&mut self, home: NodeId, lack: Lack) {
+    pub(super) fn insert(&mut self, home: NodeId, lack: Lack) {
         self.0.entry(home).or_default().insert((lack.to, lack.from), lack);
     }
 

@@ -10,12 +10,14 @@
 //!
 //! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement.
 
-mod attempt;
+pub(super) mod attempt;
 pub(super) mod bill;
 mod cancel;
 pub(super) mod conclude;
 mod due;
 pub(super) mod earlier;
+mod obstacles;
+mod pay_out;
 pub(super) mod pending;
 pub(super) mod rules;
 pub(super) mod tracing;

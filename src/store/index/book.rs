@@ -14,7 +14,7 @@ use super::names::SortedAccounts;
 use super::references::{PaidTwice, SearchKey};
 use super::replacements::Replacements;
 use super::row::{
-    ROW_BYTES, Row, SPAN, Span, TransferSide, account_rows, decode_details, details_rows, encode_transfer,
+    ROW_BYTES, Row, SPAN, SaleAccounts, Span, TransferSide, account_rows, decode_details, details_rows, encode_transfer,
 };
 use super::rows::{Rows, RowsChecksum};
 use super::snapshot::{self, LastSnapshot};
@@ -403,7 +403,8 @@ impl ChainIndex {
         self.zones.add(position, time_ms);
         self.keys.add(SearchKey::Payment(credit.account, id).hash(), position);
         if let Some(details) = details {
-            for row in details_rows(details, seq) {
+            let [payer, payee] = [&details.replaces, &details.paid_to].map(|one| self.accounts.number(**one.as_ref()?));
+            for row in details_rows(details, seq, SaleAccounts { payer, payee }) {
                 self.push(&row);
             }
             if details.replaces.is_some() && details.refund_of.is_none() {

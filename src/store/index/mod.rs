@@ -31,6 +31,7 @@ mod references;
 mod replacements;
 mod row;
 mod rows;
+mod sales;
 mod side_files;
 mod snapshot;
 #[cfg(test)]
@@ -45,5 +46,7 @@ mod zones;
 pub(crate) use filter::{PaymentCandidate, PaymentFilter};
 pub(crate) use names::{ReadAccess, SortedNames};
 pub(crate) use new_references::ReferenceFilter;
+pub(crate) use replacements::Replacements;
+pub(crate) use sales::{PossiblePayer, SaleQuery};
 pub(crate) use sums::Scan;
 pub(crate) use thread::{IndexThread, PastQuery, Question, Reached, Statement};

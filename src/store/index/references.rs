@@ -18,9 +18,6 @@ use crate::ledger::{Details, Paid, Used};
 use crate::types::{AccountId, Amount, Height, TransferId, sum};
 use crate::wire::client::Referred;
 
-/// Number of replaced accounts in which the payment of a refund is searched.
-const REPLACED_SEARCHED_MAX: usize = 16;
-
 /// A key by which payments are found.
 #[derive(Clone, Copy)]
 pub(super) enum SearchKey<'a> {
@@ -30,7 +27,7 @@ pub(super) enum SearchKey<'a> {
     Reference(&'a str),
     /// The number of a payee, and the id of its payment.
     Payment(u32, TransferId),
-    /// The number of a refunding account, and the id of the payment.
+    /// Like `Payment`, for the refunds of that payment.
     Refund(u32, TransferId),
     /// The hash in a row of `keys`.
     Row(u128),
@@ -94,8 +91,10 @@ impl ChainIndex {
             self.keys.add(SearchKey::Reference(&reference).hash(), position);
         }
         let Some(payment) = details.refund_of else { return Ok(()) };
-        self.keys.add(SearchKey::Refund(debit, payment).hash(), position);
-        if let Some(refund) = self.detailed_payment(position)?.filter(|refund| refund.continues_refund) {
+        let refund = self.detailed_payment(position)?;
+        let payee = refund.as_ref().and_then(|refund| refund.row.sale.payee).unwrap_or(debit);
+        self.keys.add(SearchKey::Refund(payee, payment).hash(), position);
+        if let Some(refund) = refund.filter(|refund| refund.continues_refund) {
             self.keys.add(SearchKey::Payment(refund.sides[1].account, refund.id).hash(), position);
             if let Some(reference) = refund.details.reference_key() {
                 self.keys.add(SearchKey::Reference(&reference).hash(), position);
@@ -201,18 +200,20 @@ impl ChainIndex {
         // The refund may go to another of the payer's accounts (the main account or a remote part) than the one that
         // paid.
         let payers: Vec<_> = self.parts_of(payer).into_iter().filter_map(|part| self.accounts.number(part)).collect();
+        let mut all = Vec::new();
         self.follow(SearchKey::Refund(account, payment), |entry| {
-            let [from, to] = entry.sides.map(|side| side.account);
-            let has_replaced = |(new, _)| self.replacements.replaced_by(new).contains(&payer.whole());
-            let is_for_payer = || match entry.row.replaces {
-                true => self.accounts.nth(to as usize).is_some_and(has_replaced),
-                false => payers.contains(&to),
-            };
-            if from == account && entry.details.refund_of == Some(payment) && is_for_payer() {
-                refunds.push(entry);
-            }
+            let payee = entry.row.sale.payee.unwrap_or(entry.sides[0].account);
+            all.extend((payee == account && entry.details.refund_of == Some(payment)).then_some(entry));
             true
         })?;
+        for entry in all {
+            let to = entry.sides[1].account;
+            let refunded = match entry.row.sale.payer {
+                None if entry.row.replaces => self.first_replaced_payer(to, (account, payment))?,
+                named => named,
+            };
+            refunds.extend(payers.contains(&refunded.unwrap_or(to)).then_some(entry));
+        }
         Ok(refunds)
     }
 
@@ -222,7 +223,10 @@ impl ChainIndex {
     /// paid.
     pub(super) fn refunded_of(&self, RepeatedEntry { id, part, recent_refunds }: &RepeatedEntry) -> io::Result<Amount> {
         let settled = self.accounts.number(part.to).map(|payee| self.refunds(payee, (part.from, *id))).transpose()?;
-        let settled = settled.into_iter().flatten().filter(|refund| !recent_refunds.contains_key(&refund.row.seq));
+        let settled = settled
+            .into_iter()
+            .flatten()
+            .filter(|refund| refund.row.sale.payee.is_some() || !recent_refunds.contains_key(&refund.row.seq));
         let refunded = sum(settled.map(|refund| refund.amount).chain(recent_refunds.values().copied()));
         if refunded == Amount::ZERO || self.parts_of(part.from).len() < 2 {
             return Ok(refunded);
@@ -238,8 +242,7 @@ impl ChainIndex {
         Ok(sum(sums.collect::<io::Result<Vec<_>>>()?))
     }
 
-    /// Returns the payments that an account got from `payer` under one id, and the sum of its refunds. If there are
-    /// none, returns those of an account that `payer` has replaced.
+    /// Returns the payments that an account got from `payer` under one id, and the sum of its refunds.
     ///
     /// There is more than one payment if several sites (nodes with a remote part of the payer) approved the same id.
     pub(super) fn find_payment(
@@ -249,15 +252,12 @@ impl ChainIndex {
         refund: TransferId,
     ) -> io::Result<Option<Paid>> {
         let Some(number) = self.accounts.number(account) else { return Ok(None) };
-        let replaced = self.replacements.replaced_by(payer).into_iter().take(REPLACED_SEARCHED_MAX);
-        for by in std::iter::once(payer).chain(replaced) {
-            let amount = self.amount_paid(by, account, payment)?;
-            if amount > Amount::ZERO {
-                let (refunded, by_this) = self.refunded(number, (by, payment), refund)?;
-                return Ok(Some(Paid { by, amount, refunded, by_this }));
-            }
+        let amount = self.amount_paid(payer, account, payment)?;
+        if amount == Amount::ZERO {
+            return Ok(None);
         }
-        Ok(None)
+        let (refunded, by_this) = self.refunded(number, (payer, payment), refund)?;
+        Ok(Some(Paid { by: payer, amount, refunded, by_this }))
     }
 
     /// Returns the payments of all accounts with a reference, the newest first.

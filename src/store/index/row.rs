@@ -117,9 +117,18 @@ pub(super) struct DetailsRow {
     pub(super) debt: Option<DebtMark>,
     /// True if the payee takes the place of a frozen account (L18).
     pub(super) replaces: bool,
+    pub(super) sale: SaleAccounts,
     /// The lengths of reference and note in `text`.
     pub(super) lengths: [u8; 2],
     text: [u8; FIRST_TEXT_BYTES],
+}
+
+/// The numbers of the accounts of a refunded payment, if they are not those of the refund (C5, C6).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct SaleAccounts {
+    /// `None` in all rows of release 0.5.0.
+    pub(super) payer: Option<u32>,
+    pub(super) payee: Option<u32>,
 }
 
 /// Returns the rows of a new account. The last one is its first entry. `opening` is the id and the time of that entry.
@@ -135,7 +144,7 @@ pub(super) fn account_rows(
 }
 
 /// Returns the rows of the details of a transfer.
-pub(super) fn details_rows(details: &Details, seq: Seq) -> impl Iterator<Item = Row> + use<> {
+pub(super) fn details_rows(details: &Details, seq: Seq, sale: SaleAccounts) -> impl Iterator<Item = Row> + use<> {
     let [reference, note] = [&details.reference, &details.note].map(|text| text.as_deref().unwrap_or_default());
     let lengths = [reference, note].map(|text| u8::try_from(text.len()).unwrap_or(u8::MAX));
     let mut all = [0; FIRST_TEXT_BYTES + (DETAILS_ROWS_MAX - 1) * TEXT_BYTES];
@@ -143,7 +152,7 @@ pub(super) fn details_rows(details: &Details, seq: Seq) -> impl Iterator<Item = 
     let length: usize = [reference, note].iter().map(|text| rest.write(text.as_bytes()).unwrap_or_default()).sum();
     let Details { refund_of, debt, .. } = *details;
     let text = std::array::from_fn(|index| all[index]);
-    let head = DetailsRow { seq, refund_of, debt, replaces: details.replaces.is_some(), lengths, text };
+    let head = DetailsRow { seq, refund_of, debt, replaces: details.replaces.is_some(), sale, lengths, text };
     let more = 0..length.saturating_sub(FIRST_TEXT_BYTES).div_ceil(TEXT_BYTES);
     std::iter::once(Row::Details(head))
         .chain(more.map(move |row| Row::Text(all[FIRST_TEXT_BYTES..].as_chunks().0[row])))
@@ -177,7 +186,7 @@ const KEY: u64 = 10;
 const SUMS: u64 = 11;
 const DETAILS: u64 = 12;
 
-/// Unused bytes in a row of details. In [`LINKED_DETAILS`], releases up to 0.5.0 have linked lists of references there.
+/// The room for [`SaleAccounts`]. In [`LINKED_DETAILS`], releases up to 0.5.0 have linked lists of references there.
 /// They cut off a file at the first row of an unknown kind, and so never miss a reference.
 const LINK_BYTES: usize = 15;
 
@@ -231,9 +240,12 @@ impl Row {
                 bytes[..1].copy_from_slice(&SUPPLY.to_le_bytes()[..1]);
                 return bytes;
             }
-            Self::Details(DetailsRow { seq, refund_of, debt, replaces, lengths, text }) => {
+            Self::Details(DetailsRow { seq, refund_of, debt, replaces, sale, lengths, text }) => {
                 to.number::<1>(DETAILS);
-                to.at += LINK_BYTES;
+                for account in [sale.payer, sale.payee] {
+                    to.number::<5>(account.map_or(0, |number| u64::from(number) + 1));
+                }
+                to.at = 1 + LINK_BYTES;
                 to.number::<8>(seq.0);
                 let mark = debt.map_or(0, |mark| if mark == DebtMark::Advance { IS_ADVANCE } else { IS_REPAYMENT });
                 let flags = [(refund_of.is_some(), IS_REFUND), (*replaces, REPLACES)];
@@ -306,8 +318,10 @@ impl Row {
                 let [side, _] = [from.side()?, from.side()?];
                 Self::Supply { id, height, amount, side, time_ms: from.number::<6>() }
             }
-            DETAILS | LINKED_DETAILS => {
-                from.at += LINK_BYTES;
+            kind @ (DETAILS | LINKED_DETAILS) => {
+                let mut account = || u32::try_from(from.number::<5>().checked_sub(1).filter(|_| kind == DETAILS)?).ok();
+                let sale = SaleAccounts { payer: account(), payee: account() };
+                from.at = 1 + LINK_BYTES;
                 let (seq, flags, refunded) = (Seq(from.number::<8>()), from.number::<1>(), from.id());
                 let refund_of = (flags & IS_REFUND != 0).then_some(refunded);
                 let replaces = flags & REPLACES != 0;
@@ -316,7 +330,15 @@ impl Row {
                     IS_REPAYMENT => Some(DebtMark::Repayment),
                     _ => None,
                 };
-                Self::Details(DetailsRow { seq, refund_of, debt, replaces, lengths: from.bytes(), text: from.bytes() })
+                Self::Details(DetailsRow {
+                    seq,
+                    refund_of,
+                    debt,
+                    replaces,
+                    sale,
+                    lengths: from.bytes(),
+                    text: from.bytes(),
+                })
             }
             TEXT => Self::Text(from.bytes()),
             KEY => Self::Key(KeyRow {
@@ -489,7 +511,7 @@ mod tests {
         assert_eq!(Row::decode(&[0; ROW_BYTES], &nodes), None, "what a disk lost is no row");
         for (reference, note) in [("R-1042", ""), ("", "x"), (&"r".repeat(64), &"ü".repeat(70))] {
             let details = Details::new(reference, note, Some(id)).unwrap();
-            let rows = details_rows(&details, Seq(u64::MAX));
+            let rows = details_rows(&details, Seq(u64::MAX), SaleAccounts { payer: Some(0), payee: Some(u32::MAX) });
             let back: Vec<_> = rows.map(|row| Row::decode(&row.encode(&nodes), &nodes).unwrap()).collect();
             assert_eq!(decode_details(&back).unwrap().1, details);
         }

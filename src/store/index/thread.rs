@@ -17,6 +17,7 @@ use super::past::{BalanceScan, PAGE_READS};
 use super::references::PaidTwice;
 use super::rows::check_room_for;
 use super::sums::{Scan, ScanTurn};
+use super::{PossiblePayer, Replacements, SaleQuery};
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::{Block, Details, Genesis, Past};
 use crate::types::text::printable;
@@ -47,6 +48,8 @@ pub(crate) type MayRead = Box<dyn Fn(AccountId) -> bool + Send>;
 pub(crate) enum Question {
     Statement(Statement),
     Past(Vec<PastQuery>, oneshot::Sender<Result<Vec<Past>, Failure>>),
+    /// The possible payers for each refund, given the replacements that no block has yet.
+    Payers(Vec<SaleQuery>, Replacements, oneshot::Sender<Result<Vec<Vec<PossiblePayer>>, Failure>>),
     /// The sum of the refunds of each entry.
     Refunded(Vec<RepeatedEntry>, oneshot::Sender<Result<Vec<Amount>, Failure>>),
     /// Payments with a reference, up to a number of results, of accounts that the client may read.
@@ -174,6 +177,11 @@ impl Worker {
                 Ok(Job::Answer(Question::Statement(statement))) => self.begin_statement(statement),
                 Ok(Job::Answer(Question::Past(queries, reply_to))) => {
                     let result = self.look_up(|index| queries.iter().map(|query| find_past(index, query)).collect());
+                    drop(reply_to.send(result));
+                }
+                Ok(Job::Answer(Question::Payers(queries, unsettled, reply_to))) => {
+                    let result =
+                        self.look_up(|index| queries.iter().map(|one| index.find_payers(one, &unsettled)).collect());
                     drop(reply_to.send(result));
                 }
                 Ok(Job::Answer(Question::Refunded(entries, reply_to))) => {
@@ -330,7 +338,8 @@ fn find_past(index: &ChainIndex, PastQuery { id, from, to, details }: &PastQuery
         (_, Some((key, _))) => index.find_key(*from, &key)?,
         (_, None) => None,
     };
-    let paid = details.refund_of.map(|payment| index.find_payment(*from, (*to, payment), *id)).transpose()?.flatten();
+    let (payer, payee) = (details.refunded_payer(*to), details.refunded_payee(*from));
+    let paid = details.refund_of.map(|payment| index.find_payment(payee, (payer, payment), *id)).transpose()?.flatten();
     Ok(Past { reached: index.height, used, paid })
 }
 
@@ -339,6 +348,7 @@ impl Question {
         match self {
             Self::Statement(statement) => statement.fail(failure.code, failure.message),
             Self::Past(_, reply_to) => drop(reply_to.send(Err(failure))),
+            Self::Payers(.., reply_to) => drop(reply_to.send(Err(failure))),
             Self::Refunded(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Referred(.., reply_to) => drop(reply_to.send(Err(failure))),
             Self::Accounts(.., reply_to) => drop(reply_to.send(Err(failure))),
@@ -352,6 +362,7 @@ impl Question {
         match self {
             Self::Statement(Statement { reply_to, .. }) => reply_to.is_closed(),
             Self::Past(_, reply_to) => reply_to.is_closed(),
+            Self::Payers(.., reply_to) => reply_to.is_closed(),
             Self::Refunded(_, reply_to) => reply_to.is_closed(),
             Self::Referred(.., reply_to) => reply_to.is_closed(),
             Self::Accounts(.., reply_to) => reply_to.is_closed(),
@@ -367,7 +378,7 @@ impl Question {
             Self::Accounts(query, ..) => query.seen,
             // The previous page may have come from a node with more blocks.
             Self::Payments(query, ..) => query.before.map_or(query.seen, |before| before.height.max(query.seen)),
-            Self::Past(..) | Self::Refunded(..) | Self::Referred(..) | Self::Scan(..) => Height(0),
+            Self::Past(..) | Self::Payers(..) | Self::Refunded(..) | Self::Referred(..) | Self::Scan(..) => Height(0),
         }
     }
 }

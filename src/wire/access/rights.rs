@@ -177,6 +177,11 @@ impl Grants {
             Right::Cancel(account) => unless(any_covers(&self.debit, account, ordinary), Denial::Cancel(account)),
             Right::Open(account) => unless(any_covers(&self.may_open(), account, ordinary), Denial::Open(account)),
             Right::Freeze(account) => unless(self.may_freeze_in(ordinary, account), Denial::Freeze(account)),
+            Right::Replace(old, new) => {
+                unless(self.may_freeze_in(ordinary, old), Denial::Freeze(old))?;
+                let may_debit = |account| unless(any_covers(&self.debit, account, ordinary), Denial::Debit(account));
+                may_debit(old).and(may_debit(new))
+            }
             Right::Read(account) => unless(self.may_read_in(ordinary, account), Denial::Read(account)),
             Right::ReadAll => unless(self.may_read_all(), Denial::ReadAll),
             Right::Settle => unless(self.settle, Denial::Settle),

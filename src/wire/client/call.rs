@@ -350,6 +350,9 @@ pub enum CallBody {
         state: Option<AccountState>,
         /// A name of the request, which the account uses once.
         reference: Box<str>,
+        /// With the state frozen: the account that gets all money of this one, now and later.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        successor: Option<AccountId>,
         /// Event to wait for.
         wait: Wait,
         /// Waiting time in milliseconds, as for transfers.
@@ -361,5 +364,10 @@ pub enum CallBody {
         account: AccountId,
         /// A reference with its kind, or the key of an order.
         key: Details,
+    },
+    /// Asks how much the node's peers advance to an account. Answered by [`ReplyBody::Lenders`](super::ReplyBody::Lenders). Version 8.
+    Lenders {
+        /// The account.
+        account: AccountId,
     },
 }

@@ -53,6 +53,8 @@ pub enum ReplyBody {
     /// Answer to [`CallBody::Used`](super::CallBody::Used): the id and the amount of the entry. For the key of an order, the hash of its legs
     /// replaces the amount.
     Used(Option<(TransferId, Amount)>),
+    /// Answer to [`CallBody::Lenders`](super::CallBody::Lenders): each peer with a float, and its limit.
+    Lenders(Vec<(NodeId, Amount)>),
     /// Answer to [`CallBody::Balance`](super::CallBody::Balance).
     Balance(Balance),
     /// Answer to [`CallBody::WholeBalance`](super::CallBody::WholeBalance).

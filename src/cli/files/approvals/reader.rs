@@ -133,7 +133,11 @@ impl ApprovalCells<'_> {
                 Ok(details.held_until(until_ms.try_into().unwrap_or(u64::MAX)))
             }
             ApprovalKind::Release => Ok(details.out_of(self.required(Field::Hold)?)),
-            ApprovalKind::PayOut | ApprovalKind::Open | ApprovalKind::Set(_) | ApprovalKind::Supply => Ok(details),
+            ApprovalKind::PayOut
+            | ApprovalKind::Open
+            | ApprovalKind::Set(_)
+            | ApprovalKind::Replace
+            | ApprovalKind::Supply => Ok(details),
         }
     }
 

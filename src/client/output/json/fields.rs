@@ -74,7 +74,7 @@ impl DetailsJson {
     /// Returns these details together with the terms of a hold.
     pub(super) fn with(&self, terms: &TermsJson) -> Details {
         let Self { reference, note, refund_of } = self.clone();
-        let TermsJson { until_ms, from_hold, debt, replaces, .. } = *terms;
+        let TermsJson { until_ms, from_hold, debt, replaces, successor, paid_to, .. } = *terms;
         Details {
             reference,
             note,
@@ -83,6 +83,8 @@ impl DetailsJson {
             from_hold,
             debt,
             replaces: replaces.map(Box::new),
+            successor: successor.map(Box::new),
+            paid_to: paid_to.map(Box::new),
             ..Details::default()
         }
     }
@@ -113,6 +115,12 @@ pub(crate) struct TermsJson {
     /// The frozen account whose place the payee takes: it is emptied, or one of its payments is refunded.
     #[serde(skip_serializing_if = "Option::is_none")]
     replaces: Option<AccountId>,
+    /// The account that takes the place of the frozen one, and gets its money.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    successor: Option<AccountId>,
+    /// The account that got the refunded payment, if another shop refunds it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    paid_to: Option<AccountId>,
     /// The account whose state changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     account: Option<AccountId>,
@@ -132,7 +140,22 @@ impl TermsJson {
         let together = details.map(|details| details.together).filter(|together| *together > 0);
         let (debt, unit) = (details.and_then(|details| details.debt), UnitJson::further_of(action.account()));
         let replaces = details.and_then(|details| details.replaces.as_deref().copied());
-        Self { hold, hold_text: hold.map(Digits), until_ms, from_hold, together, debt, replaces, account, state, unit }
+        let successor = details.and_then(|details| details.successor.as_deref().copied());
+        let paid_to = details.and_then(|details| details.paid_to.as_deref().copied());
+        Self {
+            hold,
+            hold_text: hold.map(Digits),
+            until_ms,
+            from_hold,
+            together,
+            debt,
+            replaces,
+            successor,
+            paid_to,
+            account,
+            state,
+            unit,
+        }
     }
 
     /// Replaces the amount of a hold by the sum that its payers hold, if that is known.

@@ -207,6 +207,7 @@ impl OutcomeJson {
             },
             Outcome::Refused(reason) => {
                 let reason = ReasonJson::because(reason, receipt.cause.as_ref(), unit).ended_by(receipt.site_clock_ms);
+                let reason = reason.with_obstacle(receipt.obstacle);
                 Self::without_entry(id, OutcomeCode::Refused, reason.accepting_ids_from(receipt.ids_from_ms))
             }
             Outcome::Unknown(_) if !receipt.not_heard.is_empty() => {

@@ -13,10 +13,12 @@ use crate::types::{Amount, NodeId};
 #[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Reach))]
 pub(crate) struct ReachJson {
-    /// Sites that may not know yet that the account is frozen, or that could not be asked to reopen it.
+    /// Sites that may not know yet that the account is frozen or closed, that could not be asked to reopen it, or that a
+    /// pay-out has not reached.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) not_heard: BTreeSet<NodeId>,
-    /// The money that these sites can pay until they know of the freeze. Absent if the caller may not read the account.
+    /// The money that these sites can pay or advance until they know of the freeze. Absent if the caller may not read the
+    /// account.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) can_still_pay: Option<Amount>,
     /// `can_still_pay` as a text.

@@ -7,8 +7,8 @@ use humantime::format_rfc3339_seconds;
 use serde::Serialize;
 
 use super::Digits;
-use crate::client::render::{cause_text, reason_text_in};
-use crate::ledger::{Cause, Reason};
+use crate::client::render::{cause_text, obstacle_text, reason_text_in};
+use crate::ledger::{Cause, Obstacle, Reason};
 use crate::types::{AccountId, Amount, Height, NodeId, Unit};
 
 /// The last second of the year 9999. Later times cannot be formatted.
@@ -51,6 +51,11 @@ pub(crate) struct ReasonJson {
     /// give the next id this time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ids_from_ms: Option<u64>,
+    /// With `cut_off`, why no advance was made: `advance_right`, `advance_limit`, `float_empty`, `float_unusable`,
+    /// `no_float` or `not_a_sale`. With `unknown_account`: `may_be_new` or `payee_site`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "http", schema(value_type = Option<String>))]
+    pub(crate) obstacle: Option<Obstacle>,
 }
 
 impl ReasonJson {
@@ -70,7 +75,14 @@ impl ReasonJson {
             home,
             not_heard,
             ids_from_ms,
+            obstacle: None,
         }
+    }
+
+    /// Adds the circumstance of a refusal.
+    pub(super) fn with_obstacle(self, obstacle: Option<Obstacle>) -> Self {
+        let Some(text) = obstacle.map(obstacle_text) else { return self };
+        Self { message: self.message.map(|message| format!("{message}; {text}")), obstacle, ..self }
     }
 
     /// Adds the time from which the home accepts new ids again.
@@ -120,7 +132,10 @@ impl ReasonJson {
             Some(cause) => {
                 let general = Self::without_cause(reason, unit);
                 // The reason lists all other nodes for programs of version 0.1.0, but this refusal needed none of them.
-                let not_heard = general.not_heard.as_ref().map(|_| BTreeSet::new());
+                let not_heard = general
+                    .not_heard
+                    .clone()
+                    .map(|sites| if *cause == Cause::RefundElsewhere { sites } else { BTreeSet::new() });
                 Self { code: cause.code().into(), message: Some(cause_text(cause, reason, unit)), not_heard, ..general }
             }
             None => Self::without_cause(reason, unit),

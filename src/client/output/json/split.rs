@@ -23,8 +23,20 @@ pub(crate) struct SplitJson {
     /// The sites that have this money.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) out_of_reach_at: Vec<NodeId>,
+    /// After a pay-out or a replacement: the money that stays because it is held.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) held: Option<Amount>,
+    /// `held` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    held_text: Option<Digits>,
+    /// After a pay-out or a replacement: the debts that other sites have not collected yet. They are paid first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) owed: Option<Amount>,
+    /// `owed` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    owed_text: Option<Digits>,
     /// Only for a single approved payment, if the caller may read its payers: their money at all sites as the deciding
-    /// site knows it now, with held money, and less debts.
+    /// site knows it now, with held money, and less debts. After a replacement, the money of the new account.
     #[serde(skip_serializing_if = "Option::is_none")]
     balance: Option<Amount>,
     /// `balance` as a text.
@@ -51,7 +63,7 @@ pub(crate) struct PartJson {
 }
 
 impl SplitJson {
-    pub(super) fn of(Receipt { parts, out_of_reach: by_site, balance, .. }: &Receipt) -> Self {
+    pub(super) fn of(Receipt { parts, out_of_reach: by_site, balance, left_behind, .. }: &Receipt) -> Self {
         let part = |&PaymentPart { from, to, amount }: &PaymentPart| PartJson {
             from,
             to,
@@ -59,7 +71,13 @@ impl SplitJson {
             amount_text: Digits(amount),
         };
         let out_of_reach = (!by_site.is_empty()).then(|| sum(by_site.values().copied()));
+        let left = left_behind.unwrap_or_default();
+        let [held, owed] = [left.held, left.owed].map(|amount| (amount > Amount::ZERO).then_some(amount));
         Self {
+            held,
+            held_text: held.map(Digits),
+            owed,
+            owed_text: owed.map(Digits),
             parts: parts.iter().map(part).collect(),
             out_of_reach,
             out_of_reach_text: out_of_reach.map(Digits),

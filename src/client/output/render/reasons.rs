@@ -1,6 +1,6 @@
 //! Explains to people why a request is refused.
 
-use crate::ledger::{Cause, Reason};
+use crate::ledger::{Cause, Obstacle, Reason};
 use crate::types::{Amount, Unit, nodes_text};
 
 /// Returns the reason for a refusal as text, or the more specific cause if one is known. Amounts are in the bank's own
@@ -26,7 +26,7 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
         Cause::Cancelled => "it was cancelled".to_owned(),
         Cause::Expired => "its home has forgotten the id, and no block holds it".to_owned(),
         Cause::UnknownPayment => {
-            "the payer's home knows no payment with this id from the payee to the payer, which could be given back".to_owned()
+            "the payer's home knows no payment with this id from the payee to the payer, which could be given back; a sale or a new card that it has not heard of is known to the site that made it".to_owned()
         }
         Cause::RefundTooLarge => "with it, more would be given back than was paid".to_owned(),
         Cause::PaidBefore(id) => format!("the payment {id} had this reference"),
@@ -51,12 +51,52 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
         Cause::OtherUnit => "the two accounts count in different units; an exchange is two payments that are made together".to_owned(),
         Cause::OverLimit => "it is more than this client may transfer at a time (`most` in the access file)".to_owned(),
         Cause::Withheld => "only those who may read the payer's account are told why".to_owned(),
+        Cause::Replaced => {
+            format!("the account was replaced by {}; replace that one, or reopen this one first", named_in(reason))
+        }
+        Cause::NotOpen => format!("{} is frozen or closed; reopen it, or choose another account", named_in(reason)),
+        Cause::RefundElsewhere => format!(
+            "only {} can refund this payment now; refund it there, or here when the lines are up and the chain has format level 6",
+            named_in(reason)
+        ),
         Cause::CutOff(total) => format!(
             "at this site, {}; as far as it knows, the account has {} at all sites",
             reason_text_in(reason, unit),
             unit.show(*total)
         ),
         Cause::Other(code) => format!("{code}, which a later version of paxbank explains"),
+    }
+}
+
+/// Returns the account or the sites that a reason carries for its cause.
+fn named_in(reason: &Reason) -> String {
+    match reason {
+        Reason::UnknownAccount { account, .. } => account.to_string(),
+        Reason::InsufficientFunds { not_heard, .. } if !not_heard.is_empty() => nodes_text(not_heard),
+        _ => "another site".to_owned(),
+    }
+}
+
+/// Returns the circumstance of a refusal as text.
+pub(crate) fn obstacle_text(obstacle: Obstacle) -> &'static str {
+    match obstacle {
+        Obstacle::NoFloat => "no advance, because this site has no float for the unit (--advance)",
+        Obstacle::NotASale => "no advance, because only a single sale gets one",
+        Obstacle::AdvanceRight => {
+            "no advance, because this client lacks the right `advance` (`may` in the access file)"
+        }
+        Obstacle::AdvanceLimit => {
+            "no advance, because the account would owe more than the limit of this site (--advance)"
+        }
+        Obstacle::FloatEmpty => "no advance, because the float has too little money: pay some into it",
+        Obstacle::FloatUnusable => "no advance, because the float cannot be used: paxbank status says why",
+        Obstacle::MayBeNew => {
+            "this site is cut off from its home, where it may have been opened or sold during the cut: try again when the line is back"
+        }
+        Obstacle::PayeeSite => {
+            "only its site can open that part, and has not: try again later, or leave out to_at (--to-at)"
+        }
+        Obstacle::Other => "a later version of paxbank says more",
     }
 }
 

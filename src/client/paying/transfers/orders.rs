@@ -44,7 +44,7 @@ pub(in crate::client) trait ClientOrder: Copy {
 
     /// Returns the version of the protocol that this request needs, and advice for a home that does not support it.
     fn required_version(&self) -> (u32, &'static str) {
-        match self.is_extended() {
+        match self.is_extended() && self.version_of_call().0 <= READS_EXTENDED {
             true => (READS_EXTENDED, "it does not support long names and colons; run a later version of paxbank there"),
             false => self.version_of_call(),
         }
@@ -217,6 +217,7 @@ pub(in crate::client) struct AccountRequest<'a> {
     /// The new state, or `None` for an opening.
     pub(in crate::client) state: Option<AccountState>,
     pub(in crate::client) reference: Option<&'a str>,
+    pub(in crate::client) successor: Option<AccountId>,
 }
 
 impl ClientOrder for AccountRequest<'_> {
@@ -224,6 +225,9 @@ impl ClientOrder for AccountRequest<'_> {
 
     fn version_of_call(&self) -> (u32, &'static str) {
         match self.state {
+            _ if self.successor.is_some() => {
+                (ORDERS, "it cannot replace accounts; run a later version of paxbank there")
+            }
             Some(_) => (5, "it does not support frozen accounts; run a later version of paxbank there"),
             None => (Self::VERSION, Self::TOO_OLD),
         }
@@ -242,11 +246,11 @@ impl ClientOrder for AccountRequest<'_> {
     }
 
     fn ask(orders: &[Self], Terms { wait, within_ms, version, .. }: Terms) -> CallBody {
-        let Self { id, account, state, reference } = orders[0];
+        let Self { id, account, state, reference, successor } = orders[0];
         // An older home gets the request without its reference (K5).
-        match (reference.filter(|_| version >= ORDERS), state) {
+        match (reference.filter(|_| version >= ORDERS).or(successor.map(|_| "")), state) {
             (Some(reference), _) => {
-                CallBody::Account { id, account, state, reference: reference.into(), wait, within_ms }
+                CallBody::Account { id, account, state, reference: reference.into(), successor, wait, within_ms }
             }
             (None, Some(state)) => CallBody::Set { id, account, state, wait, within_ms },
             (None, None) => CallBody::Open { id, account, wait, within_ms },

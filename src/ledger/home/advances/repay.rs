@@ -6,14 +6,17 @@
 use std::collections::BTreeSet;
 
 use crate::ledger::home::{Home, LACKS_MAX, Step};
-use crate::ledger::{Deadline, DebtMark, Debts, Details, Operation};
-use crate::types::{AccountId, Amount, TransferId};
+use crate::ledger::{Action, Deadline, DebtMark, Debts, Details, Operation};
+use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
 /// Pause between two requests for the money that a part owes, in milliseconds.
 const ASK_EVERY_MS: u64 = 2_000;
 
 /// Pause before the next parts are asked for, if more of them owe than one request has room for.
 const ASK_FOR_REST_MS: u64 = 100;
+
+/// The note with which a successor pays a debt (C3).
+const SUCCESSOR_NOTE: &str = "debt of the replaced account";
 
 /// The work of a home on its debts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -99,6 +102,44 @@ impl Home {
             // The part may owe several floats.
             self.note_credit(part);
         }
+    }
+
+    /// Pays out of `from` into the parts of `debtor` that owe, whose sites then repay (L18, C2). Leaves the amount
+    /// `by_others` to other sites.
+    pub(in crate::ledger::home) fn cover_debts(
+        &mut self,
+        step: &mut Step,
+        (from, debtor): (AccountId, AccountId),
+        mut by_others: Amount,
+    ) {
+        let minus = |amount: Amount, less| amount.checked_sub(less).unwrap_or_default();
+        let is_of_successor = self.bank.whole_of(from) != self.bank.whole_of(debtor);
+        let note = is_of_successor.then(|| Details { note: Some(SUCCESSOR_NOTE.into()), ..Details::default() });
+        let owing = self.usable_parts(debtor).filter(|(part, _)| *part != from && self.owed_by(*part) > Amount::ZERO);
+        for (part, at) in owing.collect::<Vec<_>>() {
+            let open = minus(self.owed_by(part), sum([self.part_spendable((part, at)), self.in_transit_to(part)]));
+            let amount = minus(open, by_others).min(self.spendable(from).unwrap_or_default());
+            by_others = minus(by_others, open);
+            if amount > Amount::ZERO && self.has_room() {
+                self.append_own_transfer(step, self.id_of_now(), (from, part, amount), note.as_ref());
+                step.settle = true;
+            }
+        }
+    }
+
+    /// Returns the sum that the unsettled log pays into a part at another site.
+    fn in_transit_to(&self, part: AccountId) -> Amount {
+        sum(self.log().filter_map(|operation| match operation.action {
+            Action::Transfer { to, amount, .. } if to == part && !self.is_home_of(part) => Some(amount),
+            _ => None,
+        }))
+    }
+
+    /// Returns the money of an account at the sites that were heard, less its debts at all sites (L18).
+    pub(in crate::ledger::home) fn left_after_debts(&self, account: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
+        let silent = self.usable_parts(account).filter(|(part, _)| not_heard.contains(&self.bank.home_of(*part)));
+        let owed = sum(silent.filter_map(|part| self.owed_by(part.0).checked_sub(self.part_spendable(part))));
+        self.whole_spendable(account, not_heard).checked_sub(owed).unwrap_or_default()
     }
 
     /// Returns when this home asks other sites for money that its parts owe, if it does.

@@ -6,8 +6,8 @@
 
 use crate::ledger::Request;
 use crate::ledger::accounts::Place;
-use crate::ledger::home::{Home, Step, TransferAccounts};
-use crate::types::AccountId;
+use crate::ledger::home::{Home, Lack, Step, TransferAccounts};
+use crate::types::{AccountId, Amount};
 
 impl Home {
     /// Returns the position of an account that is in the chain or new.
@@ -44,6 +44,27 @@ impl Home {
         let sites = self.bank.watermarks().keys().filter(move |_| has_new_parts);
         let names = std::iter::once(whole).chain(sites.filter_map(move |site| whole.at(*site).ok()));
         self.bank.parts_of(account).chain(names.filter_map(|part| Some((part, self.book.new_place(part)?))))
+    }
+
+    /// Returns true for a part that another site would have to open before it can be paid (A4).
+    pub(in crate::ledger::home) fn is_missing_elsewhere(&self, part: AccountId) -> bool {
+        let is_at_other_site = || !self.is_home_of(part) && self.bank.has_node(self.bank.home_of(part));
+        self.opens_part(part) && self.usable_place(part.whole()).is_some() && is_at_other_site()
+    }
+
+    /// Asks another site to open its part of a payee, with a PULL that names the payer in place of a short part.
+    pub(in crate::ledger::home) fn request_payee(&self, step: &mut Step, &Request { id, from, to, .. }: &Request) {
+        if self.is_missing_elsewhere(to) {
+            let lack = Lack { to: from, from: to, has: Amount::ZERO, lacks: Amount::ZERO, id };
+            step.funds_requests.insert(self.bank.home_of(to), lack);
+        }
+    }
+
+    /// Opens the part that a PULL of [`Home::request_payee`] names.
+    pub(in crate::ledger::home) fn open_for_payer(&mut self, step: &mut Step, &Lack { to, from, .. }: &Lack) {
+        if to.whole() != from.whole() && self.can_name(&from) && !self.is_draining() {
+            self.open_part(step, self.id_of_now(), from);
+        }
     }
 
     /// Opens this site's part of an account if a payment names it as payee (A4).

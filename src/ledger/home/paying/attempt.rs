@@ -13,9 +13,9 @@ use super::AdmittedOrder;
 use super::bill::{Bill, Division, Need};
 use super::rules::Judgement;
 use crate::ledger::home::advances::Advance;
-use crate::ledger::home::{Home, TransferAccounts};
+use crate::ledger::home::{ArrivalNumber, Home, TransferAccounts};
 use crate::ledger::past::Described;
-use crate::ledger::{Answer, Cause, Details, Grounds, LEVEL_FIFTH, Leg, Price, Reason, Request};
+use crate::ledger::{Answer, Cause, Details, Grounds, LEVEL_FIFTH, Leg, Price, Reason, Request, Split};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// Money at sites that could not be reached, by site.
@@ -24,13 +24,15 @@ pub(in crate::ledger::home) type OutOfReach = BTreeMap<NodeId, Amount>;
 /// The events that an order has waited for.
 #[derive(Clone, Copy, Default)]
 pub(in crate::ledger::home) struct Waited<'a> {
+    /// The number of the order, if it is pending.
+    pub(in crate::ledger::home) number: Option<ArrivalNumber>,
     /// The nodes that a collection has missed, if one that began after the order arrived has just ended. Only such a
     /// collection shows that there is no more money (R9).
     pub(in crate::ledger::home) not_heard: Option<&'a BTreeSet<NodeId>>,
     /// Like `not_heard`, for the last such collection, whenever it ended.
     pub(super) last_not_heard: Option<&'a BTreeSet<NodeId>>,
     /// True if the order is decided by the money that is here.
-    pub(super) is_impatient: bool,
+    pub(in crate::ledger::home) is_impatient: bool,
     /// True if other sites were asked for the money often enough. One with an old program or a full log never sends it.
     pub(super) has_asked_enough: bool,
 }
@@ -42,7 +44,7 @@ pub(in crate::ledger::home) enum Attempt {
     /// The order is made with these entries.
     Approved(Plan),
     /// The leg at this position is refused for good, and the others with it.
-    Refused { leg: usize, grounds: Grounds, out_of_reach: OutOfReach },
+    Refused { leg: usize, grounds: Grounds, facts: Box<Split> },
     /// Nothing is decided, and all clients get this answer.
     NotNow(Answer),
     /// The order waits for a settlement, which may bring this money or a missing account.
@@ -58,7 +60,8 @@ pub(in crate::ledger::home) struct Plan {
 /// The entries of one leg. There is at least one.
 pub(in crate::ledger::home) struct PlannedLeg {
     pub(in crate::ledger::home) entries: Vec<(Request, Details)>,
-    pub(super) out_of_reach: OutOfReach,
+    /// The sites and the money that the leg has not reached.
+    pub(super) facts: Split,
 }
 
 /// An order whose bills are divided by the money at this site, and by the money at all sites.
@@ -89,6 +92,18 @@ impl Divided<'_> {
 impl Home {
     /// Tries to decide an order.
     pub(super) fn attempt(&self, order: &AdmittedOrder<'_>, waited: Waited<'_>) -> Attempt {
+        let is_clear = match self.check_claims(order, waited) {
+            Ok(is_clear) => is_clear,
+            Err((leg, objection)) => return objection.against(leg),
+        };
+        match self.attempt_with_money(order, waited) {
+            Attempt::Passes(_) | Attempt::Approved(_) if !is_clear => Attempt::Waits(Vec::new()),
+            attempt => attempt,
+        }
+    }
+
+    /// Decides an order by the money and the states of its accounts.
+    fn attempt_with_money(&self, order: &AdmittedOrder<'_>, waited: Waited<'_>) -> Attempt {
         // The fast path: most orders need no division.
         if let Some(attempt) = order.simple().and_then(|simple| self.attempt_simple(simple, waited)) {
             return attempt;
@@ -101,16 +116,18 @@ impl Home {
         if waited.last_not_heard.is_none() && order.legs.iter().any(|leg| leg.price == Price::FillTo) {
             return Attempt::Waits(Vec::new());
         }
+        let silent = waited.last_not_heard.unwrap_or(self.sites.unlinked());
+        let here = |payer| self.debts_first(&bills, (payer, self.spendable(payer).unwrap_or_default()), silent);
         let divided = Divided {
-            here: self.divide(&bills, |payer| self.spendable(payer).unwrap_or_default()),
-            anywhere: self.divide(&bills, |payer| self.reachable(payer, &BTreeSet::new())),
+            here: self.divide(&bills, here),
+            anywhere: self.divide(&bills, |payer| self.reachable(&bills, payer, &BTreeSet::new())),
             missing: bills.iter().enumerate().find_map(|(at, bill)| Some((at, self.find_missing(bill)?))),
             last_not_heard: waited.last_not_heard,
             bills,
         };
         if let Some(leg) = find_over_limit(&divided) {
             let grounds = self.grounds_for(&order.legs[leg].payment.request, Cause::OverLimit);
-            return Attempt::Refused { leg, grounds, out_of_reach: OutOfReach::new() };
+            return Attempt::Refused { leg, grounds, facts: Box::default() };
         }
         if divided.is_whole() {
             return self.plan(&divided, &divided.here, Vec::new(), None);
@@ -139,13 +156,19 @@ impl Home {
     /// Decides an order for which this site has too little, or for which money at other sites would count.
     fn attempt_without_all_money(&self, divided: &Divided<'_>, is_alone: bool, waited: Waited<'_>) -> Attempt {
         let Divided { bills, here, anywhere, missing, .. } = divided;
-        let reached = waited.not_heard.map(|not_heard| self.divide(bills, |payer| self.reachable(payer, not_heard)));
+        let reached =
+            waited.not_heard.map(|not_heard| self.divide(bills, |payer| self.reachable(bills, payer, not_heard)));
         let brings_no_more = |reached: &Division| {
             missing.is_some() || reached.short.is_some() || divided.can_pay() && reached.amounts == here.amounts
         };
         // Set if the sites that were heard have nothing more that counts.
         let silent = waited.not_heard.filter(|_| reached.as_ref().is_some_and(brings_no_more));
         let gives_up = waited.is_impatient || waited.has_asked_enough;
+        let is_heard = |account| silent.is_some_and(|silent| !silent.contains(&self.bank.home_of(account)));
+        // The request to open the payee's part may have come too late for this collection (A4).
+        if !gives_up && missing.is_some_and(|(_, part)| self.is_missing_elsewhere(part) && is_heard(part)) {
+            return Attempt::Waits(Vec::new());
+        }
         let is_cut_off = is_alone && silent.map_or(gives_up, |silent| !silent.is_empty());
         if is_cut_off
             && missing.is_none()
@@ -168,7 +191,12 @@ impl Home {
             None if is_cut_off => self.grounds_alone(&bills[leg], short.total(leg), silent),
             None => self.insufficient_funds(divided, short.total(leg), waited.not_heard, silent.is_none()).into(),
         };
-        Attempt::Refused { leg, grounds, out_of_reach: self.left_out_of_reach(divided, here, leg, silent) }
+        let obstacle = match missing {
+            Some((_, account)) => self.obstacle_to_account(&grounds, !is_heard(account.whole())),
+            None => self.obstacle_to(bills[leg].leg, bills.len() > 1, &grounds),
+        };
+        let out_of_reach = self.left_out_of_reach(divided, here, leg, silent);
+        Attempt::Refused { leg, grounds, facts: Split { out_of_reach, obstacle, ..Split::default() }.into() }
     }
 
     /// Returns the entries for a division, unless the log has no room for them.
@@ -181,7 +209,11 @@ impl Home {
     ) -> Attempt {
         let planned = |(position, bill): (usize, &Bill<'_>)| PlannedLeg {
             entries: bill.entries(&division.amounts[position], self.level() >= LEVEL_FIFTH),
-            out_of_reach: self.left_out_of_reach(divided, division, position, silent),
+            facts: Split {
+                out_of_reach: self.left_out_of_reach(divided, division, position, silent),
+                not_heard: self.missed_by(bill.leg, divided.last_not_heard),
+                ..Split::default()
+            },
         };
         let legs: Vec<_> = divided.bills.iter().enumerate().map(planned).collect();
         // The remote part of a payer may have to be opened first.
@@ -194,8 +226,9 @@ impl Home {
     }
 
     /// Returns what a payer can spend here, if the other sites that were heard send their money.
-    pub(super) fn reachable(&self, payer: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
-        self.whole_spendable(payer, not_heard).max(self.spendable(payer).unwrap_or_default())
+    fn reachable(&self, bills: &[Bill<'_>], payer: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
+        let has = self.whole_spendable(payer, not_heard).max(self.spendable(payer).unwrap_or_default());
+        self.debts_first(bills, (payer, has), not_heard)
     }
 
     /// Returns the first payer that does not exist at any site, or else the first payee that does not exist.

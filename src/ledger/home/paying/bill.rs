@@ -120,8 +120,11 @@ impl Bill<'_> {
             if entries.iter().all(|(entry, _)| entry.from != request.from) {
                 // The payee can charge and release a hold, and must not use up the references of other accounts.
                 let reference = details.reference.clone().filter(|_| !details.has_terms());
-                entries
-                    .push((Request { amount: Amount::ZERO, ..*request }, Details { reference, ..Details::default() }));
+                // An empty account is replaced like the others (L18).
+                let own = self.parts.iter().find(|part| part.request.from == request.from);
+                let replaces = own.and_then(|part| part.details.replaces.clone());
+                let details = Details { reference, replaces, ..Details::default() };
+                entries.push((Request { amount: Amount::ZERO, ..*request }, details));
             }
         }
         entries

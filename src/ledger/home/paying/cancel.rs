@@ -1,13 +1,12 @@
 //! Cancelling an id. Afterwards its request is either approved, or will never be executed (R10).
 
 use super::Waiter;
-use super::attempt::OutOfReach;
 use super::pending::PendingOrder;
 use crate::ledger::cause::{Cause, Grounds};
 use crate::ledger::effect::Effect;
 use crate::ledger::home::{Home, HomeAction, Step};
 use crate::ledger::outcome::Refusal;
-use crate::ledger::{Action, Answer, Ticket, Wait};
+use crate::ledger::{Action, Answer, Split, Ticket, Wait};
 use crate::types::{AccountId, TransferId};
 
 impl Home {
@@ -37,7 +36,7 @@ impl Home {
             && let Some(PendingOrder { order, mut waiters, .. }) = self.pending.remove(number)
         {
             waiters.push(Waiter { ticket, leg, wait: Wait::Local, gets_balance: false });
-            return self.refuse_order(step, (&order.legs, &waiters), (leg, grounds), &OutOfReach::new());
+            return self.refuse_order(step, (&order.legs, &waiters), (leg, grounds), &Split::default());
         }
         let owner = self.own_place(account).map(|_| account);
         let known = self.memory.look_up_id(self.bank.balances(), owner, (id, account));

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::attempt::{Attempt, OutOfReach, Plan, PlannedLeg, Waited};
+use super::attempt::{Attempt, Plan, PlannedLeg, Waited};
 use super::bill::Need;
 use super::pending::PendingOrder;
 use super::{AdmittedOrder, Waiter};
@@ -21,7 +21,7 @@ use crate::types::{Amount, NodeId, Seq, sum};
 /// milliseconds. A customer waits at the till.
 pub(crate) const PATIENCE_MS: u64 = 1_500;
 
-/// Like [`PATIENCE_MS`], for an order without a fixed price. No customer waits for it.
+/// Like [`PATIENCE_MS`], for an order without a fixed price, and for the refund of another shop's sale.
 const LONG_PATIENCE_MS: u64 = 5_000;
 
 impl Home {
@@ -52,6 +52,7 @@ impl Home {
         let deadline = order.legs.iter().map(|leg| leg.payment.until).min().unwrap_or(Deadline::NEVER);
         let patience_ms = match &order.legs {
             legs if legs.iter().any(|leg| !leg.price.is_fixed()) => LONG_PATIENCE_MS,
+            _ if order.parts().any(|(_, part)| part.details.paid_to.is_some()) => LONG_PATIENCE_MS,
             legs if order.is_alone() || !legs.iter().all(Leg::is_simple) => PATIENCE_MS,
             _ => return (deadline, Deadline::NEVER),
         };
@@ -62,6 +63,7 @@ impl Home {
     /// Records the money that a pending order needs, and opens the remote parts that are to get it (S4).
     fn wait_for(&mut self, step: &mut Step, number: ArrivalNumber, needs: &[Need]) {
         let Some(pending) = self.pending.get(number) else { return };
+        pending.order.parts().for_each(|(_, part)| self.request_payee(step, &part.request));
         // The collection may bring money to the first payer.
         let Request { id, from, .. } = pending.order.legs[0].payment.request;
         let first = needs.is_empty().then_some((id, from));
@@ -72,6 +74,7 @@ impl Home {
             }
         }
         self.pending.set_needs(number, needs);
+        self.update_claim(step, number);
     }
 
     /// Attempts the pending orders again, in the order of their arrival.
@@ -84,6 +87,7 @@ impl Home {
         collection: Option<(ArrivalNumber, &BTreeSet<NodeId>)>,
     ) {
         self.refuse_late(step);
+        collection.into_iter().for_each(|(began, not_heard)| self.confirm_claims(began, not_heard));
         for number in self.pending.numbers() {
             let not_heard = collection.filter(|(began, _)| number <= *began).map(|(_, not_heard)| not_heard);
             self.attempt_again(step, number, not_heard);
@@ -99,6 +103,7 @@ impl Home {
     ) {
         let Some(pending) = self.pending.get(number) else { return };
         let waited = Waited {
+            number: Some(number),
             not_heard,
             last_not_heard: not_heard.or(pending.last_not_heard.as_ref()),
             is_impatient: pending.patience <= self.clock.now() || pending.order.is_alone() && self.is_cut_off(),
@@ -152,22 +157,23 @@ impl Home {
                     self.request_funds_early(step, request, accounts);
                 }
                 for waiter in waiters {
-                    let facts = self.facts_of_approval(leg, *waiter, &[], OutOfReach::new());
+                    let facts = self.facts_of_approval(leg, *waiter, &[], Split::default());
                     self.reply_approved(step, (waiter.ticket, waiter.wait), seq, facts);
                 }
             }
             Attempt::Approved(plan) => {
                 let firsts = self.append_plan(step, order, &plan, asks_early);
+                order.legs.iter().for_each(|leg| self.cover_debts_of(step, leg));
                 for waiter in waiters {
-                    let PlannedLeg { entries, out_of_reach } = &plan.legs[waiter.leg];
+                    let PlannedLeg { entries, facts } = &plan.legs[waiter.leg];
                     let entries = entries.iter().map(|(one, _)| PaymentPart::new(one.from, one.to, one.amount));
                     let (leg, entries) = (&order.legs[waiter.leg], entries.collect::<Vec<_>>());
-                    let facts = self.facts_of_approval(leg, *waiter, &entries, out_of_reach.clone());
+                    let facts = self.facts_of_approval(leg, *waiter, &entries, facts.clone());
                     self.reply_approved(step, (waiter.ticket, waiter.wait), firsts[waiter.leg], facts);
                 }
             }
-            Attempt::Refused { leg, grounds, out_of_reach } => {
-                self.refuse_order(step, (&order.legs, waiters), (leg, grounds), &out_of_reach);
+            Attempt::Refused { leg, grounds, facts } => {
+                self.refuse_order(step, (&order.legs, waiters), (leg, grounds), &facts);
             }
             Attempt::NotNow(answer) => {
                 step.settle |= answer == Answer::Busy;
@@ -212,7 +218,7 @@ impl Home {
         step: &mut Step,
         (legs, waiters): (&[Leg], &[Waiter]),
         (position, grounds): (usize, Grounds),
-        out_of_reach: &OutOfReach,
+        facts: &Split,
     ) {
         let grounds_of = |(at, Leg { payment: Described { request, details, .. }, .. }): (usize, &Leg)| {
             let grounds = if at == position { grounds.clone() } else { self.grounds_for(request, Cause::Together) };
@@ -229,8 +235,7 @@ impl Home {
         }
         for waiter in waiters {
             step.actions.reply_refused(waiter.ticket, all_grounds[waiter.leg].clone());
-            let split = Split { out_of_reach: out_of_reach.clone(), ..Split::default() };
-            step.actions.describe(waiter.ticket, Facts::new(None, split).filter(|_| waiter.leg == position));
+            step.actions.describe(waiter.ticket, Facts::new(None, facts.clone()).filter(|_| waiter.leg == position));
         }
     }
 
@@ -240,14 +245,18 @@ impl Home {
         leg: &Leg,
         waiter: Waiter,
         entries: &[PaymentPart],
-        out_of_reach: OutOfReach,
+        missed: Split,
     ) -> Option<Facts> {
         let paid = sum(entries.iter().map(|entry| entry.amount));
         let is_shown = |(index, entry): &(usize, &PaymentPart)| entry.amount > Amount::ZERO || *index == 0;
         let parts = entries.iter().enumerate().filter(|_| !leg.others.is_empty()).filter(is_shown);
         let balance = waiter.gets_balance.then(|| self.balance_of_payers(leg));
-        let split =
-            Split { parts: parts.map(|(_, entry)| *entry).collect(), out_of_reach, balance, ..Split::default() };
+        let split = Split {
+            parts: parts.map(|(_, entry)| *entry).collect(),
+            balance,
+            left_behind: self.left_behind(leg),
+            ..missed
+        };
         Facts::new((leg.may_pay_less() && paid < leg.payment.request.amount).then_some(paid), split)
     }
 

@@ -1,12 +1,11 @@
 //! The ends of a wait. A home refuses what it has not decided by its deadline, even if it reaches no other node. An order
 //! with a short patience is decided by the money that is here when that ends, or when the line goes down (A2).
 
-use super::attempt::OutOfReach;
 use super::pending::PendingOrder;
 use crate::ledger::cause::{Cause, Deadline, Grounds};
 use crate::ledger::effect::Effect;
 use crate::ledger::home::{Home, HomeAction, Step};
-use crate::ledger::{Reason, Request};
+use crate::ledger::{Reason, Request, Split};
 use crate::types::{AccountId, NodeId};
 
 impl Home {
@@ -47,6 +46,11 @@ impl Home {
         linked.count() < self.voters.majority()
     }
 
+    /// Returns true if no settlement of this node can include another site now.
+    pub(in crate::ledger::home) fn is_out_of_reach(&self, site: NodeId) -> bool {
+        site != self.me && (self.sites.unlinked().contains(&site) || self.is_cut_off())
+    }
+
     /// Applies the deadline of a copy that this node does not accept otherwise.
     pub fn bring_deadline(&mut self, request: &Request, until: Deadline) {
         if let Some((number, _)) = self.pending.find(request.from, request.id) {
@@ -57,7 +61,7 @@ impl Home {
     pub(in crate::ledger::home) fn refuse_late(&mut self, step: &mut Step) {
         while let Some(PendingOrder { order, waiters, .. }) = self.pending.pop_overdue(self.clock.now()) {
             let grounds = self.grounds_for(&order.legs[0].payment.request, Cause::TooLate);
-            self.refuse_order(step, (&order.legs, &waiters), (0, grounds), &OutOfReach::new());
+            self.refuse_order(step, (&order.legs, &waiters), (0, grounds), &Split::default());
         }
     }
 

@@ -4,7 +4,6 @@
 //! payers, or with a price that the home chooses, is recognized by the entries that it has made (L14, L15).
 
 use super::Waiter;
-use super::attempt::OutOfReach;
 use crate::ledger::answers::Facts;
 use crate::ledger::cause::{Cause, Grounds};
 use crate::ledger::home::{ArrivalNumber, Home, Step, TransferAccounts};
@@ -83,7 +82,7 @@ impl Home {
         for waiter in waiters {
             let (leg, waiter) = (&legs[waiter.leg], Waiter { leg: 0, ..*waiter });
             let grounds = self.grounds_for(&leg.payment.request, Cause::Together);
-            self.refuse_order(step, (std::slice::from_ref(leg), &[waiter]), (0, grounds), &OutOfReach::new());
+            self.refuse_order(step, (std::slice::from_ref(leg), &[waiter]), (0, grounds), &Split::default());
         }
     }
 
@@ -115,13 +114,16 @@ impl Home {
                 let payers = leg.parts().map(|part| part.request.from).filter(|_| is_short && leg.may_pay_less());
                 let payers = payers.filter(|_| leg.price != Price::FillTo);
                 let out_of_reach = self.out_of_reach(leg, payers, [Some(self.sites.unlinked()); 2]);
-                let facts = self.facts_of_approval(leg, waiter, &entries, out_of_reach);
+                let not_heard = self.missed_by(leg, Some(self.sites.unlinked()));
+                let missed = Split { out_of_reach, not_heard, ..Split::default() };
+                let facts = self.facts_of_approval(leg, waiter, &entries, missed);
                 // Clients look up a payment under another id by its reference.
                 let is_same_id = matches!(earlier, Earlier::Approved(_));
                 let repeated = if is_same_id { self.refundable_entries(leg, entries) } else { Vec::new() };
                 Some(Facts { repeated, ..facts.unwrap_or_default() })
             }
-            Earlier::Refused(_) | Earlier::Undecided(_) => None,
+            Earlier::Refused(ref grounds) => Facts::of_obstacle(self.obstacle_to(leg, waiter.leg > 0, grounds)),
+            Earlier::Undecided(_) => None,
         };
         let facts = self.add_site(facts, &earlier);
         self.reply_earlier(step, (waiter.ticket, waiter.wait), earlier, facts);
@@ -152,7 +154,10 @@ impl Home {
                 step.actions.reply_paid_before(ticket, Approval { origin, seq, height: height.or(known) }, id);
                 step.actions.describe(ticket, facts);
             }
-            Earlier::Refused(grounds) => step.actions.reply_refused(ticket, grounds),
+            Earlier::Refused(grounds) => {
+                step.actions.reply_refused(ticket, grounds);
+                step.actions.describe(ticket, facts);
+            }
             Earlier::Undecided(answer) => step.actions.reply(ticket, answer),
             Earlier::Pending(..) => step.actions.reply(ticket, Answer::Pending),
         }

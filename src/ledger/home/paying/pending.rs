@@ -94,6 +94,12 @@ impl PendingOrders {
         number
     }
 
+    /// Returns a number that only collections reach which begin from now on.
+    pub(in crate::ledger::home) fn draw_number(&mut self) -> ArrivalNumber {
+        self.last_number += 1;
+        self.last_number
+    }
+
     pub(super) fn add_waiter(&mut self, number: ArrivalNumber, waiter: Waiter) {
         if let Some(pending) = self.orders.get_mut(&number) {
             pending.waiters.push(waiter);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::attempt::{Attempt, OutOfReach};
+use super::attempt::Attempt;
 use crate::ledger::cause::{Cause, Grounds};
 use crate::ledger::encumbrances::HoldId;
 use crate::ledger::home::{Home, TransferAccounts};
@@ -36,7 +36,7 @@ impl Objection {
     /// Returns the result for an order whose leg at this position has this objection.
     pub(super) fn against(self, leg: usize) -> Attempt {
         match self {
-            Self::Refused(grounds) => Attempt::Refused { leg, grounds, out_of_reach: OutOfReach::new() },
+            Self::Refused(grounds) => Attempt::Refused { leg, grounds, facts: Box::default() },
             Self::NotNow(answer) => Attempt::NotNow(answer),
         }
     }

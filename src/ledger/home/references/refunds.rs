@@ -67,7 +67,7 @@ impl Home {
     }
 
     /// Like [`Home::left_to_refund`], after the earlier refunds of the same order.
-    fn left_after(&self, refund: &Described, own_refunds: &Reserved) -> Result<Option<Amount>, Objection> {
+    pub(super) fn left_after(&self, refund: &Described, own_refunds: &Reserved) -> Result<Option<Amount>, Objection> {
         let left = self.left_to_refund(refund).map_err(Objection::NotNow)?;
         Ok(left.map(|left| left.checked_sub(own_refunds.refunded_like(refund)).unwrap_or_default()))
     }
@@ -92,7 +92,10 @@ impl Home {
         let (id, payer) = (details.refund_of?, self.bank.whole_of(details.refunded_payer(request.to)));
         let indexed = past.paid.filter(|paid| self.bank.whole_of(paid.by) == payer);
         let own = self.usable_parts(payer).filter(|(part, _)| self.is_home_of(*part));
-        let recent = sum(own.filter_map(|(part, _)| self.paid_above(past.reached, (id, part), request.from)));
+        let recent =
+            sum(own.filter_map(|(part, _)| {
+                self.paid_above(past.reached, (id, part), details.refunded_payee(request.from))
+            }));
         let none = Paid { by: payer, amount: Amount::ZERO, refunded: Amount::ZERO, by_this: false };
         let paid = indexed.or((recent > Amount::ZERO).then_some(none))?;
         Some(Paid { amount: sum([paid.amount, recent]), ..paid })

@@ -58,6 +58,9 @@ impl Home {
         step.actions.push(HomeAction::Applied { block: block.clone() });
         self.repay_debts(&mut step);
         self.learn_references(&mut step, block);
+        self.learn_refunds(block);
+        self.note_replaced_debtors(block);
+        self.forward_due(&mut step);
         self.find_freezes_to_repeat(block);
         self.repeat_freezes(&mut step);
         if let Some(Change::FurtherUnit(further)) = block.change() {

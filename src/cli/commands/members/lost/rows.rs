@@ -48,7 +48,9 @@ pub(super) fn approvals(losses: &[Loss], lost_at: Height) -> Vec<LostApproval> {
 fn is_needed(entry: &Entry, details: &Details) -> bool {
     match entry.operation.action {
         // A refill or a pay-out of nothing matters only for its reference, or for later refunds (L17, L18).
-        Action::Transfer { amount: Amount::ZERO, .. } => details.reference.is_some() || details.replaces.is_some(),
+        Action::Transfer { amount: Amount::ZERO, .. } => {
+            details.reference.is_some() || details.replaces.is_some() && !is_of_home(entry)
+        }
         // A later payment may need the money before the new home ends the hold by itself (L4).
         _ if entry.operation.is_hold_expiry() => true,
         // Homes move money, open remote parts and collect debts by themselves. A repeated sale needs no advance.
@@ -94,14 +96,18 @@ fn of_entry(entry: &Entry, details: &Details, lost_at: Height) -> LostApproval {
         Action::Hold { amount: Amount::ZERO, .. } => ApprovalKind::Release,
         Action::Hold { .. } => ApprovalKind::Hold,
         Action::Open { .. } => ApprovalKind::Open,
+        Action::Set { .. } if details.successor.is_some() => ApprovalKind::Replace,
         Action::Set { state, .. } => ApprovalKind::Set(state),
     };
-    let mut details = Details { together: 0, replaces: None, ..details.clone() };
+    let paid_to = details.paid_to.as_deref().copied();
+    let mut details = Details { together: 0, replaces: None, paid_to: None, ..details.clone() };
     if matches!(kind, ApprovalKind::Pay | ApprovalKind::PayOut) {
         // With a reference, the row is paid once.
         details.reference.get_or_insert_with(|| format!("lost {}:{}", entry.origin, entry.seq).into());
     }
     let (from, to, amount) = entry.operation.parts();
+    // The account that was paid refunds without another site (C7).
+    let (from, to) = (paid_to.unwrap_or(from), details.successor.take().map_or(to, |successor| *successor));
     let parts = vec![PaymentPart::new(from, to, amount)];
     LostApproval { kind, id: entry.operation.id, parts, details, group: None, lost_at }
 }
@@ -128,7 +134,9 @@ fn postpone_restrictions(approvals: Vec<LostApproval>) -> Vec<LostApproval> {
                     last_credit.entry(part.to.whole()).or_insert(end_of_group.1);
                 }
             }
-            ApprovalKind::Set(AccountState::Frozen) => behind = last_debit.get(&account).copied(),
+            ApprovalKind::Set(AccountState::Frozen) | ApprovalKind::Replace => {
+                behind = last_debit.get(&account).copied()
+            }
             ApprovalKind::Set(AccountState::Closed) => {
                 behind = last_debit.get(&account).max(last_credit.get(&account)).copied()
             }

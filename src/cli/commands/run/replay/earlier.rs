@@ -57,7 +57,7 @@ impl SinceLoss {
         for row in rows.iter().rev() {
             let (key, account) = (key_of(row), row.from());
             let why = match row.kind {
-                ApprovalKind::Set(_) if self.made.contains_key(&key) => {
+                ApprovalKind::Set(_) | ApprovalKind::Replace if self.made.contains_key(&key) => {
                     with_later_state.insert(account);
                     continue;
                 }
@@ -65,7 +65,9 @@ impl SinceLoss {
                     ended_holds.extend(row.details.from_hold.map(|hold| (account, hold)));
                     continue;
                 }
-                ApprovalKind::Set(_) if with_later_state.contains(&account) => "a later row has set the state",
+                ApprovalKind::Set(_) | ApprovalKind::Replace if with_later_state.contains(&account) => {
+                    "a later row has set the state"
+                }
                 ApprovalKind::Set(AccountState::Open) if restricted_since.contains(&account) => {
                     "the account was frozen or closed after the loss, and stays so"
                 }

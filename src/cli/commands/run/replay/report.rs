@@ -182,6 +182,7 @@ fn action_of(row: &LostApproval) -> Option<Action> {
         ApprovalKind::Hold | ApprovalKind::Release => Some(Action::Hold { from, to, amount }),
         ApprovalKind::Open => Some(Action::Open { account: from }),
         ApprovalKind::Set(state) => Some(Action::Set { account: from, state }),
+        ApprovalKind::Replace => Some(Action::Set { account: from, state: crate::ledger::AccountState::Frozen }),
         ApprovalKind::Supply => None,
     }
 }

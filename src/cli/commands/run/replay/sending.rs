@@ -97,6 +97,10 @@ impl TableReplay<'_> {
             ApprovalKind::Set(state) => {
                 client.set_state_of((id, reference), (account, Some(account)), state, Wait::Local, within).await
             }
+            ApprovalKind::Replace => {
+                let (old, new) = ((account, Some(account)), row.approval.to());
+                client.replace_account((id, reference), old, new, Wait::Settled, within).await
+            }
             ApprovalKind::Supply => {
                 // Only an account that a block has opened gets new money.
                 self.settle_at(account).await;

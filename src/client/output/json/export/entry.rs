@@ -42,6 +42,10 @@ pub(super) struct EntryLine {
     debt: Option<DebtMark>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     replaces: Option<Box<AccountId>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    successor: Option<Box<AccountId>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    paid_to: Option<Box<AccountId>>,
     #[serde(default, skip_serializing_if = "ReferenceKind::is_payment")]
     reference_kind: ReferenceKind,
     /// Written like the ids of stores, because many programs round long numbers.
@@ -65,6 +69,8 @@ impl EntryLine {
             together,
             debt,
             replaces,
+            successor,
+            paid_to,
             reference_kind,
             order_key,
         } = details.cloned().unwrap_or_default();
@@ -87,6 +93,8 @@ impl EntryLine {
             together,
             debt,
             replaces,
+            successor,
+            paid_to,
             reference_kind,
             order_key: order_key.map(|OrderKey(key, legs)| [key, legs].map(|hash| StoreId(Incarnation(hash)))),
             set,
@@ -105,7 +113,11 @@ impl EntryLine {
             return Err("an entry has `reference_kind` without a `reference`".to_owned());
         }
         let order_key = self.order_key.map(|[StoreId(key), StoreId(legs)]| OrderKey(key.0, legs.0));
-        let details = Details { order_key, ..details.naming(self.reference_kind) };
+        let (successor, paid_to) = (self.successor.clone(), self.paid_to.clone());
+        if successor.is_some() && paid_to.is_some() {
+            return Err("an entry has `successor` or `paid_to`, and not both".to_owned());
+        }
+        let details = Details { order_key, successor, paid_to, ..details.naming(self.reference_kind) };
         Ok(Details { until_ms: self.until_ms, from_hold: self.from_hold, together, debt, replaces, ..details })
     }
 

@@ -1,0 +1,72 @@
+//! Replaces an account, such as a lost card (C1). The request is a freeze that names the successor. The sites move the
+//! money by themselves, and the client reports how far they have got.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::states::StateChange;
+use crate::client::{Client, ClientError, Outcome, Receipt, millis};
+use crate::ledger::{AccountState, Approval, LeftBehind, PartBalance, PayerBalance, Wait, WholeBalance};
+use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
+use crate::wire::client::{CallBody, ReadLevel, ReplyBody};
+
+/// Time limit for one read of a balance. The replacement itself is decided.
+const READ_WITHIN: Duration = Duration::from_secs(3);
+
+/// The most settlements to wait for: the sites forward their money, a lender repays, and it forwards a surplus.
+const SETTLEMENTS_MAX: usize = 3;
+
+impl Client {
+    /// Replaces `old` by `new`, at the site of `part` if the user has named one.
+    pub(crate) async fn replace_account(
+        &self,
+        (id, reference): (TransferId, Option<&str>),
+        (old, part): (AccountId, Option<AccountId>),
+        new: AccountId,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let freeze = StateChange::new(id, AccountState::Frozen, wait, deadline);
+        let mut receipt =
+            self.change_state((old, part), StateChange { reference, successor: Some(new), ..freeze }).await?;
+        let Outcome::Approved(approval) = receipt.outcome else { return Ok(receipt) };
+        let (site, is_reopened) = (approval.origin, receipt.state == Some(AccountState::Open));
+        if !is_reopened && let Some(left) = self.balance_after_forwarding(old, approval).await {
+            for part in left.parts.iter().filter(|part| part.free() > part.owed) {
+                let at_site = receipt.out_of_reach.entry(part.site).or_default();
+                *at_site = sum([*at_site, part.free().checked_sub(part.owed).unwrap_or_default()]);
+            }
+            receipt.left_behind =
+                Some(LeftBehind { held: left.held, owed: left.owed }).filter(|left| *left != LeftBehind::default());
+            receipt.not_heard.extend(left.not_heard);
+        }
+        let has = self.read_once_at(site, new, ReadLevel::Local).await;
+        let has = has.map(|has| has.total.checked_sub(has.owed).unwrap_or_default());
+        Ok(Receipt { balance: has.map(|has| PayerBalance::new(has, !receipt.not_heard.is_empty())), ..receipt })
+    }
+
+    /// Reads the balance of a replaced account. If the replacement is settled, first waits for the sites that respond.
+    async fn balance_after_forwarding(&self, old: AccountId, approval: Approval) -> Option<WholeBalance> {
+        let mut last = None;
+        for _ in (0..SETTLEMENTS_MAX).filter(|_| approval.height.is_some()) {
+            let Some(left) = self.read_once_at(approval.origin, old, ReadLevel::Fresh).await else { break };
+            let is_done = |part: &PartBalance| {
+                left.not_heard.contains(&part.site) || part.settled <= part.held && part.owed == Amount::ZERO
+            };
+            if left.parts.iter().all(is_done) {
+                return Some(left);
+            }
+            last = Some(left);
+        }
+        if last.is_some() { last } else { self.read_once_at(approval.origin, old, ReadLevel::Local).await }
+    }
+
+    async fn read_once_at(&self, site: NodeId, account: AccountId, read: ReadLevel) -> Option<WholeBalance> {
+        let ask = CallBody::WholeBalance { account, read, seen: Default::default(), within_ms: millis(READ_WITHIN) };
+        match self.try_once(site, Instant::now() + READ_WITHIN, ask).await {
+            Ok(ReplyBody::WholeBalance { balance, .. }) => Some(balance),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,26 @@
+//! Explains the refusals that a missing line has caused (A8).
+
+use crate::ledger::home::Home;
+use crate::ledger::{Cause, Grounds, Leg, Obstacle, Reason};
+
+impl Home {
+    /// Returns the circumstance of a leg's refusal, by the present state of this site.
+    pub(super) fn obstacle_to(&self, leg: &Leg, is_in_group: bool, grounds: &Grounds) -> Option<Obstacle> {
+        match grounds.cause {
+            Some(Cause::CutOff(total)) => self.obstacle_to_advance(leg, is_in_group, total),
+            _ => self.obstacle_to_account(grounds, false),
+        }
+    }
+
+    /// Returns why this site may lack an account. `is_silent` is true if the account's home has not answered, although
+    /// its link may still count as up.
+    pub(in crate::ledger::home) fn obstacle_to_account(&self, grounds: &Grounds, is_silent: bool) -> Option<Obstacle> {
+        let Grounds { reason: Reason::UnknownAccount { account, .. }, cause: None } = *grounds else { return None };
+        let home = self.bank.home_of(account.whole());
+        if self.is_missing_elsewhere(account) {
+            return Some(Obstacle::PayeeSite);
+        }
+        let is_elsewhere = home != self.me && self.bank.has_node(home);
+        (is_elsewhere && (is_silent || self.is_out_of_reach(home))).then_some(Obstacle::MayBeNew)
+    }
+}

@@ -1,0 +1,70 @@
+//! The latest refunds in which two sites may have a say (C6). The index has them about a second after their block.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::KEPT;
+use crate::ledger::home::Home;
+use crate::ledger::past::Used;
+use crate::ledger::{Block, Details};
+use crate::types::{AccountId, Height, TransferId};
+
+/// The payee and the id of a payment.
+type SaleKey = (AccountId, TransferId);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct SiteRefunds {
+    /// `to` is the payer of the refunded payment.
+    by_sale: BTreeMap<SaleKey, Vec<Used>>,
+    settled_oldest_first: VecDeque<SaleKey>,
+    /// The height above which all of them are here.
+    since: Height,
+}
+
+impl SiteRefunds {
+    pub(super) fn since(&self) -> Height {
+        self.since
+    }
+
+    pub(super) fn of(&self, payee: AccountId, payment: TransferId) -> &[Used] {
+        self.by_sale.get(&(payee, payment)).map_or(&[], Vec::as_slice)
+    }
+
+    /// Adds a refund. A settled one takes the place of its unsettled form.
+    pub(super) fn add(&mut self, refund: Used, details: &Details) {
+        let Some(payment) = details.refund_of.filter(|_| !details.is_hold(refund.amount)) else { return };
+        let key = (details.refunded_payee(refund.from), payment);
+        let refunds = self.by_sale.entry(key).or_default();
+        refunds.retain(|known| (known.from, known.seq, known.height) != (refund.from, refund.seq, None));
+        refunds.push(Used { to: details.refunded_payer(refund.to), ..refund });
+        self.settled_oldest_first.extend(refund.height.map(|_| key));
+        if self.settled_oldest_first.len() > KEPT {
+            self.forget_oldest();
+        }
+    }
+
+    fn forget_oldest(&mut self) {
+        let Some(key) = self.settled_oldest_first.pop_front() else { return };
+        let refunds = self.by_sale.entry(key).or_default();
+        if let Some(oldest) = refunds.iter().position(|refund| refund.height.is_some()) {
+            self.since = refunds.remove(oldest).height.unwrap_or(self.since);
+        }
+        if refunds.is_empty() {
+            self.by_sale.remove(&key);
+        }
+    }
+}
+
+impl Home {
+    /// Remembers the refunds in a block, except for those that this home has made out of the account that was paid.
+    pub(in crate::ledger::home) fn learn_refunds(&mut self, block: &Block) {
+        for run in block.runs() {
+            let refunds = block.extras_of(run.origin).all_details().filter(|(_, one)| one.refund_of.is_some());
+            for (seq, details) in refunds.filter(|(_, one)| run.origin != self.me || one.paid_to.is_some()) {
+                let operation = usize::try_from(seq.0 - run.first.0).ok().and_then(|index| run.operations.get(index));
+                let Some((id, (from, to, amount))) = operation.map(|one| (one.id, one.parts())) else { continue };
+                let refund = Used { id, from, to, amount, seq, height: Some(block.height()) };
+                self.references.site_refunds.add(refund, details);
+            }
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! The circumstances of a refusal at a site that lacks a line (A8). They leave its code as it is, and are not stored.
+
+use serde::{Deserialize, Serialize};
+
+/// The reason why a site could not approve a payment without the other sites.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Obstacle {
+    /// The site has no float for the unit of the payer.
+    NoFloat,
+    /// Orders of this kind get no advance.
+    NotASale,
+    /// The client lacks the right `advance`.
+    AdvanceRight,
+    /// The payer would owe the float more than its limit.
+    AdvanceLimit,
+    /// The float has too little money.
+    FloatEmpty,
+    /// The float makes no advances at all. The status of the node says why.
+    FloatUnusable,
+    /// The unknown account may have been opened while its home was out of reach.
+    MayBeNew,
+    /// The payee has no part at the named site, which did not open one.
+    PayeeSite,
+    /// An obstacle of a later version.
+    #[serde(other)]
+    Other,
+}

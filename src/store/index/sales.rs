@@ -1,0 +1,63 @@
+//! Finds the accounts of a payment whose refund names others: a new card (C5), or the account of another shop (C6).
+
+use std::io;
+use std::iter::once;
+
+use super::book::ChainIndex;
+use super::replacements::Replacements;
+use crate::types::{AccountId, Amount, TransferId};
+
+/// A refund as its client has named it.
+pub(crate) struct SaleQuery {
+    pub(crate) payment: TransferId,
+    pub(crate) from: AccountId,
+    pub(crate) to: AccountId,
+    /// True if the payee may have been another part of `from`, or the account of that name at another home.
+    pub(crate) is_of_any_shop: bool,
+}
+
+/// The payee of a refund, or an account that it has replaced.
+#[derive(Clone, Copy)]
+pub(crate) struct PossiblePayer {
+    pub(crate) account: AccountId,
+    /// The account that it has paid under the id.
+    pub(crate) payee: Option<AccountId>,
+}
+
+impl ChainIndex {
+    /// Returns the accounts whose payment a refund may give back, beginning with the one that it names.
+    pub(super) fn find_payers(&self, query: &SaleQuery, unsettled: &Replacements) -> io::Result<Vec<PossiblePayer>> {
+        let payers = once(query.to).chain(self.replacements.replaced_by(query.to, unsettled));
+        let mut payers: Vec<_> = payers.map(|account| PossiblePayer { account, payee: None }).collect();
+        let others = once(query.from).filter(|_| query.is_of_any_shop).flat_map(|own| self.accounts_of_shops(own));
+        for payee in once(query.from).chain(others) {
+            for payer in &mut payers {
+                payer.payee = (self.amount_paid(payer.account, payee, query.payment)? > Amount::ZERO).then_some(payee);
+            }
+            if payers.iter().any(|payer| payer.payee.is_some()) {
+                break;
+            }
+        }
+        Ok(payers)
+    }
+
+    /// Returns the other parts of an account, and the accounts of its name at other homes.
+    fn accounts_of_shops(&self, own: AccountId) -> impl Iterator<Item = AccountId> {
+        let whole = self.whole_of(own);
+        let namesakes = self.nodes.iter().filter_map(move |home| AccountId::new(whole.name(), *home).ok());
+        self.parts_of(own).into_iter().chain(namesakes).filter(move |other| *other != own)
+    }
+
+    /// Returns the payer for which release 0.5.0 has made a refund to a successor. Its rows do not name that account.
+    pub(super) fn first_replaced_payer(&self, to: u32, (payee, id): (u32, TransferId)) -> io::Result<Option<u32>> {
+        let [Some((to, _)), Some((payee, _))] = [to, payee].map(|number| self.accounts.nth(number as usize)) else {
+            return Ok(None);
+        };
+        for payer in self.replacements.replaced_by(to, &Replacements::default()) {
+            if self.amount_paid(payer, payee, id)? > Amount::ZERO {
+                return Ok(self.accounts.number(payer));
+            }
+        }
+        Ok(None)
+    }
+}
