@@ -15,6 +15,7 @@ mod alone;
 mod bank;
 mod cards;
 mod certificates;
+mod counter;
 mod load;
 mod postgres;
 mod process;

@@ -6,10 +6,12 @@
 //! - `draw`: random orders, with all options.
 //! - `chain`: the facts about each order, read from the entries alone.
 //! - `asking`: the questions, whose answers must agree with these facts.
+//! - `lost_cards`: a campaign of its own in the same bank.
 
 mod asking;
 mod chain;
 mod draw;
+mod lost_cards;
 
 use std::cell::RefCell;
 use std::io::ErrorKind;
@@ -22,7 +24,7 @@ use paxos_banking::ledger::{Float, HomeLimits, LEVEL_NEWEST};
 use paxos_banking::node::simulated::SimulatedListener;
 use paxos_banking::types::{AccountId, Amount, NodeId};
 use paxos_banking::wire::simulated::SimulatedMachine;
-use tokio::task::spawn_local;
+use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::advances::{now_ms, start_clock};
@@ -141,9 +143,9 @@ fn plan(seed: u64) -> Plan {
     plan
 }
 
-async fn start(plan: &Plan, seed: u64) -> World {
+async fn start(plan: &Plan, seed: u64, more_accounts: &'static [&'static str]) -> World {
     let Plan { size, limits, timing, .. } = *plan;
-    let (opening, more_accounts, network_quality) = (OPENING, ACCOUNTS, NetworkQuality::CALM);
+    let (opening, network_quality) = (OPENING, NetworkQuality::CALM);
     let mut world =
         World::start_for_clients(Setup { seed, size, opening, more_accounts, network_quality, timing, limits }).await;
     for site in sites() {
@@ -165,6 +167,16 @@ async fn sell(world: &mut World, plan: &Plan, context: &Rc<ClientContext>) -> Op
         |world: &mut World| Till { bank: client(world), dice: Dice(world.entropy.split()), diary: diary.clone() };
     till(world).sell_twice(world).await;
     let tills: Vec<_> = (0..TILLS).map(|_| spawn_local(till(world).run(context.clone()))).collect();
+    survive_faults(world, plan, context, tills).await.then(|| diary.take())
+}
+
+/// Injects faults while the tills run, and repairs the bank. Returns false if that needs an operator.
+async fn survive_faults(
+    world: &mut World,
+    plan: &Plan,
+    context: &Rc<ClientContext>,
+    tills: Vec<JoinHandle<()>>,
+) -> bool {
     let (mut nemesis, began) = (Nemesis::new(world, plan, context), Instant::now());
     while began.elapsed() < plan.chaos {
         let pause = Duration::from_millis(nemesis.below(2 * plan.fault_ms_max));
@@ -180,7 +192,7 @@ async fn sell(world: &mut World, plan: &Plan, context: &Rc<ClientContext>) -> Op
     }
     nemesis.restart_halted().await;
     let is_whole = sites().iter().all(|site| !world.record.borrow().is_out(*site));
-    (is_repaired && is_whole).then(|| diary.take())
+    is_repaired && is_whole
 }
 
 /// Settles all logs, and gives every node the time to apply the last block.
@@ -196,7 +208,7 @@ async fn settle_all(world: &World) {
 async fn run(seed: u64) -> (Counts, u64) {
     start_clock();
     let plan = plan(seed);
-    let mut world = start(&plan, seed).await;
+    let mut world = start(&plan, seed, ACCOUNTS).await;
     let context = Rc::new(ClientContext::new(&world, plan.workload, OPENING));
     context.update_accesses(&world);
     let machine = machine(context.clone(), world.entropy.split());
