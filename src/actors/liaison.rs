@@ -21,6 +21,9 @@ use crate::types::{Epoch, Height, NodeId};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const PUBLISH_DELAY: Duration = Duration::from_millis(100);
 
+/// A ROSTER goes to each shop that is on. So a voter sends at most 200 a second, also while all shops open at once.
+const PUBLISH_DELAY_PER_SHOP: Duration = Duration::from_millis(5);
+
 /// A message of a node to a network that supports shops. On any other network, all sites need links with each other.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
@@ -82,7 +85,7 @@ impl LiaisonActor {
             // SETTLE and PREPARE are one round trip, PROMISE and SETTLED another.
             LiaisonTimer::Repeat => self.repeat.max(2 * self.distances.majority_answers_within()),
             LiaisonTimer::Poll => POLL_INTERVAL,
-            LiaisonTimer::Publish => PUBLISH_DELAY,
+            LiaisonTimer::Publish => PUBLISH_DELAY.max(PUBLISH_DELAY_PER_SHOP * self.core.shops_on()),
         };
         let handle = ctx.run_later(delay, move |actor, ctx| {
             let steps = actor.core.on_timer(timer);

@@ -20,7 +20,6 @@ use super::outbox::Outbox;
 use crate::actors::advice::link_refusal_text;
 use crate::ledger::effect::Effect;
 use crate::ledger::voters::FIFTH_LEVEL_SITES_MAX;
-
 use crate::paxos::handshake::{Link, LinkAction, LinkRefusal};
 use crate::paxos::roles::ToLink;
 use crate::paxos::{Hello, Message, ReconcileRequest};
@@ -29,6 +28,10 @@ use crate::types::{Epoch, NodeId};
 /// The number of messages that wait for a store that does not answer. Further ones are dropped, and the peer repeats
 /// what matters.
 const HELD_MAX: usize = 256;
+
+/// A link with a shop is measured this many times, and then once in as many heartbeats. Most shops are far, and probes
+/// would be two thirds of their messages.
+const SHOP_PROBES: u64 = 16;
 
 /// The link to one peer.
 pub struct PeerLinkActor {
@@ -46,6 +49,8 @@ pub struct PeerLinkActor {
     round_trips: RoundTripTimer,
     /// The time of a request that only measures the peer. No role gets the response.
     probe_sent_at: Option<Instant>,
+    /// The number of heartbeats on this connection at which the peer was not known to be near.
+    probes_due: u64,
     /// Set after `WaitOutside`: the node has stopped, and the link only introduces it. The recipient is told when the
     /// peer knows the node's new store.
     outside: Option<Recipient<LetIn>>,
@@ -76,6 +81,7 @@ impl PeerLinkActor {
             lines,
             round_trips,
             probe_sent_at,
+            probes_due: 0,
             outside,
         }
     }
@@ -151,6 +157,10 @@ impl PeerLinkActor {
         if is_probing || self.round_trips.is_near() || !self.core.is_up() {
             return Vec::new();
         }
+        self.probes_due += 1;
+        if self.core.has_shop() && self.probes_due > SHOP_PROBES && !self.probes_due.is_multiple_of(SHOP_PROBES) {
+            return Vec::new();
+        }
         self.probe_sent_at = Some(Instant::now());
         self.core.send(Message::ReconcileRequest(ReconcileRequest {}))
     }
@@ -193,7 +203,7 @@ impl Handler<Connected> for PeerLinkActor {
 
     fn handle(&mut self, Connected(connected): Connected, _: &mut Context<Self>) {
         self.round_trips.forget();
-        self.probe_sent_at = None;
+        (self.probe_sent_at, self.probes_due) = (None, 0);
         self.report_distance(None);
         let effects = self.core.on_connection(connected);
         self.run(effects);
@@ -288,7 +298,7 @@ impl Handler<ToLink> for PeerLinkActor {
             ToLink::TransmitShop(message) => self.core.send_shop(message),
             ToLink::Admitted => self.core.admit(),
             ToLink::Lacks(lacks) => self.core.pull(lacks),
-            ToLink::Clocks(clocks) => return self.core.set_clocks(clocks),
+            ToLink::Clocks(clocks) => return self.core.set_clocks(&clocks),
         };
         self.run(effects);
     }

@@ -181,25 +181,38 @@ impl ReconcileActor {
         }
     }
 
+    /// Logs why the node does not serve clients yet.
+    fn explain_wait(&self) {
+        let is_baby = self.core.standing() == Standing::Baby;
+        let peers = if is_baby { self.core.not_cleared() } else { self.core.absent_voters() };
+        match self.core.standing() {
+            Standing::Baby if self.core.is_joining() => {
+                info!("waiting for the block that adds this node (paxbank members add)")
+            }
+            Standing::Baby if self.core.waits_for_block() => warn!(
+                "the store is new, and with --no-new-bank only paxbank members replace lets it in; for the first \
+                 start of a new or restored bank, leave the flag out"
+            ),
+            _ if peers.is_empty() => {}
+            Standing::Baby if self.core.is_named() => info!("waiting for the block that admits this store"),
+            Standing::Baby => warn!(
+                ?peers,
+                "not heard from yet: a new store votes once all its peers know it; one that never took part in this \
+                 bank is excused by --force-admission=NAME"
+            ),
+            Standing::Zombie => warn!(?peers, "not heard from; continuing without them"),
+            Standing::Ready => {}
+        }
+    }
+
     fn start_timer(&mut self, timer: ReconcileTimer, ctx: &mut Context<Self>) {
         let delay = match timer {
             ReconcileTimer::Retry => self.timing.retry.max(self.distances.all_answer_within()),
             ReconcileTimer::GiveUp => self.timing.give_up,
         };
         let handle = ctx.run_later(delay, move |actor, ctx| {
-            if timer == ReconcileTimer::GiveUp && actor.core.waits_for_block() {
-                warn!(
-                    "the store is new, and with --no-new-bank only paxbank members replace lets it in; for the first \
-                     start of a new or restored bank, leave the flag out"
-                );
-            } else if timer == ReconcileTimer::GiveUp && !actor.core.not_cleared().is_empty() {
-                let peers = actor.core.not_cleared();
-                match actor.core.standing() {
-                    Standing::Baby => warn!(?peers, "not heard from yet: a new store votes once all its peers know it; one that never took part in this bank is excused by \
-                         --force-admission=NAME"),
-                    Standing::Zombie => warn!(?peers, "not heard from; continuing without them"),
-Standing::Ready => {}
-                }
+            if timer == ReconcileTimer::GiveUp {
+                actor.explain_wait();
             }
             let effects = actor.core.on_timer(timer);
             actor.run(effects, ctx);

@@ -321,11 +321,17 @@ impl Members {
     /// or had the new store.
     pub(crate) fn after_addition(&self, change: &Addition, height: Height, nodes: usize) -> Option<Self> {
         let mut next = self.with_known_stores(&change.known, height).unless_used(change.incarnation)?;
-        let address = change.address.clone();
-        let member = Member { since: height, joined: height, address, ..Member::new(change.incarnation) };
-        next.nodes.insert(change.node, member);
+        next.record_addition(change, height);
         next.voteless = (self.voters.is_empty() && (nodes + 1).is_multiple_of(2)).then_some(change.node);
         Some(next)
+    }
+
+    /// Records the new node of an addition that has passed its checks.
+    pub(crate) fn record_addition(&mut self, change: &Addition, height: Height) {
+        let address = change.address.clone();
+        let member = Member { since: height, joined: height, address, ..Member::new(change.incarnation) };
+        self.nodes.insert(change.node, member);
+        self.changed = height;
     }
 
     /// Returns the nodes after one has left at `height`.

@@ -168,12 +168,11 @@ impl Link {
 
     /// Sets the known wall clocks for the next HELLOs. If the voters are named, only they pass on the clocks of other
     /// nodes, and only to each other (V9).
-    pub fn set_clocks(&mut self, mut clocks: Clocks) {
-        let own = self.own.node;
-        if self.members.voters().is_some_and(|voters| !voters.contains(&own) || !voters.contains(&self.peer)) {
-            clocks = clocks.remove_entry(&own).into_iter().collect();
-        }
-        self.known.clocks = clocks;
+    pub fn set_clocks(&mut self, clocks: &Clocks) {
+        self.known.clocks = match self.has_shop() {
+            true => clocks.get(&self.own.node).map(|ms| (self.own.node, *ms)).into_iter().collect(),
+            false => clocks.clone(),
+        };
     }
 
     /// Sets the height of this node's durable chain.

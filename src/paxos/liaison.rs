@@ -60,6 +60,14 @@ impl Liaison {
         }))
     }
 
+    /// Returns the number of shops that get the rosters of this node.
+    pub(crate) fn shops_on(&self) -> u32 {
+        match &self.0 {
+            Side::Shop(_) => 0,
+            Side::Voter(voter) => voter.roster.shops_on().count().try_into().unwrap_or(u32::MAX),
+        }
+    }
+
     /// Handles a message.
     pub fn handle(&mut self, message: ToLiaison) -> Steps {
         match &mut self.0 {

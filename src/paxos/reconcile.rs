@@ -214,6 +214,16 @@ impl Reconcile {
         self.standing == Standing::Baby && !self.may_begin_bank && !self.joins
     }
 
+    /// Returns true if this node does not belong to the bank yet (R17).
+    pub(crate) fn is_joining(&self) -> bool {
+        self.joins
+    }
+
+    /// Returns true if a block is known to name this node's store. No peer can be excused then.
+    pub(crate) fn is_named(&self) -> bool {
+        self.named.is_some()
+    }
+
     /// Adds a site without a vote to the peers (V6).
     pub(crate) fn add_site(&mut self, site: NodeId) {
         self.peers.entry(site).or_default();
@@ -555,6 +565,12 @@ impl Reconcile {
         }
         self.standing = Standing::Ready;
         vec![act(ReconcileAction::Ready)]
+    }
+
+    /// Returns the voters to which this node has no link.
+    pub(crate) fn absent_voters(&self) -> BTreeSet<NodeId> {
+        let absent = self.peers.iter().filter(|(node, peer)| !peer.up && self.voters.include(**node));
+        absent.map(|(node, _)| *node).collect()
     }
 
     /// Returns the peers whose HELLO has not yet confirmed this node's store.

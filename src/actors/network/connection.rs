@@ -5,9 +5,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use actix::{Addr, Recipient};
+use futures_util::FutureExt as _;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -61,6 +62,10 @@ const FAREWELL: Duration = Duration::from_secs(1);
 const HELD_FOR: Duration = Duration::from_millis(50);
 const HELD_BYTES_MAX: usize = 64 << 10;
 
+/// The number of connections that are accepted before other tasks get their turn. With one for each turn of a busy
+/// voter, hundreds of shops would wait until they give up, and would never get a link.
+const ACCEPTED_AT_ONCE: u64 = 32;
+
 /// The reason why a connection was not opened, or has ended.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Ended {
@@ -107,14 +112,13 @@ impl Ended {
 pub(super) async fn serve(
     network: Addr<TcpNetwork>,
     listener: TcpListener,
-
     access: Option<Access>,
     timing: NetworkTiming,
 ) {
     let openings = Openings::default();
     let mut lines = LogLimiter::default();
     let mut connections = JoinSet::new();
-    let mut number = 0;
+    let mut number = 0_u64;
     loop {
         let (stream, from) = tokio::select! {
             biased;
@@ -135,7 +139,9 @@ pub(super) async fn serve(
             debug!(%from, "too many connections in their handshake: closing an older one");
         }
         // Connections whose first frame is there leave the openings before hundreds of shops push them out.
-        tokio::task::yield_now().await;
+        if number.is_multiple_of(ACCEPTED_AT_ONCE) {
+            tokio::task::yield_now().await;
+        }
     }
 }
 
@@ -144,7 +150,6 @@ pub(super) async fn serve(
 async fn answer(
     (stream, from): (TcpStream, SocketAddr),
     network: &Addr<TcpNetwork>,
-
     access: Option<&Access>,
     timing: NetworkTiming,
     opening: OpeningPlace,
@@ -193,6 +198,10 @@ async fn answer(
         if let Some(refusal) = introduction.refusal {
             show_newcomer(network, &refusal, &hello);
             return Err(connection.refuse(link_refusal_text(&refusal)).await);
+        }
+        // A link that begins and ends at once would be news for all shops.
+        if connection.is_abandoned() {
+            return Ok(());
         }
         // The handshake is over, so this connection can no longer be closed to make room for other handshakes.
         drop(opening);
@@ -285,6 +294,11 @@ impl Connection {
                 Err(format!("{node} was expected, and the certificate is that of {party}"))
             }
         }
+    }
+
+    /// Returns true if the other side has closed the connection, and has left nothing to read.
+    fn is_abandoned(&mut self) -> bool {
+        self.from.fill_buf().now_or_never().is_some_and(|rest| rest.map_or(true, <[u8]>::is_empty))
     }
 
     pub(super) async fn send(&mut self, message: &impl Serialize) -> Result<(), Ended> {

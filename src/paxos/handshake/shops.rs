@@ -7,6 +7,11 @@ use crate::paxos::liaison::{SHOP_PROTOCOL, ShopMessage};
 use crate::types::{Height, NodeId};
 
 impl Link {
+    /// Returns true if a shop is at either end of the link.
+    pub(crate) fn has_shop(&self) -> bool {
+        self.members.voters().is_some_and(|voters| !voters.contains(&self.own.node) || !voters.contains(&self.peer))
+    }
+
     /// Like [`Link::send`]. A peer of an earlier release only gets PULL, in the form that it knows.
     pub(crate) fn send_shop(&self, message: ShopMessage) -> Effects {
         match message {
@@ -29,7 +34,18 @@ impl Link {
         effects
     }
 
+    /// Returns true if the peer was let in with another store than this node's chain names.
+    fn is_peer_ahead(&self) -> bool {
+        self.members.store_of(self.peer).is_some_and(|store| self.known.incarnation.is_some_and(|known| known != store))
+    }
+
     pub(super) fn on_site_added(&mut self, addition: &Addition, height: Height) -> Effects {
+        // The fast path copies no list of nodes. A voter has hundreds of links.
+        if addition.known.is_empty() && addition.node != self.peer && !self.lacks_restore && !self.is_peer_ahead() {
+            self.own.nodes.insert(addition.node);
+            self.members.record_addition(addition, height);
+            return Vec::new();
+        }
         let members = self.members.after_addition(addition, height, self.own.nodes.len());
         self.own.nodes.insert(addition.node);
         members.map_or_else(Vec::new, |members| self.set_members(members))

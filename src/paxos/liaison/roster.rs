@@ -65,8 +65,11 @@ impl OwnRoster {
             return Vec::new();
         }
         let changes = self.changes_since(since);
-        let shops = self.sites.iter().filter(|(node, (site, _))| site.is_on && self.voters.is_site(**node));
-        shops.map(|(shop, _)| send(*shop, changes.clone())).collect()
+        self.shops_on().map(|shop| send(shop, changes.clone())).collect()
+    }
+
+    pub(super) fn shops_on(&self) -> impl Iterator<Item = NodeId> {
+        self.sites.iter().filter(|(node, (site, _))| site.is_on && self.voters.is_site(**node)).map(|(node, _)| *node)
     }
 
     fn has_majority(&self) -> bool {

@@ -150,7 +150,7 @@ pub enum ToLink {
     Applied(Arc<Block>),
     Admitted,
     Lacks(Vec<Lack>),
-    Clocks(Clocks),
+    Clocks(Arc<Clocks>),
 }
 
 /// A message for the root of the node, which reports events and stops the roles.

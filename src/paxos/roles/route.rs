@@ -34,7 +34,7 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
             post(Liaison(ToLiaison::Chosen(height)));
         }
         M::Lacks(peer, lacks) => post(Link(peer, ToLink::Lacks(lacks))),
-        M::Clocks(clocks) => post(Links(ToLink::Clocks(clocks))),
+        M::Clocks(clocks) => post(Links(ToLink::Clocks(clocks.into()))),
         M::Fetched(blocks) => post(Learner(ToLearner::Fetched(blocks))),
         M::CompareTip(peer, height, tip) => post(Learner(ToLearner::CompareTip(peer, height, tip))),
         M::Arriving(peer) => post(Reconcile(ToReconcile::Arriving(peer))),
