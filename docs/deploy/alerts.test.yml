@@ -146,3 +146,20 @@ tests:
           - { labels: '{alertname="PaxbankPodMissing", instance="paxbank-1"}', value: 1 }
           - { labels: '{alertname="PaxbankPodMissing", instance="paxbank-2"}', value: 1 }
           - { labels: '{alertname="PaxbankBackupStale", client="backup-2"}', value: 1 }
+  - interval: 1m
+    input_series:
+      - series: 'paxbank_site_daily_limit_amount{site="north", unit="EUR", instance="A"}'
+        values: "100x10"
+      - series: 'paxbank_site_daily_used_amount{site="north", unit="EUR", instance="A"}'
+        values: "0+10x10"
+      - series: 'paxbank_site_entries_waiting{site="north", instance="A"}'
+        values: "0x9 3"
+    promql_expr_test:
+      - eval_time: 7m
+        expr: count by (alertname) (ALERTS{site="north"})
+        exp_samples: []
+      - eval_time: 10m
+        expr: count by (alertname) (ALERTS{site="north", alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankSiteNearLimit"}', value: 1 }
+          - { labels: '{alertname="PaxbankSiteAtLimit"}', value: 1 }

@@ -89,6 +89,20 @@ groups:
         annotations:
           summary: "{{ $labels.float }} covers fewer than five customers at their limit"
           advice: Pay money into the float. While its site is cut off, that must come from an account there.
+      - alert: PaxbankSiteNearLimit
+        expr: >-
+          max by (site) (paxbank_site_entries_used / paxbank_site_entries_limit
+          or paxbank_site_daily_used_amount / paxbank_site_daily_limit_amount) >= 0.8
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.site }} has used four fifths of a daily limit"
+          advice: Ask the shop whether these sales are its own. If so, raise its limits in the access file of the voters.
+      - alert: PaxbankSiteAtLimit
+        expr: max by (site) (paxbank_site_entries_waiting) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Entries of {{ $labels.site }} wait for its limits"
+          advice: paxbank status says why. Raise its limits, or run paxbank members remove --stolen.
       - alert: PaxbankCannotAdvance
         expr: count by (instance) (paxbank_reason{reason=~".* advances nothing.*"})
         for: 5m

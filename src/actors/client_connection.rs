@@ -36,11 +36,13 @@ use tracing::debug;
 use super::board::Halted;
 use super::counts::{Counted, Counts};
 use super::index::{NO_INDEX, Statements};
+use super::listener::ForwardedClient;
 use super::message::{ReadClock, StopWaiting};
 use super::task::Task;
 use crate::ledger::answers::Facts;
 use crate::ledger::{Answers, Split};
 use crate::wire::access::Access;
+use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{BALANCES, Failure, FailureCode, ORDERS, Outcome, ReplyBody, TRANSFERS_MAX};
 use crate::wire::shortcut::OutcomeSink;
 use crate::wire::socket::Socket;
@@ -58,6 +60,7 @@ mod calls;
 mod floats;
 mod forwarding;
 mod keys;
+mod limited;
 mod lists;
 mod members;
 mod older_clients;
@@ -139,6 +142,8 @@ pub struct ClientConnection {
     caller: Caller,
     /// The client's address, for the audit log.
     from: Option<SocketAddr>,
+    /// The token for which the voter vouches that forwards this connection.
+    vouched: Option<Fingerprint>,
     /// The client as the audit log names it. `None` before its first call, and without an access file.
     introduced: Option<Rc<IntroducedClient>>,
     /// Audit record of the call that is being read.
@@ -218,6 +223,7 @@ impl ClientConnection {
             forwards: Arc::new(Semaphore::new(0)),
             caller: Caller::Anybody,
             from: None,
+            vouched: None,
             introduced: None,
             audit: None,
             number,
@@ -267,10 +273,10 @@ impl ClientConnection {
         self
     }
 
-    /// Sets the address of a client whose connection a voter forwards.
+    /// Sets what a voter says of a client whose connection it forwards.
     #[must_use]
-    pub(crate) fn forwarded_from(mut self, from: Option<SocketAddr>) -> Self {
-        self.from = from;
+    pub(crate) fn forwarded_from(mut self, client: ForwardedClient) -> Self {
+        (self.from, self.vouched) = (client.address, client.token);
         self
     }
 

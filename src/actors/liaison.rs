@@ -51,10 +51,15 @@ pub struct AddedLink {
     pub shop_port: Recipient<IncomingShop>,
 }
 
-/// Like [`Incoming`](super::message::Incoming).
+/// A message of a network that supports shops to a link.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
-pub struct IncomingShop(pub ShopMessage);
+pub enum IncomingShop {
+    /// Like [`Incoming`](super::message::Incoming).
+    Message(ShopMessage),
+    /// The peer has shown the certificate of a limited site. It comes before the peer's HELLO.
+    Limited,
+}
 
 /// The actor of the Liaison role.
 pub(crate) struct LiaisonActor {

@@ -23,6 +23,7 @@ use super::index::{NO_INDEX, Statements};
 use super::message::ReadClock;
 use super::task::Task;
 use crate::wire::access::Access;
+use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{Failure, FailureCode, Reply, ReplyBody};
 use crate::wire::frame::frame_of;
 use crate::wire::shortcut::{Shortcut, SocketEnds};
@@ -165,10 +166,17 @@ fn longest_idle<T: Ord>(quiet: impl Iterator<Item = (u64, bool, T)>, clients_max
     }
 }
 
-/// The connection of a client, with the client's address if a voter forwards it.
+/// The connection of a client, with what a voter says of the client if it forwards the connection.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
-pub(crate) struct AcceptedStream(pub(crate) TcpStream, pub(crate) Option<SocketAddr>);
+pub(crate) struct AcceptedStream(pub(crate) TcpStream, pub(crate) ForwardedClient);
+
+/// A client, as the voter knows it that forwards its connection.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct ForwardedClient {
+    pub(crate) address: Option<SocketAddr>,
+    pub(crate) token: Option<Fingerprint>,
+}
 
 /// Asks the Listener to accept no more calls, to answer the open ones, and to close. The sender is notified afterwards.
 #[derive(Debug, ActixMessage)]
@@ -180,7 +188,7 @@ async fn serve(listener: TcpListener, actor: Addr<ListenerActor>) {
     loop {
         let (stream, _) = accept(&listener, "client", &mut lines).await;
         // Waits for the actor, so that the queue of the system fills up and clients slow down.
-        if actor.send(AcceptedStream(stream, None)).await.is_err() {
+        if actor.send(AcceptedStream(stream, ForwardedClient::default())).await.is_err() {
             return;
         }
     }

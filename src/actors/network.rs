@@ -28,7 +28,7 @@ use tracing::{debug, info, warn};
 use super::accept::LogLimiter;
 use super::board::{PeerTrouble, Relayed, SiteClosed, StoreShown};
 use super::liaison::{IncomingShop, ToShopNetwork};
-use super::listener::AcceptedStream;
+use super::listener::{AcceptedStream, ForwardedClient};
 use super::message::{Connected, Incoming, Outgoing};
 use super::task::Task;
 use crate::actors::links::LinkPort;
@@ -465,7 +465,10 @@ impl Handler<Noticed> for TcpNetwork {
 
     fn handle(&mut self, Noticed(peer, notice): Noticed, ctx: &mut Context<Self>) {
         match notice {
-            Notice::Call { ticket, client } => self.call_back(peer, ticket, client, ctx),
+            Notice::Call { ticket, client, token } => {
+                let client = ForwardedClient { address: client, token: token.and_then(|token| token.parse().ok()) };
+                self.call_back(peer, ticket, client, ctx);
+            }
             Notice::Settings(settings) => self.on_settings(peer, settings),
             Notice::Floats(floats) => self.on_floats(peer, floats),
         }

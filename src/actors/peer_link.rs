@@ -21,9 +21,11 @@ use crate::actors::advice::link_refusal_text;
 use crate::ledger::effect::Effect;
 use crate::ledger::voters::FIFTH_LEVEL_SITES_MAX;
 use crate::paxos::handshake::{Link, LinkAction, LinkRefusal};
+use crate::paxos::liaison::ShopMessage;
 use crate::paxos::roles::ToLink;
 use crate::paxos::{Hello, Message, ReconcileRequest};
 use crate::types::{Epoch, NodeId};
+use crate::wire::connect::dial_out_address;
 
 /// The number of messages that wait for a store that does not answer. Further ones are dropped, and the peer repeats
 /// what matters.
@@ -32,6 +34,9 @@ const HELD_MAX: usize = 256;
 /// A link with a shop is measured this many times, and then once in as many heartbeats. Most shops are far, and probes
 /// would be two thirds of their messages.
 const SHOP_PROBES: u64 = 16;
+
+/// The longest time for which collections wait for a limited site, which may be slow on purpose (T2).
+const LIMITED_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// The link to one peer.
 pub struct PeerLinkActor {
@@ -118,7 +123,8 @@ impl PeerLinkActor {
                     if let Some(answers_within) = self.round_trips.on_receive(&message) {
                         self.report_distance(Some(answers_within));
                     }
-                    let is_own = matches!(message, Message::ReconcileAck(_)) && self.probe_sent_at.take().is_some();
+                    let is_own = matches!(message, Message::ReconcileAck(_))
+                        && (self.probe_sent_at.take().is_some() || self.core.is_limited());
                     if !is_own {
                         self.neighbours.send(RoleMessage::Delivered(peer, message));
                     }
@@ -127,8 +133,12 @@ impl PeerLinkActor {
                     let outgoing = ToShopNetwork::Outgoing { from: self.me, epoch: self.epoch, to: peer, message };
                     drop(self.shop_network.as_ref().map(|network| network.try_send(outgoing)));
                 }
+                LinkAction::DeliverShop(ShopMessage::Pull(pull)) if self.core.is_limited() => {
+                    self.neighbours.send(RoleMessage::LimitedPull(pull));
+                }
                 LinkAction::DeliverShop(message) => self.neighbours.send(RoleMessage::DeliveredShop(peer, message)),
                 LinkAction::Heard { knows, height, client_address, newest, members } => {
+                    let client_address = client_address.or(self.core.is_limited().then(|| dial_out_address(peer)));
                     let heard = HelloHeard { peer, knows, height, client_address, newest, members };
                     self.neighbours.send(heard.into());
                 }
@@ -166,6 +176,8 @@ impl PeerLinkActor {
     }
 
     fn report_distance(&self, answers_within: Option<Duration>) {
+        let most = if self.core.is_limited() { LIMITED_WAIT_MAX } else { Duration::MAX };
+        let answers_within = answers_within.map(|within| within.min(most));
         self.neighbours.send(Distance { peer: self.peer, answers_within }.into());
     }
 
@@ -226,7 +238,7 @@ impl Handler<Introduced> for PeerLinkActor {
         let refusal = match &self.outside {
             None => self.core.judge(&hello).err(),
             Some(node) => {
-                if hello.known.incarnation == Some(hello_back.incarnation) {
+                if hello.known.incarnation == Some(hello_back.incarnation) && !self.core.is_limited() {
                     node.do_send(LetIn);
                 }
                 Some(LinkRefusal::Outside { own: self.me })
@@ -270,10 +282,17 @@ impl Handler<Incoming> for PeerLinkActor {
 impl Handler<IncomingShop> for PeerLinkActor {
     type Result = ();
 
-    fn handle(&mut self, IncomingShop(message): IncomingShop, _: &mut Context<Self>) {
-        if self.outbox.len() < HELD_MAX {
-            let effects = self.core.receive_shop(message);
-            self.run(effects);
+    fn handle(&mut self, incoming: IncomingShop, _: &mut Context<Self>) {
+        match incoming {
+            IncomingShop::Limited => {
+                self.core.limit();
+                self.neighbours.send(RoleMessage::Limited(self.peer));
+            }
+            IncomingShop::Message(_) if self.outbox.len() >= HELD_MAX => {}
+            IncomingShop::Message(message) => {
+                let effects = self.core.receive_shop(message);
+                self.run(effects);
+            }
         }
     }
 }

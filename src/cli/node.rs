@@ -157,7 +157,7 @@ async fn serve(
     until_signal((server, http), can_return, signals, exit_at_once).await
 }
 
-async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Option<Served>), Failure> {
+async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Option<Served>), Failure> {
     flags.check_addresses()?;
     let (peers, origin, store) = (flags.peers()?, flags.origin()?, flags.store()?);
     // Listen first. A second process of the same node fails here, before it takes the store from the first one.
@@ -165,6 +165,7 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
     let mut client_listeners = listen(&flags.client_listen, "--client-listen").await?;
     let repeater = flags.comeback()?.map(Comeback::resume).transpose()?.flatten();
     let access = flags.load_access()?.map(|access| access.with_own_token(repeater.as_ref().map(Repeater::token)));
+    flags.dial_out |= access.as_ref().is_some_and(|access| access.now().identity().is_limited());
     let http = flags.http_sockets(access.as_ref()).await?;
     if access.is_none() {
         warn_if_exposed(&peer_listeners)?;

@@ -19,7 +19,7 @@ use super::Watched;
 use super::answer::{Problem, Problems};
 use super::clients::HttpCaller;
 use crate::actors::counts::{ENDS, LATENCIES_MS};
-use crate::ledger::DebtsPage;
+use crate::ledger::{DebtsPage, LimitUse, SiteAllowance};
 use crate::node::monitor::{Hindrance, Monitor, NO_INDEX};
 use crate::store::room::free_bytes;
 use crate::wire::access::Access;
@@ -41,7 +41,8 @@ pub(super) async fn get_metrics(
     let mut numbers = server_state.metrics.read().await.map_err(|error| Problem::busy(error.to_string()))?;
     if !caller.can_read_all() {
         // If a single payment is unsettled, or one more than before, this is its amount.
-        let is_public = |line: &&str| ![UNSETTLED_AMOUNT, SUPPLY, FLOATS].iter().any(|name| line.contains(name));
+        let is_public =
+            |line: &&str| ![UNSETTLED_AMOUNT, SUPPLY, FLOATS, SITE_DAILY].iter().any(|name| line.contains(name));
         numbers = numbers.split_inclusive('\n').filter(is_public).collect();
     }
     let kind = ContentType("application/openmetrics-text; version=1.0.0; charset=utf-8".parse().expect("a media type"));
@@ -56,6 +57,9 @@ const SUPPLY: &str = "supply_amount";
 
 /// The beginning of the metrics that reveal the balances of floats.
 const FLOATS: &str = "paxbank_float_";
+
+/// The beginning of the metrics that reveal the turnover of limited sites.
+const SITE_DAILY: &str = "paxbank_site_daily_";
 
 /// The time for which metrics are cached: any number of monitors cause one request to the node.
 const CACHE_TIME: Duration = Duration::from_secs(1);
@@ -231,6 +235,7 @@ impl Numbers {
             reasons.encode_family(&[("reason", label_value(reason))])?.encode_gauge(&1_i64)?;
         }
         links(encoder, status)?;
+        allowances(encoder, status)?;
         let height = Some(to_f64(status.height.0));
         gauge(encoder, "height", "The height of this node's chain", height)?;
         gauge(encoder, "blocks_behind", "Blocks that this node is known to be missing", Some(to_f64(status.behind)))?;
@@ -329,6 +334,38 @@ fn links(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fmt::Result {
     }
     let may_be_off = Some(to_f64(status.is_site(status.node)));
     gauge(encoder, "may_be_off", "1 if the voters are named, and this node is none of them", may_be_off)
+}
+
+/// Encodes the allowances of the limited sites, at a voter (T3).
+fn allowances(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fmt::Result {
+    type Gauge<T> = (&'static str, &'static str, fn(&T) -> u64);
+    const ENTRIES: [Gauge<SiteAllowance>; 3] = [
+        ("site_entries_used", "The used part of a site's daily entries", |site| site.entries.used),
+        ("site_entries_limit", "Entries that a site may settle in a day", |site| site.entries.limit),
+        ("site_entries_waiting", "Entries of a site that its limits keep out of the chain", |site| site.waiting),
+    ];
+    const MONEY: [Gauge<LimitUse>; 2] = [
+        ("site_daily_used_amount", "The used part of a site's daily money", |money| money.used),
+        ("site_daily_limit_amount", "Money that a site may move in a day", |money| money.limit),
+    ];
+    let sites = status.access.as_ref().map(|access| &access.allowances);
+    let Some(sites) = sites.filter(|sites| !sites.is_empty()) else { return Ok(()) };
+    for (name, help, read) in ENTRIES {
+        let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+        for (site, allowance) in sites {
+            family.encode_family(&[("site", site.as_str())])?.encode_gauge(&to_f64(read(allowance)))?;
+        }
+    }
+    for (name, help, read) in MONEY {
+        let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+        for (site, allowance) in sites {
+            for (unit, money) in &allowance.daily {
+                let labels = [("site", site.as_str()), ("unit", unit.name())];
+                family.encode_family(&labels)?.encode_gauge(&to_f64(read(money)))?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Returns the resident memory of this process. `None` if the system is not Linux.

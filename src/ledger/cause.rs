@@ -100,6 +100,8 @@ causes! {
     OtherUnit = "other_unit",
     /// The amount that the home has chosen is larger than the client may pay at a time.
     OverLimit = "over_limit",
+    /// The limits of a limited site do not allow the account, or not so much in a whole day.
+    SiteLimit = "site_limit",
     /// The client may not read the debit account, and does not get the cause.
     Withheld = "withheld",
     /// The account that was to be replaced has another successor, which the reason names.
@@ -115,7 +117,8 @@ impl Cause {
     /// so.
     pub(crate) fn replaces_reason(&self) -> bool {
         use Cause::{
-            Closed, Frozen, MoreThanHeld, NotEmpty, NotFrozen, NotHeld, OtherUnit, OverLimit, Together, Withheld,
+            Closed, Frozen, MoreThanHeld, NotEmpty, NotFrozen, NotHeld, OtherUnit, OverLimit, SiteLimit, Together,
+            Withheld,
         };
         matches!(
             self,
@@ -127,6 +130,7 @@ impl Cause {
                 | NotEmpty
                 | OtherUnit
                 | OverLimit
+                | SiteLimit
                 | Together
                 | Withheld
                 | Self::Replaced

@@ -2,8 +2,11 @@
 
 use std::hash::{Hash, Hasher};
 
+use serde::{Deserialize, Serialize};
+
 /// A value that `Eq` and `Hash` ignore, such as a cache.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(transparent)]
 pub(super) struct IgnoredInEq<T>(pub(super) T);
 
 impl<T> PartialEq for IgnoredInEq<T> {

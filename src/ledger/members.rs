@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::ignored_in_eq::IgnoredInEq;
 use crate::types::text::is_address;
 use crate::types::{Hasher, Height, Incarnation, NodeId, Seq, TransferId};
 
@@ -163,6 +164,10 @@ fn is_founder(joined: &Height) -> bool {
     *joined == Height(0)
 }
 
+fn has_no_heights(heights: &IgnoredInEq<BTreeMap<NodeId, Height>>) -> bool {
+    heights.0.is_empty()
+}
+
 /// The store of one node, as the chain records it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -216,6 +221,9 @@ pub struct Members {
     voters: BTreeSet<NodeId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     restored: Option<LastRestore>,
+    /// The heights at which nodes have left a bank with named voters. Checkpoints of earlier releases lack them.
+    #[serde(default, skip_serializing_if = "has_no_heights")]
+    left_at: IgnoredInEq<BTreeMap<NodeId, Height>>,
 }
 
 /// The new home of the accounts of a node that has left (R18).
@@ -269,6 +277,12 @@ impl Members {
     /// Returns the new home for each node that has left (R18).
     pub fn heirs(&self) -> &BTreeMap<NodeId, Heir> {
         &self.heirs
+    }
+
+    /// Returns the last block that a node may get, if it has left a bank with named voters (T5).
+    pub(crate) fn last_block_for(&self, node: NodeId) -> Option<Height> {
+        self.voters().and(self.heirs.get(&node))?;
+        Some(self.left_at.0.get(&node).copied().unwrap_or(self.changed))
     }
 
     /// Returns the present home of the accounts named `...@node`: the node itself, or its heir if it has left.
@@ -342,6 +356,7 @@ impl Members {
         let mut next = self.with_known_stores(&change.known, height);
         next.voteless = None;
         next.voters.remove(&change.node);
+        next.left_at.0.extend(self.voters().map(|_| (change.node, height)));
         let (node, above) = (change.heir, change.horizon);
         next.heirs.insert(change.node, Heir { node, above });
         // The heir also gets the accounts that the node had inherited itself.

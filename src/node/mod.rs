@@ -33,7 +33,7 @@ use tracing::info;
 
 use crate::actors::board::{BankSummary, ReadStatus};
 use crate::actors::client_connection::ClientPorts;
-use crate::actors::ledger::{ProposeChange, UseClock, UseFloats, UseSteadyClock};
+use crate::actors::ledger::{ProposeChange, ReadAllowances, UseClock, UseFloats, UseSiteLimits, UseSteadyClock};
 use crate::actors::liaison::{IncomingShop, ToShopNetwork};
 pub use crate::actors::links::LinkPort;
 use crate::actors::message::{
@@ -48,6 +48,7 @@ use crate::actors::steady::SteadyClock;
 use crate::actors::{LedgerActor, PersistenceActor, ProposerActor};
 use crate::ledger::{
     Answer, Answers, Change, Deadline, Described, Float, Fork, Genesis, HomeLimits, Opening, Order, Request,
+    SiteAllowance, SiteLimits,
 };
 use crate::paxos::BlocksRequest;
 use crate::store::{RecoverOptions, Recovered, StoreError, StoreHost};
@@ -143,12 +144,14 @@ pub struct Others {
     pub no_new_bank: bool,
     /// True for a site without a vote that accepts no peers. It has links only to the voters and to `names` (D2).
     pub dials_out: bool,
+    /// True for a limited site, which also dials out. A [`server::Server`] takes this from its certificate (T1).
+    pub is_limited: bool,
 }
 
 impl Others {
     /// Creates a value with these fields, and no nodes that never came.
     pub fn new(names: BTreeSet<NodeId>, met: BTreeSet<NodeId>, listen_first: Duration) -> Self {
-        Self { names, met, listen_first, never_came: BTreeSet::new(), no_new_bank: false, dials_out: false }
+        Self { names, met, listen_first, ..Self::default() }
     }
 
     /// Returns nodes outside the chain to which this node must have links: those in `met`, and those in `names` until
@@ -195,6 +198,7 @@ pub struct Node {
     /// The format level to which the node raises the chain when a new feature is used. 0 if only an operator may raise
     /// it.
     rises_to: u8,
+    is_limited: bool,
     epoch: Epoch,
     /// The earlier cluster ids of the bank. `None` until the node has the block that restored it.
     earlier: Option<Arc<[Fork]>>,
@@ -404,6 +408,18 @@ impl Node {
         self.ledger.do_send(UseFloats(floats));
     }
 
+    /// Sets the limits of the limited sites (T3). A [`server::Server`] takes them from its access file.
+    #[doc(hidden)]
+    pub fn use_site_limits(&self, limits: BTreeMap<NodeId, SiteLimits>) {
+        self.ledger.do_send(UseSiteLimits(limits));
+    }
+
+    /// Returns the allowances of the limited sites, as this voter counts them.
+    #[doc(hidden)]
+    pub async fn allowances(&self) -> Result<BTreeMap<NodeId, SiteAllowance>, NotRunning> {
+        self.ledger.send(ReadAllowances).await.map_err(|_| NotRunning(self.id))
+    }
+
     /// Sets the steady (monotonic) clock for the deadlines of clients. Call it before any client connects. The default
     /// is the clock of the runtime.
     pub fn use_steady_clock(&mut self, clock: SteadyClock) {
@@ -449,6 +465,9 @@ impl Node {
             store: self.incarnation,
             peer_stores: self.peer_stores.clone(),
             rises_to: self.rises_to,
+            is_limited: self.is_limited,
+            allowances: self.ledger.clone().recipient(),
+            left_behind: self.ledger.clone().recipient(),
             floats: Vec::new(),
             peer_floats: None,
             earlier: self.earlier.clone(),

@@ -86,6 +86,14 @@ pub struct MoreListeners {
     pub(crate) keeper: Option<std::sync::mpsc::Sender<ToldSettings>>,
 }
 
+impl MoreListeners {
+    fn with_role_of_certificate(mut self) -> Self {
+        self.others.is_limited = self.access.as_ref().is_some_and(|access| access.now().identity().is_limited());
+        self.others.dials_out |= self.others.is_limited;
+        self
+    }
+}
+
 /// A running node with its sockets. It runs on the current `LocalSet`.
 pub struct Server {
     node: Node,
@@ -99,6 +107,7 @@ pub struct Server {
     service: Service,
     /// Raises the format level, if the node has floats.
     _preparing: Option<Task>,
+    _following_limits: Option<Task>,
 }
 
 impl Server {
@@ -115,6 +124,7 @@ impl Server {
     /// # Errors
     /// Like [`Server::start`].
     pub async fn start_at(config: ServerConfig, more: MoreListeners, mut entropy: Entropy) -> Result<Self, StoreError> {
+        let more = more.with_role_of_certificate();
         let ServerConfig { mut node, store, peer_listener, client_listener, peers, network } = config;
         let addresses = LocalAddresses::of(&peer_listener, &client_listener, &more)?;
         let peers_at = addresses.advertise(&mut node);
@@ -145,6 +155,7 @@ impl Server {
         let mut node = Node::start_with_shops(node, seams, more.others, Some(network.clone().recipient())).await?;
         let ordinary = more.access.as_ref().map(Access::ordinary).cloned().unwrap_or_default();
         prepare_for_clients(&mut node, &ordinary, more.kept_names).await;
+        let following_limits = more.access.clone().map(|access| follow_site_limits(node.clone(), access));
         board.do_send(node.summary().clone());
         network.do_send(attachment(&node, genesis.clone(), peers_at, &board));
 
@@ -185,6 +196,7 @@ impl Server {
             client_address,
             service,
             _preparing: preparing,
+            _following_limits: following_limits,
         })
     }
 
@@ -412,6 +424,16 @@ async fn prepare_for_clients(node: &mut Node, ordinary: &OrdinaryAccounts, kept_
         node.ledger.do_send(OpenShop(kept_names));
     }
     let _ = node.ledger.send(KeepOrdinary(ordinary.clone())).await;
+}
+
+/// Gives a node the limits in its access file, now and after each change.
+fn follow_site_limits(node: Node, mut access: Access) -> Task {
+    node.use_site_limits(access.now().restrictions().sites.clone());
+    Task::spawn(async move {
+        while let Some(credentials) = access.next().await {
+            node.use_site_limits(credentials.restrictions().sites.clone());
+        }
+    })
 }
 
 /// Returns the message that gives the network the links of a node.

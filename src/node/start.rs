@@ -31,7 +31,7 @@ use crate::types::{Ballot, Epoch, Incarnation, NodeId};
 pub(crate) struct Start {
     pub(super) me: NodeId,
     config: NodeConfig,
-    others: Others,
+    pub(super) others: Others,
     pub(super) epoch: Epoch,
     pub(super) incarnation: Incarnation,
     /// The format level to which the node may raise the chain by itself; see [`Node`](super::Node).
@@ -78,7 +78,7 @@ impl Start {
         strangers.retain(|node| !bank.watermarks().contains_key(node));
         // The store of a node that was added later says nothing about the programs of the founders.
         let is_founder = bank.members().nodes().get(&me).is_none_or(|member| member.since.0 == 0);
-        let rises_to = if is_founder { made_for } else { 0 };
+        let rises_to = if is_founder && !others.is_limited { made_for } else { 0 };
 
         let damaged = |seq| StoreError::Corrupt {
             key: format!("log entry {seq}"),
@@ -87,7 +87,10 @@ impl Start {
         let (home, effects) = Home::new(me, bank.voters(), config.limits, home).map_err(damaged)?;
         let home = home.with_extras(extras).of_store(incarnation, admitted);
         let home = home.having_voted_for(slot.as_ref().map(|slot| &*slot.block));
-        let home = home.with_levels(rises_to, level_read_by_all(me, &bank, &known_peers));
+        let mut home = home.with_levels(rises_to, level_read_by_all(me, &bank, &known_peers));
+        if others.is_limited {
+            home.limit_site(me);
+        }
 
         let summary = summarize(me, &bank, &known_peers);
         let mut start = Self {
@@ -195,6 +198,7 @@ impl Start {
         neighbours: Arc<dyn Neighbours>,
     ) -> Addr<AcceptorActor> {
         let core = Acceptor::new(self.me, self.admitted, self.bank.height(), self.promise, self.slot.clone());
+        let core = core.limited(self.others.is_limited);
         let own = context.address().recipient();
         context.run(AcceptorActor::new(core, neighbours, own, self.config.timing.watch).among(self.bank.voters()))
     }

@@ -92,6 +92,7 @@ pub(super) fn wire(
         incarnation: start.incarnation,
         peer_stores: start.peer_stores(),
         rises_to: start.rises_to,
+        is_limited: start.others.is_limited,
         epoch: start.epoch,
         earlier: start.earlier().map(Arc::from),
         links: at.links.map(port_of),

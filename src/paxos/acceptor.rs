@@ -72,6 +72,8 @@ pub struct Acceptor {
     /// True at a site without a vote. It promises and accepts like any node, so that its proposer never reuses a ballot,
     /// but no majority counts it (V3).
     is_site: bool,
+    /// True at a limited site. No proposer hears its NACK, so it sends its log whatever it has promised (T2).
+    is_limited: bool,
     /// The greatest height that the ledger has reported. Its block may not be durable yet. A vote above it is written
     /// after the block.
     height: Height,
@@ -95,13 +97,28 @@ impl Acceptor {
     /// Creates an acceptor with the state from the store. `votes` is false for a baby.
     pub fn new(me: NodeId, votes: bool, height: Height, promise: Option<Ballot>, slot: Option<Slot>) -> Self {
         let round_at = slot.as_ref().map(|slot| slot.block.height());
-        Self { me, votes, is_site: false, height, promise, slot, round_at, deferred: BTreeMap::new() }
+        Self {
+            me,
+            votes,
+            is_site: false,
+            is_limited: false,
+            height,
+            promise,
+            slot,
+            round_at,
+            deferred: BTreeMap::new(),
+        }
     }
 
     /// Sets the voters of the bank.
     #[must_use]
     pub fn among(self, voters: Voters) -> Self {
         Self { is_site: voters.is_site(self.me), ..self }
+    }
+
+    #[must_use]
+    pub(crate) fn limited(self, is_limited: bool) -> Self {
+        Self { is_limited, ..self }
     }
 
     /// Returns the actions at the start of the process.
@@ -253,6 +270,9 @@ impl Acceptor {
             let nack = self.nack(from, ballot, height, NackKind::Behind, own, state);
             return Some(vec![act(AcceptorAction::Gap(Height(height.0 - 1))), nack]);
         }
+        if self.is_limited && self.is_site && matches!(message, Message::Prepare(_)) {
+            return None;
+        }
         if self.promise > Some(ballot) {
             let open = self.round_at == Some(height);
             return Some(vec![self.nack(from, ballot, height, NackKind::Outbid { open }, own, state)]);
@@ -262,7 +282,7 @@ impl Acceptor {
 
     fn raise_promise(&mut self, from: NodeId, ballot: Ballot, height: Height) -> Effects {
         self.round_at = Some(height);
-        if self.promise == Some(ballot) {
+        if self.promise >= Some(ballot) {
             return Vec::new();
         }
         let overtaken = self.overtaken(from, ballot, Some(height));

@@ -19,6 +19,7 @@ use crate::paxos::{Hello, KnownOfYou, Message};
 use crate::types::text::is_address;
 use crate::types::{Epoch, Hash, Height, Incarnation, NodeId, Seq};
 
+mod limited;
 mod messages;
 mod refusal;
 mod shops;
@@ -95,6 +96,8 @@ pub struct Link {
     /// The height of the last change of the nodes that the peer knew of when it was let in.
     peer_members_height: Height,
     peer: NodeId,
+    /// True once the peer has shown the certificate of a limited site (T1).
+    is_limited: bool,
     connected: bool,
     /// The highest version of the protocol that both sides know.
     version: u32,
@@ -135,6 +138,7 @@ impl Link {
             level,
             members,
             lacks_restore: false,
+            is_limited: false,
             peer_members_height: Height(0),
             peer,
             connected,
@@ -260,7 +264,8 @@ impl Link {
 
     /// Sends a message of this node's roles. Without a link it is dropped, because roles repeat what matters.
     pub fn send(&self, message: Message) -> Effects {
-        if self.is_up() && self.is_known_to_peer(&message) { vec![act(LinkAction::Send(message))] } else { Vec::new() }
+        let is_sent = self.is_up() && self.is_known_to_peer(&message) && self.may_get(&message);
+        if is_sent { vec![act(LinkAction::Send(message))] } else { Vec::new() }
     }
 
     /// Asks the peer for money for accounts of this node that have too little (S5).
@@ -277,7 +282,8 @@ impl Link {
             return Vec::new();
         }
         let mut effects = self.on_bytes();
-        effects.extend(self.handle_message(message));
+        let message = self.without_later_blocks(message);
+        effects.extend(if self.is_limited { self.handle_limited(message) } else { self.handle_message(message) });
         effects
     }
 
@@ -313,7 +319,7 @@ impl Link {
     /// # Errors
     /// The reason for a refusal. The link keeps its connection.
     pub fn judge(&self, hello: &Hello) -> Result<(), LinkRefusal> {
-        if let Some(refusal) = self.refusal_for(hello) {
+        if let Some(refusal) = self.refusal_for(&self.believed(hello)) {
             return Err(refusal);
         }
         match self.known.epoch {
@@ -444,7 +450,7 @@ impl Link {
             incarnation: self.own.incarnation,
             epoch: self.own.epoch,
             votes: self.votes,
-            height: self.height,
+            height: self.up_to_removal(self.height),
             client_address: self.own.client_address.clone(),
             known: KnownOfYou { incarnation, ..self.known.clone() },
             members: self.members.changed(),

@@ -21,6 +21,7 @@ pub mod entropy;
 mod hash;
 pub(crate) mod names;
 pub(crate) mod number;
+mod pattern;
 mod released;
 mod remote_parts;
 pub(crate) mod shell;
@@ -43,6 +44,8 @@ pub use names::{
     ACCOUNT_NAME_BYTES_MAX, AccountId, ClientName, NODE_NAME_BYTES_MAX, NameError, NodeId, PART_NAME_BYTES_MAX,
     nodes_text,
 };
+#[doc(hidden)]
+pub use pattern::AccountPattern;
 #[doc(hidden)]
 pub use released::{NoShare, SHARE_NAME_BYTES_MAX};
 pub use remote_parts::NoPart;

@@ -1,8 +1,11 @@
 //! The access settings of a node, as its status reports them.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
-use crate::types::text;
+use crate::ledger::SiteAllowance;
+use crate::types::{NodeId, text};
 
 /// Certificates, TLS and access file of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +32,12 @@ pub struct AccessStatus {
     /// The node is a founder of a bank with further sites, and would begin the bank again with an empty store (V7).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_begin_anew: bool,
+    /// The node is a limited site, so its claims about the bank count for nothing. Version 8.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub limited: bool,
+    /// At a voter: the allowances of the limited sites. Version 8.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub allowances: BTreeMap<NodeId, SiteAllowance>,
     /// Advice about what has to be fixed.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub trouble: Option<String>,

@@ -153,6 +153,7 @@ impl CallBody {
             Self::Sent { .. } => ("sent", 4, Right::Known, Never, Question),
             Self::Replace { node, .. } => ("replace", 4, Right::Members, About(node), Question),
             Self::Remove { node, .. } => ("remove", 4, Right::Members, About(node), Question),
+            Self::ShutOut { node, .. } => ("shut_out", ORDERS, Right::Members, About(node), Question),
             Self::Voters { .. } => ("voters", super::version::KNOWS_VOTERS, Right::Members, Name, Question),
             Self::Add { node, .. } => ("add", 4, Right::Members, About(node), Question),
         };

@@ -41,6 +41,9 @@ pub struct ReplyFrame {
     /// With the welcome of a bank whose voters are named: the voters. Version 8.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub voters: BTreeSet<NodeId>,
+    /// With the welcome of a client that has `at` in the access file: the only site that takes its orders. Version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bound_to: Option<NodeId>,
 }
 
 impl CallFrame {
@@ -76,7 +79,7 @@ impl CallFrame {
 impl ReplyFrame {
     /// Creates a reply.
     pub fn new(tag: u64, told: ReplyBody, further_units: Vec<FurtherUnit>) -> Self {
-        Self { tag, told, further_units, earlier: Vec::new(), voters: BTreeSet::new() }
+        Self { tag, told, further_units, earlier: Vec::new(), voters: BTreeSet::new(), bound_to: None }
     }
 
     /// Reads the reply in a frame, whose content is not trusted.

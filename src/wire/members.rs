@@ -73,5 +73,12 @@ pub(crate) fn name_is_used_up(node: NodeId) -> String {
     format!("{node} has left the bank, and its name is not used again: give the new node another name, and add that")
 }
 
+/// Returns the message for an attempt to remove a limited site whose entries wait (T3).
+pub(crate) fn entries_wait(site: NodeId) -> String {
+    format!(
+        "entries of {site} wait for its limits: raise these and let it settle, or give the entries up with --stolen"
+    )
+}
+
 /// State of each peer, as seen by a node.
 pub type PeerStatuses = BTreeMap<NodeId, PeerStatus>;

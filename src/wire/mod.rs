@@ -24,6 +24,7 @@ pub mod frame;
 mod gaps;
 mod genesis;
 mod last_heard;
+mod left_behind;
 mod leg;
 pub(crate) mod lists;
 pub(crate) mod members;

@@ -8,7 +8,7 @@ use super::access_status::AccessStatus;
 use super::last_heard::LastHeard;
 use super::members::PeerStatuses;
 use super::welcome::homes;
-use crate::ledger::{Totals, Voters};
+use crate::ledger::{SiteAllowance, Totals, Voters};
 use crate::types::text;
 use crate::types::{AccountId, Amount, Ballot, FurtherUnit, Hash, Height, NodeId, Unit, UnitTable};
 
@@ -112,6 +112,16 @@ impl Status {
     /// Returns true if the voters are named, and this node is none of them. Such a site may be off for any time.
     pub fn is_site(&self, node: NodeId) -> bool {
         self.named_voters().is_some_and(|voters| !voters.contains(&node))
+    }
+
+    /// Returns true if the node is a limited site.
+    pub fn is_limited(&self) -> bool {
+        self.access.as_ref().is_some_and(|access| access.limited)
+    }
+
+    /// Returns the allowances of a limited site, if this node is a voter.
+    pub fn allowance_of(&self, site: NodeId) -> Option<&SiteAllowance> {
+        self.access.as_ref()?.allowances.get(&site)
     }
 
     /// Returns the last contact with a peer to which the node has no link, if it remembers any.

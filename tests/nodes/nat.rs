@@ -110,7 +110,7 @@ async fn d2_customers_pay_at_other_shops_while_routers_forget_and_voters_change(
     assert_eq!(chain.json(OFFICE, "balance H3").await["settled"], 100_002);
 
     let (status, output) = chain.shell(OFFICE, "owner", "paxbank members voters H1 H2 north").await;
-    assert!(status == 2 && output.contains("north runs with --dial-out"), "{output}");
+    assert!(status == 2 && output.contains("north is a limited site"), "{output}");
     // No shop has the address of the new voter in its file.
     chain.run_at_office("H4").await;
     chain.ok(OFFICE, "paxbank members add H4 --deadline 50s; paxbank members voters H4 --deadline 50s").await;
@@ -121,9 +121,12 @@ async fn d2_customers_pay_at_other_shops_while_routers_forget_and_voters_change(
         chain.kill(name).await;
     }
     chain.until("north", &first_payment("bob", "south", "north")).await;
-    let left =
-        chain.ok(OFFICE, "paxbank members remove south --heir H4 --yes --nodes 10.0.0.4:8001 --deadline 50s").await;
-    assert!(left.contains("All that it had approved is settled"), "{left}");
+    let remove = "paxbank members remove south --heir H4 --yes --nodes 10.0.0.4:8001 --deadline 50s";
+    let (status, output) = chain.shell(OFFICE, "owner", remove).await;
+    assert!(status == 2 && output.contains("stop it first"), "{output}");
+    chain.nodes.remove("south").unwrap().terminate().await;
+    let left = chain.ok(OFFICE, remove).await;
+    assert!(left.contains("stopped with everything settled"), "{left}");
 }
 
 #[tokio::test]

@@ -141,6 +141,7 @@ fn asks() -> Vec<Example> {
         Replace: "call.replace" => CallBody::Replace {
             node: node("C"), store: Incarnation(u64::MAX), within_ms: 10_000,
         },
+        ShutOut: "call.shut_out" => CallBody::ShutOut { node: node("C"), heir: node("B"), within_ms: 10_000 },
         Remove: "call.remove" => CallBody::Remove { node: node("C"), heir: node("B"), within_ms: 10_000 },
         Voters: "call.voters" => CallBody::Voters { voters: ["A", "B", "C"].map(node).into(), within_ms: 10_000 },
         Add: "call.add" => CallBody::Add { node: node("D"), store: Incarnation(u64::MAX), within_ms: 10_000 },
@@ -388,6 +389,7 @@ fn replies() -> Vec<Example> {
         Members: "reply.members" => ReplyBody::Members(vec![member()]),
         Sent: "reply.sent" => ReplyBody::Sent(vec![sent()]),
         Replaced: "reply.replaced" => ReplyBody::Replaced { height: Height(300) },
+        ShutOut: "reply.shut_out" => ReplyBody::ShutOut(Default::default()),
         Removed: "reply.removed" => ReplyBody::Removed { height: Height(300) },
         Added: "reply.added" => ReplyBody::Added { height: Height(300) },
         Referred: "reply.referred" => ReplyBody::Referred(vec![referred()]),

@@ -7,7 +7,7 @@ use super::failure;
 use super::units::uses_unit_of;
 use super::upgrade::level_of_client;
 use crate::ledger::{Details, Found, Verdict};
-use crate::types::{AccountId, ClientName};
+use crate::types::{AccountId, ClientName, NodeId};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::{Grants, PLAIN};
 use crate::wire::access::tls::Shown;
@@ -97,6 +97,12 @@ impl Reads {
         matches!(self, Self::Older(_, version, ordinary) if !uses_unit_of(*version, &ordinary.units(), account))
     }
 
+    /// Returns the only site that takes the orders of the client.
+    pub(super) fn bound_to(&self) -> Option<NodeId> {
+        let Self::Some(credentials, name, _) = self else { return None };
+        credentials.restrictions().bound_to.get(name).copied()
+    }
+
     pub(super) fn may_read_hold(&self, hold: &Hold) -> bool {
         let is_named = !self.hides_name_of(hold.from) && !self.hides_name_of(hold.to);
         is_named && (self.may_read(hold.from) || self.may_read(hold.to))
@@ -128,7 +134,15 @@ impl Reads {
                 let readable = balance.parts.iter().filter(|part| self.may_read(part.account));
                 *balance = balance.with_parts(readable.copied().collect());
             }
-            ReplyBody::Status(Status { levels: Some(levels), .. }) => {
+            ReplyBody::ShutOut(left) => {
+                left.frozen.retain(|account| self.may_read(*account));
+                left.holds.retain(|hold| self.may_read_hold(hold));
+                left.debts.retain(|debt| self.may_read(debt.float));
+            }
+            ReplyBody::Status(Status { levels: Some(levels), access, .. }) => {
+                if let Some(access) = access.as_mut().filter(|_| !self.is_granted(|grants, _| grants.may_read_all())) {
+                    access.allowances.values_mut().for_each(|allowance| allowance.daily.clear());
+                }
                 levels.floats.retain(|float| self.may_read(*float));
                 if !self.is_granted(|grants, _| grants.may_read_all() || grants.supply) {
                     levels.total = None;
@@ -148,10 +162,14 @@ impl Caller {
     /// Stores the token of the client's `hello`.
     pub(super) fn set_token(&mut self, token: Option<Fingerprint>) {
         let Self::Known(access, Authentication::Token(shown)) = self else { return };
-        *shown = token;
+        *shown = token.or(*shown);
         if token.is_some_and(|token| access.is_own_token(token)) {
             *self = Self::Anybody;
         }
+    }
+
+    pub(super) fn token(&self) -> Option<Fingerprint> {
+        if let Self::Known(_, Authentication::Token(token)) = self { *token } else { None }
     }
 
     /// Checks that the client may send this call. The check uses names only, and reads no state of the bank.
@@ -161,7 +179,10 @@ impl Caller {
         let (rights, name) = identify(&credentials, authentication)?;
         // `identify` has rejected unknown clients.
         let grants = rights.clients.get(&name).ok_or_else(|| unknown_client(name))?;
-        grants.allow_in(access.ordinary(), ask).map_err(|what| failure(FailureCode::BadCall, format!("{name} {what}")))
+        let allowed = credentials.restrictions().check((name, credentials.node()), access.ordinary(), ask);
+        allowed
+            .and_then(|()| grants.allow_in(access.ordinary(), ask))
+            .map_err(|what| failure(FailureCode::BadCall, format!("{name} {what}")))
     }
 
     /// Returns the read access of the client.

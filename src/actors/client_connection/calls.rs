@@ -132,7 +132,8 @@ impl ClientConnection {
     fn admit(&self, ask: &CallBody, known_units: CallerUnits) -> Result<(), Failure> {
         check_version(ask, self.pulse.newest_version())?;
         known_units.check_call(&self.service.ports.ordinary.units(), ask)?;
-        self.caller.admit(ask)
+        self.caller.admit(ask)?;
+        self.service.check_may_change(ask)
     }
 
     /// Returns why this call ends the connection: the client is unknown, or does not begin with a fitting `Hello`.

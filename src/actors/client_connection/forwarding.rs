@@ -14,6 +14,7 @@ use tokio::time::{sleep, timeout};
 use super::caller::Caller;
 use super::{ClientPorts, Pulse};
 use crate::actors::board::ReadStatus;
+use crate::actors::listener::ForwardedClient;
 use crate::actors::network::{CallShop, PlacedCall};
 use crate::types::{NodeId, codec};
 use crate::wire::access::identity::Fingerprint;
@@ -71,7 +72,8 @@ impl Forwarder {
 
     /// Asks a shop to dial this voter (D3).
     async fn call(&self, shop: NodeId) -> Option<PlacedCall> {
-        self.ports.calls.as_ref()?.send(CallShop { shop, client: self.client }).await.ok()?
+        let client = ForwardedClient { address: self.client, token: self.caller.token() };
+        self.ports.calls.as_ref()?.send(CallShop { shop, client }).await.ok()?
     }
 
     /// Dials the client port of a peer, or of the voter through which this shop reaches it.

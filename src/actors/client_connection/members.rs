@@ -20,7 +20,7 @@ use crate::types::shell::paxbank;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{Failure, FailureCode, MemberStatus, ReplyBody, Status};
 use crate::wire::connect::is_dial_out;
-use crate::wire::members::name_is_used_up;
+use crate::wire::members::{entries_wait, name_is_used_up};
 use crate::wire::version::KNOWS_VOTERS;
 
 /// Pause between two checks whether a change has been made.
@@ -105,7 +105,7 @@ impl Service {
         if members.store_of(node) == Some(incarnation) {
             return Ok(status.height);
         }
-        let (view, known) = (self.view(&members, &status), self.known_stores(&status));
+        let (view, known) = (self.view(&members, &status).await, self.known_stores(&status));
         let allowed = if replaces { view.may_replace(node, incarnation) } else { view.may_add(node, incarnation) };
         allowed.map_err(|objection| refusal(&view, node, objection))?;
         self.make_room_for_members(&[node].into(), within, client_version).await?;
@@ -154,7 +154,7 @@ impl Service {
         if members.voters() == Some(&voters) {
             return Ok(ReplyBody::Settled { height: status.height, not_heard: BTreeSet::new() });
         }
-        let (view, election) = (self.view(&members, &status), Election::new(voters, self.known_stores(&status)));
+        let (view, election) = (self.view(&members, &status).await, Election::new(voters, self.known_stores(&status)));
         view.may_elect(&election).map_err(|objection| refusal(&view, self.node, objection))?;
         self.upgrade(&BTreeSet::new(), within, KNOWS_VOTERS).await?;
         let left = until.saturating_duration_since(Instant::now());
@@ -186,7 +186,7 @@ impl Service {
         if members.heirs().contains_key(&node) {
             return removal_response(node, heir, &members, status.height);
         }
-        let view = self.view(&members, &status);
+        let view = self.view(&members, &status).await;
         view.may_remove(node, heir).map_err(|objection| refusal(&view, node, objection))?;
         let (until, known) = (Instant::now() + within, self.known_stores(&status));
         self.make_room_for_members(&[node].into(), within, client_version).await?;
@@ -202,20 +202,29 @@ impl Service {
         }
     }
 
-    fn view<'a>(&self, members: &'a Members, status: &'a Status) -> View<'a> {
+    pub(super) async fn view<'a>(&self, members: &'a Members, status: &'a Status) -> View<'a> {
         let newcomers = status.peers.iter().filter_map(|(node, peer)| Some((*node, peer.newcomer?))).collect();
         let in_chain = |node| members.nodes().get(node)?.address.as_deref();
         let dialling_out =
             status.homes.iter().filter(|(node, at)| at.as_deref().or(in_chain(*node)).is_some_and(is_dial_out));
         let dialling_out = dialling_out.map(|(node, _)| *node).collect();
-        View { me: self.node, nodes: self.nodes(members), members, up: &status.peers_up, newcomers, dialling_out }
+        let limited = if members.voters().is_some() { self.allowances().await } else { BTreeMap::new() };
+        View {
+            me: self.node,
+            nodes: self.nodes(members),
+            members,
+            up: &status.peers_up,
+            newcomers,
+            dialling_out,
+            limited,
+        }
     }
 
     /// Returns the stores of all nodes, as far as this node knows them.
     ///
     /// This includes nodes that have been off since this one started. If no block named their stores, a node that joins
     /// later would take any store for theirs (R16).
-    fn known_stores(&self, status: &Status) -> BTreeMap<NodeId, Incarnation> {
+    pub(super) fn known_stores(&self, status: &Status) -> BTreeMap<NodeId, Incarnation> {
         let mut known = self.ports.peer_stores.clone();
         known.extend(status.peers.iter().filter_map(|(node, peer)| Some((*node, peer.store?))));
         known.retain(|node, _| status.homes.contains_key(node));
@@ -242,7 +251,7 @@ impl Service {
 }
 
 /// Returns the failure for a change of `node` that is not possible, with advice for the operator.
-fn refusal(View { me, nodes, members, .. }: &View<'_>, node: NodeId, objection: MemberObjection) -> Failure {
+pub(super) fn refusal(View { me, nodes, members, .. }: &View<'_>, node: NodeId, objection: MemberObjection) -> Failure {
     let is_temporary = matches!(
         objection,
         MemberObjection::NotSeen
@@ -270,6 +279,9 @@ fn refusal(View { me, nodes, members, .. }: &View<'_>, node: NodeId, objection: 
         MemberObjection::DialsOut(shop) => {
             format!("{shop} runs with --dial-out, so it cannot vote; name others with paxbank members voters")
         }
+        MemberObjection::Limited(site) => format!("{site} is a limited site, so it can be no voter and no heir"),
+        MemberObjection::EntriesWait => entries_wait(node),
+        MemberObjection::Votes => format!("{node} has a vote, and --stolen removes only sites without one"),
         MemberObjection::VoterCount(count) => format!("name 1, 3, 5 or 7 voters, not {count}"),
         MemberObjection::VotersAway(away) => format!(
             "the bank would stop, because most of the new voters do not answer ({}); start them, or name others",
@@ -309,7 +321,12 @@ fn refusal(View { me, nodes, members, .. }: &View<'_>, node: NodeId, objection: 
 }
 
 /// Returns the answer to a removal, according to the chain.
-fn removal_response(node: NodeId, heir: NodeId, members: &Members, height: Height) -> Result<ReplyBody, Failure> {
+pub(super) fn removal_response(
+    node: NodeId,
+    heir: NodeId,
+    members: &Members,
+    height: Height,
+) -> Result<ReplyBody, Failure> {
     match members.home_of(node) {
         now if now == heir => Ok(ReplyBody::Removed { height }),
         now if now == node => Err(changed_by_another(node)),

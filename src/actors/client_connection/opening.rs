@@ -24,7 +24,7 @@ impl ClientConnection {
             Ok(Ok((socket, shown))) => {
                 let authentication = match (&socket, shown.clone()) {
                     (_, Some(shown)) => Authentication::Shown(shown),
-                    (Socket::Secured(_), None) => Authentication::Token(None),
+                    (Socket::Secured(_), None) => Authentication::Token(actor.vouched),
                     (_, None) => Authentication::Plain,
                 };
                 actor.caller = Caller::Known(access.clone(), authentication);

@@ -123,7 +123,9 @@ impl Answerer {
             if let ReplyBody::Status(status) = &mut response {
                 self.add_clock(status, has_sent_orders || client_version < TELLS_WALL_CLOCK).await;
             }
-            if self.replies.send(encoder.reply(tag, response, client_version).frame()).await.is_err() {
+            let mut reply = encoder.reply(tag, response, client_version);
+            reply.bound_to = reads.bound_to().filter(|_| matches!(reply.told, ReplyBody::Welcome(_)));
+            if self.replies.send(reply.frame()).await.is_err() {
                 return;
             }
         }
@@ -218,7 +220,7 @@ impl Service {
     async fn answer_client(&self, ask: CallBody, client_version: u32) -> Result<ReplyBody, Failure> {
         match ask {
             CallBody::Hello { .. } | CallBody::Greet { .. } => self.welcome().await,
-            CallBody::Status => self.status().await.map(ReplyBody::Status),
+            CallBody::Status => self.status_with_allowances(client_version).await.map(ReplyBody::Status),
             CallBody::Genesis { .. } | CallBody::Chain { .. } if self.ports.earlier.is_none() => {
                 Err(failure(FailureCode::NotReady, "this node does not have the block that restored the bank yet"))
             }
@@ -265,6 +267,7 @@ impl Service {
             }
             CallBody::Voters { voters, within_ms } => self.name_voters(voters, within(within_ms)).await,
             CallBody::Add { node, store, within_ms } => self.add(node, store, within(within_ms), client_version).await,
+            CallBody::ShutOut { node, heir, within_ms } => self.shut_out(node, heir, within(within_ms)).await,
             CallBody::Remove { node, heir, within_ms } => {
                 self.remove(node, heir, within(within_ms), client_version).await
             }

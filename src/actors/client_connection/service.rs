@@ -7,7 +7,9 @@ use actix::Recipient;
 
 use super::ChainSearches;
 use crate::actors::board::{ReadPeerFloats, ReadStatus};
-use crate::actors::ledger::{AddUnit, ProposeChange, ReadDebts, SubmitChecked, UseLevel};
+use crate::actors::ledger::{
+    AddUnit, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, SubmitChecked, UseLevel,
+};
 use crate::actors::message::{
     ChangeBank, Collect, FindUse, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed,
     ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadWholeBalance, Recall, StopWaiting,
@@ -26,6 +28,8 @@ pub struct ClientPorts {
     pub listed: Recipient<ReadListed>,
     pub holds_after: Recipient<ReadHoldsAfter>,
     pub(crate) debts: Recipient<ReadDebts>,
+    pub(crate) allowances: Recipient<ReadAllowances>,
+    pub(crate) left_behind: Recipient<ReadLeftBehind>,
     pub stop_waiting: Recipient<StopWaiting>,
     pub account: Recipient<ReadAccount>,
     pub whole_balance: Recipient<ReadWholeBalance>,
@@ -67,6 +71,8 @@ pub struct ClientPorts {
     pub(crate) calls: Option<Recipient<CallShop>>,
     /// Empty unless a block has named the voters.
     pub(crate) voters: BTreeSet<NodeId>,
+    /// True at a limited site.
+    pub(crate) is_limited: bool,
     /// The monotonic clock on which deadlines of payments are measured.
     pub steady: SteadyClock,
 }

@@ -50,6 +50,9 @@ impl Handler<ToLedger> for LedgerActor {
                 self.run(effects, ctx);
             }
             ToLedger::StopCollectingFor(ticket) => self.core.stop_collecting(ticket),
+            ToLedger::Limited(site) => self.core.limit_site(site),
+            ToLedger::LimitedPull(pull) => self.on_limited_pull(pull, ctx),
+            ToLedger::Allowance(notice) => self.core.hear_allowance(notice),
             ToLedger::Pull(by, lacks) => {
                 self.keep_time();
                 self.give(by, &lacks, Vec::new(), ctx);
@@ -69,6 +72,7 @@ impl LedgerActor {
         self.far.own_prepare = None;
         self.keep_time();
         let composition = self.core.compose(logs);
+        self.tell_held_sites();
         // The block depends only on chosen blocks, and on logs that were durable when they were offered (R3).
         if self.outbox.speaks() {
             self.neighbours.send(RoleMessage::Composed { collection, composition });
@@ -94,6 +98,8 @@ impl LedgerActor {
     }
 
     fn apply(&mut self, block: &Arc<Block>, urgency: Urgency, ctx: &mut Context<Self>) {
+        // The Learner hurries only the blocks that were fetched.
+        self.core.count_for_limits(block, urgency == Urgency::Now);
         let urgency = if block.height() <= self.asked_above { Urgency::Now } else { urgency };
         self.keep_time();
         if matches!(block.change(), Some(Change::FurtherUnit(_))) {
@@ -116,7 +122,13 @@ impl LedgerActor {
     }
 
     /// Decides the requests of a peer for money (S6), and carries the result out after `effects`.
-    fn give(&mut self, peer: NodeId, lacks: &[Lack], mut effects: Vec<Effect<HomeAction>>, ctx: &mut Context<Self>) {
+    pub(super) fn give(
+        &mut self,
+        peer: NodeId,
+        lacks: &[Lack],
+        mut effects: Vec<Effect<HomeAction>>,
+        ctx: &mut Context<Self>,
+    ) {
         let before = self.core.last_seq();
         effects.extend(self.core.pulled(peer, lacks));
         let has_given = self.core.last_seq() > before;

@@ -3,8 +3,6 @@
 //! The voter sends CALL over the link. The shop dials a further connection, shows the ticket, and serves it like one that
 //! it has accepted. So no block waits behind a call, and the client has its own TLS session with the shop.
 
-use std::net::SocketAddr;
-
 use actix::{AsyncContext as _, Context, Handler, Message as ActixMessage, Recipient, WrapFuture as _};
 use tokio::net::TcpStream;
 use tokio::sync::{oneshot, watch};
@@ -12,7 +10,7 @@ use tracing::debug;
 
 use super::TcpNetwork;
 use super::frames::{CallTicket, Errand, Frame, Notice};
-use crate::actors::listener::AcceptedStream;
+use crate::actors::listener::{AcceptedStream, ForwardedClient};
 use crate::types::NodeId;
 use crate::wire::connect::connect;
 use crate::wire::frame::write_frame;
@@ -25,7 +23,7 @@ pub(super) const CALL_BACKS_MAX: usize = 128;
 #[rtype(result = "Option<PlacedCall>")]
 pub(crate) struct CallShop {
     pub(crate) shop: NodeId,
-    pub(crate) client: Option<SocketAddr>,
+    pub(crate) client: ForwardedClient,
 }
 
 /// A CALL that was sent.
@@ -48,7 +46,8 @@ impl Handler<CallShop> for TcpNetwork {
         let (answer, stream) = oneshot::channel();
         self.calls.retain(|_, waiting| !waiting.is_closed());
         self.calls.insert(ticket, answer);
-        let is_sent = connection.queue.push(Frame::Notice(Notice::Call { ticket, client }));
+        let call = Notice::Call { ticket, client: client.address, token: client.token.map(|token| token.to_string()) };
+        let is_sent = connection.queue.push(Frame::Notice(call));
         is_sent.then(|| PlacedCall { stream, line: connection.line.subscribe() })
     }
 }
@@ -85,11 +84,13 @@ impl TcpNetwork {
         &self,
         voter: NodeId,
         ticket: CallTicket,
-        client: Option<SocketAddr>,
+        client: ForwardedClient,
         ctx: &mut Context<Self>,
     ) {
         let address = self.connections.get(&voter).and_then(|connection| connection.dialled.clone());
         let (Some(address), Some(listener)) = (address, self.client_listener.clone()) else { return };
+        // A fingerprint is no secret, so only a node that has shown its certificate can vouch for a token.
+        let client = ForwardedClient { token: client.token.filter(|_| self.connections[&voter].secured), ..client };
         let Ok(permit) = self.call_backs.clone().try_acquire_owned() else { return };
         let within = self.timing.connect;
         let dial = async move {

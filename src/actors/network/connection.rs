@@ -175,7 +175,8 @@ async fn answer(
         if let Err(reason) = connection.check_identity(peer) {
             return Err(connection.refuse(reason).await);
         }
-        let port = match network.send(FindLink(hello.clone().into(), address)).await.map_err(|_| Ended::Stopping)? {
+        let find = FindLink { hello: hello.clone().into(), address, is_limited: connection.is_limited() };
+        let port = match network.send(find).await.map_err(|_| Ended::Stopping)? {
             Ok(port) => port,
             Err(NoLink::Newcomer) => {
                 who = peer.to_string();
@@ -185,6 +186,10 @@ async fn answer(
             }
             Err(NoLink::LostBank(reason)) => {
                 who = peer.to_string();
+                return Err(connection.refuse(reason).await);
+            }
+            Err(NoLink::WouldVote) => {
+                let reason = format!("{peer} is a limited site, and this node's chain has not named other voters yet");
                 return Err(connection.refuse(reason).await);
             }
             Err(NoLink::OtherBank) => {
@@ -265,6 +270,9 @@ impl Connection {
             }
         };
         connection.check_identity(peer).map_err(Ended::Unsecured)?;
+        if connection.is_limited() {
+            return Err(Ended::Refused(format!("{peer} is a limited site, which only dials out")));
+        }
         Ok(Self { dialled: Some(address.to_owned()), ..connection })
     }
 
@@ -294,6 +302,10 @@ impl Connection {
                 Err(format!("{node} was expected, and the certificate is that of {party}"))
             }
         }
+    }
+
+    pub(super) fn is_limited(&self) -> bool {
+        self.shown.as_ref().is_some_and(|shown| shown.is_limited)
     }
 
     /// Returns true if the other side has closed the connection, and has left nothing to read.
@@ -426,7 +438,7 @@ async fn receive(
                 return Ended::RefusedByPeer(brief(&reason, REASON_MAX));
             }
             (Ok(Frame::Paxos(message)), _) => port.incoming.send(Incoming(message)).await,
-            (Ok(Frame::Shop(message)), Some(port)) => port.send(IncomingShop(message)).await,
+            (Ok(Frame::Shop(message)), Some(port)) => port.send(IncomingShop::Message(message)).await,
             (Ok(Frame::Shop(_)), None) => Ok(()),
             (Ok(Frame::Notice(notice)), _) => network.send(Noticed(peer, notice)).await,
             (Err(error), _) => return FrameError::Malformed(error).into(),

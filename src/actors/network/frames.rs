@@ -38,6 +38,9 @@ pub(super) enum Notice {
     Call {
         ticket: CallTicket,
         client: Option<SocketAddr>,
+        /// The fingerprint of the token that the voter has accepted. A limited site never gets the token itself (T4).
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        token: Option<String>,
     },
     Settings(Arc<VoterSettings>),
     /// The floats of the sender, as its settings have them (A9).

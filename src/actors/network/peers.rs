@@ -15,7 +15,7 @@ use crate::actors::task::Task;
 use crate::ledger::{Genesis, Voters};
 use crate::paxos::Hello;
 use crate::types::{Height, Incarnation, NodeId};
-use crate::wire::connect::is_dial_out;
+use crate::wire::connect::{dial_out_address, is_dial_out};
 
 /// Like [`Attach`], for a bank whose nodes can change.
 #[derive(ActixMessage)]
@@ -165,7 +165,12 @@ impl Handler<ReadAddresses> for TcpNetwork {
 /// Asks for the link of the node that has connected with this HELLO, and with this address if it wants to join.
 #[derive(ActixMessage)]
 #[rtype(result = "Result<LinkPort, NoLink>")]
-pub(super) struct FindLink(pub(super) Box<Hello>, pub(super) Option<String>);
+pub(super) struct FindLink {
+    pub(super) hello: Box<Hello>,
+    pub(super) address: Option<String>,
+    /// The node has shown the certificate of a limited site.
+    pub(super) is_limited: bool,
+}
 
 /// The reason why a node has no link.
 pub(super) enum NoLink {
@@ -174,17 +179,26 @@ pub(super) enum NoLink {
     /// This bank was restored from that of the node, which gets this refusal.
     LostBank(String),
     OtherBank,
+    /// The node is a limited site, and would count for a majority at the height of this node (T2).
+    WouldVote,
 }
 
 impl Handler<FindLink> for TcpNetwork {
     type Result = Result<LinkPort, NoLink>;
 
-    fn handle(&mut self, FindLink(hello, address): FindLink, _: &mut Context<Self>) -> Self::Result {
+    fn handle(&mut self, FindLink { hello, address, is_limited }: FindLink, _: &mut Context<Self>) -> Self::Result {
         let Hello { node: peer, incarnation, .. } = *hello;
         if let Some(refusal) = self.refusal_of_lost(peer, hello.cluster) {
             return Err(NoLink::LostBank(refusal));
         }
+        let is_shop = self.bank.as_ref().is_some_and(|bank| !bank.voters.is_empty()) && !self.is_voter(peer);
+        if is_limited && !is_shop {
+            return Err(NoLink::WouldVote);
+        }
         if let Some(port) = self.ports.get(&peer) {
+            if is_limited {
+                self.shop_ports.get(&peer).ok_or(NoLink::WouldVote)?.do_send(IncomingShop::Limited);
+            }
             return Ok(port.clone());
         }
         let bank =
@@ -193,10 +207,10 @@ impl Handler<FindLink> for TcpNetwork {
         // majority gets that block anyway.
         let knows_another = hello.known.incarnation.is_some_and(|known| known != bank.incarnation);
         let has_majority = Voters::named(&bank.voters).are_enough(self.connections.keys().chain([&self.me]));
-        if knows_another || hello.members > bank.changed && !has_majority {
+        if !is_limited && (knows_another || hello.members > bank.changed && !has_majority) {
             bank.root.do_send(Acquainted(peer));
         }
-        if let Some(address) = address {
+        if let Some(address) = is_limited.then(|| dial_out_address(peer)).or(address) {
             self.record_newcomer((peer, incarnation), address, hello.newest);
         }
         self.show(StoreShown { peer, incarnation, let_in: false, secured: false });

@@ -25,6 +25,7 @@ use crate::types::shell::paxbank;
 use crate::types::text::is_address;
 use crate::types::{Hash, Incarnation, NodeId};
 use crate::wire::access::Access;
+use crate::wire::connect::dial_out_address;
 
 /// Pause between two RETURNs to one voter.
 const RETURN_INTERVAL: Duration = Duration::from_millis(500);
@@ -165,9 +166,12 @@ impl ReturnRequest {
     }
 
     /// Answers a shop. In a bank with certificates, it needs one of its name.
-    pub(super) async fn answer(self, mut connection: Connection, network: &Addr<TcpNetwork>) -> Result<(), Ended> {
+    pub(super) async fn answer(mut self, mut connection: Connection, network: &Addr<TcpNetwork>) -> Result<(), Ended> {
         if let Err(reason) = connection.check_identity(self.node) {
             return Err(connection.refuse(reason).await);
+        }
+        if connection.is_limited() {
+            self.peer_address = dial_out_address(self.node);
         }
         let cluster = network.send(self).await.map_err(|_| Ended::Stopping)?;
         connection.send(&ReturnReply::LetIn { cluster }).await

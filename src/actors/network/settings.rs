@@ -98,6 +98,10 @@ impl TcpNetwork {
         self.told.voters = bank.voters.len();
         self.told.by_voter.retain(|voter, _| self.connections.contains_key(voter));
         self.told.by_voter.insert(voter, settings);
+        if let Some(access) = self.access.as_ref().filter(|_| !self.is_voter(self.me)) {
+            let withdrawn = self.told.by_voter.values().flat_map(|settings| &settings.withdrawn);
+            access.set_withdrawn_by_voters(withdrawn.filter_map(|fingerprint| fingerprint.parse().ok()).collect());
+        }
         let addresses = self.told.addresses().into_iter();
         self.told_addresses.extend(addresses.filter(|(voter, _)| self.ports.contains_key(voter)));
         if let Some(keeper) = &self.keeper {

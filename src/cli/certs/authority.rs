@@ -76,11 +76,11 @@ impl Authority {
     }
 
     /// Creates a key for a party, and signs its certificate. Nodes do not check `hosts`, but browsers and curl do.
-    pub(super) fn sign(&self, party: Party, hosts: &[String]) -> Result<Signed, String> {
+    pub(super) fn sign(&self, party: Party, is_limited: bool, hosts: &[String]) -> Result<Signed, String> {
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(error_text)?;
         let mut params = CertificateParams::new(hosts.to_vec()).map_err(error_text)?;
-        params.distinguished_name.push(DnType::CommonName, party.to_string());
-        params.subject_alt_names.push(SanType::URI(party.to_string().try_into().map_err(error_text)?));
+        params.distinguished_name.push(DnType::CommonName, party.uri(is_limited));
+        params.subject_alt_names.push(SanType::URI(party.uri(is_limited).try_into().map_err(error_text)?));
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         params.use_authority_key_identifier_extension = true;

@@ -18,7 +18,7 @@ use crate::wire::access::{Identity, Party};
 pub(in crate::cli) const AUTHORITY: &str = "authority.pem";
 /// The file with the authorities' certificates, for clients with a token, browsers and curl.
 const TRUSTED: &str = "bank.pem";
-const ACCESS: &str = "access.toml";
+pub(in crate::cli) const ACCESS: &str = "access.toml";
 /// The file with a list of all issued certificates. They can be withdrawn even if their files are elsewhere.
 const ISSUED: &str = "issued.txt";
 
@@ -45,7 +45,8 @@ pub(super) struct Folder {
 
 /// A new identity file.
 pub(super) struct Made {
-    pub(super) party: Party,
+    /// The URI in the certificate.
+    pub(super) party: String,
     pub(super) file: PathBuf,
     pub(super) ends: String,
 }
@@ -157,10 +158,19 @@ impl Folder {
         Ok(())
     }
 
-    /// Creates the identity file of a party.
+    /// Creates the identity file of a party. A limited site stays one.
     pub(super) fn issue(&mut self, party: Party, hosts: &[String]) -> Result<Made, String> {
+        self.issue_as(party, self.is_limited(party), hosts)
+    }
+
+    fn is_limited(&self, party: Party) -> bool {
+        Identity::read(&self.file(&name(party))).is_ok_and(|identity| identity.is_limited())
+    }
+
+    fn issue_as(&mut self, party: Party, is_limited: bool, hosts: &[String]) -> Result<Made, String> {
         let hosts: Vec<_> = hosts.iter().map(|host| bare_host(host).to_owned()).collect();
-        let signed = self.signer.sign(party, &hosts)?;
+        let signed = self.signer.sign(party, is_limited, &hosts)?;
+        let (file, party) = (self.file(&name(party)), party.uri(is_limited));
         let hosts = if hosts.is_empty() { String::new() } else { format!("{HOSTS}{}\n", hosts.join(", ")) };
         let text = format!(
             "{party}, until {}. Whoever has this file is that party: keep it to yourself.\n{hosts}{}{}{}",
@@ -169,7 +179,6 @@ impl Folder {
             signed.certificate,
             self.trusted.concat()
         );
-        let file = self.file(&name(party));
         // Add the certificate to the list first, so that it can be withdrawn even if the next write fails.
         let line = format!("{party} {} {}\n", Fingerprint::of(&signed.der), signed.ends);
         let mut issued = read(&self.path.join(ISSUED))?.unwrap_or_default();
@@ -179,8 +188,9 @@ impl Folder {
         Ok(Made { party, file, ends: signed.ends })
     }
 
-    /// Returns the text of a node's identity file. Issues it, unless the folder has one that is valid for these hosts.
-    pub(super) fn node_identity(&mut self, node: NodeId, hosts: &[String]) -> Result<String, String> {
+    /// Returns the text of a node's identity file. Issues it, unless the folder has one that is valid for this role and
+    /// these hosts.
+    pub(super) fn node_identity(&mut self, node: NodeId, is_limited: bool, hosts: &[String]) -> Result<String, String> {
         let (party, file) = (Party::Node(node), self.file(node.as_str()));
         let known = if file.exists() { self.parties(&[node.to_string()])?.remove(&party) } else { None };
         if known.is_none() {
@@ -192,8 +202,8 @@ impl Folder {
                 all.push(host);
             }
         }
-        if known.as_ref() != Some(&all) {
-            self.issue(party, &all)?;
+        if known.as_ref() != Some(&all) || self.is_limited(party) != is_limited {
+            self.issue_as(party, is_limited, &all)?;
         }
         read(&file).map(Option::unwrap_or_default)
     }

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-pub(super) use self::folder::{AUTHORITY, write as write_file};
+pub(super) use self::folder::{ACCESS, AUTHORITY, write as write_file};
 use self::folder::{Folder, Made, bare_host};
 use super::{Failure, Report, remark};
 use crate::types::shell::{ShellCommand, paxbank};
@@ -116,8 +116,8 @@ pub(super) fn make(folder: &Path, nodes: &[NodeId], client: &str) -> Result<Iden
 }
 
 /// Returns the text of the identity file of a node. Creates it in the folder, if necessary.
-pub(super) fn node_identity(folder: &Path, node: NodeId, hosts: &[String]) -> Result<String, String> {
-    Folder::open(folder)?.node_identity(node, hosts)
+pub(super) fn node_identity(folder: &Path, node: NodeId, is_limited: bool, hosts: &[String]) -> Result<String, String> {
+    Folder::open(folder)?.node_identity(node, is_limited, hosts)
 }
 
 impl Certificates {
@@ -208,6 +208,6 @@ fn report(made: &[Made], next: &str) -> Report {
     let mut lines: Vec<String> =
         made.iter().map(|made| format!("{}  {}, until {}", made.file.display(), made.party, made.ends)).collect();
     lines.push(format!("{next}."));
-    let json = |made: &Made| json!({ "file": made.file, "party": made.party.to_string(), "ends": made.ends });
+    let json = |made: &Made| json!({ "file": made.file, "party": made.party, "ends": made.ends });
     Report { human: lines.join("\n"), json: json!({ "made": made.iter().map(json).collect::<Vec<_>>() }) }
 }

@@ -6,9 +6,10 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::AUTHORITY;
-use crate::cli::files::access_file;
+use crate::cli::files::access_file::{self, AccessFile};
 use crate::cli::{Report, remark};
 use crate::client::render::set_amount;
+use crate::ledger::SiteLimits;
 use crate::wire::access::Identity;
 use crate::wire::access::identity::day;
 use crate::wire::access::rights::{Accounts, Grants, PLAIN};
@@ -50,22 +51,33 @@ fn shown(file: &Path) -> Result<(String, Value), String> {
     if let Some(reminder) = identity.reminder() {
         remark(reminder);
     }
-    let ends = day(ends);
-    let json =
-        json!({ "file": file, "party": party.to_string(), "ends": ends, "fingerprint": fingerprint.to_string() });
+    let (ends, party) = (day(ends), party.uri(identity.is_limited()));
+    let json = json!({ "file": file, "party": party, "ends": ends, "fingerprint": fingerprint.to_string() });
     Ok((format!("{}: {party}, until {ends}, {fingerprint}", file.display()), json))
 }
 
 impl CheckAccess {
     pub(super) fn run(self) -> Result<Report, String> {
-        let rights = access_file::read(&self.file).map_err(|error| error.to_string())?;
+        let AccessFile { rights, restrictions, .. } =
+            access_file::read_whole(&self.file).map_err(|error| error.to_string())?;
         let mut lines = Vec::new();
         if rights.plain_nodes {
             lines.push("nodes may speak without TLS".to_owned());
         }
         for (name, grants) in &rights.clients {
             let who = if name.as_str() == PLAIN { "everybody without TLS".to_owned() } else { name.to_string() };
-            lines.push(format!("{who} may {}", sentence(grants)));
+            let at = restrictions.bound_to.get(name).map(|site| format!("; at other nodes than {site}, only read"));
+            let notes = if restrictions.without_notes.contains(name) { "; write no notes" } else { "" };
+            lines.push(format!("{who} may {}{notes}{}", sentence(grants), at.unwrap_or_default()));
+        }
+        let mut sites = serde_json::Map::new();
+        for (site, SiteLimits { parts, daily, entries }) in &restrictions.sites {
+            let parts: Vec<_> = parts.iter().map(ToString::to_string).collect();
+            let (money, accounts) = (daily.join(", "), parts.join(", "));
+            lines.push(format!(
+                "site {site} may settle {entries} entries and [{money}] a day, with parts of [{accounts}]"
+            ));
+            sites.insert(site.to_string(), json!({ "parts": parts, "daily": daily, "entries": entries }));
         }
         if rights.clients.is_empty() {
             lines.push("no client may do anything".to_owned());
@@ -84,7 +96,12 @@ impl CheckAccess {
             .collect();
         let json = rights.clients.iter().map(|(name, grants)| (name.to_string(), json_of(grants)));
         let clients: serde_json::Map<_, _> = json.collect();
-        let json = json!({ "plain_nodes": rights.plain_nodes, "clients": clients, "shared_tokens": shared });
+        let mut json = json!({ "plain_nodes": rights.plain_nodes, "clients": clients, "shared_tokens": shared });
+        restrictions.bound_to.iter().for_each(|(name, site)| json["clients"][name.as_str()]["at"] = json!(site));
+        restrictions.without_notes.iter().for_each(|name| json["clients"][name.as_str()]["notes"] = json!(false));
+        if !sites.is_empty() {
+            json["sites"] = sites.into();
+        }
         Ok(Report { human: lines.join("\n"), json })
     }
 }

@@ -178,7 +178,7 @@ impl Export {
 
 /// Returns the height and the format level of the longest chain among the ready nodes.
 fn longest(report: &StatusReport) -> (Height, u8) {
-    let ready = report.nodes.values().flatten().filter(|status| status.state == State::Ready);
+    let ready = report.believed().filter(|status| status.state == State::Ready);
     let level = |status: &Status| status.levels.as_ref().map_or(LEVEL_FIRST, |levels| levels.chain);
     ready.map(|status| (status.height, level(status))).max().unwrap_or((Height(0), LEVEL_FIRST))
 }

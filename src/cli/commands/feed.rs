@@ -166,7 +166,8 @@ async fn poll_heights(client: Client, sender: watch::Sender<Option<LongestChain>
         let Ok(report) = client.status().await else { continue };
         let ready = report.nodes.values().flatten().filter(|status| status.state == State::Ready);
         let are_all_ready = ready.clone().count() == report.nodes.len();
-        let longest = ready.max_by_key(|status| status.height).map(|status| (status.node, status.height));
+        let longest =
+            ready.max_by_key(|status| (!status.is_limited(), status.height)).map(|status| (status.node, status.height));
         sender.send_replace(longest.map(|(node, height)| LongestChain { node, height, asked_at, are_all_ready }));
     }
 }

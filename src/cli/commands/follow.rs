@@ -233,7 +233,7 @@ impl Follow {
             }
             None => {
                 let report = client.status().await?;
-                let ends = report.nodes.values().flatten().map(|status| (status.height, status.tip));
+                let ends = report.believed().map(|status| (status.height, status.tip));
                 let (height, tip) = ends.max_by_key(|(height, _)| *height).unwrap_or_default();
                 let next = Height(height.0.saturating_add(1));
                 (next, Some(tip), next)

@@ -1,5 +1,7 @@
 //! `paxbank invite`: writes the one file with which a shop joins the bank (D4).
 
+mod limits;
+
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -7,11 +9,13 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::json;
 
+use self::limits::{LimitFlags, NewSections};
 use super::NodesArgs;
 use crate::cli::node::flags::{address, peer};
 use crate::cli::node::kept::FROM_VOTERS;
 use crate::cli::{Failure, Finished, Report, certs};
-use crate::client::StatusReport;
+use crate::client::{STATUS_WITHIN, StatusReport};
+use crate::ledger::Float;
 use crate::types::shell::paxbank;
 use crate::types::{Hash, NodeId, nodes_text};
 use crate::wire::members::name_is_used_up;
@@ -32,7 +36,8 @@ const HEADER: &str = "# Written by paxbank invite. This file has the key of a no
 
 /// Writes NAME.toml, with the identity and all settings of a shop that only dials out.
 ///
-/// The shop gets the genesis and the access file from the voters. Run it again after paxbank certs renew.
+/// The shop is a limited site: the access file in the folder gets its limits, and the rights of a till, whose token is in
+/// NAME.token. The shop gets the genesis and the access file from the voters. Run it again after paxbank certs renew.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct Invite {
@@ -50,6 +55,11 @@ pub(in crate::cli) struct Invite {
     /// Address on which the shop serves HTTP.
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     http_listen: Option<String>,
+    /// The most that the shop lends a customer out of float@NAME while it is cut off.
+    #[arg(long, value_name = "AMOUNT")]
+    advance: Option<String>,
+    #[command(flatten)]
+    limits: LimitFlags,
     #[command(flatten)]
     nodes: NodesArgs,
 }
@@ -70,13 +80,29 @@ impl Invite {
         if file.exists() && !std::fs::read_to_string(&file).is_ok_and(|text| text.starts_with(HEADER)) {
             return Err(Failure::usage(format!("{name}.toml exists, and is no invitation; move it away")));
         }
-        let identity = certs::node_identity(&self.folder, name, &self.hosts()).map_err(Failure::usage)?;
+        let units = client.units(STATUS_WITHIN).await?;
+        if let Some(float) = self.float() {
+            let float = float.parse::<Float>().map_err(|error| Failure::usage(format!("--advance: {error}")))?;
+            float.limit(&units).map_err(|error| Failure::usage(format!("--advance: {error}")))?;
+        }
+        let (access, is_limited) = (self.folder.join(certs::ACCESS), !self.limits.unlimited);
+        let sections = is_limited.then(|| self.limits.sections(&access, name, &units));
+        let sections = sections.transpose().map_err(Failure::usage)?;
+        let identity = certs::node_identity(&self.folder, name, is_limited, &self.hosts()).map_err(Failure::usage)?;
         certs::write_file(&file, &self.text(bank, &voters, &identity), 0o600).map_err(Failure::usage)?;
+        let token = sections.map_or(Ok(None), NewSections::write).map_err(Failure::usage)?;
+        let till = token.as_ref().map(|token| format!(", and {} the token of its till", token.display()));
+        let mut lines = vec![format!("{name}.toml has the key of {name}{}.", till.unwrap_or_default())];
+        if is_limited {
+            let access = access.display();
+            lines.push(format!("{access} has its limits and the rights of the till: copy that file to the voters."));
+        }
         let (start, add) = (paxbank("node --config").arg(file.display()), paxbank("members add").arg(name));
-        let human = format!(
-            "{name}.toml has the key of {name}. Take it to the shop, and run there: {start}\nThen run here: {add}"
-        );
-        Ok(Report { human, json: json!({ "invited": name, "file": file, "bank": bank, "voters": voters }) }.into())
+        lines.push(format!("Take {name}.toml to the shop, and run there: {start}\nThen run here: {add}"));
+        let json = json!({
+            "invited": name, "file": file, "bank": bank, "voters": voters, "limited": is_limited, "token_file": token,
+        });
+        Ok(Report { human: lines.join("\n"), json }.into())
     }
 
     /// Checks that the bank can take the shop, and returns the addresses that it will dial.
@@ -104,6 +130,10 @@ impl Invite {
         }
     }
 
+    fn float(&self) -> Option<String> {
+        self.advance.as_ref().map(|limit| format!("float@{}={limit}", self.shop.0))
+    }
+
     /// Returns the hosts for the certificate, which browsers and tills check.
     fn hosts(&self) -> Vec<String> {
         let names_host = |at: &&String| !at.parse().is_ok_and(|at: SocketAddr| at.ip().is_unspecified());
@@ -122,6 +152,7 @@ impl Invite {
             ("client-listen", json!(self.client_listen)),
             ("http-listen", json!(self.http_listen)),
             ("access", json!(FROM_VOTERS)),
+            ("advance", json!(self.float().map(|float| [float]))),
         ];
         let given = settings.iter().filter(|(_, value)| !value.is_null());
         let lines: String = given.map(|(key, value)| format!("{key} = {value}\n")).collect();

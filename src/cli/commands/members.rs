@@ -2,6 +2,7 @@
 
 mod lost;
 mod returning;
+mod stolen;
 mod voters;
 
 use std::time::Duration;
@@ -75,12 +76,13 @@ enum MembersCommand {
 }
 
 const REMOVE_EXAMPLES: &str = "Examples:
-  paxbank members remove C --heir B          B serves the customers of C from then on";
+  paxbank members remove C --heir B          B serves the customers of C from then on
+  paxbank members remove north --heir A --stolen";
 
 const REMOVE_NOTES: &str = "\
 A running node stops approving, settles everything, and leaves; then stop it. If it is not ready yet, the command waits
 for it. If the node does not answer, its unsettled approvals are lost: paxbank members lost lists them, if its store
-still exists. Its name is not used again.
+still exists. Its name is not used again. Stop a limited site before you remove it.
 
 Exit status: 0 the node has left, 2 wrong use, or the node stopped before it had left, 3 not in time: run it again,
 which is safe; 130 interrupted.";
@@ -94,6 +96,9 @@ struct Remove {
     /// The node that takes over the customers of the leaving node.
     #[arg(long, value_name = "NODE")]
     heir: NodeId,
+    /// Shut out a site without a vote although it may run, and list its freezes, holds and debts.
+    #[arg(long)]
+    stolen: bool,
     /// Do not ask for confirmation. If the node does not answer, it counts as lost.
     #[arg(long)]
     yes: bool,
@@ -106,7 +111,9 @@ struct Remove {
 impl Remove {
     async fn run(self) -> Result<Finished, Failure> {
         let (client, gone, heir) = (self.nodes.client()?, self.node, self.heir);
-        let is_running = client.status().await?.is_running(gone);
+        let report = client.status().await?;
+        let (is_running, has_settled) =
+            (report.is_running(gone), report.last_heard(gone).is_some_and(|last| last.is_closed));
         if !self.yes {
             match is_running {
                 true => confirm(&format!("{gone} will leave for good."), "Remove it?")?,
@@ -118,6 +125,9 @@ impl Remove {
         let rest = match departure {
             Departure::Earlier => format!("It had left before. {heir} serves its customers."),
             Departure::InOrder => format!("All that it had approved is settled: stop it. {heir} serves its customers."),
+            Departure::Lost if has_settled && report.allowance_of(gone).is_some() => {
+                format!("When it was last heard, it stopped with everything settled. {heir} serves its customers.")
+            }
             Departure::Lost => format!(
                 "{heir} serves its customers. What {gone} had approved and no block holds is lost; from its store, paxbank members lost \
                  --store STORE lists it."
@@ -229,6 +239,7 @@ impl MembersArgs {
         match self.change {
             Some(MembersCommand::Replace(replace)) => replace.run().await,
             Some(MembersCommand::Add(add)) => add.run().await,
+            Some(MembersCommand::Remove(remove)) if remove.stolen => remove.shut_out().await,
             Some(MembersCommand::Remove(remove)) => remove.run().await,
             Some(MembersCommand::Voters(voters)) => voters.run().await,
             Some(MembersCommand::Lost(lost)) => lost.run().await,

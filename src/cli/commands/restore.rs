@@ -31,8 +31,9 @@ use crate::ledger::voters::NODES_MAX;
 use crate::ledger::{AccountState, Bank, Entry, Genesis, Held};
 use crate::store::durable::create_new;
 use crate::store::{Audit, StoreAddress};
-use crate::types::shell::paxbank;
+use crate::types::shell::{option, paxbank};
 use crate::types::{AccountId, Hash, NodeId, Seq};
+use crate::wire::connect::is_dial_out;
 use crate::wire::wall_clock_ms;
 
 const EXAMPLES: &str = "Examples:
@@ -80,6 +81,9 @@ pub(in crate::cli) struct Restore {
     /// An additional node for the new bank. Required without --continue if the old bank has an even number of nodes.
     #[arg(long, value_name = "NODE", conflicts_with = "continue")]
     with: Option<NodeId>,
+    /// Shops that dial out, and whose stores no thief has had. Their logs are taken without any limit.
+    #[arg(long, value_name = "SHOPS", value_delimiter = ',')]
+    trust: Vec<NodeId>,
     #[command(flatten)]
     redis: RedisLogin,
 }
@@ -122,6 +126,20 @@ impl Restore {
         self.redis.clone().log_in(address).map(Some).map_err(Failure::usage)
     }
 
+    /// Fails if a store may be that of a limited site, unless the operator trusts it (T1).
+    fn check_trust<'a>(&self, logs: impl Iterator<Item = &'a SurvivingLog>, bank: &Bank) -> Result<(), Failure> {
+        let address = |node: &NodeId| bank.members().nodes().get(node)?.address.as_deref();
+        let shops = logs.map(|log| log.node).filter(|node| address(node).is_some_and(is_dial_out));
+        let unnamed: Vec<_> = shops.filter(|shop| !self.trust.contains(shop)).map(|shop| shop.to_string()).collect();
+        if unnamed.is_empty() {
+            return Ok(());
+        }
+        let trust = option("trust", unnamed.join(","));
+        Err(Failure::usage(format!(
+            "a thief can write anything into the store of a shop; leave it out, or add {trust}"
+        )))
+    }
+
     fn keep_balances(self) -> Result<Finished, Failure> {
         let mut sources = Vec::new();
         for name in &self.sources {
@@ -137,6 +155,7 @@ impl Restore {
         let longest = sources.iter().max_by_key(|source| source.hashes.len());
         let longest = longest.ok_or_else(|| Failure::usage("no source holds anything"))?;
         check_sources_agree(&sources, longest)?;
+        self.check_trust(sources.iter().filter_map(|source| source.log.as_ref()), &longest.bank)?;
         let mut restored = restore(&sources, &longest.bank);
         let (bank, founders) = (&longest.bank, self.founders(&longest.bank)?);
         restored.rehome_accounts(bank, &bank.nodes().chain(self.with).collect());

@@ -19,7 +19,7 @@ const NOTES: &str = "\
 Each address is asked once, all at the same time, for two seconds, or longer if a node is far away. A node is a baby
 until every peer has confirmed that it knows it, a zombie while it catches up, ready when it serves clients, stopped
 when it stopped for good. If the voters are named, they come first. Each site that is off has a line below the table:
-when it was last heard, and whether it stopped with everything settled.
+when it was last heard, and whether it stopped with everything settled. Each limited site has a line with its allowances.
 
 Exit status: 0 if any node answers, 3 if none does, 5 if a node that --nodes or PAXBANK_NODES names has stopped for
 good. A peer that such a node only lists does not count, so that a health check of one node fails for that node alone.";
@@ -66,6 +66,7 @@ fn report(report: &StatusReport) -> Report {
         report.nodes.iter().filter(|(_, status)| status.is_none()).map(|(node, _)| (node, report.last_heard(*node)));
     let absent = absent.filter(|(node, last)| last.is_some() || off.contains(node));
     lines.extend(absent.map(|(node, last)| format!("{node}: {}", LastHeard::text(last))));
+    lines.extend(report.nodes.keys().filter_map(|site| Some(format!("{site} {}", report.allowance_of(*site)?))));
     let statuses = || report.nodes.values().flatten();
     let reasons = statuses()
         .filter_map(|status| Some((status.node, format!(", {}: {}", status.state.name(), status.reason.as_ref()?))));

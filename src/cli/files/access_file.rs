@@ -9,6 +9,8 @@
 //! debit = ["sales@*", "till1@South"]
 //! ```
 
+mod restrictions;
+
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::Path;
@@ -23,12 +25,13 @@ use crate::types::shell::quoted_path;
 use crate::types::{Amount, AmountError, ClientName, Unit};
 use crate::wire::access::Rights;
 use crate::wire::access::identity::Fingerprint;
+use crate::wire::access::restrictions::Restrictions;
 use crate::wire::access::rights::{Accounts, Grants};
 
-const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client"];
+const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client", "site"];
 /// The keys outside the sections of clients.
 const GENERAL: &[&str] = &["plain-nodes", "withdrawn"];
-const GRANTS: &[&str] = &["tokens", "read", "debit", "open", "freeze", "most", "may", "except"];
+const GRANTS: &[&str] = &["tokens", "read", "debit", "open", "freeze", "most", "may", "except", "at", "notes"];
 const POWERS: &[&str] = &["settle", "members", "supply", "freeze", "advance"];
 const ACCOUNTS: &str = "a list of accounts, such as [\"shop@A\", \"card*@A\", \"*@B\"]";
 
@@ -85,20 +88,31 @@ impl AccessFileError {
 /// # Errors
 /// Returns an error with the file, the line and advice.
 pub fn read(path: &Path) -> Result<Rights, AccessFileError> {
-    read_with_text(path).map(|(rights, _)| rights)
+    read_whole(path).map(|file| file.rights)
 }
 
-/// Like [`read`], and also returns the text of the file.
-pub(crate) fn read_with_text(path: &Path) -> Result<(Rights, Arc<str>), AccessFileError> {
-    check_permissions(path)?;
-    let file = TomlText::read(path)?;
-    let rights = rights(&file)?;
+/// All content of a valid access file.
+pub(crate) struct AccessFile {
+    pub(crate) rights: Rights,
+    pub(crate) restrictions: Restrictions,
+    pub(crate) text: Arc<str>,
+}
+
+/// Like [`read`], for all content of the file.
+pub(crate) fn read_whole(path: &Path) -> Result<AccessFile, AccessFileError> {
+    let file = read_even_if_empty(path)?;
+    let rights = &file.rights;
     // A file that grants and withdraws nothing is probably an incomplete copy. It would lock out all clients, and
     // accept withdrawn certificates.
     if rights.clients.is_empty() && rights.withdrawn.is_empty() && !rights.plain_nodes {
         return Err(AccessFileError::Empty { file: path.display().to_string() });
     }
-    Ok((rights, file.text().into()))
+    Ok(file)
+}
+
+pub(crate) fn read_even_if_empty(path: &Path) -> Result<AccessFile, AccessFileError> {
+    check_permissions(path)?;
+    whole(&TomlText::read(path)?)
 }
 
 /// Returns the withdrawn certificates of an invalid file. Searches its lines, because it may not be valid TOML.
@@ -130,7 +144,7 @@ pub(crate) fn withdrawn(path: &Path) -> BTreeSet<Fingerprint> {
 /// # Errors
 /// Returns an error with the file, the line and advice.
 pub fn parse(path: &Path, text: &str) -> Result<Rights, AccessFileError> {
-    rights(&TomlText::new(path, text))
+    whole(&TomlText::new(path, text)).map(|file| file.rights)
 }
 
 /// Adds certificates to the list `withdrawn` in the text of an access file, and returns the new text.
@@ -153,9 +167,14 @@ pub(crate) fn with_withdrawn(path: &Path, text: &str, more: &[String]) -> Result
     Ok(changed)
 }
 
-fn rights(file: &TomlText<'_>) -> Result<Rights, AccessFileError> {
+fn whole(file: &TomlText<'_>) -> Result<AccessFile, AccessFileError> {
     let table = file.parse()?;
-    file.check_keys(&table, KEYS)?;
+    let (rights, restrictions) = (rights(file, &table)?, restrictions::read(file, &table)?);
+    Ok(AccessFile { rights, restrictions, text: file.text().into() })
+}
+
+fn rights(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Rights, AccessFileError> {
+    file.check_keys(table, KEYS)?;
     let mut rights = Rights { file: Some(Fingerprint::of(file.text().as_bytes())), ..Rights::default() };
     if let Some(value) = table.get("plain-nodes") {
         let expected = || file.wrong_type("plain-nodes", value, "true or false, without quotes");
@@ -167,7 +186,7 @@ fn rights(file: &TomlText<'_>) -> Result<Rights, AccessFileError> {
             text.split_whitespace().next_back().unwrap_or_default().parse::<Fingerprint>()
         })?;
     }
-    check_key_order(file, &table, "withdrawn", &["client"])?;
+    check_key_order(file, table, "withdrawn", &["client", "site"])?;
     let Some(clients) = table.get("client") else { return Ok(rights) };
     let expected = "a table for each client, below a line such as [client.shop]";
     let names = clients.get_ref().as_table().ok_or_else(|| file.wrong_type("client", clients, expected))?;

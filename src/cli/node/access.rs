@@ -15,9 +15,10 @@ use super::flags::NodeFlags;
 use super::kept::KeptSettings;
 use crate::cli::Failure;
 use crate::cli::certs::AUTHORITY;
-use crate::cli::files::access_file::{self, AccessFileError};
+use crate::cli::files::access_file::{self, AccessFile, AccessFileError};
 use crate::types::NodeId;
 use crate::wire::access::identity::{Fingerprint, day};
+use crate::wire::access::restrictions::Restrictions;
 use crate::wire::access::served::SecuredPeers;
 use crate::wire::access::{Access, Credentials, Identity, Rights};
 
@@ -35,6 +36,8 @@ const CHECKS_PER_WARNING: u32 = 24 * 3_600;
 const WAITS_FOR_VOTERS: &str =
     "the access file comes when this node is added, and reaches most voters with the same one";
 
+type TextAndRestrictions = (Arc<str>, Restrictions);
+
 /// Paths of the files.
 struct CredentialFiles {
     node: NodeId,
@@ -49,7 +52,8 @@ impl NodeFlags {
     pub(super) fn load_access(&self) -> Result<Option<Access>, Failure> {
         let Some(files) = self.files()? else { return Ok(None) };
         let seen = files.read_state();
-        let (rights, text) = files.rights();
+        let (rights, rest) = files.rights();
+        let (text, restrictions) = rest.unzip();
         match &rights {
             Err(_) if files.waits_for_voters() => info!("{WAITS_FOR_VOTERS}"),
             Err(why) => warn!("{why}; until that is fixed, this node votes, and serves no clients"),
@@ -59,7 +63,7 @@ impl NodeFlags {
         let identity = files.identity().map_err(Failure::usage)?;
         let credentials = Credentials::new(files.node, identity, rights.map_err(|why| files.place_of(&why)));
         let credentials = credentials.map_err(Failure::usage)?.without(withdrawn).troubled(files.authority_warning());
-        let credentials = credentials.with_access_text(text);
+        let credentials = credentials.with_access_text(text).with_restrictions(restrictions.unwrap_or_default());
         if let (Ok(_), Some(trouble)) = (credentials.rights(), credentials.trouble()) {
             warn!("{trouble}");
         }
@@ -113,9 +117,9 @@ impl CredentialFiles {
         self.kept.as_ref().map(KeptSettings::withdrawn).unwrap_or_default()
     }
 
-    /// Returns the rights, and the text of a valid file.
-    fn rights(&self) -> (Result<Rights, AccessFileError>, Option<Arc<str>>) {
-        let (rights, text) = match access_file::read_with_text(&self.access) {
+    /// Returns the rights, and the rest of a valid file.
+    fn rights(&self) -> (Result<Rights, AccessFileError>, Option<TextAndRestrictions>) {
+        let AccessFile { rights, restrictions, text } = match access_file::read_whole(&self.access) {
             Ok(read) => read,
             Err(why) => return (Err(why), None),
         };
@@ -123,7 +127,7 @@ impl CredentialFiles {
             let owners: Vec<_> = rights.owners(token).map(|name| name.to_string()).collect();
             warn!("the token {token} counts for nobody, because several clients have it: {}", owners.join(", "));
         }
-        (Ok(rights), Some(text))
+        (Ok(rights), Some((text, restrictions)))
     }
 
     /// Returns withdrawn certificates that are not in `rights`.
@@ -209,7 +213,8 @@ impl CredentialFiles {
     /// accepts any identity with its name, because the bank may have changed its authority while the node was away.
     fn reload(&self, before: &Credentials, is_shut_out: bool) -> CredentialsRead {
         let mut troubles = Vec::new();
-        let (read, text) = self.rights();
+        let (read, rest) = self.rights();
+        let (text, restrictions) = rest.unzip();
         let withdrawn = self.withdrawn(&read, before.withdrawn());
         let rights = read.or_else(|why| {
             // Clients only get the position of the error, and not the text of the file.
@@ -223,7 +228,10 @@ impl CredentialFiles {
         let credentials = self.identity().and_then(|identity| {
             is_foreign = !is_shut_out && !identity.follows(before.identity());
             match is_foreign {
-                false => own(identity),
+                false if identity.is_limited() != before.identity().is_limited() => {
+Err(format!("{} changes whether this site is limited, which needs a restart", self.identity.display()))
+}
+false => own(identity),
                 true => Err(format!(
                     "{} has no authority in common with the identity by which other nodes know this one: is it of another bank?",
                     self.identity.display()
@@ -237,6 +245,7 @@ impl CredentialFiles {
         // The previous credentials were valid, so they are valid again.
         let credentials = credentials.unwrap_or_else(|_| before.clone()).without(withdrawn);
         let credentials = credentials.with_access_text(text.or(before.access_text()));
+        let credentials = credentials.with_restrictions(restrictions.unwrap_or_else(|| before.restrictions().clone()));
         let is_all_good = troubles.is_empty() && rights.is_ok();
         troubles.extend(self.authority_warning());
         let credentials = credentials.troubled((!troubles.is_empty()).then(|| troubles.join("; ")));

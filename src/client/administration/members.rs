@@ -196,7 +196,8 @@ impl Client {
     /// that are older than the clock of the previous home. With a clock that is years ahead, its customers could not
     /// pay for years.
     async fn check_clocks(&self) -> Result<(), ClientError> {
-        let clocks = self.status().await?.clocks;
+        let mut clocks = self.status().await?.clocks;
+        clocks.retain(|node, _| self.directory.believes(*node));
         let last = clocks.iter().max_by_key(|(_, lead)| lead.least_ms);
         let first = clocks.iter().min_by_key(|(_, lead)| lead.most_ms);
         let (Some((last, ahead)), Some((first, behind))) = (last, first) else { return Ok(()) };
@@ -218,10 +219,10 @@ impl Client {
         report: &StatusReport,
         within: Duration,
     ) -> Result<(NodeId, Option<MemberStatus>), ClientError> {
-        let survey = self.survey_of(report.nodes.values().flatten().map(|status| status.node)).await;
+        let survey = self.survey_of(report.believed().map(|status| status.node)).await;
         let ready = |status: &&Status| status.node != node && survey.can_decide(status.node, Ability::Log);
         // A new site connects to the voters, and may not know the other sites.
-        let others = report.nodes.values().flatten().filter(ready);
+        let others = report.believed().filter(ready);
         // A node that has a link with this one refuses to treat it as lost.
         let rank = |status: &&Status| {
             (!status.peers_up.contains(&node), status.is_site(status.node), !status.peers.contains_key(&node))
@@ -328,7 +329,7 @@ impl Client {
         let mut is_first = true;
         loop {
             let report = self.status().await?;
-            let others = || report.nodes.values().flatten().filter(|status| status.node != node);
+            let others = || report.believed().filter(|status| status.node != node);
             let shown = |status: &Status| status.peers.get(&node).and_then(|peer| peer.newcomer);
             if let Some(status) = others().find(|status| status.heirs.contains_key(&node)) {
                 return Err(failed(status.node, FailureCode::BadCall, name_is_used_up(node)));

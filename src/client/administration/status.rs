@@ -11,8 +11,9 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::client::Client;
 use crate::client::error::{ClientError, NodeError};
+use crate::ledger::SiteAllowance;
 use crate::types::NodeId;
-use crate::wire::client::{CallBody, LastHeard, ReplyBody, SentMessage, State, Status};
+use crate::wire::client::{CallBody, LastHeard, Levels, ReplyBody, SentMessage, State, Status};
 use crate::wire::connect::{LOOKUP_WITHIN, is_dial_out};
 use crate::wire::members::name_is_used_up;
 use crate::wire::wall_clock_ms;
@@ -39,6 +40,34 @@ impl StatusReport {
     pub fn voters(&self) -> Option<&BTreeSet<NodeId>> {
         let named = self.nodes.values().flatten().filter_map(|status| Some((status.height, status.named_voters()?)));
         named.max().map(|(_, voters)| voters)
+    }
+
+    /// Returns the statuses of the nodes that are no limited sites, or all if there are no others (T4).
+    pub(crate) fn believed(&self) -> impl Iterator<Item = &Status> {
+        let has_others = self.nodes.values().flatten().any(|status| !status.is_limited());
+        self.nodes.values().flatten().filter(move |status| !has_others || !status.is_limited())
+    }
+
+    /// Replaces what limited sites say about the bank by what the node with the longest chain says.
+    fn correct_limited(&mut self, believes: impl Fn(NodeId) -> bool) {
+        let Some(bank) = self.believed().max_by_key(|status| status.height).cloned() else { return };
+        for status in self.nodes.values_mut().flatten().filter(|status| !believes(status.node)) {
+            let floats = status.levels.take().into_iter().flat_map(|levels| levels.floats);
+            let floats = floats.filter(|float| float.home() == status.node).collect();
+            status.levels = bank.levels.clone().map(|levels| Levels { floats, rises_to: 0, ..levels });
+            (status.homes, status.heirs, status.voteless) = (bank.homes.clone(), bank.heirs.clone(), bank.voteless);
+            status.peers_up.retain(|peer| *peer == bank.node || bank.peers_up.contains(peer));
+            status.peers.retain(|peer, seen| status.peers_up.contains(peer) && seen.newcomer.is_none());
+            if status.height > bank.height {
+                (status.height, status.tip) = (bank.height, bank.tip);
+            }
+        }
+    }
+
+    /// Returns the allowances of a limited site, from the voter at which most waits or is used.
+    pub fn allowance_of(&self, site: NodeId) -> Option<&SiteAllowance> {
+        let allowances = self.nodes.values().flatten().filter_map(|status| status.allowance_of(site));
+        allowances.max_by_key(|allowance| (allowance.waiting, allowance.percent(), allowance.entries.used))
     }
 
     /// Returns true if the voters are named, and this node is none of them.
@@ -141,8 +170,9 @@ impl Client {
                     continue;
                 }
             };
-            self.record_height(status.height);
-            for (node, address) in &status.homes {
+            self.record_height_of(status.node, status.height);
+            let is_believed = self.directory.believes(status.node);
+            for (node, address) in status.homes.iter().filter(|_| is_believed) {
                 let has_answered = report.nodes.entry(*node).or_default().is_some();
                 let Some(address) = address.clone().filter(|_| !has_answered && *node != status.node) else { continue };
                 if is_asked(&address) && asked.insert(address.clone()) {
@@ -163,6 +193,7 @@ impl Client {
             let one = if failed.len() == 1 { failed.pop() } else { None };
             return Err(ClientError::of(one.unwrap_or(NodeError::Nobody { failed }).into()));
         }
+        report.correct_limited(|node| self.directory.believes(node));
         // A new node with the name of one that has left only knows that its peers reject it.
         let left: BTreeSet<_> =
             report.nodes.values().flatten().flat_map(|status| status.heirs.keys().copied()).collect();

@@ -101,7 +101,7 @@ impl Client {
         let survey = self.survey_all(Duration::MAX).await;
         let is_serving =
             |status: &&Status| survey.can_decide(status.node, Ability::Log) && !without.contains(&status.node);
-        let mut serving: Vec<_> = report.nodes.values().flatten().filter(is_serving).collect();
+        let mut serving: Vec<_> = report.believed().filter(is_serving).collect();
         serving.sort_by_key(|status| status.is_site(status.node));
         serving.sort_by_key(|status| status.levels.as_ref().and_then(|levels| levels.read.get(&status.node).copied()));
         Ok(serving.into_iter().map(|status| status.node).collect())

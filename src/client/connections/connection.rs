@@ -15,7 +15,8 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::calls::{BatchResult, Calls, FinishedBatch};
-use super::greeting::{Greeter, Greeting, greeting};
+use super::greeting::{Greeter, Greeting, Hop, greeting};
+use super::limited::about_itself;
 use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading};
 use super::units::KnownUnits;
 use crate::client::Client;
@@ -73,18 +74,20 @@ pub(in crate::client) struct NodeConnection {
     /// The queue for orders if the node runs in this process. The first order finds that out.
     shortcut: OnceCell<Option<mpsc::Sender<Box<CallFrame>>>>,
     permits: Semaphore,
+    /// See [`Greeting::is_distrusted`].
+    is_distrusted: bool,
     tasks: [AbortHandle; 2],
 }
 
 impl NodeConnection {
-    /// Connects with `address`, which was resolved to `found`, and reads the greeting. With `forward_to`, `found`
+    /// Connects with `address`, which was resolved to `found`, and reads the greeting. If `hop` names a node, `found`
     /// belongs to a node that forwards the connection.
     ///
     /// Each of these two steps may take as long as `within`. Over a slow connection the greeting may take longer.
     /// The further units in the greeting are returned, because the node may belong to another bank.
     pub(in crate::client) async fn open(
         address: &str,
-        (found, forward_to): (&[SocketAddr], Option<NodeId>),
+        (found, hop): (&[SocketAddr], Hop),
         within: Duration,
         (greeter, units): (&Greeter, &Arc<KnownUnits>),
     ) -> Result<(Self, Greeting), NodeError> {
@@ -98,7 +101,7 @@ impl NodeConnection {
         // A node that is far away, or behind a link that loses packets, also needs longer for its answer.
         let within = within.max(began.elapsed() * GREETING_TIME_FACTOR);
         let greeted_at = Instant::now();
-        let greeted = timeout(within, greeter.greet(address, stream, forward_to)).await;
+        let greeted = timeout(within, greeter.greet(address, stream, hop)).await;
         let (reader, writer, greeting) =
             greeted.map_err(|_| unreachable(format!("no answer within {within:.1?}")))??;
         let welcome = &greeting.welcome;
@@ -109,6 +112,7 @@ impl NodeConnection {
                 welcome.node
             )));
         }
+        let units = if greeting.is_distrusted { Arc::default() } else { units.clone() };
         let calls = Arc::new(Calls::new(welcome.node));
         let (queue, frames) = mpsc::channel(QUEUE_FRAMES);
         let write = tokio::spawn(write(writer, frames, calls.clone())).abort_handle();
@@ -117,7 +121,7 @@ impl NodeConnection {
         let protocol_version = common_version(welcome.version, welcome.newest).unwrap_or(CLIENT_PROTOCOL_VERSION);
         let (steady, clock_refresh) =
             (Mutex::new(SteadyReading::new(welcome.steady_ms, greeted_at)), Default::default());
-        let (address, units, tasks) = (address.to_owned(), units.clone(), [read, write]);
+        let (address, tasks) = (address.to_owned(), [read, write]);
         let shortcut = OnceCell::new();
         let connection = Self {
             address,
@@ -131,6 +135,7 @@ impl NodeConnection {
             shortcut,
             permits,
             tasks,
+            is_distrusted: greeting.is_distrusted,
         };
         Ok((connection, greeting))
     }
@@ -188,7 +193,11 @@ impl NodeConnection {
         let (_permit, queue_slot) = self.reserve_call(Instant::now() + within, None).await?;
         let (tag, answer) = self.calls.wait_for_one().ok()?;
         self.send(queue_slot, CallFrame::new(tag.number(), ask, None));
-        timeout(within, answer).await.ok()?.ok()?.ok()
+        timeout(within, answer).await.ok()?.ok()?.ok().map(|reply| self.believed(reply))
+    }
+
+    fn believed(&self, reply: ReplyBody) -> ReplyBody {
+        if self.is_distrusted { about_itself(self.node(), reply) } else { reply }
     }
 
     /// Returns true until an error occurs.
@@ -223,7 +232,7 @@ impl NodeConnection {
         let (tag, answer) = self.calls.wait_for_one()?;
         self.send(queue_slot, CallFrame::new(tag.number(), ask(within(until)), parsed_with));
         match timeout_at(until, answer).await {
-            Ok(Ok(result)) => result,
+            Ok(Ok(result)) => result.map(|reply| self.believed(reply)),
             Ok(Err(_)) => Err(self.last_error()),
             Err(_) => Err(self.give_up(began)),
         }

@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::clocks::Clocks;
 use super::connection::{NodeConnection, locked};
-use super::greeting::{Greeter, Greeting};
+use super::greeting::{Greeter, Greeting, Hop};
 use super::units::KnownUnits;
 use crate::client::error::NodeError;
 use crate::ledger::{Fork, Lineage};
@@ -71,9 +71,17 @@ struct KnownNodes {
     heirs: BTreeMap<NodeId, NodeId>,
     /// Nodes that the client has given up on since their last connection, and when.
     silent: BTreeMap<NodeId, Instant>,
+    /// The limited sites that the client has reached at no given address.
+    limited: BTreeSet<NodeId>,
+    /// The only site that takes the orders of this client.
+    bound_to: Option<NodeId>,
 }
 
 impl KnownNodes {
+    fn believes(&self, node: NodeId) -> bool {
+        !self.limited.contains(&node) || self.at_given.values().any(|given| *given == node)
+    }
+
     /// Returns true if the client may ask this node what any node knows. Other sites are behind the lines of shops (D3).
     fn is_central(&self, node: NodeId) -> bool {
         self.voters.is_empty() || self.voters.contains(&node) || self.at_given.values().any(|given| *given == node)
@@ -155,6 +163,15 @@ impl Directory {
         locked(&self.known).voters.clone()
     }
 
+    /// Returns false for a limited site whose address the client was not given (T4).
+    pub(in crate::client) fn believes(&self, node: NodeId) -> bool {
+        locked(&self.known).believes(node)
+    }
+
+    pub(in crate::client) fn bound_to(&self) -> Option<NodeId> {
+        locked(&self.known).bound_to
+    }
+
     /// Returns the voters and the nodes at the given addresses.
     pub(in crate::client) fn central_nodes(&self) -> Vec<NodeId> {
         let known = locked(&self.known);
@@ -185,7 +202,10 @@ impl Directory {
         known.live.retain(|_, connection| connection.is_live());
         match wanted {
             Some(node) => known.live.get(&node).cloned(),
-            None => known.live.iter().min_by_key(|(node, _)| !known.is_central(**node)).map(|(_, live)| live.clone()),
+            None => {
+                let believed = known.live.iter().filter(|(node, _)| known.believes(**node));
+                believed.min_by_key(|(node, _)| !known.is_central(**node)).map(|(_, live)| live.clone())
+            }
         }
     }
 
@@ -314,27 +334,29 @@ impl Directory {
         expected: Option<NodeId>,
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NodeError> {
-        self.open_by((address, expected), (found, None), until).await
+        self.open_by((address, expected), (found, Hop { forward_to: None, is_given: self.is_given(address) }), until)
+            .await
     }
 
     /// Like [`Self::open_at`]. If `route` names a node, its socket addresses are those of a gateway to that node.
     async fn open_by(
         &self,
         (address, expected): (&str, Option<NodeId>),
-        route: (&[SocketAddr], Option<NodeId>),
+        route: (&[SocketAddr], Hop),
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NodeError> {
-        if locked(&self.known).is_confined && (route.1.is_some() || !self.is_given(address)) {
+        if locked(&self.known).is_confined && (route.1.forward_to.is_some() || !self.is_given(address)) {
             let why = "this client asks only its own node".to_owned();
             return Err(NodeError::Unreachable { address: address.to_owned(), why });
         }
         let within = self.connect_within.min(until.saturating_duration_since(Instant::now()));
         let opened =
             timeout_at(until, NodeConnection::open(address, route, within, (&self.greeter, &self.units))).await;
-        let (connection, Greeting { welcome, further, earlier, voters }) = opened.unwrap_or_else(|_| {
-            let why = format!("no answer within {within:.1?}");
-            Err(NodeError::Unreachable { address: address.to_owned(), why })
-        })?;
+        let (connection, Greeting { welcome, further, earlier, voters, bound_to, is_distrusted }) = opened
+            .unwrap_or_else(|_| {
+                let why = format!("no answer within {within:.1?}");
+                Err(NodeError::Unreachable { address: address.to_owned(), why })
+            })?;
         let Welcome { node, cluster: found, homes, heirs, unit, .. } = welcome;
         if let Some(expected) = expected.filter(|expected| *expected != node) {
             return Err(NodeError::WrongNode { address: address.to_owned(), expected, found: node });
@@ -345,6 +367,16 @@ impl Directory {
             if expected != found {
                 return Err(NodeError::WrongCluster { address: address.to_owned(), expected, found });
             }
+            let connection = Arc::new(connection);
+            known.silent.remove(&node);
+            if !known.live.get(&node).is_some_and(|live| live.is_live()) {
+                known.live.insert(node, connection.clone());
+            }
+            if is_distrusted {
+                known.limited.insert(node);
+                return Ok(connection);
+            }
+            known.bound_to = bound_to;
             self.units.learn_further(further);
             // A node that is catching up does not know them yet.
             if !earlier.is_empty() {
@@ -356,11 +388,6 @@ impl Directory {
             if self.is_given(address) {
                 known.at_given.insert(address.to_owned(), node);
                 known.is_outside |= homes.get(&node).and_then(Option::as_deref) != Some(address);
-            }
-            let connection = Arc::new(connection);
-            known.silent.remove(&node);
-            if !known.live.get(&node).is_some_and(|live| live.is_live()) {
-                known.live.insert(node, connection.clone());
             }
             connection
         };
@@ -374,6 +401,9 @@ impl Directory {
 
     /// Records the clock and the links that a node has reported.
     pub(in crate::client) fn learn_status(&self, status: &Status) {
+        if !self.believes(status.node) {
+            return;
+        }
         self.clocks.learn(status);
         locked(&self.known).links.insert(status.node, (status.peers_up.clone(), Instant::now()));
     }
@@ -381,6 +411,9 @@ impl Directory {
     /// Adopts the addresses that `reporter` reported for other nodes. Keeps the addresses of connected nodes.
     pub(super) fn learn(&self, reporter: NodeId, homes: BTreeMap<NodeId, Option<String>>) {
         let mut known = locked(&self.known);
+        if !known.believes(reporter) {
+            return;
+        }
         for (node, address) in homes {
             let certain = node == reporter || known.live.get(&node).is_some_and(|connection| connection.is_live());
             let is_given = known.at_given.values().any(|given| *given == node);

@@ -35,6 +35,18 @@ pub(in crate::client) struct Greeting {
     pub(in crate::client) further: Vec<FurtherUnit>,
     pub(in crate::client) earlier: Vec<Fork>,
     pub(in crate::client) voters: BTreeSet<NodeId>,
+    pub(in crate::client) bound_to: Option<NodeId>,
+    /// True for a limited site, unless the client was given its address (T4).
+    pub(in crate::client) is_distrusted: bool,
+}
+
+/// The next step on the way to a node.
+#[derive(Clone, Copy)]
+pub(in crate::client) struct Hop {
+    /// The node to which the other end is to forward the connection.
+    pub(in crate::client) forward_to: Option<NodeId>,
+    /// True if the other end is at an address that the client was given.
+    pub(in crate::client) is_given: bool,
 }
 
 /// Opens connections. A client with an identity uses TLS only.
@@ -73,9 +85,9 @@ impl Greeter {
         &self,
         address: &str,
         socket: Socket,
-        forward_to: Option<NodeId>,
+        hop: Hop,
     ) -> Result<(BufReader<ReadHalf>, WriteHalf, Greeting), NodeError> {
-        self.greet_within(HOPS_MAX, address, socket, forward_to).await
+        self.greet_within(HOPS_MAX, address, socket, hop).await
     }
 
     async fn greet_within(
@@ -83,7 +95,7 @@ impl Greeter {
         hops: u8,
         address: &str,
         socket: Socket,
-        forward_to: Option<NodeId>,
+        Hop { forward_to, is_given }: Hop,
     ) -> Result<(BufReader<ReadHalf>, WriteHalf, Greeting), NodeError> {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let version = |why| NodeError::Version { address: address.to_owned(), why };
@@ -104,7 +116,9 @@ impl Greeter {
         };
         let (reader, mut writer) = socket.into_split();
         let mut reader = BufReader::with_capacity(1 << 16, reader);
-        let token = tls_identity.as_ref().and_then(|(identity, _)| identity.token());
+        let is_distrusted = !is_given && shown.as_ref().is_some_and(|shown| shown.is_limited);
+        // A thief could use the token at other nodes. The voter that forwards the connection vouches for it instead.
+        let token = tls_identity.as_ref().and_then(|(identity, _)| identity.token()).filter(|_| !is_distrusted);
         let (tag, ask) = (0, greeting(token));
         let written = match forward_to {
             Some(forward_to) => write_frame(&mut writer, &ForwardCall { tag, ask, forward_to }).await,
@@ -123,17 +137,12 @@ impl Greeter {
             && hops > 0
         {
             let stream = reader.into_inner().into_tcp(writer).map_err(|error| unreachable(error.to_string()))?;
-            return Box::pin(self.greet_within(
-                hops - 1,
-                address,
-                stream.into(),
-                (forwarded != wanted).then_some(wanted),
-            ))
-            .await;
+            let next = Hop { forward_to: (forwarded != wanted).then_some(wanted), is_given: false };
+            return Box::pin(self.greet_within(hops - 1, address, stream.into(), next)).await;
         }
-        let reply: ReplyFrame =
+        let ReplyFrame { told, further_units: further, earlier, voters, bound_to, .. } =
             codec::decode(&frame).map_err(|error| unreachable(explain_missing_welcome(&error.into())))?;
-        let welcome = match reply.told {
+        let welcome = match told {
             ReplyBody::Welcome(welcome) if common_version(welcome.version, welcome.newest).is_some() => welcome,
             ReplyBody::Welcome(Welcome { version: theirs, .. }) => {
                 let why = format!("it speaks version {theirs}, the client supports up to {CLIENT_PROTOCOL_NEWEST}");
@@ -147,11 +156,7 @@ impl Greeter {
             Some(Shown { party, .. }) if party != Party::Node(welcome.node) => {
                 Err(version(format!("it claims to be {}, but presents the certificate of {party}", welcome.node)))
             }
-            _ => Ok((
-                reader,
-                writer,
-                Greeting { welcome, further: reply.further_units, earlier: reply.earlier, voters: reply.voters },
-            )),
+            _ => Ok((reader, writer, Greeting { welcome, further, earlier, voters, bound_to, is_distrusted })),
         }
     }
 }

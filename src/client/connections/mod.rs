@@ -7,6 +7,7 @@ mod steady;
 mod units;
 
 pub(super) mod greeting;
+mod limited;
 
 pub(super) mod directory;
 

@@ -113,6 +113,10 @@ impl Client {
         let StateChange { id, state, .. } = change;
         // A first reopening reports a freeze that remains in its cause.
         let may_repeat_id = self.sent_id(id).is_some() && !state.is_open();
+        let part = match part {
+            None if state != AccountState::Closed => self.part_at_bound_site(account, change.skip_at()).await,
+            part => part,
+        };
         let mut receipt = match (part, state) {
             (Some(part), _) => {
                 // The home refuses an account that does not exist.
@@ -129,6 +133,14 @@ impl Client {
             receipt.state = self.present_state(account.whole(), origin).await;
         }
         Ok(receipt)
+    }
+
+    /// Returns the part of an account at the only site that takes the orders of this client, if it has one (T4).
+    async fn part_at_bound_site(&self, account: AccountId, until: Instant) -> Option<AccountId> {
+        if self.directory.homes().is_empty() && self.directory.greeter.identity().is_some() {
+            self.directory.connection(None, until).await.ok()?;
+        }
+        account.at(self.directory.bound_to()?).ok()
     }
 
     /// Sends a change to one site, and finds out what its approval means for the whole account.

@@ -24,7 +24,7 @@ use crate::client::connections::connection::NodeConnection;
 use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use crate::client::{Client, millis, moment_after};
 use crate::ledger::{Answer, Approval, Reason, Split, Wait};
-use crate::types::{NodeId, TransferId};
+use crate::types::{Height, NodeId, TransferId};
 use crate::wire::client::{FailureCode, KEEPS_DEADLINES};
 pub(in crate::client) use orders::{AccountRequest, Cancelling, ClientOrder, LegRequest, Terms};
 
@@ -80,6 +80,8 @@ struct RequestQueue<'a, T> {
     needs_clock_check: bool,
     /// True if the home has reported that it is ready. Before that, it rejects ids without checking if it knows them.
     was_ready: bool,
+    /// The greatest height in an answer of the home.
+    reported: Height,
 }
 
 impl Client {
@@ -120,6 +122,7 @@ impl Client {
                 last,
                 needs_clock_check: false,
                 was_ready: false,
+                reported: Height(0),
             }
         });
         let mut queues: Vec<_> = queues.collect();
@@ -209,7 +212,17 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             }
         }
         drop(in_flight);
+        if self.wait == Wait::Settled && self.reported > self.client.seen() {
+            Box::pin(self.client.confirm_height(self.reported)).await;
+        }
         self.finish()
+    }
+
+    fn record_height(&mut self, height: Height) {
+        if height > self.reported {
+            self.reported = height;
+            self.client.record_height_of(self.client.directory.serving_node(self.home), height);
+        }
     }
 
     /// Returns the error for a home that has not accepted a request.
@@ -330,7 +343,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         let awaits_block = self.wait == Wait::Settled && matches!(answer, Answer::Approved(_));
         let result = match answer {
             Answer::Approved(approval) => {
-                self.client.record_height(approval.height.unwrap_or_default());
+                self.record_height(approval.height.unwrap_or_default());
                 let origin = payer.map_or(approval.origin, |part| self.client.directory.serving_node(part.home()));
                 Ok(Outcome::Approved(Approval { origin, ..approval }))
             }
@@ -348,7 +361,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 | Reason::UnknownAccount { height, .. }
                 | Reason::AccountExists { height, .. } = &reason
                 {
-                    self.client.record_height(*height);
+                    self.record_height(*height);
                 }
                 Ok(Outcome::Refused(reason))
             }

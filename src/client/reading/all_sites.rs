@@ -11,6 +11,7 @@ use tokio::time::{Instant, timeout};
 
 use super::reads::is_too_old;
 use crate::client::{Client, ClientError, FromNode, Hold, HoldPage, ReadLevel, WholeBalance, millis};
+use crate::ledger::PartBalance;
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{CallBody, ReplyBody};
 
@@ -29,17 +30,29 @@ struct SiteBalances {
 }
 
 impl SiteBalances {
-    fn add(&mut self, answers: Vec<(NodeId, ReplyBody)>) {
+    fn add(&mut self, client: &Client, answers: Vec<(NodeId, ReplyBody)>) {
         for (node, answer) in answers {
             let ReplyBody::WholeBalance { mut balance, .. } = answer else { continue };
             if node == self.home || node == self.first.node {
                 balance.not_heard.clone_from(&self.first.not_heard);
                 let previous = std::mem::replace(&mut self.first, FromNode { node, told: balance });
                 self.others.extend((previous.node != node).then_some((previous.node, previous.told)));
-            } else {
+            } else if client.directory.believes(node) {
                 self.others.insert(node, balance);
+            } else {
+                self.others.insert(node, self.only_own_part(node, &balance));
             }
         }
+    }
+
+    /// Returns the first answer, with the unsettled entries that a limited site reports of its own part (T4).
+    fn only_own_part(&self, site: NodeId, answer: &WholeBalance) -> WholeBalance {
+        let mut balance = self.first.told.clone();
+        for part in balance.parts.iter_mut().filter(|part| part.site == site) {
+            let settled = |part: &PartBalance| (part.account, part.site, part.settled, part.watermark);
+            *part = answer.parts.iter().find(|own| settled(own) == settled(part)).copied().unwrap_or(*part);
+        }
+        balance
     }
 
     fn combine(&self) -> WholeBalance {
@@ -81,12 +94,12 @@ impl Client {
                 Err(error) if is_too_old(&error) => return self.balance_at_older_nodes(account, read, deadline).await,
                 Err(error) => return Err(error),
             };
-        self.record_height(first.height);
+        self.record_height_of(node, first.height);
         let sites = first.parts.iter().map(|part| part.site).chain(self.sites_with_new_parts(node, &peers_up));
         let sites = sites.filter(|site| peers_up.contains(site)).collect();
         let (ask, home) = (|within| ask(ReadLevel::Local, within), self.directory.serving_node(account.home()));
         let mut answers = SiteBalances { first: FromNode { node, told: first }, others: BTreeMap::new(), home };
-        answers.add(self.ask_sites(sites, deadline, &ask).await);
+        answers.add(self, self.ask_sites(sites, deadline, &ask).await);
         let mut balance = answers.combine();
         // A block may have changed the account between two answers.
         let until = Instant::now() + deadline.min(SITES_WITHIN);
@@ -95,13 +108,13 @@ impl Client {
             if answers.count_left_out(&balance) == 0 || left.is_zero() {
                 break;
             }
-            answers.add(self.ask_sites(answers.nodes(), left, &ask).await);
+            answers.add(self, self.ask_sites(answers.nodes(), left, &ask).await);
             let again = answers.combine();
             if answers.count_left_out(&again) <= answers.count_left_out(&balance) {
                 balance = again;
             }
         }
-        self.record_height(balance.height);
+        self.record_height_of(answers.first.node, balance.height);
         Ok(FromNode { node: answers.first.node, told: balance })
     }
 
@@ -150,7 +163,7 @@ impl Client {
             }
             Err(error) => return Err(error),
         };
-        self.record_height(first.height);
+        self.record_height_of(node, first.height);
         let (height, mut not_heard) = (first.height, first.not_heard.clone());
         let mut pages = BTreeMap::from([(node, first)]);
         for (site, answer) in self.ask_sites(peers_up, deadline, ask).await {

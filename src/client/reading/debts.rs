@@ -24,7 +24,7 @@ impl Client {
         let ask = |_| CallBody::Debts { float, after, count: count as u64, seen: self.seen() };
         match self.ask(Some(float.home()), true, deadline, ask).await? {
             (node, ReplyBody::Debts(page)) => {
-                self.record_height(page.height);
+                self.record_height_of(node, page.height);
                 Ok(FromNode { node, told: page })
             }
             (node, _) => Err(self.unexpected_response(node, "debts")),

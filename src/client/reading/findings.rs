@@ -219,13 +219,14 @@ impl Client {
             let ReplyBody::Traces { height, traces } = response else {
                 return Err(self.unexpected_response(node, "traces"));
             };
-            self.record_height(height);
+            self.record_height_of(node, height);
             heard.insert(node);
             let mut is_certain = deciders.len() == 1 && deciders.contains(&node);
             for trace in traces {
                 // A refusal is not certain: another site, or another account, may have paid with this id.
                 if let Verdict::Approved(approval) = trace.verdict
                     && payer.includes(trace.from)
+                    && self.directory.believes(node)
                 {
                     is_certain |= approval.height.is_some() || self.directory.serving_node(trace.from.home()) == node;
                 }

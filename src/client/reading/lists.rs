@@ -76,7 +76,7 @@ impl Client {
                 if let Some(after) = query.after.filter(|_| may_be_behind) {
                     self.check_knows(node, after, until).await?;
                 }
-                self.record_height(page.height);
+                self.record_height_of(node, page.height);
                 Ok(FromNode { node, told: page })
             }
             FromNode { node, .. } => Err(self.unexpected_response(node, "the next accounts")),
@@ -144,7 +144,7 @@ impl Client {
         };
         match answer {
             FromNode { node, told: ReplyBody::Payments(mut page) } if makes_progress(query.before, page.next) => {
-                self.record_height(page.height);
+                self.record_height_of(node, page.height);
                 divide_refunds(page.payments.iter_mut().map(Refundable::of_listed));
                 // Nodes compare only the numbers.
                 if is_for_own_unit(query) {

@@ -116,7 +116,7 @@ impl ChainPages {
         };
         self.node = Some(node);
         self.height = Some(height);
-        self.client.record_height(height);
+        self.client.record_height_of(node, height);
         let mut next = from;
         for block in &blocks {
             if block.height() != next || next > to {

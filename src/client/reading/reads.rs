@@ -82,7 +82,7 @@ impl Client {
         let may_ask_others = read == ReadLevel::Settled;
         let (node, response) = self.ask(Some(account.home()), may_ask_others, deadline, ask).await?;
         let ReplyBody::Balance(balance) = response else { return Err(self.unexpected_response(node, "a balance")) };
-        self.record_height(balance.height);
+        self.record_height_of(node, balance.height);
         Ok(FromNode { node, told: balance })
     }
 
@@ -145,7 +145,7 @@ impl Client {
         let ReplyBody::Settled { height, not_heard } = response else {
             return Err(self.unexpected_response(node, "a height"));
         };
-        self.record_height(height);
+        self.record_height_of(node, height);
         Ok(FromNode { node, told: (height, not_heard) })
     }
 
@@ -174,7 +174,7 @@ impl Client {
         let ReplyBody::Settled { height, not_heard } = response else {
             return Err(self.unexpected_response(node, "a height"));
         };
-        self.record_height(height);
+        self.record_height_of(node, height);
         Ok(FromNode { node, told: (height, not_heard) })
     }
 

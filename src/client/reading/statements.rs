@@ -272,7 +272,7 @@ impl Client {
         let ask = || CallBody::Statement(StatementQuery { seen: self.seen(), ..query.clone() });
         let FromNode { node, told: response } = self.ask_around_dead_lines(Some(first), ask, within).await?;
         let ReplyBody::Statement(page) = response else { return Err(self.unexpected_response(node, "a statement")) };
-        self.record_height(page.height);
+        self.record_height_of(node, page.height);
         Ok(FromNode { node, told: page })
     }
 

@@ -55,12 +55,14 @@ pub(in crate::client) struct Questions {
     /// The sites that the requests name, if all of them are payments. The survey then skips other sites without a vote
     /// that are switched off (V8).
     pub(in crate::client) named: Option<BTreeSet<NodeId>>,
+    /// The remote parts that the requests name. A limited site is not believed about the ids of others (T4).
+    pub(super) named_parts: BTreeSet<AccountId>,
 }
 
 impl Questions {
     /// Creates questions without ids.
     pub(in crate::client) fn new(preferred: BTreeSet<NodeId>, patience: Duration) -> Self {
-        Self { preferred, ids: Vec::new(), patience, named: None }
+        Self { preferred, ids: Vec::new(), patience, named: None, named_parts: BTreeSet::new() }
     }
 
     /// Returns true if the survey neither asks this site nor waits for it.
@@ -74,6 +76,8 @@ impl Questions {
 
 /// The answer of one site.
 struct SiteReport {
+    /// False for a limited site whose address the client was not given.
+    is_believed: bool,
     condition: Condition,
     version: u32,
     peers_up: BTreeSet<NodeId>,
@@ -104,12 +108,16 @@ impl Survey {
     /// home.
     pub(super) fn can_stand_in(&self, remote_part: AccountId, need: Ability) -> bool {
         let version = if remote_part.is_extended() { READS_EXTENDED } else { STANDS_IN };
-        self.can_decide(remote_part.home(), need) && self.reports[&remote_part.home()].version >= version
+        let is_fit = |report: &SiteReport| report.version >= version && report.is_believed;
+        self.can_decide(remote_part.home(), need) && is_fit(&self.reports[&remote_part.home()])
     }
 
     /// Returns the sites that can decide now, by name. Only these answer all reads: the others wait for their stores.
     pub(super) fn able_sites(&self) -> impl Iterator<Item = NodeId> {
-        self.reports.keys().copied().filter(|site| self.can_decide(*site, Ability::Log))
+        self.reports
+            .keys()
+            .copied()
+            .filter(|site| self.can_decide(*site, Ability::Log) && self.reports[site].is_believed)
     }
 
     /// Returns true if a retry would not reach the site either: the bank lacks it, or it rejects this client.
@@ -287,10 +295,21 @@ impl Client {
             };
             let delay = delays.next().unwrap_or(self.options.retry_delay_max);
             if !is_temporary || Instant::now() + delay >= until {
-                return answer;
+                return answer.map(|report| self.believed_part(connection.node(), report, questions));
             }
             sleep(delay).await;
         }
+    }
+
+    /// Treats a limited site as silent about the bank, and about the ids of requests that do not name it.
+    fn believed_part(&self, site: NodeId, mut report: SiteReport, questions: &Questions) -> SiteReport {
+        if !self.directory.believes(site) {
+            let is_named = |part: &AccountId| !part.is_remote_part() || questions.named_parts.contains(part);
+            (report.is_believed, report.voters) = (false, self.directory.voters());
+            report.peers_up.retain(|peer| report.voters.contains(peer));
+            report.by_id.retain(|(_, part), known| *known == Known::New || is_named(part));
+        }
+        report
     }
 
     async fn recall(
@@ -308,7 +327,14 @@ impl Client {
             };
             by_id.extend(ids.iter().copied().zip(known));
             if later.is_empty() {
-                return Ok(SiteReport { condition, version: connection.protocol_version(), peers_up, voters, by_id });
+                return Ok(SiteReport {
+                    condition,
+                    version: connection.protocol_version(),
+                    peers_up,
+                    voters,
+                    by_id,
+                    is_believed: true,
+                });
             }
             rest = later;
         }
@@ -350,6 +376,7 @@ impl Client {
             peers_up: status.peers_up,
             voters: BTreeSet::new(),
             by_id,
+            is_believed: true,
         })
     }
 }

@@ -18,8 +18,8 @@ use repay::Repayments;
 pub(super) struct Advance {
     payment: TransferId,
     float: AccountId,
-    payer: AccountId,
-    amount: Amount,
+    pub(super) payer: AccountId,
+    pub(super) amount: Amount,
 }
 
 /// The floats of this node, the sums that have left and reached floats since its start, and its customers' repayments.

@@ -284,7 +284,7 @@ impl Home {
         let free = saturating_sub(available, sum(first));
         let half = Amount::new(saturating_sub(free, given).units() / 2);
         let amount = free.min(if waiting.is_empty() && !is_own { lacks.max(half) } else { lacks });
-        if amount == Amount::ZERO {
+        if amount == Amount::ZERO || !self.has_entries_to_spare() {
             return false;
         }
         self.append_own_transfer(step, id, (from, to, amount), None);
@@ -301,7 +301,7 @@ impl Home {
         if self.book.is_opening(account) {
             return true;
         }
-        if self.bank.whole_of_remote_part(account).is_none() || !self.can_open(account) {
+        if self.bank.whole_of_remote_part(account).is_none() || !self.can_open(account) || !self.may_have(account) {
             return false;
         }
         if !self.has_room() {

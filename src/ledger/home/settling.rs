@@ -48,8 +48,8 @@ impl Home {
         Ok(())
     }
 
-    /// Composes the block to propose from these logs.
-    pub fn compose(&mut self, logs: &Logs) -> Composition {
+    /// Composes the block to propose from all entries of these logs.
+    pub(super) fn compose_from(&mut self, logs: &Logs) -> Composition {
         if matches!(self.mode, Mode::Outdated { .. }) {
             return self.compose_nothing(logs);
         }

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Election, Members};
+use crate::ledger::SiteAllowance;
 use crate::ledger::level::LEVEL_NEWEST;
 use crate::types::{Incarnation, NodeId};
 
@@ -21,6 +22,7 @@ pub(crate) struct View<'a> {
     pub(crate) newcomers: BTreeMap<NodeId, Incarnation>,
     /// Sites that accept no peers.
     pub(crate) dialling_out: BTreeSet<NodeId>,
+    pub(crate) limited: BTreeMap<NodeId, SiteAllowance>,
 }
 
 /// Why a node cannot be added, removed or given a new store, or why voters cannot be named.
@@ -53,6 +55,12 @@ pub(crate) enum MemberObjection {
     VoterCount(usize),
     /// This node would vote, and accepts no peers (D2).
     DialsOut(NodeId),
+    /// This limited site would be a voter or an heir (T1).
+    Limited(NodeId),
+    /// Approvals of the site wait for its limits, and would be lost (T3).
+    EntriesWait,
+    /// The node that is to be shut out has a vote.
+    Votes,
     /// These new voters are not connected, and the others are no majority.
     VotersAway(Vec<NodeId>),
 }
@@ -76,13 +84,25 @@ impl View<'_> {
     /// Checks whether a node can leave, and `heir` take over its accounts. The node is this one, or one that is off for
     /// good.
     pub(crate) fn may_remove(&self, node: NodeId, heir: NodeId) -> Result<(), MemberObjection> {
+        self.may_leave(node, heir, self.up.contains(&node))?;
+        first_objection([(self.limited.get(&node).is_some_and(|site| site.waiting > 0), MemberObjection::EntriesWait)])
+    }
+
+    /// Like [`View::may_remove`], for a stolen site, which may run (T5).
+    pub(crate) fn may_shut_out(&self, node: NodeId, heir: NodeId) -> Result<(), MemberObjection> {
+        self.may_leave(node, heir, false)?;
+        first_objection([(self.members.voters().is_none_or(|voters| voters.contains(&node)), MemberObjection::Votes)])
+    }
+
+    fn may_leave(&self, node: NodeId, heir: NodeId, runs: bool) -> Result<(), MemberObjection> {
         let lost = self.lost_majority(node).filter(|_| node != self.me);
         first_objection([
             (!self.nodes.contains(&node), MemberObjection::Unknown(node)),
             (!self.nodes.contains(&heir), MemberObjection::Unknown(heir)),
             (node == heir, MemberObjection::OwnHeir),
             (self.members.is_last_voter(node), MemberObjection::LastVoter),
-            (self.up.contains(&node), MemberObjection::Runs),
+            (self.limited.contains_key(&heir), MemberObjection::Limited(heir)),
+            (runs, MemberObjection::Runs),
             (heir != self.me && !self.up.contains(&heir), MemberObjection::HeirAway(heir)),
             (lost.is_some(), MemberObjection::MajorityLost(lost.unwrap_or_default())),
         ])
@@ -106,6 +126,9 @@ impl View<'_> {
         let voters = &election.voters;
         if let Some(stranger) = voters.difference(&self.nodes).next() {
             return Err(MemberObjection::Unknown(*stranger));
+        }
+        if let Some(site) = voters.iter().find(|voter| self.limited.contains_key(voter)) {
+            return Err(MemberObjection::Limited(*site));
         }
         if let Some(shop) = voters.intersection(&self.dialling_out).next() {
             return Err(MemberObjection::DialsOut(*shop));
@@ -151,6 +174,7 @@ mod tests {
             up: &each(up),
             newcomers,
             dialling_out: BTreeSet::new(),
+            limited: BTreeMap::new(),
         })
     }
 

@@ -27,10 +27,17 @@ impl Link {
         let is_current = match &message {
             ShopMessage::Settle(settle) => settle.number.epoch == epoch,
             ShopMessage::Roster(roster) => roster.version.epoch == epoch,
-            ShopMessage::Settled(_) | ShopMessage::Pull(_) | ShopMessage::RosterRequest { .. } => true,
+            ShopMessage::Settled(_)
+            | ShopMessage::Pull(_)
+            | ShopMessage::RosterRequest { .. }
+            | ShopMessage::Allowance(_) => true,
         };
         let mut effects = self.on_bytes();
-        effects.extend(is_current.then(|| act(LinkAction::DeliverShop(message))));
+        match is_current {
+            true if self.is_limited => effects.extend(self.handle_limited_shop(message)),
+            true => effects.push(act(LinkAction::DeliverShop(message))),
+            false => {}
+        }
         effects
     }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::ledger::Lack;
+use crate::ledger::{AllowanceNotice, Lack};
 use crate::types::{Epoch, Height, NodeId, text};
 
 /// The first version of the peer protocol that has these messages.
@@ -23,6 +23,7 @@ pub enum ShopMessage {
         has: Option<Serial>,
     },
     Roster(Roster),
+    Allowance(AllowanceNotice),
 }
 
 /// A number that a process counts up. No other process has the same one, not even on another store.

@@ -97,6 +97,9 @@ impl ShopSide {
             ToLiaison::DelegatePull(giver, lacks) => steps.push(self.pull(giver, lacks)),
             ToLiaison::Delivered(voter, ShopMessage::Settled(settled)) => steps = self.on_settled(voter, settled),
             ToLiaison::Delivered(voter, ShopMessage::Roster(roster)) => steps = self.view.on_roster(voter, roster),
+            ToLiaison::Delivered(voter, ShopMessage::Allowance(notice)) => {
+                steps = self.view.set_held(voter, notice.is_held)
+            }
             ToLiaison::Chosen(height) => steps = self.on_chosen(height),
             ToLiaison::Promised(ballot) => {
                 (self.promised, self.takes_offers, self.preferred) = (Some(ballot), true, ballot.node);

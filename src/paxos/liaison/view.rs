@@ -25,11 +25,14 @@ pub(super) struct ShopView {
     old: BTreeSet<NodeId>,
     /// The complete rosters of voters with a link.
     rosters: BTreeMap<NodeId, Roster>,
+    /// The voters at which entries of this shop wait for its limits. It sells as if it were cut off then (T3).
+    held_by: BTreeSet<NodeId>,
 }
 
 impl ShopView {
     pub(super) fn new(me: NodeId, voters: BTreeSet<NodeId>) -> Self {
-        Self { me, voters, linked: BTreeSet::new(), old: BTreeSet::new(), rosters: BTreeMap::new() }
+        let (linked, old, rosters, held_by) = Default::default();
+        Self { me, voters, linked, old, rosters, held_by }
     }
 
     /// Returns the voters that can be asked for a settlement, in a circle that begins at `first`.
@@ -38,7 +41,7 @@ impl ShopView {
     }
 
     pub(super) fn serves(&self, voter: NodeId) -> bool {
-        self.has_useful_link(voter) && !self.old.contains(&voter)
+        self.has_useful_link(voter) && !self.old.contains(&voter) && self.held_by.is_empty()
     }
 
     /// Returns true if only voters of earlier releases are left, with which a shop must propose by itself.
@@ -67,7 +70,7 @@ impl ShopView {
         if !is_up {
             self.linked.remove(&peer);
             let sites = self.rosters.remove(&peer).into_iter().flat_map(|roster| roster.sites.into_keys());
-            return self.report(sites.chain([peer]));
+            return self.report(sites.chain([peer])).into_iter().chain(self.set_held(peer, false)).collect();
         }
         self.linked.insert(peer);
         let mut steps = self.report([peer]);
@@ -75,6 +78,15 @@ impl ShopView {
             steps.extend(self.poll());
         }
         steps
+    }
+
+    pub(super) fn set_held(&mut self, voter: NodeId, is_held: bool) -> Steps {
+        let has_changed = match is_held && self.linked.contains(&voter) {
+            true => self.held_by.insert(voter),
+            false => self.held_by.remove(&voter),
+        };
+        let sites = self.rosters.values().flat_map(|roster| roster.sites.keys()).chain(&self.linked);
+        if has_changed { self.report(sites.copied().collect::<BTreeSet<_>>()) } else { Vec::new() }
     }
 
     pub(super) fn on_roster(&mut self, voter: NodeId, mut new: Roster) -> Steps {
@@ -118,7 +130,7 @@ impl ShopView {
         let (mut reachable, mut relayed) = (Vec::new(), Vec::new());
         for site in sites.into_iter().filter(|site| *site != self.me) {
             let is_relayed = self.rosters.values().any(|roster| roster.has_majority && is_on(roster, site));
-            reachable.push((site, is_relayed || self.has_useful_link(site)));
+            reachable.push((site, self.held_by.is_empty() && (is_relayed || self.has_useful_link(site))));
             let reports = self.rosters.iter().filter_map(|(voter, roster)| Some((*voter, roster.sites.get(&site)?)));
             let report = reports.max_by_key(|(_, state)| state.is_on).map(|(voter, state)| (voter, state.clone()));
             relayed.push(RelayedSite { site, report });

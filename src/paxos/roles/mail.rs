@@ -10,8 +10,8 @@ use actix::Message as ActixMessage;
 use super::{Distance, Examine, Examined, HelloHeard, LinkChanged};
 use crate::ledger::effect::{HaltReason, Urgency};
 use crate::ledger::home::Demand;
-use crate::ledger::{ArrivalNumber, Block, Composition, Lack, Logs, Ticket};
-use crate::paxos::liaison::{RelayedSite, ShopMessage};
+use crate::ledger::{AllowanceNotice, ArrivalNumber, Block, Composition, Lack, Logs, Ticket};
+use crate::paxos::liaison::{Pull, RelayedSite, ShopMessage};
 use crate::paxos::message::Clocks;
 use crate::paxos::{
     Accepted, BlocksRequest, BlocksResponse, CollectionOutcome, Commit, EntryFailed, Idle, KnownOfYou, Message, Nack,
@@ -97,6 +97,9 @@ pub enum ToLedger {
     StopCollectingFor(Ticket),
     /// The PULL of this shop, which a voter has passed on.
     Pull(NodeId, Vec<Lack>),
+    Limited(NodeId),
+    LimitedPull(Pull),
+    Allowance(AllowanceNotice),
     Witness(NodeId, KnownOfYou),
     Admitted,
     Ready,

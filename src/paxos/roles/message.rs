@@ -9,7 +9,7 @@ use actix::Message as ActixMessage;
 use crate::ledger::effect::{HaltReason, Urgency, WaitsFor};
 use crate::ledger::home::Demand;
 use crate::ledger::{ArrivalNumber, Block, Composition, Lack, Logs, Ticket};
-use crate::paxos::liaison::{RelayedSite, ShopMessage};
+use crate::paxos::liaison::{Pull, RelayedSite, ShopMessage};
 use crate::paxos::message::Clocks;
 use crate::paxos::{Accept, CollectionOutcome, KnownOfYou, Message, Prepare, PrepareView, Verdict};
 use crate::types::{Ballot, CollectionNumber, Hash, Height, Incarnation, NodeId};
@@ -140,13 +140,26 @@ pub enum RoleMessage {
     /// A chosen block has added a site, and this process goes on (V6). Sent before [`Self::Chosen`].
     #[doc(hidden)]
     SiteAdded(NodeId),
+    /// This peer has shown the certificate of a limited site. Sent before any of its messages.
+    #[doc(hidden)]
+    Limited(NodeId),
+    /// The PULL of a limited site, which its limits may forbid (T3).
+    #[doc(hidden)]
+    LimitedPull(Pull),
 }
 
 impl RoleMessage {
     /// Returns true if a full mailbox drops this message. Nodes repeat what matters, and a flood of their messages must
     /// not fill this node's memory.
     pub fn may_be_dropped(&self) -> bool {
-        matches!(self, Self::Transmit(..) | Self::Delivered(..) | Self::TransmitShop(..) | Self::DeliveredShop(..))
+        matches!(
+            self,
+            Self::Transmit(..)
+                | Self::Delivered(..)
+                | Self::TransmitShop(..)
+                | Self::DeliveredShop(..)
+                | Self::LimitedPull(_)
+        )
     }
 }
 

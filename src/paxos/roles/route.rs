@@ -69,11 +69,9 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
         }
         M::Distance(distance) => route_distance(distance, post),
         M::TransmitShop(to, message) => post(Link(to, ToLink::TransmitShop(message))),
-        // PULL takes the shortest way, so that the gift is in the log before the PREPARE that follows it.
-        M::DeliveredShop(_, ShopMessage::Pull(Pull { by, giver, lacks })) if giver == me => {
-            post(Ledger(ToLedger::Pull(by, lacks)))
-        }
-        M::DeliveredShop(from, message) => post(Liaison(ToLiaison::Delivered(from, message))),
+        M::DeliveredShop(from, message) => route_from_shop_link(me, from, message, post),
+        M::Limited(site) => post(Ledger(ToLedger::Limited(site))),
+        M::LimitedPull(pull) => post(Ledger(ToLedger::LimitedPull(pull))),
         M::Delegate(demand) => post(Liaison(ToLiaison::Delegate(demand))),
         M::DelegatePull(giver, lacks) => post(Liaison(ToLiaison::DelegatePull(giver, lacks))),
         M::DelegationDone(outcome) => post(Ledger(ToLedger::DelegationDone(outcome))),
@@ -84,6 +82,19 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
         M::Gather { ticket, shop, givers } => post(Proposer(ToProposer::Gather { ticket, shop, givers })),
         M::CollectedFor(ticket, height, not_heard) => post(Liaison(ToLiaison::CollectedFor(ticket, height, not_heard))),
         M::SiteAdded(site) => route_site_added(site, post),
+    }
+}
+
+/// Routes a message between shops and voters.
+fn route_from_shop_link(me: NodeId, from: NodeId, message: ShopMessage, mut post: impl FnMut(Mail)) {
+    match message {
+        // PULL takes the shortest way, so that the gift is in the log before the PREPARE that follows it.
+        ShopMessage::Pull(Pull { by, giver, lacks }) if giver == me => post(Ledger(ToLedger::Pull(by, lacks))),
+        ShopMessage::Allowance(notice) => {
+            post(Ledger(ToLedger::Allowance(notice)));
+            post(Liaison(ToLiaison::Delivered(from, message)));
+        }
+        message => post(Liaison(ToLiaison::Delivered(from, message))),
     }
 }
 

@@ -11,7 +11,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::party::Party;
+use super::party::{Party, is_limited};
 use super::pem::{self, KINDS_OF_KEYS, certificates, is_on_p521, pem_text, private_key};
 use super::tls;
 use crate::wire::wall_clock_ms;
@@ -86,6 +86,7 @@ pub struct Identity {
 /// The certificate of a party, and its key.
 pub(crate) struct OwnCertificate {
     pub(crate) party: Party,
+    is_limited: bool,
     /// The certificate, followed by those of intermediate authorities.
     pub(crate) chain: Vec<CertificateDer<'static>>,
     pub(crate) key: PrivateKeyDer<'static>,
@@ -113,8 +114,8 @@ impl OwnCertificate {
             true => format!("the key of its authority is on the curve P-521, which is not supported; {KINDS_OF_KEYS}"),
             false => why,
         })?;
-        let fingerprint = Fingerprint::of(&first);
-        Ok(Self { party, chain: std::iter::once(first).chain(others).collect(), key, fingerprint, dates })
+        let (fingerprint, is_limited) = (Fingerprint::of(&first), is_limited(&first));
+        Ok(Self { party, is_limited, chain: std::iter::once(first).chain(others).collect(), key, fingerprint, dates })
     }
 }
 
@@ -192,6 +193,11 @@ impl Identity {
     /// Returns the party that the certificate names. `None` for a client with a token.
     pub fn party(&self) -> Option<Party> {
         self.own.as_ref().map(|own| own.party)
+    }
+
+    /// Returns true if the certificate names a limited site.
+    pub fn is_limited(&self) -> bool {
+        self.own.as_ref().is_some_and(|own| own.is_limited)
     }
 
     /// Returns the fingerprint of the certificate.

@@ -19,6 +19,8 @@ mod ordinary;
 pub mod party;
 pub(crate) mod pem;
 #[cfg(feature = "node")]
+pub(crate) mod restrictions;
+#[cfg(feature = "node")]
 pub mod rights;
 #[cfg(feature = "node")]
 pub mod served;

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use tokio::sync::watch;
 
 use crate::ledger::Bank;
-use crate::types::{AccountId, UnitTable};
+use crate::types::{AccountId, NodeId, UnitTable};
 
 /// Ordinary accounts that have names of remote parts (S1), which earlier releases opened, and the units of their bank.
 ///
@@ -21,6 +21,8 @@ pub struct OrdinaryAccounts {
     accounts: watch::Sender<BTreeSet<AccountId>>,
     units: watch::Sender<UnitTable>,
     level: Arc<AtomicU8>,
+    /// The nodes that have left the bank.
+    left: watch::Sender<BTreeSet<NodeId>>,
 }
 
 impl OrdinaryAccounts {
@@ -35,6 +37,10 @@ impl OrdinaryAccounts {
         self.level.load(Ordering::Relaxed)
     }
 
+    pub(super) fn has_left(&self, node: NodeId) -> bool {
+        self.left.borrow().contains(&node)
+    }
+
     /// Returns the account whose rights apply. For a remote part, this is the account that it belongs to.
     pub(crate) fn whole_of(&self, account: AccountId) -> AccountId {
         let is_ordinary = account.is_remote_part() && self.accounts.borrow().contains(&account);
@@ -47,6 +53,10 @@ impl OrdinaryAccounts {
         self.level.store(bank.level(), Ordering::Relaxed);
         if *self.units() != *bank.units() {
             self.units.send_replace(bank.units().clone());
+        }
+        let heirs = bank.members().heirs();
+        if self.left.borrow().len() != heirs.len() {
+            self.left.send_replace(heirs.keys().copied().collect());
         }
         let accounts = bank.balances();
         if accounts.len() > known {

@@ -10,7 +10,7 @@ use crate::types::{ClientName, NodeId};
 /// A party of a bank. Its certificate names it in a URI: `paxbank:node/A` or `paxbank:client/shop`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Party {
-    /// A node.
+    /// A node, also a limited site: `paxbank:site/north`.
     Node(NodeId),
     /// A client.
     Client(ClientName),
@@ -19,7 +19,25 @@ pub enum Party {
 /// The scheme of these URIs. A certificate may also have other names.
 const SCHEME: &str = "paxbank:";
 
+/// The beginning of the URI of a limited site (T1). Earlier releases reject it.
+const LIMITED_SITE: &str = "paxbank:site/";
+
+/// Returns true if a certificate names a limited site.
+pub(super) fn is_limited(certificate: &CertificateDer<'_>) -> bool {
+    let certificate = webpki::EndEntityCert::try_from(certificate);
+    certificate.is_ok_and(|certificate| certificate.valid_uri_names().any(|name| name.starts_with(LIMITED_SITE)))
+}
+
 impl Party {
+    /// Returns the URI in the certificate of this party.
+    #[cfg(feature = "cli")]
+    pub(crate) fn uri(self, is_limited: bool) -> String {
+        match self {
+            Self::Node(name) if is_limited => format!("{LIMITED_SITE}{name}"),
+            _ => self.to_string(),
+        }
+    }
+
     /// Returns the party that a certificate names.
     pub fn of(certificate: &CertificateDer<'_>) -> Result<Self, String> {
         let certificate = webpki::EndEntityCert::try_from(certificate)
@@ -45,7 +63,7 @@ impl FromStr for Party {
     fn from_str(text: &str) -> Result<Self, String> {
         let wrong = |why: String| format!("{text:?} names no party of a bank: {why}");
         let of_kind = |kind| text.strip_prefix(SCHEME)?.strip_prefix(kind);
-        match (of_kind("node/"), of_kind("client/")) {
+        match (of_kind("node/").or(text.strip_prefix(LIMITED_SITE)), of_kind("client/")) {
             (Some(name), _) => name.parse().map(Self::Node).map_err(|error| wrong(error.to_string())),
             (_, Some(name)) => name.parse().map(Self::Client).map_err(|error| wrong(error.to_string())),
             _ => Err(wrong("it has to be paxbank:node/NAME or paxbank:client/NAME".to_owned())),

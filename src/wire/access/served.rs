@@ -19,6 +19,7 @@ use tokio_rustls::{TlsAcceptor, TlsStream};
 use super::identity::{Fingerprint, Identity};
 use super::ordinary::OrdinaryAccounts;
 use super::party::Party;
+use super::restrictions::Restrictions;
 use super::rights::{PLAIN, Rights};
 use super::tls::{self, Shown};
 use crate::types::NodeId;
@@ -32,6 +33,7 @@ const HANDSHAKE: u8 = 0x16;
 /// The identity and the rights that are in force.
 #[derive(Clone)]
 pub struct Credentials {
+    node: NodeId,
     identity: Identity,
     dialling: Arc<ClientConfig>,
     for_peers: Arc<ServerConfig>,
@@ -41,6 +43,7 @@ pub struct Credentials {
     withdrawn: BTreeSet<Fingerprint>,
     /// The file that `rights` were read from.
     access_text: Option<Arc<str>>,
+    restrictions: Restrictions,
     /// Other problems of the files for the operator, such as a new version with a mistake.
     trouble: Option<String>,
 }
@@ -69,6 +72,8 @@ impl Credentials {
             rights,
             trouble: None,
             access_text: None,
+            node,
+            restrictions: Restrictions::default(),
         })
     }
 
@@ -86,6 +91,18 @@ impl Credentials {
 
     pub(crate) fn access_text(&self) -> Option<Arc<str>> {
         self.access_text.clone()
+    }
+
+    pub(crate) fn with_restrictions(self, restrictions: Restrictions) -> Self {
+        Self { restrictions, ..self }
+    }
+
+    pub(crate) fn restrictions(&self) -> &Restrictions {
+        &self.restrictions
+    }
+
+    pub(crate) fn node(&self) -> NodeId {
+        self.node
     }
 
     /// Returns the rejected certificates.
@@ -123,6 +140,7 @@ impl Credentials {
     pub(crate) fn status(&self) -> AccessStatus {
         let mut status = AccessStatus::default();
         (status.ends_s, status.trouble) = (self.identity.ends_s(), self.trouble());
+        status.limited = self.identity.is_limited();
         if let Ok(rights) = &self.rights {
             status.plain_nodes = rights.plain_nodes;
             status.plain_clients = rights.clients.keys().any(|name| name.as_str() == PLAIN);
@@ -159,6 +177,8 @@ pub struct Access {
     credentials: watch::Receiver<Arc<Credentials>>,
     ordinary: OrdinaryAccounts,
     secured_peers: SecuredPeers,
+    /// At a shop: the certificates that its voters reject. Its own file may be older (T5).
+    withdrawn_by_voters: watch::Sender<BTreeSet<Fingerprint>>,
 }
 
 /// The number of peers that are connected over TLS.
@@ -184,8 +204,8 @@ impl std::fmt::Debug for Access {
 impl Access {
     /// Creates an access that always uses the newest of these credentials.
     pub fn new(credentials: watch::Receiver<Arc<Credentials>>) -> Self {
-        let (ordinary, secured_peers) = Default::default();
-        Self { own_token: None, credentials, ordinary, secured_peers }
+        let (ordinary, secured_peers, withdrawn_by_voters) = Default::default();
+        Self { own_token: None, credentials, ordinary, secured_peers, withdrawn_by_voters }
     }
 
     pub(crate) fn with_own_token(self, token: Option<&str>) -> Self {
@@ -204,6 +224,23 @@ impl Access {
     /// Returns the credentials that are in force.
     pub fn now(&self) -> Arc<Credentials> {
         self.credentials.borrow().clone()
+    }
+
+    /// Waits for the next credentials. Returns `None` if they do not change any more.
+    pub(crate) async fn next(&mut self) -> Option<Arc<Credentials>> {
+        self.credentials.changed().await.ok().map(|()| self.now())
+    }
+
+    pub(crate) fn set_withdrawn_by_voters(&self, withdrawn: BTreeSet<Fingerprint>) {
+        if *self.withdrawn_by_voters.borrow() != withdrawn {
+            self.withdrawn_by_voters.send_replace(withdrawn);
+        }
+    }
+
+    /// Like [`Credentials::lets_in`], and rejects the nodes whose certificates a voter has withdrawn.
+    fn lets_in_until(&self, shown: &Shown) -> Option<u64> {
+        let is_withdrawn = self.withdrawn_by_voters.borrow().contains(&shown.fingerprint);
+        self.now().lets_in(shown).filter(|_| !is_withdrawn || matches!(shown.party, Party::Client(_)))
     }
 
     pub(crate) fn secured_peers(&self) -> &SecuredPeers {
@@ -247,16 +284,17 @@ impl Access {
 
     /// Returns true if the party may be connected now.
     pub(crate) fn lets_in(&self, shown: &Shown) -> bool {
-        self.now().lets_in(shown).is_some()
+        self.lets_in_until(shown).is_some()
     }
 
     /// Waits until a connected party must be disconnected: its certificate has expired or was withdrawn, its authority
     /// is not trusted any more, or nodes may not connect without TLS any more. The rights of clients without TLS are
     /// checked with each call.
     pub(crate) async fn ended(mut self, shown: Option<Shown>, whose: Whose) {
+        let mut by_voters = self.withdrawn_by_voters.subscribe();
         loop {
             let until_s = match &shown {
-                Some(shown) => self.now().lets_in(shown),
+                Some(shown) => self.lets_in_until(shown),
                 None => (whose == Whose::Client || self.has_plain_nodes()).then_some(u64::MAX),
             };
             let Some(until_s) = until_s else { return };
@@ -267,6 +305,7 @@ impl Access {
                     // The sender is gone, so the credentials do not change any more.
                     return std::future::pending().await;
                 },
+                _ = by_voters.changed() => {}
                 () = sleep(left + Duration::from_secs(1)) => {}
             }
         }

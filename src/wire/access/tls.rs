@@ -25,7 +25,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, TlsStream};
 
 use super::identity::{Fingerprint, Identity, day};
-use super::party::Party;
+use super::party::{Party, is_limited};
 use crate::wire::wall_clock_ms;
 
 const NO_PARTY: &str = "its certificate names no party of a bank; paxbank certs show says why";
@@ -35,6 +35,7 @@ const NO_PARTY: &str = "its certificate names no party of a bank; paxbank certs 
 #[cfg_attr(not(feature = "node"), allow(dead_code))]
 pub(crate) struct Shown {
     pub(crate) party: Party,
+    pub(crate) is_limited: bool,
     pub(crate) fingerprint: Fingerprint,
     /// The certificate of the party, followed by the intermediate ones.
     chain: Arc<[CertificateDer<'static>]>,
@@ -49,7 +50,12 @@ impl Shown {
         let nobody = |_| io::Error::new(io::ErrorKind::InvalidData, NO_PARTY);
         let party = Party::of(&chain[0]).map_err(nobody)?;
         let chain: Vec<_> = chain.iter().map(|certificate| certificate.clone().into_owned()).collect();
-        Ok(Some(Self { party, fingerprint: Fingerprint::of(&chain[0]), chain: chain.into() }))
+        Ok(Some(Self {
+            party,
+            is_limited: is_limited(&chain[0]),
+            fingerprint: Fingerprint::of(&chain[0]),
+            chain: chain.into(),
+        }))
     }
 
     /// Returns the last second in which the certificate is valid. `None` if none of these authorities has signed it.

@@ -264,6 +264,16 @@ pub enum CallBody {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
+    /// Like `Remove`, for a site without a vote that may still run. Answered by
+    /// [`ReplyBody::ShutOut`](super::ReplyBody::ShutOut). Version 8.
+    ShutOut {
+        /// The site.
+        node: NodeId,
+        /// Node that becomes the home of its accounts.
+        heir: NodeId,
+        /// Time limit in milliseconds.
+        within_ms: u64,
+    },
     /// Names all voters of the bank. Answered by [`ReplyBody::Settled`](super::ReplyBody::Settled) when the chain has the change. Version 7.
     Voters {
         /// The voters: 1, 3, 5 or 7 nodes.

@@ -63,6 +63,8 @@ impl Chain {
         let owner = Fingerprint::of(token("owner").as_bytes());
         let all = "read = ['*@*']\ndebit = ['*@*']\nopen = ['*@*']\nmay = ['settle', 'members', 'supply', 'freeze']";
         let text = format!("{more}\n{}[client.owner]\ntokens = ['{owner}']\n{all}\n", sections());
+        let limits = |shop| format!("[site.{shop}]\nparts = ['*@*']\ndaily = 15000\nentries = 20000\n");
+        let text = text + &self.shops.keys().map(limits).collect::<String>();
         crate::access::write(&self.file(OFFICE, &format!("{voter}.toml")), &text);
     }
 

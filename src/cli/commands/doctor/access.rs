@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::CheckResults;
-use crate::client::Status;
+use crate::client::{Status, StatusReport};
 use crate::types::{NodeId, nodes_text};
 
 const OPEN_ACCESS_ADVICE: &str =
@@ -47,6 +47,33 @@ pub(super) fn check_all(statuses: &[&Status], findings: &mut CheckResults) {
         let groups: Vec<_> = files.values().map(nodes_text).collect();
         let message = format!("the access files differ: {}", groups.join(" / "));
         findings.warning("bank", message, "take the same file to all nodes, or rights depend on who is asked");
+    }
+}
+
+/// The use of an allowance from which the operator is warned, in percent.
+const NEARLY_USED: u8 = 80;
+
+/// Checks the allowances of the limited sites (T3).
+pub(super) fn check_allowances(report: &StatusReport, findings: &mut CheckResults) {
+    const ADVICE: &str = "raise its limits in the access file of the voters, or run paxbank members remove --stolen";
+    let mut largest = None;
+    for (site, status) in &report.nodes {
+        let (Some(allowance), subject) = (report.allowance_of(*site), format!("site {site}")) else { continue };
+        if allowance.waiting > 0 {
+            findings.problem(&subject, allowance.to_string(), ADVICE);
+        } else if status.as_ref().is_some_and(|status| !status.is_limited()) {
+            let message = "its limits do not apply, because it has the certificate of a full node";
+            findings.warning(&subject, message, "withdraw that, and run paxbank invite again");
+        } else if allowance.entries.limit == 0 {
+            findings.problem(&subject, "may settle nothing", "copy the access file with its limits to the voters");
+        } else if allowance.percent() >= NEARLY_USED {
+            findings.warning(&subject, allowance.to_string(), ADVICE);
+        } else {
+            largest = largest.max(Some((allowance.percent(), subject, allowance.to_string())));
+        }
+    }
+    if let Some((_, subject, usage)) = largest {
+        findings.ok(&subject, format!("{usage}, the most of the sites that are well within their limits"));
     }
 }
 

@@ -69,6 +69,7 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     access::check_all(&statuses, findings);
     if report.voters().is_some() {
         check_founders(&statuses, findings);
+        access::check_allowances(report, findings);
         findings.merge_nodes();
     }
 }

@@ -39,6 +39,7 @@ impl Restore {
             }
         }
         check_voters(&voters, chain.bank())?;
+        self.check_trust(sources.stores().map(|store| &store.log), chain.bank())?;
 
         let votes: Vec<_> = sources.stores().filter_map(|store| store.vote.clone()).collect();
         let (earlier, now_ms) = (chain.cluster(), wall_clock_ms());

@@ -9,9 +9,11 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::{POLL_INTERVAL, failed};
+use crate::client::sites::survey::Ability;
 use crate::client::{Client, ClientError, FromNode, NodeError, StatusReport, millis, moment_after};
 use crate::types::{Height, NodeId};
-use crate::wire::client::{CallBody, FailureCode, MemberStatus, State};
+use crate::wire::client::{CallBody, FailureCode, LeftBehind, MemberStatus, ReplyBody, State};
+use crate::wire::members::entries_wait;
 
 /// The way in which a node has left the bank.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +43,29 @@ impl Client {
     ) -> Result<FromNode<Height>, ClientError> {
         let runs = self.status().await?.is_running(node);
         Ok(self.remove_as(node, heir, runs, deadline).await?.0)
+    }
+
+    /// Removes a stolen site without a vote, although it may run. Asks only voters. The unsettled approvals of the site
+    /// are lost, and it gets no later block. A repetition does no harm.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if the site has a vote.
+    pub async fn shut_out(
+        &self,
+        node: NodeId,
+        heir: NodeId,
+        deadline: Duration,
+    ) -> Result<FromNode<LeftBehind>, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        self.nodes(deadline).await?;
+        let voters = self.directory.voters();
+        let survey = self.survey_of(voters.iter().copied()).await;
+        let voter = voters.into_iter().min_by_key(|voter| !survey.can_decide(*voter, Ability::Log));
+        let ask = |within| CallBody::ShutOut { node, heir, within_ms: millis(within) };
+        let (contact, response) = self.change(voter.unwrap_or(heir), &BTreeSet::new(), until, ask).await?;
+        let ReplyBody::ShutOut(left) = response else { return Err(self.unexpected_response(contact, "a removal")) };
+        self.wait_until_serving_after_loss(heir, left.height, until).await?;
+        Ok(FromNode { node: contact, told: left })
     }
 
     /// Like [`Client::remove`], for a caller that has seen whether the node `runs`.
@@ -137,8 +162,12 @@ impl Client {
 /// Advice for a node that answers, and may never be able to leave by itself.
 const GIVE_UP: &str = "To give up its unsettled approvals, end its process, and ask again";
 
-/// Fails if the node has stopped for good. It settles nothing then, but its store may be intact.
+/// Fails if entries of the node wait, or if it has stopped for good. It settles nothing then, but its store may be intact.
 fn check_can_leave(node: NodeId, report: &StatusReport) -> Result<(), ClientError> {
+    // Only the voter that has proposed last knows of these entries.
+    if report.allowance_of(node).is_some_and(|allowance| allowance.waiting > 0) {
+        return Err(failed(node, FailureCode::BadCall, entries_wait(node)));
+    }
     let status = report.nodes.get(&node).and_then(Option::as_ref);
     let Some(stopped) = status.filter(|status| status.state == State::Stopped) else { return Ok(()) };
     let reason = stopped.reason.as_deref().unwrap_or("no reason");

@@ -14,6 +14,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Directory;
 use crate::client::connections::connection::{NodeConnection, locked};
+use crate::client::connections::greeting::Hop;
 use crate::client::error::NodeError;
 use crate::types::NodeId;
 use crate::wire::client::{CallBody, ReplyBody};
@@ -98,7 +99,8 @@ impl Directory {
             return None;
         }
         let found = self.look_up(&at, until).await.ok()?;
-        Some(self.open_by((address, Some(node)), (&found, Some(node)), until).await)
+        let hop = Hop { forward_to: Some(node), is_given: self.is_given(&at) };
+        Some(self.open_by((address, Some(node)), (&found, hop), until).await)
     }
 
     /// Returns whether a gateway has a link to `node`, or `None` if it does not say. So a node that is down costs no

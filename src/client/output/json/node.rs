@@ -74,6 +74,21 @@ pub(crate) struct StatusJson {
     /// The last contact of any other node with this one. Absent while one has a link to it, and if none remembers any.
     #[serde(skip_serializing_if = "Option::is_none")]
     off: Option<SiteOffJson>,
+    /// The allowances of a limited site, as the voters count them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    allowance: Option<AllowanceJson>,
+}
+
+/// The use of the daily limits of a site.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Allowance))]
+struct AllowanceJson {
+    /// The use of the limit that is nearest to its end. Money counts only if the caller may read all accounts.
+    used_percent: u8,
+    /// Number of approved entries that the limits keep out of the chain.
+    waiting: u64,
+    /// The use of each limit, and the reason why entries wait, for people.
+    text: String,
 }
 
 /// The last contact with a site that is off, or cut off.
@@ -115,6 +130,11 @@ impl StatusJson {
         let floats = status.iter().flat_map(|status| &status.levels).flat_map(|levels| &levels.floats);
         Self {
             off: report.last_heard(node).map(|last| SiteOffJson::new(Some(last))),
+            allowance: report.allowance_of(node).map(|allowance| AllowanceJson {
+                used_percent: allowance.percent(),
+                waiting: allowance.waiting,
+                text: allowance.to_string(),
+            }),
             floats: floats.map(|float| NodeFloatJson { float: *float }).collect(),
             state: status.map_or("unreachable", |status| status.state.name()),
             height: status.map(|status| status.height),
@@ -131,7 +151,10 @@ impl StatusJson {
             voters: status.and_then(|status| status.named_voters().cloned()),
             program: known.as_ref().and_then(|status| status.program.clone()),
             reason: known.as_ref().and_then(|status| status.reason.clone()),
-            access: known.as_ref().and_then(|status| status.access.clone()),
+            access: known
+                .as_ref()
+                .and_then(|status| status.access.clone())
+                .map(|access| AccessStatus { allowances: BTreeMap::new(), ..access }),
             store: known.map(|status| status.store),
         }
     }

@@ -49,6 +49,7 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
             "there is an account named NAME..NODE that would become a part of this one; choose another name".to_owned()
         }
         Cause::OtherUnit => "the two accounts count in different units; an exchange is two payments that are made together".to_owned(),
+Cause::SiteLimit => "the limits of this site do not allow it ([site.NAME] in the access file)".to_owned(),
         Cause::OverLimit => "it is more than this client may transfer at a time (`most` in the access file)".to_owned(),
         Cause::Withheld => "only those who may read the payer's account are told why".to_owned(),
         Cause::Replaced => {

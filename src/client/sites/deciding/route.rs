@@ -18,6 +18,7 @@ impl Client {
             questions.named = Some(sites.map(|site| self.directory.serving_node(site)).collect());
         }
         for request in requests {
+            questions.named_parts.insert(request.named);
             let hold = if let SiteRequestKind::EndOfHold(hold) = request.kind { Some(hold) } else { None };
             questions.ids.extend(request.sent_id.into_iter().chain(hold).map(|id| (id, request.account())));
             if matches!(request.kind, SiteRequestKind::Order | SiteRequestKind::Freeze) {

@@ -62,7 +62,7 @@ impl Home {
 
     /// Opens the part that a PULL of [`Home::request_payee`] names.
     pub(in crate::ledger::home) fn open_for_payer(&mut self, step: &mut Step, &Lack { to, from, .. }: &Lack) {
-        if to.whole() != from.whole() && self.can_name(&from) && !self.is_draining() {
+        if to.whole() != from.whole() && self.can_name(&from) && !self.is_draining() && self.has_entries_to_spare() {
             self.open_part(step, self.id_of_now(), from);
         }
     }

@@ -10,7 +10,7 @@ use super::{LACKS_MAX, Lack};
 use crate::ledger::effect::Effect;
 use crate::ledger::home::{Home, HomeAction, Step};
 use crate::ledger::{Answer, Ticket};
-use crate::types::{AccountId, Amount, NodeId, sum};
+use crate::types::{AccountId, Amount, NodeId, Seq, sum};
 
 /// Number of collections in which a voter may open no part, before the next voter is asked. It may be drained itself, or
 /// run an earlier release.
@@ -27,6 +27,8 @@ pub(super) struct DrainState {
     /// The names of the accounts with which a shop does business, and whose money stays.
     kept_names: BTreeSet<String>,
     openings: OpeningProgress,
+    /// At a limited site: the last entry that the drain may make. Half of the entries are kept for the next sales (T3).
+    last_seq: Option<Seq>,
     /// Number of accounts whose money the last drain has left here.
     left: usize,
 }
@@ -63,6 +65,7 @@ impl Home {
         self.set_draining(true);
         self.membership.start_drain(ticket);
         self.sites.drain.openings = OpeningProgress::default();
+        self.sites.drain.last_seq = self.entries_left().map(|left| self.last_seq().plus(left / 2));
         let mut step = Step::default();
         let waiting = self.pending.numbers_with(|part| self.is_draining_payer(part.request.from));
         step.actions.reply_all(&self.pending.remove_all(waiting), &Answer::NotReady);
@@ -84,7 +87,12 @@ impl Home {
     ) -> bool {
         let with_funds = |part| Some((part, self.spendable(part).filter(|amount| *amount > Amount::ZERO)?));
         let funds = self.parts_to_drain().filter_map(with_funds);
-        let gifts: Vec<_> = funds.map(|(from, amount)| (from, self.taker_of(from, tries, not_heard), amount)).collect();
+        let mut gifts: Vec<_> =
+            funds.map(|(from, amount)| (from, self.taker_of(from, tries, not_heard), amount)).collect();
+        if let Some(last) = self.sites.drain.last_seq {
+            gifts.sort_by_key(|(.., amount)| Reverse(*amount));
+            gifts.truncate(last.0.saturating_sub(self.last_seq().0).try_into().unwrap_or(usize::MAX));
+        }
         let missing = gifts.iter().filter(|(_, to, _)| !to.is_some_and(|to| self.is_at_voter(to))).count();
         let named = self.bank.members().voters().into_iter().flatten().copied();
         let voters: Vec<_> = named.filter(|voter| *voter != self.me && !not_heard.contains(voter)).collect();

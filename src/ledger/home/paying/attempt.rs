@@ -222,7 +222,12 @@ impl Home {
         if self.book.len() + entries > self.limits.log_entries_max {
             return Attempt::NotNow(Answer::Busy);
         }
-        Attempt::Approved(Plan { advances, legs })
+        let plan = Plan { advances, legs };
+        if !self.plan_fits_a_day(&plan) {
+            let grounds = self.grounds_for(&divided.bills[0].leg.payment.request, Cause::SiteLimit);
+            return Attempt::Refused { leg: 0, grounds, facts: Box::default() };
+        }
+        Attempt::Approved(plan)
     }
 
     /// Returns what a payer can spend here, if the other sites that were heard send their money.

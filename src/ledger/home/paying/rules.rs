@@ -67,7 +67,7 @@ impl Home {
     #[inline]
     pub(super) fn passes_at_once(&self, request: &Request, accounts: TransferAccounts) -> bool {
         let has_funds = || accounts.from.is_some_and(|from| self.book.spendable(from) >= request.amount);
-        let passes = self.are_plain(accounts) && has_funds() && self.has_room();
+        let passes = self.are_plain(accounts) && has_funds() && self.has_room() && !self.is_limited();
         debug_assert!(
             !passes || matches!(self.judge((request, None), accounts), Judgement::Passes),
             "the shortcut lets {request:?} pass, and the rules do not"
@@ -83,6 +83,9 @@ impl Home {
     ) -> Judgement {
         if let Err(objection) = self.check_rules(&GroupTrial::default(), (request, details), accounts) {
             return Judgement::Fails(objection);
+        }
+        if !self.fits_a_day(request, details) {
+            return Judgement::Fails(Objection::Refused(self.grounds_for(request, Cause::SiteLimit)));
         }
         let hold = details.and_then(|details| self.open_hold((request.from, details.from_hold?)));
         let held = hold.map(|hold| hold.amount).unwrap_or_default();
@@ -113,6 +116,9 @@ impl Home {
         }
         if !self.bank.units().is_one_unit(request.from, request.to) {
             return refused(Cause::OtherUnit);
+        }
+        if !self.has_allowed_parts(request, details) {
+            return refused(Cause::SiteLimit);
         }
         if let Some(cause) = self.refusal_cause(request, details, accounts) {
             return refused(cause);

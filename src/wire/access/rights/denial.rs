@@ -1,6 +1,6 @@
 //! The reasons why a client may not make a call.
 
-use crate::types::AccountId;
+use crate::types::{AccountId, NodeId};
 
 /// The right that a call lacks. The text follows the name of the client.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -39,4 +39,13 @@ pub enum Denial {
     /// The client may not create money.
     #[error("may not make more money; nothing was changed")]
     Supply,
+    /// `at` binds the client to this other site.
+    #[error("can only read at this node; send its orders with the site {0} and alone; nothing was changed")]
+    OtherSite(NodeId),
+    /// `at` binds the client to a site that is gone.
+    #[error("belongs to {0}, which has left the bank")]
+    SiteHasLeft(NodeId),
+    /// The client has `notes = false`.
+    #[error("may write no notes; nothing was executed")]
+    Note,
 }

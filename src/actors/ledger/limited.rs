@@ -1,0 +1,104 @@
+//! The Ledger's messages about limited sites: their limits, their allowances, and their requests for money (T3, T5).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use actix::{Context, Handler, Message as ActixMessage, MessageResult};
+use tracing::warn;
+
+use super::LedgerActor;
+use crate::actors::accept::LogLimiter;
+use crate::ledger::{SiteAllowance, SiteLimits};
+use crate::paxos::liaison::{Pull, ShopMessage};
+use crate::paxos::roles::RoleMessage;
+use crate::types::NodeId;
+use crate::wire::client::LeftBehind;
+
+/// The number of ticks after which all limited sites get ALLOWANCE again.
+const TICKS_PER_NOTICE: u64 = 10;
+
+/// Gives the Ledger the limits in the access file.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct UseSiteLimits(pub(crate) BTreeMap<NodeId, SiteLimits>);
+
+#[derive(ActixMessage)]
+#[rtype(result = "BTreeMap<NodeId, SiteAllowance>")]
+pub(crate) struct ReadAllowances;
+
+/// Reads the freezes, holds and debts of a site.
+#[derive(ActixMessage)]
+#[rtype(result = "LeftBehind")]
+pub(crate) struct ReadLeftBehind(pub(crate) NodeId);
+
+/// The state of the ALLOWANCEs that a voter sends.
+#[derive(Default)]
+pub(super) struct Notices {
+    /// The sites that were told last that their entries wait.
+    held: BTreeSet<NodeId>,
+    ticks: u64,
+    lines: LogLimiter,
+}
+
+impl LedgerActor {
+    /// Refills the allowances, and tells them now and then, because a message may be lost.
+    pub(super) fn tick_allowances(&mut self) {
+        self.core.refill_allowances();
+        self.notices.ticks += 1;
+        self.tell_held_sites();
+        if self.notices.ticks.is_multiple_of(TICKS_PER_NOTICE) {
+            self.core.linked_limited_sites().for_each(|site| self.tell_allowance(site));
+        }
+    }
+
+    /// Informs the sites whose entries wait, or wait no longer.
+    pub(super) fn tell_held_sites(&mut self) {
+        let held = self.core.held_sites();
+        held.union(&self.notices.held).for_each(|site| self.tell_allowance(*site));
+        for site in held.difference(&self.notices.held) {
+            if let Some(unsaid) = self.notices.lines.admit() {
+                warn!(unsaid, "{site} {}", self.core.site_allowance(*site));
+            }
+        }
+        self.notices.held = held;
+    }
+
+    fn tell_allowance(&self, site: NodeId) {
+        let notice = ShopMessage::Allowance(self.core.allowance_notice(site));
+        self.neighbours.send(RoleMessage::TransmitShop(site, notice));
+    }
+
+    /// Decides or passes on the requests for money that the limits of their site allow.
+    pub(super) fn on_limited_pull(&mut self, Pull { by, giver, lacks }: Pull, ctx: &mut Context<Self>) {
+        let lacks = self.core.allowed_lacks(by, lacks);
+        if giver == self.me {
+            self.keep_time();
+            self.give(by, &lacks, Vec::new(), ctx);
+        } else if !lacks.is_empty() {
+            self.neighbours.send(RoleMessage::TransmitShop(giver, ShopMessage::Pull(Pull { by, giver, lacks })));
+        }
+    }
+}
+
+impl Handler<UseSiteLimits> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, UseSiteLimits(limits): UseSiteLimits, _: &mut Context<Self>) {
+        self.core.set_site_limits(&limits);
+    }
+}
+
+impl Handler<ReadAllowances> for LedgerActor {
+    type Result = MessageResult<ReadAllowances>;
+
+    fn handle(&mut self, _: ReadAllowances, _: &mut Context<Self>) -> Self::Result {
+        MessageResult(self.core.site_allowances())
+    }
+}
+
+impl Handler<ReadLeftBehind> for LedgerActor {
+    type Result = MessageResult<ReadLeftBehind>;
+
+    fn handle(&mut self, ReadLeftBehind(site): ReadLeftBehind, _: &mut Context<Self>) -> Self::Result {
+        MessageResult(LeftBehind::of(self.core.bank(), site))
+    }
+}

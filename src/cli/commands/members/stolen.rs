@@ -1,0 +1,46 @@
+//! `paxbank members remove --stolen`: shuts a site out, and lists what its thief may have done to customers (T5).
+
+use serde_json::json;
+
+use super::{INTERRUPTED, Remove, confirm, loss_warning, unless_interrupted};
+use crate::cli::{Failure, Finished, Report};
+use crate::client::FromNode;
+use crate::types::UnitTable;
+use crate::wire::client::LeftBehind;
+
+impl Remove {
+    pub(super) async fn shut_out(self) -> Result<Finished, Failure> {
+        let (client, gone, heir, deadline) = (self.nodes.client()?, self.node, self.heir, self.deadline.deadline);
+        if !self.yes {
+            confirm(&loss_warning(gone), "Shut it out for good?")?;
+        }
+        let units = client.units(deadline).await?;
+        let FromNode { node, told } = unless_interrupted(client.shut_out(gone, heir, deadline), INTERRUPTED).await?;
+        let LeftBehind { height, frozen, holds, debts } = &told;
+        let mut lines = vec![
+            format!("{gone} is shut out (from node {node} at height {height}). {heir} serves its customers."),
+            format!("It leaves {} frozen accounts, {} holds and {} debts.", frozen.len(), holds.len(), debts.len()),
+        ];
+        lines.extend(list(&told, &units));
+        let json = json!({
+            "removed": gone, "heir": heir, "height": height, "node": node, "frozen": frozen, "holds": holds, "debts": debts,
+        });
+        Ok(Report { human: lines.join("\n"), json }.into())
+    }
+}
+
+fn list(LeftBehind { frozen, holds, debts, .. }: &LeftBehind, units: &UnitTable) -> Vec<String> {
+    let mut lines: Vec<_> = frozen.iter().map(|part| format!("frozen  {}", part.whole())).collect();
+    for hold in holds {
+        let amount = units.of(hold.from).show(hold.amount);
+        lines.push(format!("hold    {}: {amount} of {} for {}", hold.id, hold.from.whole(), hold.to));
+    }
+    for debt in debts {
+        let amount = units.of(debt.float).show(debt.amount);
+        lines.push(format!("debt    {} owes {} {amount}", debt.account.whole(), debt.float));
+    }
+    if [frozen.len(), holds.len(), debts.len()].contains(&LeftBehind::LISTED_MAX) {
+        lines.push("There may be more: deal with these, and run the command again.".to_owned());
+    }
+    lines
+}

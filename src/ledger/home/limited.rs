@@ -1,0 +1,199 @@
+//! Limited sites: shops whose keys may be stolen. Voters settle only what their limits allow (T3).
+//!
+//! - `budget.rs` counts the allowances of a site, and `screen.rs` cuts its log. The rest of the log *waits*.
+//! - `own.rs` keeps an honest site within its limits.
+//!
+//! Each voter counts in its memory. No block depends on that, so voters with different limits still have one chain.
+
+mod budget;
+mod own;
+mod screen;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use self::budget::Budget;
+use self::screen::{Obstacle, screen};
+use super::{Home, LACKS_MAX, Lack};
+use crate::ledger::{
+    AllowanceNotice, Block, BlockFault, Candidate, Composition, LogOffer, Logs, SiteAllowance, SiteLimits,
+};
+use crate::types::{NodeId, Seq};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct LimitedSites {
+    /// The peers that have shown the certificate of a limited site.
+    shown: BTreeSet<NodeId>,
+    /// The sites with a section in the access file. Only voters have them.
+    budgets: BTreeMap<NodeId, Budget>,
+    backlogs: BTreeMap<NodeId, Backlog>,
+    /// The time of the steady clock up to which the budgets are refilled.
+    refilled_ms: Option<u64>,
+    /// False from a start or an outage until a block arrives that was not fetched.
+    has_caught_up: bool,
+    /// The limits of this node, if it is a limited site. It counts no use.
+    own: Option<Budget>,
+    /// The [`AllowanceNotice::last_seq`] that this node was told last.
+    last_seq: Option<Seq>,
+}
+
+/// The last log of a site, of which this proposer has not taken all.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Backlog {
+    log: LogOffer,
+    obstacle: Obstacle,
+    /// False once a further entry fits.
+    is_held: bool,
+}
+
+impl Home {
+    /// Treats a peer, or this node, as a limited site until the process ends (T1).
+    pub(crate) fn limit_site(&mut self, site: NodeId) {
+        match site == self.me {
+            true => self.limited.own = Some(Budget::default()),
+            false => drop(self.limited.shown.insert(site)),
+        }
+    }
+
+    /// Returns true if a peer has the certificate of a limited site, or limits.
+    pub(super) fn may_be_limited(&self, site: NodeId) -> bool {
+        self.limited.shown.contains(&site) || self.limited.budgets.contains_key(&site)
+    }
+
+    /// Sets the limits of the access file.
+    pub(crate) fn set_site_limits(&mut self, by_site: &BTreeMap<NodeId, SiteLimits>) {
+        let LimitedSites { budgets, own, .. } = &mut self.limited;
+        budgets.retain(|site, _| by_site.contains_key(site));
+        for (site, limits) in by_site.iter().filter(|(site, _)| self.voters.is_site(**site)) {
+            if !self.voters.is_site(self.me) {
+                budgets.entry(*site).or_default().limits = limits.clone();
+            }
+        }
+        if let Some(own) = own {
+            own.limits = by_site.get(&self.me).cloned().unwrap_or_default();
+        }
+        self.read_site_limits();
+    }
+
+    /// Reads the limits in the present units of the bank.
+    pub(super) fn read_site_limits(&mut self) {
+        let budgets = self.limited.budgets.values_mut().chain(&mut self.limited.own);
+        budgets.for_each(|budget| budget.read_limits(self.bank.units()));
+    }
+
+    /// Counts the next block, before it is applied. A voter that returns after days must not hold honest shops back, so
+    /// blocks that it fetches then do not count.
+    pub(crate) fn count_for_limits(&mut self, block: &Block, is_fetched: bool) {
+        if block.height() != self.bank.height().next() {
+            return;
+        }
+        self.limited.has_caught_up |= !is_fetched;
+        for run in block.runs().iter().filter(|_| self.limited.has_caught_up) {
+            let Some(budget) = self.limited.budgets.get_mut(&run.origin) else { continue };
+            let extras = block.extras_of(run.origin);
+            budget.entries.take(run.operations.len() as u64);
+            for entry in run.entries() {
+                budget.take_money(&self.bank, &entry.operation, extras.details(entry.seq));
+            }
+        }
+    }
+
+    /// Refills the allowances, and finds the sites whose next entry fits by now.
+    pub(crate) fn refill_allowances(&mut self) {
+        let now_ms = self.clock.now().0;
+        self.limited.has_caught_up &= self.limited.budgets.is_empty() || !self.is_cut_off();
+        let LimitedSites { budgets, backlogs, refilled_ms, .. } = &mut self.limited;
+        let elapsed_ms = now_ms - refilled_ms.replace(now_ms).unwrap_or(now_ms);
+        budgets.values_mut().for_each(|budget| budget.refill(elapsed_ms));
+        backlogs.retain(|site, backlog| backlog.log.last() > Some(self.bank.watermark(*site)));
+        for (site, backlog) in backlogs.iter_mut().filter(|(_, backlog)| backlog.is_held) {
+            let budget = budgets.get(site).cloned().unwrap_or_default();
+            backlog.is_held = screen(&self.bank, *site, budget, &backlog.log).0.operations.is_empty();
+        }
+    }
+
+    /// Composes the block to propose from these logs, as far as the limits of their sites allow.
+    pub fn compose(&mut self, logs: &Logs) -> Composition {
+        let (mut logs, mut cut) = (logs.clone(), Vec::new());
+        match &mut logs {
+            Logs::Collected(candidates) => {
+                for (site, candidate) in candidates {
+                    if let Some(log) = self.allowed_log(*site, &candidate.log, &mut cut) {
+                        *candidate = Arc::new(Candidate { accepted: None, log });
+                    }
+                }
+            }
+            Logs::Offered(offers) => {
+                for (site, offer) in offers {
+                    if let Some(log) = self.allowed_log(*site, offer, &mut cut) {
+                        *offer = Arc::new(log);
+                    }
+                }
+            }
+        }
+        let mut composition = self.compose_from(&logs);
+        // These sites count as not heard. `rejected` would stop them, and `left_out` would delay all refusals (R9).
+        composition.excluded.extend(cut.into_iter().map(|origin| (origin, BlockFault::UnknownOrigin { origin })));
+        composition
+    }
+
+    /// Returns the part of a log that may be settled, or `None` if the site is not limited. Adds the site to `cut` if
+    /// it has further entries.
+    fn allowed_log(&mut self, site: NodeId, log: &LogOffer, cut: &mut Vec<NodeId>) -> Option<LogOffer> {
+        self.limited.shown.get(&site)?;
+        let budget = self.limited.budgets.get(&site).cloned().unwrap_or_default();
+        let (allowed, obstacle) = screen(&self.bank, site, budget, log);
+        cut.extend((obstacle.is_some() || log.truncated).then_some(site));
+        match obstacle.filter(|_| self.bank.has_node(site) && !self.voters.is_site(self.me)) {
+            Some(obstacle) => self.limited.backlogs.insert(site, Backlog { log: log.clone(), obstacle, is_held: true }),
+            None => self.limited.backlogs.remove(&site),
+        };
+        Some(allowed)
+    }
+
+    /// Returns the requests for money that a limited site may make.
+    pub(crate) fn allowed_lacks(&mut self, site: NodeId, mut lacks: Vec<Lack>) -> Vec<Lack> {
+        let is_held = self.allowance_notice(site).is_held;
+        let Some(budget) = self.limited.budgets.get_mut(&site).filter(|_| !is_held) else { return Vec::new() };
+        lacks.truncate(LACKS_MAX);
+        lacks.retain(|lack| self.bank.home_of(lack.to) == site && budget.allows(&self.bank, site, lack.from));
+        // Other requests make the receiver open a part for a payee (A4). Each counts as an entry.
+        lacks
+            .retain(|lack| lack.from.whole() == lack.to.whole() || budget.entries.left() > 0 && budget.entries.take(1));
+        lacks
+    }
+
+    /// Returns the limited sites to which this voter has a link.
+    pub(crate) fn linked_limited_sites(&self) -> impl Iterator<Item = NodeId> {
+        self.limited.shown.difference(self.sites.unlinked()).copied().filter(|_| !self.voters.is_site(self.me))
+    }
+
+    /// Returns the sites whose next entry has to wait.
+    pub(crate) fn held_sites(&self) -> BTreeSet<NodeId> {
+        self.limited.backlogs.iter().filter(|(_, backlog)| backlog.is_held).map(|(site, _)| *site).collect()
+    }
+
+    pub(crate) fn allowance_notice(&self, site: NodeId) -> AllowanceNotice {
+        let left = self.limited.budgets.get(&site).map_or(0, |budget| budget.entries.left());
+        let is_held = self.limited.backlogs.get(&site).is_some_and(|backlog| backlog.is_held);
+        AllowanceNotice { is_held, last_seq: Seq(self.bank.watermark(site).0.saturating_add(left)) }
+    }
+
+    /// Returns the allowances of all limited sites of the bank.
+    pub(crate) fn site_allowances(&self) -> BTreeMap<NodeId, SiteAllowance> {
+        let sites = self.bank.nodes().filter(|site| self.may_be_limited(*site));
+        sites.map(|site| (site, self.site_allowance(site))).collect()
+    }
+
+    pub(crate) fn site_allowance(&self, site: NodeId) -> SiteAllowance {
+        let (budget, backlog) = (self.limited.budgets.get(&site), self.limited.backlogs.get(&site));
+        let last = backlog.and_then(|backlog| backlog.log.last()).unwrap_or_default();
+        let waiting = last.0.saturating_sub(self.bank.watermark(site).0);
+        let reason = backlog.filter(|_| waiting > 0).map(|backlog| backlog.obstacle.to_string());
+        SiteAllowance {
+            waiting,
+            reason,
+            ..budget.map(|budget| budget.allowance(self.bank.units())).unwrap_or_default()
+        }
+    }
+}

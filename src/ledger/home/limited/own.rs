@@ -1,0 +1,87 @@
+//! The home of a limited site. It makes no entry that would wait for ever, and saves entries for its sales (T3).
+
+use super::budget::{Budget, cost};
+use crate::ledger::home::Home;
+use crate::ledger::home::paying::attempt::Plan;
+use crate::ledger::{AccountOrder, AllowanceNotice, Details, Request};
+use crate::types::{AccountId, Amount, sum};
+
+/// With less than one in this number of its entries left, a site gives no money to others.
+const RESERVE_ONE_IN: u64 = 4;
+
+impl Home {
+    /// Returns the limits of this node, if it is a limited site.
+    #[inline]
+    fn own_budget(&self) -> Option<&Budget> {
+        self.limited.own.as_ref()
+    }
+
+    #[inline]
+    pub(in crate::ledger::home) fn is_limited(&self) -> bool {
+        self.own_budget().is_some()
+    }
+
+    /// Records what a voter has said about the allowances of this site.
+    pub(crate) fn hear_allowance(&mut self, notice: AllowanceNotice) {
+        self.limited.last_seq = Some(notice.last_seq);
+    }
+
+    /// Returns false for a part at this site that `parts` does not allow.
+    pub(in crate::ledger::home) fn may_have(&self, account: AccountId) -> bool {
+        self.own_budget().is_none_or(|budget| !self.is_home_of(account) || budget.allows(&self.bank, self.me, account))
+    }
+
+    /// Returns true if `parts` allows the accounts of a request. A hold can always end.
+    pub(in crate::ledger::home) fn has_allowed_parts(&self, request: &Request, details: Option<&Details>) -> bool {
+        let Some(budget) = self.own_budget() else { return true };
+
+        details.is_some_and(|details| details.from_hold.is_some())
+            || self.may_have(request.from)
+                && self.may_have(request.to)
+                && budget.allows_entry(&self.bank, self.me, &request.action(details), details)
+    }
+
+    /// Returns true if the limits allow an opening, or a change of a state.
+    pub(in crate::ledger::home) fn may_decide_account(&self, order: &AccountOrder) -> bool {
+        let Some(budget) = self.own_budget() else { return true };
+        let (action, details) = (&order.operation.action, Some(&order.details));
+        budget.allows_entry(&self.bank, self.me, action, details)
+            && cost(&self.bank, action, details) <= budget.daily_for(&self.bank, order.account())
+    }
+
+    /// Returns true if a full allowance could settle the entry of a request.
+    pub(in crate::ledger::home) fn fits_a_day(&self, request: &Request, details: Option<&Details>) -> bool {
+        self.are_within_limits(std::iter::once_with(|| {
+            (request.from, cost(&self.bank, &request.action(details), details))
+        }))
+    }
+
+    /// Like [`Home::fits_a_day`], for a group.
+    pub(in crate::ledger::home) fn plan_fits_a_day(&self, plan: &Plan) -> bool {
+        let entries = plan.legs.iter().flat_map(|leg| &leg.entries);
+        let costs =
+            entries.map(|(one, details)| (one.from, cost(&self.bank, &one.action(Some(details)), Some(details))));
+        self.are_within_limits(costs.chain(plan.advances.iter().map(|advance| (advance.payer, advance.amount))))
+    }
+
+    fn are_within_limits(&self, costs: impl Iterator<Item = (AccountId, Amount)>) -> bool {
+        let Some(budget) = self.own_budget() else { return true };
+        let mut by_unit = vec![Amount::ZERO; self.bank.units().iter().count()];
+        (1..).zip(costs).all(|(count, (payer, cost))| {
+            let total = &mut by_unit[self.bank.units().position_of(payer)];
+            *total = sum([*total, cost]);
+            count <= budget.entries.limit && *total <= budget.daily_for(&self.bank, payer)
+        })
+    }
+
+    /// Returns the number of further entries that the voters would settle now, or `None` if there is no limit.
+    pub(in crate::ledger::home) fn entries_left(&self) -> Option<u64> {
+        let full = self.bank.watermark(self.me).0.saturating_add(self.own_budget()?.entries.limit);
+        Some(self.limited.last_seq.map_or(full, |seq| seq.0).saturating_sub(self.last_seq().0))
+    }
+
+    /// Returns false if the rest of the entries is kept for sales. Otherwise a thief's PULLs could use them up.
+    pub(in crate::ledger::home) fn has_entries_to_spare(&self) -> bool {
+        self.own_budget().is_none_or(|budget| self.entries_left() > Some(budget.entries.limit / RESERVE_ONE_IN))
+    }
+}

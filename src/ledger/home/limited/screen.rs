@@ -1,0 +1,157 @@
+//! Finds the entries of a limited site that a block may take (T3).
+//!
+//! Blocks leave holds, debts and details to the homes (L1). A limited site may lie, so the proposer checks these, too:
+//! its heir has to go on with them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::budget::Budget;
+use crate::ledger::encumbrances::AccountEvent;
+use crate::ledger::{AccountState, Action, Bank, Debt, DebtMark, Details, HoldId, LogOffer, Operation};
+use crate::types::{AccountId, Amount, NodeId, sum};
+
+/// The beginning of the year 9999. Later times cannot be written in every time zone.
+const TIME_MAX_MS: u64 = 253_370_764_800_000;
+
+/// The reason why an entry waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+pub(super) enum Obstacle {
+    #[error("`entries` is used up")]
+    Entries,
+    #[error("`daily` is used up")]
+    Daily,
+    #[error("`parts` does not allow an account")]
+    Parts,
+    #[error("no honest site makes such an entry")]
+    Invalid,
+}
+
+fn require(condition: bool, obstacle: Obstacle) -> Result<(), Obstacle> {
+    if condition { Ok(()) } else { Err(obstacle) }
+}
+
+/// Returns the beginning of the unsettled log that may be settled, and the reason against the rest.
+pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) -> (LogOffer, Option<Obstacle>) {
+    let first = bank.watermark(site).next();
+    let (nothing, count) = (LogOffer { first, ..LogOffer::default() }, log.operations.len());
+    let settled = first.0.checked_sub(log.first.0).and_then(|settled| usize::try_from(settled).ok());
+    let Some(settled) = settled.filter(|settled| *settled < count) else { return (nothing, None) };
+    if !log.extras.fits(log.first, count) || log.extras.level() > bank.level() {
+        return (nothing, Some(Obstacle::Invalid));
+    }
+    let (free, opened, holds, debts) = Default::default();
+    let mut state = Screening { bank, site, budget, free, opened, holds, debts };
+    let (mut end, mut group_end) = (settled, settled);
+    let mut entries = log.operations.iter().zip(log.extras.times_ms()).enumerate().skip(settled);
+    let checked = entries.try_for_each(|(index, (operation, time_ms))| {
+        let details = log.extras.details(log.first.plus(index as u64));
+        let together = details.map_or(0, |details| details.together as usize);
+        require(together == 0 || index == group_end, Obstacle::Invalid)?;
+        require(time_ms.max(details.and_then(|details| details.until_ms)) < Some(TIME_MAX_MS), Obstacle::Invalid)?;
+        state.check(operation, details)?;
+        group_end = group_end.max(index + together.max(1));
+        if group_end == index + 1 {
+            end = group_end;
+        }
+        Ok(())
+    });
+    let (operations, extras) = (log.operations[settled..end].to_vec(), log.extras.of(log.first, settled..end));
+    (LogOffer { operations, extras, ..nothing }, checked.err())
+}
+
+/// The changes that the checked entries make to the accounts of the site.
+struct Screening<'a> {
+    bank: &'a Bank,
+    site: NodeId,
+    budget: Budget,
+    /// The money that is not held.
+    free: BTreeMap<AccountId, Amount>,
+    opened: BTreeSet<AccountId>,
+    holds: BTreeMap<HoldId, Option<Amount>>,
+    /// By debtor and float.
+    debts: BTreeMap<(AccountId, AccountId), Amount>,
+}
+
+impl Screening<'_> {
+    fn check(&mut self, operation: &Operation, details: Option<&Details>) -> Result<(), Obstacle> {
+        self.apply(operation, details).ok_or(Obstacle::Invalid)?;
+        require(self.budget.allows_entry(self.bank, self.site, &operation.action, details), Obstacle::Parts)?;
+        require(self.budget.entries.take(1), Obstacle::Entries)?;
+        require(self.budget.take_money(self.bank, operation, details), Obstacle::Daily)
+    }
+
+    /// Applies an entry. Returns `None` if no home would have approved it.
+    fn apply(&mut self, operation: &Operation, details: Option<&Details>) -> Option<()> {
+        let event = AccountEvent::of(operation, details);
+        let is_possible = match operation.action {
+            Action::Open { account } => self.has_free_name(account) && self.opened.insert(account),
+            Action::Set { account, state } => {
+                self.exists(account) && (state != AccountState::Closed || self.bank.whole_of(account) == account)
+            }
+            Action::Hold { .. } if event.is_none() => false,
+            Action::Transfer { from, to, .. } | Action::Hold { from, to, .. } => {
+                from != to && self.exists(from) && self.exists(to) && self.bank.units().is_one_unit(from, to)
+            }
+        };
+        let named = details.into_iter().flat_map(|details| [&details.replaces, &details.successor, &details.paid_to]);
+        let is_possible = is_possible && named.flatten().all(|account| self.exists(**account));
+        (is_possible && self.is_own(operation.account()) && operation.action.level() <= self.bank.level())
+            .then_some(())?;
+        event.map_or(Some(()), |event| self.apply_event(event))?;
+        if let Action::Transfer { from, to, amount } = operation.action {
+            self.change_free(from, |free| free.checked_sub(amount))?;
+            self.change_free(to, |free| free.checked_add(amount))?;
+        }
+        Some(())
+    }
+
+    fn apply_event(&mut self, event: AccountEvent) -> Option<()> {
+        match event {
+            AccountEvent::Held(id, held) => {
+                self.hold(id).replace(held.amount).is_none().then_some(())?;
+                self.change_free(id.0, |free| free.checked_sub(held.amount))
+            }
+            AccountEvent::Ended(id) => {
+                let held = self.hold(id).take()?;
+                self.change_free(id.0, |free| free.checked_add(held))
+            }
+            AccountEvent::Debt(mark, Debt { account, float, amount }) => {
+                let settled = self.bank.marks().debts().between(account, float);
+                let owed = self.debts.entry((account, float)).or_insert(settled);
+                *owed = match mark {
+                    DebtMark::Advance => sum([*owed, amount]),
+                    DebtMark::Repayment => owed.checked_sub(amount)?,
+                };
+                (self.is_own(account) && self.is_own(float)).then_some(())
+            }
+            AccountEvent::State(..) | AccountEvent::Replaced { .. } => Some(()),
+        }
+    }
+
+    fn is_own(&self, account: AccountId) -> bool {
+        self.bank.home_of(account) == self.site
+    }
+
+    fn exists(&self, account: AccountId) -> bool {
+        self.bank.balance(account).is_some() || self.opened.contains(&account)
+    }
+
+    /// Returns true if a new account would share no money with an account of another owner (S1).
+    fn has_free_name(&self, account: AccountId) -> bool {
+        match account.is_remote_part() {
+            true => self.exists(account.whole()) && !self.exists(account),
+            false => !self.bank.watermarks().keys().any(|site| account.at(*site).is_ok_and(|part| self.exists(part))),
+        }
+    }
+
+    fn hold(&mut self, id: HoldId) -> &mut Option<Amount> {
+        self.holds.entry(id).or_insert_with(|| self.bank.marks().hold(id).map(|held| held.amount))
+    }
+
+    fn change_free(&mut self, account: AccountId, change: impl FnOnce(Amount) -> Option<Amount>) -> Option<()> {
+        let settled = || self.bank.balance(account)?.checked_sub(self.bank.marks().held_of(account));
+        let free = self.free.entry(account).or_insert_with(|| settled().unwrap_or_default());
+        *free = change(*free)?;
+        Some(())
+    }
+}

@@ -1,0 +1,51 @@
+//! The parts of an access file that are about limited sites and their tills (T3, T4).
+//!
+//! Released programs name all fields of [`Rights`](super::Rights), so that type cannot have them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::OrdinaryAccounts;
+use super::rights::Denial;
+use crate::ledger::SiteLimits;
+use crate::types::{ClientName, NodeId};
+use crate::wire::calls::{CallHandler, Right};
+use crate::wire::client::CallBody;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Restrictions {
+    pub(crate) sites: BTreeMap<NodeId, SiteLimits>,
+    /// The clients that can only read at all other nodes than this one.
+    pub(crate) bound_to: BTreeMap<ClientName, NodeId>,
+    /// The clients that may write no notes.
+    pub(crate) without_notes: BTreeSet<ClientName>,
+}
+
+impl Restrictions {
+    /// Checks a call of a client at the node `here`.
+    pub(crate) fn check(
+        &self,
+        (client, here): (ClientName, NodeId),
+        bank: &OrdinaryAccounts,
+        ask: &CallBody,
+    ) -> Result<(), Denial> {
+        match self.bound_to.get(&client).copied() {
+            Some(site) if bank.has_left(site) => Err(Denial::SiteHasLeft(site)),
+            Some(site) if site != here && !only_reads(ask) => Err(Denial::OtherSite(site)),
+            _ if self.without_notes.contains(&client) && has_note(ask) => Err(Denial::Note),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn only_reads(ask: &CallBody) -> bool {
+    let row = ask.row();
+    matches!(row.right, Right::Known | Right::Read(_) | Right::ReadAll) || matches!(row.route, CallHandler::Lookup)
+}
+
+fn has_note(ask: &CallBody) -> bool {
+    match ask.as_order().as_ref().unwrap_or(ask).row().right {
+        Right::Debit(_, details) => details.iter().any(|(_, details)| details.note.is_some()),
+        Right::Legs(legs) => legs.iter().any(|leg| leg.details.note.is_some()),
+        _ => false,
+    }
+}

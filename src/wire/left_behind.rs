@@ -1,0 +1,53 @@
+//! The marks that a stolen site has left on accounts (T5).
+
+use serde::{Deserialize, Serialize};
+
+use super::account::Hold;
+#[cfg(feature = "node")]
+use crate::ledger::Bank;
+use crate::ledger::Debt;
+#[cfg(feature = "node")]
+use crate::types::NodeId;
+use crate::types::{AccountId, Height};
+
+/// The freezes, holds and debts at a site that has left the bank. Its heir has taken them over.
+///
+/// Each list has its first [`LeftBehind::LISTED_MAX`] items, as far as the client may read them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LeftBehind {
+    /// A height at which the site has left.
+    pub height: Height,
+    /// The accounts and parts of the site that are frozen or closed.
+    pub frozen: Vec<AccountId>,
+    /// The open holds on its accounts and parts.
+    pub holds: Vec<Hold>,
+    /// The debts to its floats.
+    pub debts: Vec<Debt>,
+}
+
+impl LeftBehind {
+    /// The largest length of a list. All three fit into a reply.
+    pub const LISTED_MAX: usize = 20_000;
+
+    #[cfg(feature = "node")]
+    pub(crate) fn of(bank: &Bank, site: NodeId) -> Self {
+        let marks = bank.marks();
+        let frozen = marks.states().map(|(account, _)| account).filter(|account| account.home() == site);
+        let holds = marks.holds().filter(|((from, _), _)| from.home() == site).map(|((from, id), held)| Hold {
+            id,
+            from,
+            to: held.to,
+            amount: held.amount,
+            until_ms: held.until_ms,
+            note: held.note.clone(),
+        });
+        let debts = marks.debts().iter().filter(|debt| debt.float.home() == site);
+        Self {
+            height: bank.height(),
+            frozen: frozen.take(Self::LISTED_MAX).collect(),
+            holds: holds.take(Self::LISTED_MAX).collect(),
+            debts: debts.take(Self::LISTED_MAX).collect(),
+        }
+    }
+}
