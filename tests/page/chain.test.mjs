@@ -135,3 +135,29 @@ test('a till sees its own sales and report, and is told what it could not freeze
     await says(page.locator('.said.no'), `1 account is frozen. Not changed: ${LINE}`);
     await look(page, 'till');
 });
+
+test('head office sees how much of its allowance a shop has used, and what waits', async (test) => {
+    const [keys, before] = [directory(test), process.cwd()];
+    process.chdir(keys);
+    test.after(() => process.chdir(before));
+    await paxbank('certs', 'new', keys, 'hq=127.0.0.1', '--client', 'admin');
+    const { token, fingerprint } = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
+    appendFileSync('access.toml', `tokens = ["${fingerprint}"]\ndebit = ["*@*"]\n`);
+    const { at, clients } = await node(test, '--id', 'hq', '--opening', '1000', '--identity', 'hq.pem', '--access', 'access.toml');
+    const admin = (command) => paxbank(...command.split(' '), '--nodes', clients, '--identity', 'admin.pem');
+    await admin('members voters hq --deadline 60s');
+    await admin('invite . north --daily 100');
+    await node(test, '--config', 'north.toml');
+    await admin('members add north --deadline 60s');
+    await admin('open north --deadline 60s');
+    await admin('transfer hq north 200 --wait settled');
+    await admin('transfer north hq 85 --wait settled');
+    const page = await open(test, at, { timezoneId });
+    await fill(page, { 'Your token': token });
+    await press(page, 'Sign in');
+    await visit(page, 'Shops');
+    await says(rows(page).first(), /^northonnear its limit.*85 %$/);
+    await admin('transfer north hq 20');
+    await says(rows(page).first(), /^northat its limit1 entry waiting/);
+    await look(page, 'allowance');
+});

@@ -33,6 +33,7 @@ interface NodeStatus {
     floats?: { float: string }[];
     reason?: string;
     off?: { last_heard_ms: number; settled: boolean };
+    allowance?: { used_percent: number; waiting: number; text: string };
 }
 
 interface Reason {

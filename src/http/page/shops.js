@@ -17,15 +17,19 @@ const LOOK_MS = 3000;
 /** Each float takes a request. So many are sent at a time, and each makes the pause between two rounds longer. */
 const [FLOATS_AT_ONCE, FLOAT_PAUSE_MS] = [3, 200];
 
+/** The use of an allowance from which a shop needs a person, in percent. */
+const NEARLY_USED = 80;
+
 /** The kinds of conditions, the most urgent first. The first two need a person. */
 const KINDS = ['bad', 'waits', 'good', 'closed'];
 
 /** @typedef {{ text: string, kind: string, why?: string }} Condition */
-/** @typedef {Condition & { name: string, votes: boolean, heard: string, turnover: TurnoverLine[], floats: Debts[] }} Shop */
+/** @typedef {Condition & { name: string, votes: boolean, heard: string, turnover: TurnoverLine[], floats: Debts[], allowance: NodeStatus['allowance'] }} Shop */
 
 /** @type {(name: string, nodes: Record<string, NodeStatus>, isLinked: boolean, floats: Debts[]) => Condition} */
 function condition(name, nodes, isLinked, floats) {
-    const { state, reason, off, log } = nodes[name];
+    const { state, reason, off, log, allowance } = nodes[name];
+    if (allowance?.waiting) return { text: 'at its limit', kind: 'bad', why: `${count(allowance.waiting, 'entry', 'entries')} waiting` };
     if (state === 'unreachable' && !isLinked) {
         if (!off?.settled) return { text: 'cut off', kind: 'bad', why: 'or switched off; sales may be missing' };
         // A site that starts without its line cannot say so.
@@ -35,18 +39,19 @@ function condition(name, nodes, isLinked, floats) {
     if (state === 'stopped') return { text: STATES[state], kind: 'bad', why: reason };
     if (isCutOff(name, nodes)) return { text: 'cut off', kind: 'bad', why: `${count(log ?? 0, 'entry', 'entries')} unsettled` };
     if (state === 'baby' || state === 'zombie') return { text: STATES[state], kind: 'waits', why: reason };
-    const why = reason ?? (floats.some((one) => BigInt(one.balance_text) < BigInt(one.limit_text ?? 0)) ? 'its float is low' : undefined);
+    const nearLimit = allowance && allowance.used_percent >= NEARLY_USED ? 'near its limit' : undefined;
+    const why = reason ?? nearLimit ?? (floats.some((one) => BigInt(one.balance_text) < BigInt(one.limit_text ?? 0)) ? 'its float is low' : undefined);
     return { text: 'on', kind: why ? 'waits' : 'good', why };
 }
 
 /** @type {(nodes: Record<string, NodeStatus>, lines: TurnoverLine[], debts: Debts[]) => Shop[]} */
 function shopsOf(nodes, lines, debts) {
     const [voters, linked] = [votersOf(nodes), new Set(Object.values(nodes).flatMap((node) => node.peers_up ?? []))];
-    return Object.entries(nodes).map(([name, { state, off }], _, all) => {
+    return Object.entries(nodes).map(([name, { state, off, allowance }], _, all) => {
         const floats = debts.filter(({ float }) => nameAndHome(float)[1] === name);
         const heard = state !== 'unreachable' || linked.has(name) ? 'now' : off ? when(off.last_heard_ms) : 'unknown';
         const votes = voters.length < all.length && voters.includes(name);
-        return { name, votes, heard, floats, turnover: lines.filter(({ site }) => site === name), ...condition(name, nodes, linked.has(name), floats) };
+        return { name, votes, heard, floats, allowance, turnover: lines.filter(({ site }) => site === name), ...condition(name, nodes, linked.has(name), floats) };
     }).sort((one, other) => KINDS.indexOf(one.kind) - KINDS.indexOf(other.kind) || byNumber(one.name, other.name));
 }
 
@@ -60,6 +65,9 @@ const COLUMNS = [
         .map(({ float, owed_text: owed }) => el('div', {}, el('a', { id: `owed-${float}`, href: `#/advances?${new URLSearchParams({ float })}` }, sum(owed, float)))) },
     { head: 'Float', role: 'figure', cell: ({ floats }) => floats.map(({ float, balance_text: left }) => el('div', {}, sum(left, float))) },
 ];
+
+/** @type {Column<Shop>} */
+const ALLOWANCE = { head: 'Allowance used', role: 'figure', cell: ({ allowance }) => allowance && el('span', { title: allowance.text }, `${allowance.used_percent} %`) };
 
 /**
  * @param {HTMLElement} root
@@ -77,7 +85,8 @@ export function shops(root, { rights, site }) {
         put(tiles, tile('Need attention', `${number('bad') + number('waits')} of ${all.length}`, `${number('good')} on, ${number('closed')} closed`),
             known.turnover && turnoverTiles(known.turnover.totals, shop.get('sales')));
         const found = all.filter(({ name }) => name.toLowerCase().includes(known.search));
-        put(rows, found.length ? table(COLUMNS, found) : el('p', { class: 'empty' }, 'No site was found.'));
+        const columns = all.some(({ allowance }) => allowance) ? [...COLUMNS, ALLOWANCE] : COLUMNS;
+        put(rows, found.length ? table(columns, found) : el('p', { class: 'empty' }, 'No site was found.'));
     };
     const readSites = async () => {
         const [today, [name]] = [dayOf(Date.now()), nameAndHome(shop.get('sales'))];
