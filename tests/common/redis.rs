@@ -39,7 +39,7 @@ struct Process {
 
 /// Returns a free port below the range that systems assign automatically. From that range, another program could get
 /// the port while a killed server restarts.
-fn free_port() -> u16 {
+pub fn free_port() -> u16 {
     static TRIED: AtomicU32 = AtomicU32::new(0);
     // Test programs that run at the same time begin at different ports.
     let first = std::process::id().wrapping_mul(97);

@@ -94,6 +94,7 @@ mod shares;
 #[cfg(feature = "http")]
 mod shops;
 mod statements;
+mod stolen;
 mod supervised;
 mod surroundings;
 mod tables;

@@ -32,6 +32,9 @@ mod exact;
 mod far;
 mod faults;
 mod holds;
+#[path = "../common/liar.rs"]
+mod liar;
+mod limited;
 mod lines;
 mod network;
 mod operators;

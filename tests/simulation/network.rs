@@ -18,6 +18,7 @@ use paxos_banking::paxos::message::protocol_for;
 use paxos_banking::types::{Epoch, Height, NodeId};
 use tokio::time::Instant;
 
+use crate::liar::{self, Liar};
 use crate::lines::{ArrivalTimes, Lines};
 use crate::record::SharedRecord;
 
@@ -80,6 +81,7 @@ pub struct SimNetwork {
     /// Nodes with an older program. They cannot read newer messages, and announce an older protocol version.
     old: BTreeSet<NodeId>,
     lines: Lines,
+    thief: Option<Box<Liar>>,
     entropy: Entropy,
     record: SharedRecord,
     /// Messages on their way, by time of arrival. The number, from `sent`, orders those that arrive at the same time.
@@ -115,6 +117,10 @@ pub enum Set {
     Old(BTreeSet<NodeId>),
     /// Sets the links between distant sites. They replace the general delays and error rates.
     Lines(Lines),
+    /// Connects a thief in place of a limited site that is off.
+    Thief(Box<Liar>),
+    /// Lets the thief send each voter a message of every kind.
+    Lie,
     /// Connects the peer to the newest process of the node.
     Reconnect {
         peer: NodeId,
@@ -140,6 +146,7 @@ impl SimNetwork {
             no_rounds: BTreeMap::new(),
             old: BTreeSet::new(),
             lines: Lines::default(),
+            thief: None,
             entropy,
             record,
             in_flight: BTreeMap::new(),
@@ -192,6 +199,11 @@ impl SimNetwork {
         for (own, peer) in [(a, b), (b, a)] {
             let Some(process) = self.process(own, peer) else { continue };
             self.record.borrow_mut().witnesses.disconnected(own, process.epoch, peer);
+            if let Some(port) =
+                process.shop_links.get(&peer).filter(|_| self.record.borrow().limited.contains_key(&peer))
+            {
+                port.do_send(IncomingShop::Limited);
+            }
             if let Some(port) = process.links.get(&peer) {
                 port.connected.do_send(Connected(connected));
             }
@@ -296,12 +308,24 @@ impl SimNetwork {
         }
     }
 
+    fn lie(&mut self, ctx: &mut Context<Self>) {
+        let bank = self.record.borrow().chain.tip().clone();
+        for &to in bank.members().voters().unwrap() {
+            let thief = self.thief.as_mut().unwrap();
+            let (from, messages, shop_messages) = (thief.site, thief.messages(to, &bank), thief.shop_messages(&bank));
+            for message in messages {
+                self.transmit(Packet::Paxos(Outgoing { from, epoch: liar::EPOCH, to, message }), ctx);
+            }
+            shop_messages.into_iter().for_each(|message| self.transmit(Packet::Shop((from, to), message), ctx));
+        }
+    }
+
     fn deliver_to_liaison(&self, (from, to): Direction, message: ShopMessage) {
         let is_allowed = !self.no_rounds.contains_key(&from) && !self.no_rounds.contains_key(&to);
         if let Some(port) =
             self.process(to, from).and_then(|process| process.shop_links.get(&from)).filter(|_| is_allowed)
         {
-            drop(port.try_send(IncomingShop(message)));
+            drop(port.try_send(IncomingShop::Message(message)));
         }
     }
 
@@ -391,6 +415,9 @@ impl Handler<Attach> for SimNetwork {
                     self.older.entry((peer, id)).or_insert(epoch);
                 }
                 _ if self.older.contains_key(&(peer, id)) => {}
+                _ if self.thief.as_ref().is_some_and(|thief| thief.site == peer) => {
+                    self.notify_link_state(id, peer, true)
+                }
                 _ if self.is_connected(id, peer) => self.notify_link_state(id, peer, true),
                 _ => {}
             }
@@ -443,6 +470,11 @@ impl Handler<Set> for SimNetwork {
             }
             Set::NoRounds(nodes) => self.no_rounds = nodes,
             Set::Old(nodes) => self.old = nodes,
+            Set::Thief(thief) => {
+                self.attached.keys().for_each(|node| self.notify_link_state(*node, thief.site, true));
+                self.thief = Some(thief);
+            }
+            Set::Lie => self.lie(ctx),
             Set::Lines(lines) => self.lines = lines,
             Set::Reconnect { peer, node } => self.reconnect(peer, node),
         }
@@ -471,6 +503,12 @@ impl Handler<Outgoing> for SimNetwork {
             return;
         }
         self.record.borrow_mut().sent(&outgoing);
+        if let (Some(thief), Message::Prepare(prepare)) =
+            (self.thief.as_mut().filter(|thief| thief.site == way.1), &outgoing.message)
+        {
+            let message = thief.promise(*prepare, self.record.borrow().chain.tip());
+            outgoing = Outgoing { from: way.1, epoch: liar::EPOCH, to: way.0, message };
+        }
         self.transmit(Packet::Paxos(outgoing), ctx);
     }
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use paxos_banking::actors::message::{BankView, Happened, Outgoing};
 use paxos_banking::effect::HaltReason;
-use paxos_banking::ledger::{Answer, Block, Change, Genesis, HomeLimits, Request};
+use paxos_banking::ledger::{Answer, Block, Change, Genesis, HomeLimits, Request, SiteLimits};
 use paxos_banking::paxos::{Hello, Message};
 use paxos_banking::store::{Disk, Head, read_blocks};
 use paxos_banking::types::{Ballot, CollectionNumber, Epoch, Hash, Height, NodeId, Seq, TransferId};
@@ -110,6 +110,8 @@ pub struct Reached {
 
 /// All observations of one run.
 pub struct Record {
+    /// The limited sites. Voters take only a part of their logs and claims.
+    pub limited: BTreeMap<NodeId, SiteLimits>,
     pub genesis: Genesis,
     pub limits: HomeLimits,
     pub disks: BTreeMap<NodeId, Disk>,
@@ -173,6 +175,7 @@ pub struct Record {
 impl Record {
     pub fn new(genesis: Genesis, limits: HomeLimits) -> Self {
         Self {
+            limited: BTreeMap::new(),
             chain: Chain::new(&genesis),
             genesis,
             limits,
@@ -298,7 +301,9 @@ impl Record {
         {
             collection.promised.insert(from);
         }
-        self.witnesses.delivered(from, (to, epoch), message);
+        if !self.limited.contains_key(&from) {
+            self.witnesses.delivered(from, (to, epoch), message);
+        }
         let Some(head) = self.heads.get(&to) else { return };
         let hello = match message {
             Message::Hello(hello) => hello,

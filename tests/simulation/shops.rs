@@ -12,7 +12,7 @@ use crate::sites::{PATIENCE, Shops, node};
 use crate::world::simulate;
 
 /// Starts a bank with the voters A, B and C, and these shops. Each has an account of its name, with 100.
-async fn chain_of(shops: &[NodeId], seed: u64) -> Shops {
+pub async fn chain_of(shops: &[NodeId], seed: u64) -> Shops {
     let (mut bank, voters) = (Shops::start(seed, LEVEL_NEWEST).await, ["A", "B", "C"].map(node));
     bank.name_voters(voters[0], voters).await;
     for shop in shops {
@@ -21,7 +21,7 @@ async fn chain_of(shops: &[NodeId], seed: u64) -> Shops {
     bank
 }
 
-async fn join(bank: &mut Shops, shop: NodeId) {
+pub async fn join(bank: &mut Shops, shop: NodeId) {
     let till = AccountId::of_node(shop);
     bank.0.dialling_out.insert(shop);
     bank.add(node("A"), shop).await;

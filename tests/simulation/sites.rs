@@ -83,7 +83,7 @@ impl Shops {
         self.0.wait_until_ready(PATIENCE).await;
     }
 
-    async fn change(&mut self, agent: NodeId, change: Change) {
+    pub async fn change(&mut self, agent: NodeId, change: Change) {
         let process = self.0.node(agent).unwrap();
         // The answer may be lost in the restart.
         let asked = tokio::task::spawn_local(async move { process.propose(change, PATIENCE).await });

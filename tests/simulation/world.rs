@@ -12,7 +12,7 @@ use paxos_banking::actors::client_connection::Service;
 use paxos_banking::actors::message::{BankView, NodeEvent};
 use paxos_banking::cluster::RunningNode;
 use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::{Float, Genesis, HomeLimits};
+use paxos_banking::ledger::{Float, Genesis, HomeLimits, SiteLimits};
 use paxos_banking::node::simulated::SimulatedListener;
 use paxos_banking::node::{Node, NodeConfig, Others, Seams, Timing};
 use paxos_banking::store::StoreError;
@@ -218,6 +218,13 @@ impl World {
         self.floats.insert(id, floats);
     }
 
+    /// Sets the limits of a site at all nodes. The first call for a site must precede its start.
+    pub fn limit(&self, site: NodeId, limits: SiteLimits) {
+        let all = &mut self.record.borrow_mut().limited;
+        all.insert(site, limits);
+        self.running.values().for_each(|running| running.access.node.use_site_limits(all.clone()));
+    }
+
     /// Starts a node that does not belong to the bank yet.
     pub async fn start_new_node(&mut self, id: NodeId) {
         self.late.insert(id);
@@ -328,6 +335,8 @@ impl World {
         if self.dialling_out.contains(&id) {
             (others.dials_out, others.names) = (true, self.genesis.nodes() - &self.dialling_out);
         }
+        let site_limits = self.record.borrow().limited.clone();
+        others.is_limited = site_limits.contains_key(&id);
         let shop_network = Some(self.network.clone().recipient());
         let start = Node::start_with_shops(config, seams, others, shop_network);
         let served = self.has_listeners.then(|| (Arc::new(self.genesis.clone()), board.clone()));
@@ -336,6 +345,9 @@ impl World {
         let (node, listener) = RunningNode::start_with(start, listen).await?;
         self.clocks.get(&id).into_iter().for_each(|clock| node.node().use_clock(*clock));
         self.floats.get(&id).into_iter().for_each(|floats| node.node().use_floats(floats.clone()));
+        if !site_limits.is_empty() {
+            node.node().use_site_limits(site_limits);
+        }
         let (own, outdated_sender) = (node.node().clone(), self.outdated_sender.clone());
         let shutdown_time = self.shutdown_time.clone();
         tokio::task::spawn_local(async move {

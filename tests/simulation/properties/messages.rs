@@ -146,7 +146,7 @@ fn r11_babies_do_not_vote(reached: &Reached, Outgoing { from, message, .. }: &Ou
 /// Messages of one process to different peers may overtake each other, so they are not compared.
 fn r3_promises_never_fall(record: &mut Record, Outgoing { from, epoch, to, message }: &Outgoing) -> CheckResult {
     let reported = match message {
-        Message::Promise(promise) => promise.ballot,
+        Message::Promise(promise) if !record.limited.contains_key(from) => promise.ballot,
         Message::Accepted(accepted) => accepted.ballot,
         _ => return Ok(()),
     };
@@ -227,6 +227,7 @@ fn r6_a_majority_has_answered_the_last_collection(record: &mut Record, outgoing:
 fn r4_a_block_is_bounded_and_shared(record: &mut Record, outgoing: &Outgoing) -> CheckResult {
     let Outgoing { from, to, message, .. } = outgoing;
     let (ballot, block) = match message {
+        Message::Promise(_) if record.limited.contains_key(from) => return Ok(()),
         // A PROMISE that was sent without a PREPARE may be too late for this height.
         Message::Promise(promise) if promise.collection == CollectionNumber::UNASKED => return Ok(()),
         Message::Promise(promise) => {
