@@ -21,6 +21,8 @@ pub enum Obstacle {
     FloatUnusable,
     /// The unknown account may have been opened while its home was out of reach.
     MayBeNew,
+    /// The unknown payment, or the replacement of its payer, may have been made at a site that is out of reach.
+    MayBeElsewhere,
     /// The payee has no part at the named site, which did not open one.
     PayeeSite,
     /// An obstacle of a later version.

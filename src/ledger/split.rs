@@ -93,7 +93,7 @@ pub struct Split {
     /// The holds and debts of the payers of a pay-out, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_behind: Option<LeftBehind>,
-    /// The sites that a pay-out has not reached. They may have taken money for its payers, or advanced some.
+    /// The sites that a pay-out has not reached, or that may know the payment of a refused refund.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub not_heard: BTreeSet<NodeId>,
     /// The circumstance of a refusal.

@@ -180,6 +180,9 @@ async fn c7_any_shop_refunds_a_sale_once_or_names_the_shop_that_can() {
     assert_eq!(json!([reason["code"], reason["not_heard"]]), json!(["refund_elsewhere", ["C"]]));
     assert_eq!(refusal(&bank, &refund("C", "old@A", 3, &sale)).await["code"], "refund_too_large");
     ends(&bank, 0, &refund("C", "old@A", 2, &sale)).await;
+    let unsettled = ends(&bank, 0, "transfer old@A sales@C 1 --at C --alone").await;
+    let reason = refusal(&bank, &refund("B", "old@A", 1, &unsettled)).await;
+    assert_eq!(json!([reason["code"], reason["not_heard"]]), json!(["unknown_payment", ["C"]]));
 }
 
 #[tokio::test]

@@ -38,7 +38,8 @@ pub struct Receipt {
     /// that of the payers, and that of an account to fill. After a retry, the money at the sites that are down now.
     pub out_of_reach: BTreeMap<NodeId, Amount>,
     /// Sites that did not respond, and may have approved the payment. Then the outcome is unknown. For an approved
-    /// pay-out or change of an account's state: the sites that it may not have reached.
+    /// pay-out or change of an account's state: the sites that it may not have reached. For a refund whose payment is
+    /// unknown: the sites that may know it.
     pub not_heard: BTreeSet<NodeId>,
     /// The settled money that the sites in `not_heard` have of an account that was frozen, and the limits of their advances,
     /// as far as these are known. They can pay it until they know of the freeze. `None` if the client may not read the

@@ -5,7 +5,7 @@ import { accountLink, accountText, count, el, isolated, lineUp, moment, put, sum
 import { isId, wholePayments } from './payments.js';
 import { refundForm, refundList, refundsOf } from './refund.js';
 
-export function payment(root, { rest: name, query, rights }) {
+export function payment(root, { rest: name, query, rights, site }) {
     const [found, said] = [el('div', { role: 'status' }, el('p', {}, 'Asking…')), el('p', { role: 'status' })];
     root.append(el('h1', {}, 'Payment'), found, said);
     const search = isId(name) ? ask(`/v1/transfers/${name}?${query}`).then((one) => ({ payments: [one, ...(one.others ?? [])], not_heard: [] }))
@@ -18,7 +18,7 @@ export function payment(root, { rest: name, query, rights }) {
             const back = listed > BigInt(one.refunded_text ?? 0) ? listed : BigInt(one.refunded_text ?? 0);
             const now = { ...one, refunded_text: back ? String(back) : undefined };
             const done = (refund) => shown.replaceWith(withRefund({ ...one, refunded_text: String(back + BigInt(refund.amount_text)) }, [refund, ...made]));
-            put(shown, [...card(now).children], back > 0n && refundList(one, refunds, back - listed), refundForm(now, rights, said, done));
+            put(shown, [...card(now).children], back > 0n && refundList(one, refunds, back - listed), refundForm(now, { rights, site }, said, done));
         });
         return shown;
     };

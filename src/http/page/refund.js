@@ -31,14 +31,18 @@ export const refundList = (payment, refunds, rest) => table([
     { head: 'Amount', role: 'sum', cell: (one) => sum(one.amount_text, payment) },
 ], rest ? [...refunds, { amount_text: String(rest) }] : refunds);
 
-/** The form for a payment, if the reader may pay out of its payee's account. `said` gets the outcome, and `done` each refund that is made. */
-export function refundForm(payment, rights, said, done) {
+/**
+ * The form for a payment, if the reader may pay out of its payee's account, or out of this shop's account of that name.
+ * `said` gets the outcome, and `done` each refund that is made.
+ */
+export function refundForm(payment, { rights, site: here }, said, done) {
     const left = refundable(payment);
-    if (left <= 0n || !mayDebit(rights, payment.to)) return null;
+    const from = left > 0n && [payment.to, `${nameAndHome(payment.to)[0]}@${here}`].find((account) => mayDebit(rights, account));
+    if (!from) return null;
     // A search by reference does not report the order of the payers. The payment's own page does.
     if (!payment.outcome) return el('p', {}, el('a', { class: 'button', href: `#/payments/${payment.id}` }, 'Refund…'));
-    // The payee's own site decides, also while it is cut off. The money returns to the site that paid it.
-    const site = payment.to.includes('..') ? {} : { at: nameAndHome(payment.to)[1], alone: true };
+    // The site of that account decides, also while it is cut off. The money returns to the site that paid it.
+    const site = from.includes('..') ? {} : { at: nameAndHome(from)[1], alone: true };
     const payers = payment.parts?.map((part) => part.from) ?? payment.from;
     const send = once();
     const form = el('form', { class: 'pay', 'aria-label': 'Refund', submit: async (event) => {
@@ -46,7 +50,7 @@ export function refundForm(payment, rights, said, done) {
         const { amount, card, reason } = Object.fromEntries(new FormData(form));
         // A second click finds no amount, and gives nothing back.
         form.elements.amount.value = '';
-        const refund = { from: payment.to, to: card.trim() || payers, amount: smallest(amount, payment.to), unit: unitName(payment.to), refund_of: payment.id, note: reason.trim(), ...site };
+        const refund = { from, to: card.trim() || payers, amount: smallest(amount, payment.to), unit: unitName(payment.to), refund_of: payment.id, note: reason.trim(), ...site };
         let id;
         const outcome = await send(refund, (one) => {
             ({ id } = one);

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::Digits;
 use crate::client::render::{cause_text, obstacle_text, reason_text_in};
 use crate::ledger::{Cause, Obstacle, Reason};
-use crate::types::{AccountId, Amount, Height, NodeId, Unit};
+use crate::types::{AccountId, Amount, Height, NodeId, Unit, nodes_text};
 
 /// The last second of the year 9999. Later times cannot be formatted.
 const LAST_SECOND: u64 = 253_402_300_799;
@@ -52,7 +52,8 @@ pub(crate) struct ReasonJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ids_from_ms: Option<u64>,
     /// With `cut_off`, why no advance was made: `advance_right`, `advance_limit`, `float_empty`, `float_unusable`,
-    /// `no_float` or `not_a_sale`. With `unknown_account`: `may_be_new` or `payee_site`.
+    /// `no_float` or `not_a_sale`. With `unknown_account`: `may_be_new` or `payee_site`. With `unknown_payment`:
+    /// `may_be_elsewhere`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "http", schema(value_type = Option<String>))]
     pub(crate) obstacle: Option<Obstacle>,
@@ -79,9 +80,13 @@ impl ReasonJson {
         }
     }
 
-    /// Adds the circumstance of a refusal.
-    pub(super) fn with_obstacle(self, obstacle: Option<Obstacle>) -> Self {
+    /// Adds the circumstance of a refusal, and the sites that it concerns.
+    pub(super) fn with_obstacle(mut self, obstacle: Option<Obstacle>, sites: &BTreeSet<NodeId>) -> Self {
         let Some(text) = obstacle.map(obstacle_text) else { return self };
+        if !sites.is_empty() {
+            self.message = self.message.map(|message| format!("{message}; not heard: {}", nodes_text(sites)));
+            self.not_heard = Some(sites.clone());
+        }
         Self { message: self.message.map(|message| format!("{message}; {text}")), obstacle, ..self }
     }
 

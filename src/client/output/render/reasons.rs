@@ -26,7 +26,7 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
         Cause::Cancelled => "it was cancelled".to_owned(),
         Cause::Expired => "its home has forgotten the id, and no block holds it".to_owned(),
         Cause::UnknownPayment => {
-            "the payer's home knows no payment with this id from the payee to the payer, which could be given back; a sale or a new card that it has not heard of is known to the site that made it".to_owned()
+            "the payer's home knows no payment with this id from the payee to the payer, which could be given back".to_owned()
         }
         Cause::RefundTooLarge => "with it, more would be given back than was paid".to_owned(),
         Cause::PaidBefore(id) => format!("the payment {id} had this reference"),
@@ -57,7 +57,7 @@ Cause::SiteLimit => "the limits of this site do not allow it ([site.NAME] in the
         }
         Cause::NotOpen => format!("{} is frozen or closed; reopen it, or choose another account", named_in(reason)),
         Cause::RefundElsewhere => format!(
-            "only {} can refund this payment now; refund it there, or here when the lines are up and the chain has format level 6",
+            "only {} can refund this payment now; other shops need a line to it, and format level 6",
             named_in(reason)
         ),
         Cause::CutOff(total) => format!(
@@ -93,6 +93,9 @@ pub(crate) fn obstacle_text(obstacle: Obstacle) -> &'static str {
         Obstacle::FloatUnusable => "no advance, because the float cannot be used: paxbank status says why",
         Obstacle::MayBeNew => {
             "this site is cut off from its home, where it may have been opened or sold during the cut: try again when the line is back"
+        }
+        Obstacle::MayBeElsewhere => {
+            "a sale that was made there during the cut can be refunded there; if the card was replaced there, refund to the old one"
         }
         Obstacle::PayeeSite => {
             "only its site can open that part, and has not: try again later, or leave out to_at (--to-at)"

@@ -173,6 +173,7 @@ impl Home {
                 }
             }
             Attempt::Refused { leg, grounds, facts } => {
+                let facts = self.with_possible_sellers(&grounds, *facts);
                 self.refuse_order(step, (&order.legs, waiters), (leg, grounds), &facts);
             }
             Attempt::NotNow(answer) => {

@@ -122,7 +122,10 @@ impl Home {
                 let repeated = if is_same_id { self.refundable_entries(leg, entries) } else { Vec::new() };
                 Some(Facts { repeated, ..facts.unwrap_or_default() })
             }
-            Earlier::Refused(ref grounds) => Facts::of_obstacle(self.obstacle_to(leg, waiter.leg > 0, grounds)),
+            Earlier::Refused(ref grounds) => {
+                let obstacle = self.obstacle_to(leg, waiter.leg > 0, grounds);
+                Facts::new(None, self.with_possible_sellers(grounds, Split { obstacle, ..Split::default() }))
+            }
             Earlier::Undecided(_) => None,
         };
         let facts = self.add_site(facts, &earlier);

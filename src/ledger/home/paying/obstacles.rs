@@ -1,9 +1,20 @@
 //! Explains the refusals that a missing line has caused (A8).
 
+use std::collections::BTreeSet;
+
 use crate::ledger::home::Home;
-use crate::ledger::{Cause, Grounds, Leg, Obstacle, Reason};
+use crate::ledger::{Cause, Grounds, Leg, Obstacle, Reason, Split};
 
 impl Home {
+    /// Adds the sites that are out of reach to the facts of a refund whose payment is unknown here.
+    pub(super) fn with_possible_sellers(&self, grounds: &Grounds, facts: Split) -> Split {
+        if grounds.cause != Some(Cause::UnknownPayment) {
+            return facts;
+        }
+        let not_heard: BTreeSet<_> = self.bank.nodes().filter(|site| self.is_out_of_reach(*site)).collect();
+        Split { obstacle: (!not_heard.is_empty()).then_some(Obstacle::MayBeElsewhere), not_heard, ..facts }
+    }
+
     /// Returns the circumstance of a leg's refusal, by the present state of this site.
     pub(super) fn obstacle_to(&self, leg: &Leg, is_in_group: bool, grounds: &Grounds) -> Option<Obstacle> {
         match grounds.cause {
