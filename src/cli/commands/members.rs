@@ -157,8 +157,9 @@ Exit status: 0 the node takes part, 2 wrong use, 3 not in time: run it again, wh
 #[derive(Args)]
 #[command(before_long_help = ADD_EXAMPLES, after_long_help = ADD_NOTES)]
 struct Add {
-    /// The new node.
-    node: NodeId,
+    /// The new node. Several are added one after the other.
+    #[arg(value_name = "NODE", required = true)]
+    new: Vec<NodeId>,
     /// Do not ask before the sixteenth node, which locks out the clients of earlier releases.
     #[arg(long)]
     yes: bool,
@@ -170,26 +171,34 @@ struct Add {
 
 impl Add {
     async fn run(self) -> Result<Finished, Failure> {
-        let client = self.nodes.client()?;
-        // If no node answers, the addition reports that.
-        let report = client.direct_status().await.unwrap_or_default();
-        if let Some((most, release)) = outgrown_clients(&report, self.node).filter(|_| !self.yes) {
-            let what = format!("Clients of release {release} and earlier cannot use a bank of more than {most} nodes.");
-            confirm(&what, "Are all of them updated?")?;
+        let (client, within) = (self.nodes.client()?, self.deadline.deadline);
+        let (mut lines, mut json, mut has_voters) = (Vec::new(), json!({}), false);
+        for &new in &self.new {
+            // If no node answers, the addition reports that.
+            let report = client.direct_status().await.unwrap_or_default();
+            if let Some((most, release)) = outgrown_clients(&report, new).filter(|_| !self.yes) {
+                let what =
+                    format!("Clients of release {release} and earlier cannot use a bank of more than {most} nodes.");
+                confirm(&what, "Are all of them updated?")?;
+            }
+            let FromNode { node, told } = unless_interrupted(client.add(new, within), INTERRUPTED).await?;
+            has_voters = report.voters().is_some();
+            let role = if has_voters { " without a vote" } else { "" };
+            lines.push(format!("{new} takes part{role}, and serves customers (from node {node} at height {told})."));
+            let added = if self.new.len() == 1 { json!(new) } else { json!(self.new) };
+            json = json!({ "added": added, "height": told, "node": node });
         }
-        let FromNode { node, told } =
-            unless_interrupted(client.add(self.node, self.deadline.deadline), INTERRUPTED).await?;
-        let (role, receivers, settings) = match report.voters() {
-            Some(_) => (" without a vote", "founders", "--no-new-bank".to_owned()),
-            None => ("", "others", settings(&client, self.deadline.deadline).await?),
+        let (receivers, settings) = match has_voters {
+            true => ("founders", "--no-new-bank".to_owned()),
+            false => ("others", settings(&client, within).await?),
         };
         let human = format!(
-            "{} takes part{role}, and serves customers (from node {node} at height {told}). Add this to the settings of the {receivers}, or one that loses \
-             its store may take itself for the first node of a new bank:\n{settings}",
-            self.node
+            "{} Add this to the settings of the {receivers}, or one that loses its store may take itself for the first \
+             node of a new bank:\n{settings}",
+            lines.join("\n")
         );
-        Ok(Report { human, json: json!({ "added": self.node, "height": told, "node": node, "settings": settings }) }
-            .into())
+        json["settings"] = settings.into();
+        Ok(Report { human, json }.into())
     }
 }
 
