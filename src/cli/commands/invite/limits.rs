@@ -65,7 +65,9 @@ impl LimitFlags {
 
     /// Returns the limits with the names of their units, because a whole number in the file counts smallest parts.
     fn daily_in(&self, units: &UnitTable) -> Result<Vec<String>, String> {
-        let written = |unit: Unit, text: &str| Some(unit.show(unit.read(text).ok()?).to_string());
+        let written = |unit: Unit, text: &str| {
+            Some(unit.show(unit.read_counting(text, None, self.daily.is_empty()).ok()?).to_string())
+        };
         if self.daily.is_empty() {
             return Ok(units.iter().filter_map(|unit| written(unit, DAILY)).collect());
         }
