@@ -48,6 +48,7 @@ impl Board {
     pub(super) fn add_site(&mut self, site: NodeId) {
         if site != self.status.node {
             self.status.homes.entry(site).or_default();
+            self.founds_alone |= self.is_founder;
             self.update_peer(site);
             self.grown.iter().for_each(|receiver| receiver.do_send(BankGrown));
         }

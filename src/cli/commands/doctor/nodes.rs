@@ -7,7 +7,7 @@ use crate::actors::advice::RESTORED;
 use crate::cli::commands::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{Client, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
 use crate::ledger::members::ENDED_STORE;
-use crate::ledger::{LEVEL_NEWEST, LEVEL_WITH_UNIT};
+use crate::ledger::{LEVEL_FIFTH, LEVEL_NEWEST, LEVEL_WITH_UNIT};
 use crate::types::shell::paxbank;
 use crate::types::{Height, NodeId, nodes_text};
 
@@ -263,6 +263,10 @@ fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
             LEVEL_WITH_UNIT => {
                 "run paxbank upgrade once all nodes run this version and none will go back: until then, payments \
                  with a reference need the account's home"
+            }
+            LEVEL_FIFTH.. => {
+                "run paxbank upgrade once all nodes run this version and none will go back: until then, paxbank \
+                 replace cannot move the money of a lost card"
             }
             _ => {
                 "run paxbank upgrade once all nodes run this version and none will go back: until then, names have at \
