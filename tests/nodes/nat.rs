@@ -2,6 +2,7 @@
 
 mod chain;
 mod network;
+mod recipe;
 
 use futures_util::future::join;
 use paxos_banking::access::identity::Fingerprint;

@@ -17,9 +17,6 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::bank::node;
 use crate::process::{NodeProcess, PATIENCE};
-use crate::recipes::{blocks_of, shell};
-
-const PAGE: &str = include_str!("../../docs/members.md");
 
 /// A bank that A has founded. Each other node is only told where A is.
 struct Shops {
@@ -277,31 +274,6 @@ async fn the_balances_of_all_sites_are_restored(mut bank: Shops) {
     for (account, amount) in balances {
         assert_eq!(bank.json(&format!("balance {account} --read fresh")).await["total"], amount, "{account}");
     }
-}
-
-/// Starts three nodes with certificates, as `docs/access.md` does.
-const THREE_NODES: &str = r#"set -e
-trap 'kill -9 $(jobs -p)' EXIT
-paxbank certs new keys A=10.0.0.1 B=10.0.0.2 C=10.0.0.3 --client admin
-printf '[client.admin]\nread = ["*@*"]\ndebit = ["A"]\nopen = ["*@*"]\nmay = ["settle", "members"]\n' > keys/access.toml
-for node in A=10.0.0.1 B=10.0.0.2 C=10.0.0.3; do
-    peers=$(printf '%s:7001\n' A=10.0.0.1 B=10.0.0.2 C=10.0.0.3 | grep -v "$node" | paste -sd,)
-    paxbank node --id "${node%=*}" --peer-listen "${node#*=}:7001" --client-listen "${node#*=}:8001" --peer "$peers" \
-        --identity "keys/${node%=*}.pem" --access keys/access.toml &
-done
-export PAXBANK_NODES=10.0.0.1:8001 PAXBANK_IDENTITY=keys/admin.pem
-until paxbank settle; do sleep 0.1; done
-"#;
-
-#[tokio::test]
-async fn the_recipe_of_a_shop_that_is_off_at_night() {
-    let recipe: String = blocks_of(PAGE, "A shop that is off at night").map(|(_, block)| block).collect();
-    let script = format!("{THREE_NODES}{recipe}").replace("10.0.0.", "127.0.88.");
-    let directory = tempfile::tempdir().unwrap();
-    let output = shell(&script, directory.path(), &[]).await;
-    let [reply, log] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-    assert!(output.status.success() && log.contains("drained: the money"), "{reply}\n{log}");
-    assert!(reply.contains("0 on, 1 off (shop1)"), "{reply}");
 }
 
 async fn greet_as_release_0_1(bank: &Shops) -> ReplyBody {

@@ -30,8 +30,8 @@ pub struct Chain {
 }
 
 impl Chain {
-    /// Starts three voters, and prepares the networks of these shops. Returns `None` if the system has no NAT for tests.
-    pub async fn start(shops: &[&'static str]) -> Option<Self> {
+    /// Prepares the networks of head office and these shops. Returns `None` if the system has no NAT for tests.
+    pub fn without_nodes(shops: &[&'static str]) -> Option<Self> {
         let networks = Namespace::office().and_then(|office| {
             let shop = |(number, name): (usize, &&'static str)| Ok((*name, ShopNetwork::new(&office, number)?));
             Ok((shops.iter().enumerate().map(shop).collect::<Result<_, String>>()?, office))
@@ -39,7 +39,12 @@ impl Chain {
         // The test harness would hide what `eprintln` writes.
         let skip = |missing: &String| drop(writeln!(stderr(), "skipped, as NAT is not to be had: {missing}"));
         let (shops, office) = networks.inspect_err(skip).ok()?;
-        let mut chain = Self { nodes: BTreeMap::new(), shops, office, directory: tempfile::tempdir().unwrap() };
+        Some(Self { nodes: BTreeMap::new(), shops, office, directory: tempfile::tempdir().unwrap() })
+    }
+
+    /// Like [`Self::without_nodes`], and starts three voters.
+    pub async fn start(shops: &[&'static str]) -> Option<Self> {
+        let mut chain = Self::without_nodes(shops)?;
         chain.ok(OFFICE, "paxbank certs new keys H1=10.0.0.1 H2=10.0.0.2 H3=10.0.0.3 H4=10.0.0.4").await;
         for name in MACHINES {
             chain.write_access(name, "");
@@ -74,7 +79,7 @@ impl Chain {
         words
     }
 
-    async fn run_node(&mut self, place: &str, name: &'static str, flags: &str) {
+    pub async fn run_node(&mut self, place: &str, name: &'static str, flags: &str) {
         let arguments: Vec<_> = flags.split_whitespace().map(str::to_owned).collect();
         let place = Place { enter: self.enter(place), ..Place::default() };
         self.nodes.insert(name, NodeProcess::start_in(&arguments, "info", &place).await);
@@ -135,7 +140,7 @@ impl Chain {
         );
         let enter = self.enter(place);
         let mut command = Command::new(&enter[0]);
-        command.args(&enter[1..]).args(["sh", "-ec", &script, env!("CARGO_BIN_EXE_paxbank")]);
+        command.args(&enter[1..]).args(["bash", "-ec", &script, env!("CARGO_BIN_EXE_paxbank")]);
         command.env("PAXBANK_NODES", nodes).env("PAXBANK_TOKEN", token(client));
         command.env("PAXBANK_IDENTITY", self.file(OFFICE, "keys/bank.pem")).stdin(Stdio::null()).kill_on_drop(true);
         let output =
