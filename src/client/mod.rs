@@ -52,6 +52,7 @@ mod released;
 mod sites;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -156,6 +157,10 @@ pub struct Client {
     parsed_with: Arc<Mutex<Option<u8>>>,
     own_node: Option<OwnNode>,
 }
+
+// Earlier releases promised these. Only the function in `own_node` lacks them, and it has no state of its own.
+impl UnwindSafe for Client {}
+impl RefUnwindSafe for Client {}
 
 impl Client {
     /// Creates a client from the addresses of some nodes of one bank, each as `HOST:PORT`. Does not connect yet.

@@ -95,7 +95,7 @@ pub enum SiteError {
     Refund,
     /// The payer can have no part at the site.
     #[error(transparent)]
-    NoPart(#[from] NoPart),
+    NoShare(#[from] NoPart),
 }
 
 impl Details {
