@@ -1,5 +1,7 @@
 //! The marks that a stolen site has left on accounts (T5).
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::account::Hold;
@@ -20,6 +22,9 @@ pub struct LeftBehind {
     pub height: Height,
     /// The accounts and parts of the site that are frozen or closed.
     pub frozen: Vec<AccountId>,
+    /// The successors that these freezes name. They get all money of the frozen account until it is reopened.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub successors: BTreeMap<AccountId, AccountId>,
     /// The open holds on its accounts and parts.
     pub holds: Vec<Hold>,
     /// The debts to its floats.
@@ -27,8 +32,8 @@ pub struct LeftBehind {
 }
 
 impl LeftBehind {
-    /// The largest length of a list. All three fit into a reply.
-    pub const LISTED_MAX: usize = 20_000;
+    /// The largest length of a list. All of them fit into a reply.
+    pub const LISTED_MAX: usize = 15_000;
 
     #[cfg(feature = "node")]
     pub(crate) fn of(bank: &Bank, site: NodeId) -> Self {
@@ -46,6 +51,7 @@ impl LeftBehind {
         Self {
             height: bank.height(),
             frozen: frozen.take(Self::LISTED_MAX).collect(),
+            successors: marks.successors().filter(|(part, _)| part.home() == site).take(Self::LISTED_MAX).collect(),
             holds: holds.take(Self::LISTED_MAX).collect(),
             debts: debts.take(Self::LISTED_MAX).collect(),
         }

@@ -141,8 +141,19 @@ async fn t4_a_till_works_only_at_its_shop_whose_sales_above_the_limit_wait() {
     office.edit("daily = [\"200\"]", "daily = 500");
     office.until("paxbank status | grep 'north has used 230 of 500.*entries$'").await;
 
+    // The north forwards its part of card 2 for free. The refund counts with 4, and the till's replacement with 0.
+    let desk = "paxbank open card-5@A --wait settled; paxbank replace card-2@A card-5@A
+        paxbank open sales@B --wait settled; paxbank settle
+        sale=$(paxbank transfer card-5@A sales@B 4 --wait settled --output json | jq -r .id)
+        paxbank settle; till transfer sales@north card-5@A 4 --for $sale --at north --alone
+        till replace card-4@north card-5@A; paxbank settle";
+    office.ok(desk).await;
+    office.until("paxbank balance card-5@A | grep -w 275").await;
+    office.until("paxbank status | grep 'north has used 234 of 500'").await;
+
     let left = office.ok("paxbank members remove north --heir A --stolen --yes --deadline 50s").await;
     assert!(left.contains("frozen  card-3@A") && left.contains("5 of card-2@A for sales@north"), "{left}");
+    assert!(left.contains("card-4@north: its money goes to card-5@A"), "{left}");
     office.fails("thief balance card-1@A", "has left the bank").await;
     office.ok("paxbank reopen card-3@A; paxbank transfer card-3@A B 300; paxbank transfer card-1@A B 90").await;
 }

@@ -136,6 +136,7 @@ impl Reads {
             }
             ReplyBody::ShutOut(left) => {
                 left.frozen.retain(|account| self.may_read(*account));
+                left.successors.retain(|account, _| self.may_read(*account));
                 left.holds.retain(|hold| self.may_read_hold(hold));
                 left.debts.retain(|debt| self.may_read(debt.float));
             }

@@ -16,7 +16,7 @@ impl Remove {
         }
         let units = client.units(deadline).await?;
         let FromNode { node, told } = unless_interrupted(client.shut_out(gone, heir, deadline), INTERRUPTED).await?;
-        let LeftBehind { height, frozen, holds, debts } = &told;
+        let LeftBehind { height, frozen, successors, holds, debts } = &told;
         let mut lines = vec![
             format!("{gone} is shut out (from node {node} at height {height}). {heir} serves its customers."),
             format!("It leaves {} frozen accounts, {} holds and {} debts.", frozen.len(), holds.len(), debts.len()),
@@ -24,13 +24,18 @@ impl Remove {
         lines.extend(list(&told, &units));
         let json = json!({
             "removed": gone, "heir": heir, "height": height, "node": node, "frozen": frozen, "holds": holds, "debts": debts,
+            "successors": successors,
         });
         Ok(Report { human: lines.join("\n"), json }.into())
     }
 }
 
-fn list(LeftBehind { frozen, holds, debts, .. }: &LeftBehind, units: &UnitTable) -> Vec<String> {
-    let mut lines: Vec<_> = frozen.iter().map(|part| format!("frozen  {}", part.whole())).collect();
+fn list(LeftBehind { frozen, successors, holds, debts, .. }: &LeftBehind, units: &UnitTable) -> Vec<String> {
+    let mut lines = Vec::new();
+    for part in frozen {
+        let successor = successors.get(part).map(|new| format!(": its money goes to {new} until you reopen it"));
+        lines.push(format!("frozen  {}{}", part.whole(), successor.unwrap_or_default()));
+    }
     for hold in holds {
         let amount = units.of(hold.from).show(hold.amount);
         lines.push(format!("hold    {}: {amount} of {} for {}", hold.id, hold.from.whole(), hold.to));

@@ -3,6 +3,9 @@
 use crate::ledger::{AccountState, Action, Bank, Details, LimitUse, Operation, SiteAllowance, SiteLimits};
 use crate::types::{AccountId, Amount, NodeId, UnitTable, sum};
 
+/// Number of replacements in a row that are followed. They may form a circle.
+const SUCCESSORS_MAX: usize = 16;
+
 const DAY_MS: u128 = 24 * 3_600 * 1_000;
 
 /// One daily limit.
@@ -101,9 +104,26 @@ pub(super) fn cost(bank: &Bank, action: &Action, details: Option<&Details>) -> A
             amount
         }
         (Action::Transfer { amount, .. }, Some(Details { debt: Some(_), .. })) => amount,
+        // A site cannot refuse to forward (C2), and more than a day's limit would hold its sales back for ever.
+        (Action::Transfer { from, to, .. }, Some(Details { replaces: Some(old), .. }))
+            if **old == bank.whole_of(from) && is_successor(bank, from, to) =>
+        {
+            Amount::ZERO
+        }
         (Action::Transfer { from, to, amount }, _) if bank.whole_of(from) != bank.whole_of(to) => amount,
         _ => Amount::ZERO,
     }
+}
+
+/// Returns true if settled replacements lead from one account to the other.
+fn is_successor(bank: &Bank, old: AccountId, new: AccountId) -> bool {
+    let next = |account: &AccountId| {
+        let named = bank.marks().successors_of(*account).find(|(part, _)| bank.whole_of(*part) == *account);
+        named.map(|(_, successor)| bank.whole_of(successor))
+    };
+    std::iter::successors(next(&bank.whole_of(old)), next)
+        .take(SUCCESSORS_MAX)
+        .any(|account| account == bank.whole_of(new))
 }
 
 #[cfg(test)]
