@@ -167,7 +167,10 @@ impl Client {
         let (height, mut not_heard) = (first.height, first.not_heard.clone());
         let mut pages = BTreeMap::from([(node, first)]);
         for (site, answer) in self.ask_sites(peers_up, deadline, ask).await {
-            if let ReplyBody::HoldPage { page, .. } = answer {
+            // A limited site could hide the holds of all others behind an early end of its page (T4).
+            if let ReplyBody::HoldPage { page, .. } = answer
+                && (page.next.is_none() || self.directory.believes(site))
+            {
                 not_heard.remove(&site);
                 pages.insert(site, page);
             }

@@ -129,7 +129,7 @@ impl Client {
                     ReplyBody::Report(page) if page.lines.iter().all(|(_, sums)| sums.is_plausible()) => page,
                     _ => return Err(self.unexpected_response(node, "a report")),
                 };
-            self.record_height(page.height);
+            self.record_height_of(node, page.height);
             tally.add_page(&page);
             match page.next {
                 None => return Ok(tally),

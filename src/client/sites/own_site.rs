@@ -127,7 +127,7 @@ impl Client {
     ) -> Result<FromNode<StatementPage>, ClientError> {
         let (node, response) = self.ask(Some(node), false, within, |_| CallBody::Statement(query.clone())).await?;
         let ReplyBody::Statement(page) = response else { return Err(self.unexpected_response(node, "a statement")) };
-        self.record_height(page.height);
+        self.record_height_of(node, page.height);
         Ok(FromNode { node, told: page })
     }
 
