@@ -37,6 +37,7 @@ fn trial(command: &str) -> Option<Trial> {
         "release" => Lines(&["hold alice@A B 5 --id ID", "release ID alice@A"]),
         "open" => Lines(&["open carol@A --wait settled"]),
         "freeze" => Lines(&["freeze alice@A"]),
+        "replace" => Lines(&["replace alice@A empty@A"]),
         "close" => Lines(&["close empty@A"]),
         "reopen" => Lines(&["freeze alice@A", "reopen alice@A"]),
         "cancel" => Lines(&["cancel ID alice@A --at A"]),

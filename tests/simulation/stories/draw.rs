@@ -253,8 +253,8 @@ fn list(accounts: &[AccountId]) -> AccountList {
 fn every_function_of_the_builder_is_drawn() {
     let (builder, drawn) = (include_str!("../../../src/client/paying/order.rs"), include_str!("draw.rs"));
     let names = builder.split("pub fn ").skip(1).filter_map(|rest| rest.split('(').next());
-    // The campaign `tills` opens accounts.
-    for name in names.filter(|name| *name != "open") {
+    // The campaign `tills` opens accounts, and `lost_cards` replaces them.
+    for name in names.filter(|name| !["open", "replace"].contains(name)) {
         let is_drawn = [".", "Order::"].iter().any(|before| drawn.contains(&format!("{before}{name}(")));
         assert!(is_drawn, "add Order::{name} to the orders that this file draws");
     }
