@@ -303,7 +303,9 @@ impl Server {
             (Ok(_), None) => info!("drained: the money of all customers is at the other sites"),
             (Err(why), None) => warn!("not drained, but no customer is known to have money here: {why}"),
             (drained, Some(left)) => {
-                let why = drained.err().unwrap_or_else(|| "it is held, or no other site can take it".to_owned());
+                let why = drained.err().unwrap_or_else(|| {
+                    "it is held, this site has no entries to spare, or no other site can take it".to_owned()
+                });
                 warn!("not drained, so this money stays here until the next start: {left}: {why}");
             }
         }

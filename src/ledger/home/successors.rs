@@ -49,6 +49,11 @@ impl Home {
         let height = self.bank.height();
         let naming = |account, cause| Grounds { reason: Reason::UnknownAccount { height, account }, cause };
         let because = |cause| Grounds { reason: self.legacy_reason(order.account()), cause: Some(cause) };
+        // The successor gets the money, and pays the debts (C3).
+        let moved = || {
+            let balance = self.whole_balance(old);
+            balance.total.max(balance.owed)
+        };
         Some(match self.successor_of(old) {
             _ if old == new => Reason::SameAccount.into(),
             Some(named) if named == new => return None,
@@ -56,7 +61,7 @@ impl Home {
             None if self.usable_place(new).is_none() => naming(new, None),
             None if !self.bank.units().is_one_unit(old, new) => because(Cause::OtherUnit),
             None if !self.state_of(new).is_open() => naming(new, Some(Cause::NotOpen)),
-            None if order.most.is_some_and(|most| self.whole_balance(old).total > most) => because(Cause::OverLimit),
+            None if order.most.is_some_and(|most| moved() > most) => because(Cause::OverLimit),
             None => return None,
         })
     }

@@ -189,7 +189,8 @@ impl Home {
         }
         let lack_of = |to: AccountId| {
             let at_voters = self.bank.parts_of(to).filter(|(part, _)| self.is_at_voter(*part));
-            let (lacks, from) = at_voters.map(|part| (self.part_spendable(part), part.0)).max()?;
+            let in_reach = at_voters.filter(|(part, _)| !self.is_out_of_reach(self.bank.home_of(*part)));
+            let (lacks, from) = in_reach.map(|part| (self.part_spendable(part), part.0)).max()?;
             (lacks > Amount::ZERO).then(|| Lack { to, from, has: Amount::ZERO, lacks, id: self.id_of_now() })
         };
         let own = self.bank.balances().names().filter(|account| !account.is_remote_part() && self.is_shared(*account));
