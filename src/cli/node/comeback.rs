@@ -9,7 +9,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use tracing::info;
+use tracing::{info, warn};
 
 pub(super) use self::repeating::Repeater;
 use super::flags::NodeFlags;
@@ -68,6 +68,13 @@ impl Comeback {
 
     /// Records that the shop leaves the bank `lost` for `bank`.
     pub(super) fn begin(&mut self, lost: Hash, bank: Hash) -> Result<(), Failure> {
+        if self.record.stage == ComebackStage::Repeating {
+            let old = self.old_store();
+            warn!(
+                "approvals in {} are still missing, and are not tried again; `members lost` lists them",
+                old.display()
+            );
+        }
         self.record.lost.push(lost);
         self.record.bank = bank;
         self.enter(ComebackStage::Moving)

@@ -26,6 +26,10 @@ pub(super) async fn is_returning(client: &Client, shop: NodeId, within: Duration
         if votes == Some(true) {
             break;
         }
+        // The shop may have crashed after an earlier command, and then comes with another store.
+        if peer.newcomer.is_some() && peer.returns {
+            return true;
+        }
         if !outside && peer.store != Some(ENDED_STORE) {
             // An earlier command may have let it in.
             return peer.away_ms.is_none()
