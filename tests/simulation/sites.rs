@@ -84,10 +84,13 @@ impl Shops {
     }
 
     pub async fn change(&mut self, agent: NodeId, change: Change) {
-        let process = self.0.node(agent).unwrap();
+        let (process, began) = (self.0.node(agent).unwrap(), Instant::now());
         // The answer may be lost in the restart.
         let asked = tokio::task::spawn_local(async move { process.propose(change, PATIENCE).await });
         self.restart_outdated().await;
+        while !asked.is_finished() && began.elapsed() < PATIENCE {
+            self.restart_outdated().await;
+        }
         asked.abort();
     }
 
