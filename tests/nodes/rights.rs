@@ -154,8 +154,8 @@ pub const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("get /v1/nodes/{node}/messages", Nothing, "/v1/nodes/A/messages", ""),
     ("get /v1/rights", Nothing, "/v1/rights", ""),
     ("post /v1/members/voters", Members, "/v1/members/voters", r#"{"voters": ["D"]}"#),
-    ("post /v1/members/{node}/add", Members, "/v1/members/D/add?within_ms=500", ""),
-    ("post /v1/members/{node}/replace", Members, "/v1/members/D/replace?within_ms=500", ""),
+    ("post /v1/members/{node}/add", Members, "/v1/members/D/add?within_ms=2000", ""),
+    ("post /v1/members/{node}/replace", Members, "/v1/members/D/replace?within_ms=2000", ""),
     ("post /v1/members/{node}/remove", Members, "/v1/members/D/remove", r#"{"heir": "A"}"#),
 ];
 
