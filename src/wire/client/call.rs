@@ -109,7 +109,7 @@ pub enum CallBody {
     HoldPage {
         /// The account.
         account: AccountId,
-        /// [`HoldPage::next`] of the previous page, or `None` for the first one.
+        /// [`HoldPage::next`](super::HoldPage::next) of the previous page, or `None` for the first one.
         after: Option<(AccountId, TransferId)>,
         /// Maximum number of holds. No reply has more than [`HOLDS_TOLD_MAX`](super::HOLDS_TOLD_MAX).
         count: u64,
@@ -120,7 +120,7 @@ pub enum CallBody {
     Debts {
         /// The account that is owed.
         float: AccountId,
-        /// [`DebtsPage::next`](super::DebtsPage::next) of the previous page, or `None` for the first one.
+        /// [`DebtsPage::next`](crate::ledger::DebtsPage::next) of the previous page, or `None` for the first one.
         after: Option<AccountId>,
         /// Maximum number of debts. No reply has more than [`LIST_PAGE_MAX`](super::LIST_PAGE_MAX).
         count: u64,
