@@ -8,12 +8,12 @@ use super::answer::{NumberParam, Problem, Problems};
 use super::body::Body;
 use super::clients::HttpCaller;
 use super::key::{AnyKey, names_of};
-use super::payments::{send_until_decided, status_of, too_early};
+use super::payments::{status_of, too_early};
 use super::pool::Borrowed;
 use super::waiting::{SettleParams, Within};
 use crate::client::json::{self, BalanceJson, GapsJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::client::{Client, ClientError, ReadLevel};
-use crate::ledger::{AccountState, Action, Details, Opening, Wait};
+use crate::ledger::{Opening, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::client::{STATEMENT_PAGE_MAX, StatementEntry, StatementQuery};
 
@@ -76,67 +76,6 @@ pub(super) async fn open_account(
         outcome.reason =
             Some(ReasonJson::new("not_settled", Some("other nodes can use it once a block has settled it".to_owned())));
     }
-    Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
-}
-
-/// The new state of an account.
-#[derive(Debug, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct NewState {
-    /// `frozen`: nothing can be paid out of the account. `closed`: nothing can be paid into it either. `open`: no
-    /// restrictions.
-    state: AccountState,
-    /// The only site to ask. A site freezes the whole account, and undoes only its own freeze [default: the account's
-    /// home, or another site if that does not respond; all sites to reopen].
-    #[serde(default)]
-    at: Option<NodeId>,
-    /// Id of the change. Retries must repeat it [default: a new id].
-    #[serde(default)]
-    id: Option<TransferId>,
-    /// A name for the change, up to 64 bytes. A retry with the same one changes nothing, and gets the present state.
-    #[serde(default)]
-    #[schema(max_length = 64)]
-    reference: Option<String>,
-}
-
-/// Freezes, closes or reopens an account.
-///
-/// Approved payments and existing holds stay valid. Only an account without money and without holds can be closed.
-///
-/// Any site can freeze an account, also while its home is down. `not_heard` has the sites that were not reached.
-#[utoipa::path(
-    tag = "accounts",
-    params(("account" = AccountId, Path, description = "The account."), SettleParams, AnyKey),
-    request_body = NewState,
-    responses(
-        (status = 200, description = "The state is changed.", body = OutcomeJson),
-        (status = 202, description = "The state is changed, and not settled yet; or a site that did not respond keeps the account frozen.", body = OutcomeJson),
-        (status = 409, description = "The change is refused.", body = OutcomeJson),
-        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same `id`.", body = OutcomeJson),
-        Problems,
-    )
-)]
-#[post("/accounts/{account}/state")]
-pub(super) async fn set_state(
-    caller: HttpCaller,
-    account: web::Path<AccountId>,
-    settling: web::Query<SettleParams>,
-    request: HttpRequest,
-    new: Body<NewState>,
-) -> Result<HttpResponse, Problem> {
-    let (NewState { state, at, id, reference }, SettleParams { wait, within_ms }) = (new.0, settling.into_inner());
-    let (id, reference) = names_of(&request, id, reference.as_deref())?;
-    let (account, wait) = (*account, wait.map_or(Wait::Settled, Wait::from));
-    let part = at.map(|site| account.at(site)).transpose().map_err(|error| Problem::usage(error.to_string()))?;
-    let action = Action::Set { account, state };
-    let set = move |client: Borrowed| async move {
-        let details = Details { reference, ..Details::default() };
-        let given = (id.unwrap_or_else(|| client.new_id_for(part.unwrap_or(account))), id.is_some());
-        let send =
-            |id, left| client.set_state_of((id, details.reference.as_deref()), (account, part), state, wait, left);
-        send_until_decided(&client, given, (action, Some(&details)), (wait, within_ms.0), send).await
-    };
-    let outcome = caller.run_to_completion(set).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }
 

@@ -34,7 +34,7 @@ mod pool;
 mod probes;
 mod queries;
 mod report;
-mod successors;
+mod states;
 mod tables;
 mod tour;
 mod turnover;
@@ -208,8 +208,8 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(report::get_report)
                 .service(report::download_report)
                 .service(turnover::get_turnover)
-                .service(accounts::set_state)
-                .service(successors::replace_account)
+                .service(states::set_state)
+                .service(states::replace_account)
                 .service(accounts::get_balance)
                 .service(debts::get_debts)
                 .service(accounts::get_whole_statement)

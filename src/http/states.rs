@@ -1,0 +1,139 @@
+//! Requests that freeze, close, reopen or replace an account.
+
+use actix_web::{HttpRequest, HttpResponse, post, web};
+use futures_util::FutureExt as _;
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+use super::answer::{Problem, Problems};
+use super::body::Body;
+use super::clients::HttpCaller;
+use super::key::{AnyKey, names_of};
+use super::payments::{send_until_decided, status_of};
+use super::pool::Borrowed;
+use super::waiting::SettleParams;
+use crate::client::json::OutcomeJson;
+use crate::ledger::{AccountState, Action, Details, Wait};
+use crate::types::{AccountId, NodeId, TransferId};
+
+/// The new state of an account.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewState {
+    /// `frozen`: nothing can be paid out of the account. `closed`: nothing can be paid into it either. `open`: no
+    /// restrictions.
+    state: AccountState,
+    /// The only site to ask. A site freezes the whole account, and undoes only its own freeze [default: the account's
+    /// home, or another site if that does not respond; all sites to reopen].
+    #[serde(default)]
+    at: Option<NodeId>,
+    /// Id of the change. Retries must repeat it [default: a new id].
+    #[serde(default)]
+    id: Option<TransferId>,
+    /// A name for the change, up to 64 bytes. A retry with the same one changes nothing, and gets the present state.
+    #[serde(default)]
+    #[schema(max_length = 64)]
+    reference: Option<String>,
+}
+
+/// Freezes, closes or reopens an account.
+///
+/// Approved payments and existing holds stay valid. Only an account without money and without holds can be closed.
+///
+/// Any site can freeze an account, also while its home is down. `not_heard` has the sites that were not reached.
+#[utoipa::path(
+    tag = "accounts",
+    params(("account" = AccountId, Path, description = "The account."), SettleParams, AnyKey),
+    request_body = NewState,
+    responses(
+        (status = 200, description = "The state is changed.", body = OutcomeJson),
+        (status = 202, description = "The state is changed, and not settled yet; or a site that did not respond keeps the account frozen.", body = OutcomeJson),
+        (status = 409, description = "The change is refused.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same `id`.", body = OutcomeJson),
+        Problems,
+    )
+)]
+#[post("/accounts/{account}/state")]
+pub(super) async fn set_state(
+    caller: HttpCaller,
+    account: web::Path<AccountId>,
+    settling: web::Query<SettleParams>,
+    request: HttpRequest,
+    new: Body<NewState>,
+) -> Result<HttpResponse, Problem> {
+    change_state(caller, &request, settling.into_inner(), *account, new.0, None).await
+}
+
+/// The account that takes the place of another one.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewSuccessor {
+    /// The new account, which must be open.
+    to: AccountId,
+    /// The only site to ask [default: the home of the old account, or another site if that does not respond].
+    #[serde(default)]
+    at: Option<NodeId>,
+    /// Id of the request [default: a new id].
+    #[serde(default)]
+    id: Option<TransferId>,
+    /// A name for the request, up to 64 bytes. A retry with the same one changes nothing.
+    #[serde(default)]
+    #[schema(max_length = 64)]
+    reference: Option<String>,
+}
+
+/// Replaces a lost card.
+///
+/// Freezes the account, pays its debts, and moves the rest to the new one, whose `balance` the answer has. The sites in
+/// `not_heard` move their money when they return. Later money and debts follow, until the account is reopened. The
+/// caller needs the rights to freeze the old account, and to debit both.
+#[utoipa::path(
+    tag = "accounts",
+    params(("account" = AccountId, Path, description = "The old account."), SettleParams, AnyKey),
+    request_body = NewSuccessor,
+    responses(
+        (status = 200, description = "The account is replaced.", body = OutcomeJson),
+        (status = 202, description = "The account is replaced, and the other sites do not know it yet.", body = OutcomeJson),
+        (status = 409, description = "The request is refused, and nothing is frozen.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Repeat the request.", body = OutcomeJson),
+        Problems,
+    )
+)]
+#[post("/accounts/{account}/replace")]
+pub(super) async fn replace_account(
+    caller: HttpCaller,
+    account: web::Path<AccountId>,
+    settling: web::Query<SettleParams>,
+    request: HttpRequest,
+    new: Body<NewSuccessor>,
+) -> Result<HttpResponse, Problem> {
+    let NewSuccessor { to, at, id, reference } = new.0;
+    let freeze = NewState { state: AccountState::Frozen, at, id, reference };
+    change_state(caller, &request, settling.into_inner(), *account, freeze, Some(to)).await
+}
+
+async fn change_state(
+    caller: HttpCaller,
+    request: &HttpRequest,
+    SettleParams { wait, within_ms }: SettleParams,
+    account: AccountId,
+    NewState { state, at, id, reference }: NewState,
+    successor: Option<AccountId>,
+) -> Result<HttpResponse, Problem> {
+    let (id, reference) = names_of(request, id, reference.as_deref())?;
+    let wait = wait.map_or(Wait::Settled, Wait::from);
+    let part = at.map(|site| account.at(site)).transpose().map_err(|error| Problem::usage(error.to_string()))?;
+    let action = Action::Set { account, state };
+    let set = move |client: Borrowed| async move {
+        let details = Details { reference, successor: successor.map(Into::into), ..Details::default() };
+        let given = (id.unwrap_or_else(|| client.new_id_for(part.unwrap_or(account))), id.is_some());
+        let reference = details.reference.as_deref();
+        let send = |id, left| match successor {
+            Some(new) => client.replace_account((id, reference), (account, part), new, wait, left).left_future(),
+            None => client.set_state_of((id, reference), (account, part), state, wait, left).right_future(),
+        };
+        send_until_decided(&client, given, (action, Some(&details)), (wait, within_ms.0), send).await
+    };
+    let outcome = caller.run_to_completion(set).await??;
+    Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
+}
