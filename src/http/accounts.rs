@@ -1,4 +1,4 @@
-//! Requests that open, change and read accounts.
+//! Requests that open and read accounts.
 
 use actix_web::{HttpRequest, HttpResponse, get, post, web};
 use serde::{Deserialize, Serialize};

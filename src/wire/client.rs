@@ -22,7 +22,7 @@ use super::frame::FrameLimits;
 pub use super::gaps::Gaps;
 pub use super::genesis::{GENESIS_PAGE_MAX, GenesisPage};
 pub use super::last_heard::LastHeard;
-pub use super::left_behind::LeftBehind;
+pub use super::left_behind::SiteRemains;
 pub use super::leg::CallLeg;
 pub use super::lists::{
     AccountsPage, AccountsQuery, CursorError, LIST_PAGE_MAX, ListedAccount, ListedPayment, PaymentCursor, PaymentsPage,

@@ -14,10 +14,10 @@ use crate::types::{AccountId, Height};
 
 /// The freezes, holds and debts at a site that has left the bank. Its heir has taken them over.
 ///
-/// Each list has its first [`LeftBehind::LISTED_MAX`] items, as far as the client may read them.
+/// Each list has its first [`SiteRemains::LISTED_MAX`] items, as far as the client may read them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct LeftBehind {
+pub struct SiteRemains {
     /// A height at which the site has left.
     pub height: Height,
     /// The accounts and parts of the site that are frozen or closed.
@@ -31,7 +31,7 @@ pub struct LeftBehind {
     pub debts: Vec<Debt>,
 }
 
-impl LeftBehind {
+impl SiteRemains {
     /// The largest length of a list. All of them fit into a reply.
     pub const LISTED_MAX: usize = 15_000;
 

@@ -8,7 +8,7 @@ pub(crate) const UNDRAINED: &str = "accounts that keep money here, because it is
 /// A shop has returned to a restored bank, and is at work on its lost approvals (B8).
 pub(crate) const REPEATING: &str = "it is repeating its approvals of the lost bank";
 
-/// That shop has tried, and some are missing.
+/// A shop that has returned could not repeat all of its lost approvals.
 pub(crate) const NOT_REPEATED: &str = "approvals of the lost bank are missing";
 
 impl Status {

@@ -39,7 +39,7 @@ pub(super) struct Stores {
     let_in: BTreeMap<NodeId, (Incarnation, bool)>,
     /// The stores that were not let in, and when each was last shown.
     newcomers: BTreeMap<NodeId, (Incarnation, Instant)>,
-    /// Those of them that shops of the lost bank have proposed.
+    /// The stores among `newcomers` that shops of the lost bank have proposed.
     returning: BTreeMap<NodeId, Incarnation>,
 }
 

@@ -11,7 +11,7 @@ use crate::ledger::{SiteAllowance, SiteLimits};
 use crate::paxos::liaison::{Pull, ShopMessage};
 use crate::paxos::roles::RoleMessage;
 use crate::types::NodeId;
-use crate::wire::client::LeftBehind;
+use crate::wire::client::SiteRemains;
 
 /// The number of ticks after which all limited sites get ALLOWANCE again.
 const TICKS_PER_NOTICE: u64 = 10;
@@ -27,7 +27,7 @@ pub(crate) struct ReadAllowances;
 
 /// Reads the freezes, holds and debts of a site.
 #[derive(ActixMessage)]
-#[rtype(result = "LeftBehind")]
+#[rtype(result = "SiteRemains")]
 pub(crate) struct ReadLeftBehind(pub(crate) NodeId);
 
 /// The state of the ALLOWANCEs that a voter sends.
@@ -99,6 +99,6 @@ impl Handler<ReadLeftBehind> for LedgerActor {
     type Result = MessageResult<ReadLeftBehind>;
 
     fn handle(&mut self, ReadLeftBehind(site): ReadLeftBehind, _: &mut Context<Self>) -> Self::Result {
-        MessageResult(LeftBehind::of(self.core.bank(), site))
+        MessageResult(SiteRemains::of(self.core.bank(), site))
     }
 }

@@ -1,10 +1,12 @@
 //! A connection between two nodes, from its first byte to its last.
 
+mod traffic;
+
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use actix::{Addr, Recipient};
+use actix::Addr;
 use futures_util::FutureExt as _;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -12,32 +14,28 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout, timeout_at};
-use tracing::{debug, error};
+use tokio::time::timeout;
+use tracing::debug;
 
+use self::traffic::{receive, transmit, write_frame};
 use super::calls::CalledBack;
-use super::frames::{Errand, Frame};
+use super::frames::Errand;
 use super::genesis::send_genesis;
 use super::newcomers::{Application, address_in};
 use super::openings::{OpeningPlace, Openings};
 use super::peers::{FindLink, NoLink};
-use super::{
-    Closed, ConnectionReport, NetworkTiming, Noticed, Opened, PEER_FRAME_BYTES_MAX, QUEUE_MAX, Queued, TcpNetwork,
-};
+use super::{Closed, ConnectionReport, NetworkTiming, Opened, PEER_FRAME_BYTES_MAX, QUEUE_MAX, TcpNetwork};
 use crate::actors::accept::{LogLimiter, accept};
 use crate::actors::advice::link_refusal_text;
 use crate::actors::board::{SiteClosed, StoreShown};
-use crate::actors::distance::Arriving;
-use crate::actors::liaison::IncomingShop;
 use crate::actors::links::LinkPort;
-use crate::actors::message::{Incoming, Introduced};
+use crate::actors::message::Introduced;
 use crate::paxos::handshake::LinkRefusal;
 use crate::paxos::message::PROTOCOL_VERSION;
 use crate::paxos::{Hello, Message, Refused};
-use crate::types::codec;
 use crate::types::shell::paxbank;
 use crate::types::text::brief;
-use crate::types::{Height, NodeId};
+use crate::types::{Height, NodeId, codec};
 use crate::wire::access::served::Whose;
 use crate::wire::access::tls::{self, Shown};
 use crate::wire::access::{Access, Party};
@@ -52,15 +50,8 @@ pub(super) const REASON_MAX: usize = 400;
 /// The first byte of a TLS connection, at the place of the highest byte of a frame's length.
 const HANDSHAKE: usize = 0x16;
 
-/// The interval at which the link is informed that a long message is still arriving.
-const ARRIVING_INTERVAL: Duration = Duration::from_millis(200);
-
 /// The time for which a refused peer can read the reason.
 const FAREWELL: Duration = Duration::from_secs(1);
-
-/// The time for which frames may wait for others, and the number of their bytes.
-const HELD_FOR: Duration = Duration::from_millis(50);
-const HELD_BYTES_MAX: usize = 64 << 10;
 
 /// The number of connections that are accepted before other tasks get their turn. With one for each turn of a busy
 /// voter, hundreds of shops would wait until they give up, and would never get a link.
@@ -409,84 +400,6 @@ async fn wait_until_revoked(access: Option<Access>, shown: Option<Shown>) {
         Some(access) => access.ended(shown, Whose::Peer).await,
         None => std::future::pending().await,
     }
-}
-
-/// Passes the peer's messages to its link until the connection ends. While a long frame arrives, the link gets notices,
-/// so that the peer does not count as silent.
-async fn receive(
-    mut from: BufReader<ReadHalf>,
-    peer: NodeId,
-    (port, shop_port): (&LinkPort, Option<Recipient<IncomingShop>>),
-    network: &Addr<TcpNetwork>,
-    timing: &NetworkTiming,
-) -> Ended {
-    let mut last_notice = Instant::now();
-    let mut part = || {
-        if last_notice.elapsed() >= ARRIVING_INTERVAL {
-            last_notice = Instant::now();
-            drop(port.arriving.try_send(Arriving(peer)));
-        }
-    };
-    loop {
-        let message = match read_frame_in_parts(&mut from, &timing.message_limits(), &mut part).await {
-            Ok(frame) => Frame::decode(&frame),
-            Err(error) => return error.into(),
-        };
-        // If the receiver is busy, this waits, and so the peer is slowed down.
-        let delivered = match (message, &shop_port) {
-            (Ok(Frame::Paxos(Message::Refused(Refused { reason }))), _) => {
-                return Ended::RefusedByPeer(brief(&reason, REASON_MAX));
-            }
-            (Ok(Frame::Paxos(message)), _) => port.incoming.send(Incoming(message)).await,
-            (Ok(Frame::Shop(message)), Some(port)) => port.send(IncomingShop::Message(message)).await,
-            (Ok(Frame::Shop(_)), None) => Ok(()),
-            (Ok(Frame::Notice(notice)), _) => network.send(Noticed(peer, notice)).await,
-            (Err(error), _) => return FrameError::Malformed(error).into(),
-        };
-        if delivered.is_err() {
-            return Ended::Stopping;
-        }
-    }
-}
-
-/// Writes the queued messages until a write fails, or until the network drops the queue for a newer connection.
-async fn transmit(mut to: WriteHalf, mut waiting: mpsc::Receiver<Queued>, timing: &NetworkTiming) -> Ended {
-    while let Some(mut last) = waiting.recv().await {
-        let (mut bytes, until) = (encode(&last.frame), Instant::now() + HELD_FOR);
-        while last.may_wait && bytes.len() < HELD_BYTES_MAX {
-            last.release_permit();
-            let Ok(Some(next)) = timeout_at(until, waiting.recv()).await else { break };
-            bytes.extend(encode(&next.frame));
-            last = next;
-        }
-        if let Err(ended) = write_frame(&mut to, &bytes, timing.frame).await {
-            return ended;
-        }
-    }
-    Ended::Replaced
-}
-
-/// Returns the bytes of a frame, or none if the peer would close the connection because of its size.
-fn encode(frame: &Frame) -> Vec<u8> {
-    let bytes = frame_of(frame);
-    if bytes.len() > PEER_FRAME_BYTES_MAX {
-        error!(bytes = bytes.len(), "not sent: the frame exceeds the size limit of peers");
-        return Vec::new();
-    }
-    bytes
-}
-
-/// Writes a frame. `within` limits each step and not the whole frame, so that a slow connection can finish it.
-async fn write_frame(to: &mut WriteHalf, mut rest: &[u8], within: Duration) -> Result<(), Ended> {
-    while !rest.is_empty() {
-        let taken = timeout(within, to.write(rest)).await.map_err(|_| Ended::Stalled)?.map_err(FrameError::Io)?;
-        if taken == 0 {
-            return Err(FrameError::Io(io::ErrorKind::WriteZero.into()).into());
-        }
-        rest = &rest[taken..];
-    }
-    timeout(within, to.flush()).await.map_err(|_| Ended::Stalled)?.map_err(FrameError::Io)?;
-    Ok(())
 }
 
 /// The part of a HELLO that all versions have in common.

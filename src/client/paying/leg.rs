@@ -9,7 +9,7 @@ use crate::ledger::{Action, Details, DetailsError, Manner, Price, ReferenceKind,
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
 use crate::wire::client::{CallLeg, Transfer};
 
-/// One payment, hold, charge, release or refund. [`Order`](crate::client::Order) builds it.
+/// A payment, hold, charge, release or refund. [`Order`](crate::client::Order) builds it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OneLeg {
     /// The id of an earlier try, or `None` for a new id.

@@ -64,7 +64,7 @@ impl Client {
     /// remote part, the statement has the entries of its site only.
     ///
     /// # Errors
-    /// As [`Client::balance_at`]. Also if the account has remote parts, and the nodes run release 0.3.0.
+    /// Fails like [`Client::balance_at`], and if nodes of release 0.3.0 are asked about an account with remote parts.
     pub async fn whole_statement(
         &self,
         account: AccountId,

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use self::budget::Budget;
-use self::screen::{Obstacle, screen};
+use self::screen::{WaitReason, screen};
 use super::{Home, LACKS_MAX, Lack};
 use crate::ledger::{
     AllowanceNotice, Block, BlockFault, Candidate, Composition, LogOffer, Logs, SiteAllowance, SiteLimits,
@@ -26,7 +26,7 @@ pub(super) struct LimitedSites {
     shown: BTreeSet<NodeId>,
     /// The sites with a section in the access file. Only voters have them.
     budgets: BTreeMap<NodeId, Budget>,
-    backlogs: BTreeMap<NodeId, Backlog>,
+    backlogs: BTreeMap<NodeId, WaitingLog>,
     /// The time of the steady clock up to which the budgets are refilled.
     refilled_ms: Option<u64>,
     /// False from a start or an outage until a block arrives that was not fetched.
@@ -39,9 +39,9 @@ pub(super) struct LimitedSites {
 
 /// The last log of a site, of which this proposer has not taken all.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Backlog {
+struct WaitingLog {
     log: LogOffer,
-    obstacle: Obstacle,
+    obstacle: WaitReason,
     /// False once a further entry fits.
     is_held: bool,
 }
@@ -145,7 +145,9 @@ impl Home {
         let (allowed, obstacle) = screen(&self.bank, site, budget, log);
         cut.extend((obstacle.is_some() || log.truncated).then_some(site));
         match obstacle.filter(|_| self.bank.has_node(site) && !self.voters.is_site(self.me)) {
-            Some(obstacle) => self.limited.backlogs.insert(site, Backlog { log: log.clone(), obstacle, is_held: true }),
+            Some(obstacle) => {
+                self.limited.backlogs.insert(site, WaitingLog { log: log.clone(), obstacle, is_held: true })
+            }
             None => self.limited.backlogs.remove(&site),
         };
         Some(allowed)

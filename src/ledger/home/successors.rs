@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use super::{Home, Step};
 use crate::ledger::{AccountOrder, Cause, Grounds, Reason};
 use crate::types::{AccountId, Amount};
-pub(super) use forward::Forwarding;
+pub(super) use forward::ForwardQueue;
 
 /// The most entries that follow a freeze before the replacement is recorded: an opening, and a transfer.
 pub(super) const RECORD_ENTRIES: usize = 2;

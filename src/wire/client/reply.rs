@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AccountsPage, Balance, Condition, Failure, GenesisPage, Hold, HoldPage, Known, LeftBehind, MemberStatus, Outcome,
-    PaymentsPage, Referred, ReportPage, SentMessage, StatementPage, Status, TurnoverPage, Welcome,
+    AccountsPage, Balance, Condition, Failure, GenesisPage, Hold, HoldPage, Known, MemberStatus, Outcome, PaymentsPage,
+    Referred, ReportPage, SentMessage, SiteRemains, StatementPage, Status, TurnoverPage, Welcome,
 };
 use crate::ledger::{Block, DebtsPage, Entry, Extras, Found, Operation, WholeBalance};
 use crate::types::{Amount, Height, NodeId, Seq, TransferId};
@@ -136,7 +136,7 @@ pub enum ReplyBody {
         height: Height,
     },
     /// Answer to [`CallBody::ShutOut`](super::CallBody::ShutOut).
-    ShutOut(LeftBehind),
+    ShutOut(SiteRemains),
     /// Answer to [`CallBody::Add`](super::CallBody::Add).
     Added {
         /// Height from which on the node takes part.

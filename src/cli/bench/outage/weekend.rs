@@ -20,7 +20,7 @@ use crate::client::{Outcome, State};
 use crate::types::AccountId;
 use crate::types::entropy::Entropy;
 
-struct Customer {
+struct Shopper {
     card: AccountId,
     /// True if she goes to other shops only while her own is closed.
     is_regular: bool,
@@ -38,7 +38,7 @@ pub(super) async fn measure(bench: &RunBench, sites: usize, report: &mut BenchRe
     let cards =
         (0..CUSTOMERS_A_SECOND * bench.seconds.get()).map(|number| tills[number % tills.len()].sell_card(number));
     let customer =
-        |card| Customer { card, is_regular: entropy.below(2) == 0, entropy: entropy.split(), orders: 0, spent: 0 };
+        |card| Shopper { card, is_regular: entropy.below(2) == 0, entropy: entropy.split(), orders: 0, spent: 0 };
     let mut customers: Vec<_> = try_join_all(cards).await?.into_iter().map(customer).collect();
     run_day(&mut bank, &shops, &mut customers, bench.seconds()).await?;
     let mut approvals = Vec::new();
@@ -73,7 +73,7 @@ async fn wait_for_tills(bank: &mut LocalBank, shops: &[usize]) -> Result<Vec<Til
 async fn run_day(
     bank: &mut LocalBank,
     shops: &[usize],
-    customers: &mut [Customer],
+    customers: &mut [Shopper],
     length: Duration,
 ) -> Result<Vec<bool>, Failure> {
     let tills = wait_for_tills(bank, shops).await?;
@@ -84,7 +84,7 @@ async fn run_day(
     Ok(approvals.concat())
 }
 
-impl Customer {
+impl Shopper {
     /// Makes the purchases of a day that the card covers. Returns whether each was approved.
     async fn buy(&mut self, tills: &[Till], day: Duration) -> Result<Vec<bool>, Failure> {
         let (pause, mut approvals) = (day / PURCHASES, Vec::new());

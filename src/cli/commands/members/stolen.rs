@@ -6,7 +6,7 @@ use super::{INTERRUPTED, Remove, confirm, loss_warning, unless_interrupted};
 use crate::cli::{Failure, Finished, Report};
 use crate::client::FromNode;
 use crate::types::UnitTable;
-use crate::wire::client::LeftBehind;
+use crate::wire::client::SiteRemains;
 
 impl Remove {
     pub(super) async fn shut_out(self) -> Result<Finished, Failure> {
@@ -16,7 +16,7 @@ impl Remove {
         }
         let units = client.units(deadline).await?;
         let FromNode { node, told } = unless_interrupted(client.shut_out(gone, heir, deadline), INTERRUPTED).await?;
-        let LeftBehind { height, frozen, successors, holds, debts } = &told;
+        let SiteRemains { height, frozen, successors, holds, debts } = &told;
         let mut lines = vec![
             format!("{gone} is shut out (from node {node} at height {height}). {heir} serves its customers."),
             format!("It leaves {} frozen accounts, {} holds and {} debts.", frozen.len(), holds.len(), debts.len()),
@@ -30,7 +30,7 @@ impl Remove {
     }
 }
 
-fn list(LeftBehind { frozen, successors, holds, debts, .. }: &LeftBehind, units: &UnitTable) -> Vec<String> {
+fn list(SiteRemains { frozen, successors, holds, debts, .. }: &SiteRemains, units: &UnitTable) -> Vec<String> {
     let mut lines = Vec::new();
     for part in frozen {
         let successor = successors.get(part).map(|new| format!(": its money goes to {new} until you reopen it"));
@@ -44,7 +44,7 @@ fn list(LeftBehind { frozen, successors, holds, debts, .. }: &LeftBehind, units:
         let amount = units.of(debt.float).show(debt.amount);
         lines.push(format!("debt    {} owes {} {amount}", debt.account.whole(), debt.float));
     }
-    if [frozen.len(), holds.len(), debts.len()].contains(&LeftBehind::LISTED_MAX) {
+    if [frozen.len(), holds.len(), debts.len()].contains(&SiteRemains::LISTED_MAX) {
         lines.push("There may be more: deal with these, and run the command again.".to_owned());
     }
     lines

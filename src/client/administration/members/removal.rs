@@ -12,7 +12,7 @@ use super::{POLL_INTERVAL, failed};
 use crate::client::sites::survey::Ability;
 use crate::client::{Client, ClientError, FromNode, NodeError, StatusReport, millis, moment_after};
 use crate::types::{Height, NodeId};
-use crate::wire::client::{CallBody, FailureCode, LeftBehind, MemberStatus, ReplyBody, State};
+use crate::wire::client::{CallBody, FailureCode, MemberStatus, ReplyBody, SiteRemains, State};
 use crate::wire::members::entries_wait;
 
 /// The way in which a node has left the bank.
@@ -55,7 +55,7 @@ impl Client {
         node: NodeId,
         heir: NodeId,
         deadline: Duration,
-    ) -> Result<FromNode<LeftBehind>, ClientError> {
+    ) -> Result<FromNode<SiteRemains>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         self.nodes(deadline).await?;
         let voters = self.directory.voters();

@@ -8,7 +8,7 @@ const SUCCESSORS_MAX: usize = 16;
 
 const DAY_MS: u128 = 24 * 3_600 * 1_000;
 
-/// One daily limit.
+/// A daily limit, and its use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Bucket {
     pub(super) limit: u64,

@@ -15,7 +15,7 @@ const TIME_MAX_MS: u64 = 253_370_764_800_000;
 
 /// The reason why an entry waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub(super) enum Obstacle {
+pub(super) enum WaitReason {
     #[error("`entries` is used up")]
     Entries,
     #[error("`daily` is used up")]
@@ -26,18 +26,18 @@ pub(super) enum Obstacle {
     Invalid,
 }
 
-fn require(condition: bool, obstacle: Obstacle) -> Result<(), Obstacle> {
+fn require(condition: bool, obstacle: WaitReason) -> Result<(), WaitReason> {
     if condition { Ok(()) } else { Err(obstacle) }
 }
 
 /// Returns the beginning of the unsettled log that may be settled, and the reason against the rest.
-pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) -> (LogOffer, Option<Obstacle>) {
+pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) -> (LogOffer, Option<WaitReason>) {
     let first = bank.watermark(site).next();
     let (nothing, count) = (LogOffer { first, ..LogOffer::default() }, log.operations.len());
     let settled = first.0.checked_sub(log.first.0).and_then(|settled| usize::try_from(settled).ok());
     let Some(settled) = settled.filter(|settled| *settled < count) else { return (nothing, None) };
     if !log.extras.fits(log.first, count) || log.extras.level() > bank.level() {
-        return (nothing, Some(Obstacle::Invalid));
+        return (nothing, Some(WaitReason::Invalid));
     }
     let (free, opened, holds, debts) = Default::default();
     let mut state = Screening { bank, site, budget, free, opened, holds, debts };
@@ -46,8 +46,8 @@ pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) 
     let checked = entries.try_for_each(|(index, (operation, time_ms))| {
         let details = log.extras.details(log.first.plus(index as u64));
         let together = details.map_or(0, |details| details.together as usize);
-        require(together == 0 || index == group_end, Obstacle::Invalid)?;
-        require(time_ms.max(details.and_then(|details| details.until_ms)) < Some(TIME_MAX_MS), Obstacle::Invalid)?;
+        require(together == 0 || index == group_end, WaitReason::Invalid)?;
+        require(time_ms.max(details.and_then(|details| details.until_ms)) < Some(TIME_MAX_MS), WaitReason::Invalid)?;
         state.check(operation, details)?;
         group_end = group_end.max(index + together.max(1));
         if group_end == index + 1 {
@@ -73,11 +73,11 @@ struct Screening<'a> {
 }
 
 impl Screening<'_> {
-    fn check(&mut self, operation: &Operation, details: Option<&Details>) -> Result<(), Obstacle> {
-        self.apply(operation, details).ok_or(Obstacle::Invalid)?;
-        require(self.budget.allows_entry(self.bank, self.site, &operation.action, details), Obstacle::Parts)?;
-        require(self.budget.entries.take(1), Obstacle::Entries)?;
-        require(self.budget.take_money(self.bank, operation, details), Obstacle::Daily)
+    fn check(&mut self, operation: &Operation, details: Option<&Details>) -> Result<(), WaitReason> {
+        self.apply(operation, details).ok_or(WaitReason::Invalid)?;
+        require(self.budget.allows_entry(self.bank, self.site, &operation.action, details), WaitReason::Parts)?;
+        require(self.budget.entries.take(1), WaitReason::Entries)?;
+        require(self.budget.take_money(self.bank, operation, details), WaitReason::Daily)
     }
 
     /// Applies an entry. Returns `None` if no home would have approved it.

@@ -11,7 +11,7 @@ use crate::types::{AccountId, Amount, sum};
 
 /// The replaced accounts that may need an entry of this site.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(in crate::ledger::home) struct Forwarding {
+pub(in crate::ledger::home) struct ForwardQueue {
     /// Accounts to examine at the end of this step.
     due: BTreeSet<AccountId>,
     /// Accounts to examine after the next block: they owe, or their money could not leave.
@@ -34,7 +34,7 @@ impl Home {
 
     /// Has the unfinished accounts examined after a block, and those for which it brings a debt.
     pub(in crate::ledger::home) fn note_replaced_debtors(&mut self, block: &Block) {
-        let Forwarding { due, unfinished } = &mut self.forwarding;
+        let ForwardQueue { due, unfinished } = &mut self.forwarding;
         due.append(unfinished);
         if !self.holds.open().has_successors() || self.bank.marks().debts().is_empty() {
             return;

@@ -1,0 +1,109 @@
+//! Reads and writes the frames of a connection whose nodes have greeted each other.
+
+use std::io;
+use std::time::Duration;
+
+use actix::{Addr, Recipient};
+use tokio::io::{AsyncWriteExt as _, BufReader};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout, timeout_at};
+use tracing::error;
+
+use super::{Ended, REASON_MAX};
+use crate::actors::distance::Arriving;
+use crate::actors::liaison::IncomingShop;
+use crate::actors::links::LinkPort;
+use crate::actors::message::Incoming;
+use crate::actors::network::frames::Frame;
+use crate::actors::network::{NetworkTiming, Noticed, PEER_FRAME_BYTES_MAX, Queued, TcpNetwork};
+use crate::paxos::{Message, Refused};
+use crate::types::NodeId;
+use crate::types::text::brief;
+use crate::wire::FrameError;
+use crate::wire::frame::{frame_of, read_frame_in_parts};
+use crate::wire::socket::{ReadHalf, WriteHalf};
+
+/// The interval at which the link is informed that a long message is still arriving.
+const ARRIVING_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The time for which frames may wait for others, and the number of their bytes.
+const HELD_FOR: Duration = Duration::from_millis(50);
+const HELD_BYTES_MAX: usize = 64 << 10;
+
+/// Passes the peer's messages to its link until the connection ends. While a long frame arrives, the link gets notices,
+/// so that the peer does not count as silent.
+pub(super) async fn receive(
+    mut from: BufReader<ReadHalf>,
+    peer: NodeId,
+    (port, shop_port): (&LinkPort, Option<Recipient<IncomingShop>>),
+    network: &Addr<TcpNetwork>,
+    timing: &NetworkTiming,
+) -> Ended {
+    let mut last_notice = Instant::now();
+    let mut part = || {
+        if last_notice.elapsed() >= ARRIVING_INTERVAL {
+            last_notice = Instant::now();
+            drop(port.arriving.try_send(Arriving(peer)));
+        }
+    };
+    loop {
+        let message = match read_frame_in_parts(&mut from, &timing.message_limits(), &mut part).await {
+            Ok(frame) => Frame::decode(&frame),
+            Err(error) => return error.into(),
+        };
+        // If the receiver is busy, this waits, and so the peer is slowed down.
+        let delivered = match (message, &shop_port) {
+            (Ok(Frame::Paxos(Message::Refused(Refused { reason }))), _) => {
+                return Ended::RefusedByPeer(brief(&reason, REASON_MAX));
+            }
+            (Ok(Frame::Paxos(message)), _) => port.incoming.send(Incoming(message)).await,
+            (Ok(Frame::Shop(message)), Some(port)) => port.send(IncomingShop::Message(message)).await,
+            (Ok(Frame::Shop(_)), None) => Ok(()),
+            (Ok(Frame::Notice(notice)), _) => network.send(Noticed(peer, notice)).await,
+            (Err(error), _) => return FrameError::Malformed(error).into(),
+        };
+        if delivered.is_err() {
+            return Ended::Stopping;
+        }
+    }
+}
+
+/// Writes the queued messages until a write fails, or until the network drops the queue for a newer connection.
+pub(super) async fn transmit(mut to: WriteHalf, mut waiting: mpsc::Receiver<Queued>, timing: &NetworkTiming) -> Ended {
+    while let Some(mut last) = waiting.recv().await {
+        let (mut bytes, until) = (encode(&last.frame), Instant::now() + HELD_FOR);
+        while last.may_wait && bytes.len() < HELD_BYTES_MAX {
+            last.release_permit();
+            let Ok(Some(next)) = timeout_at(until, waiting.recv()).await else { break };
+            bytes.extend(encode(&next.frame));
+            last = next;
+        }
+        if let Err(ended) = write_frame(&mut to, &bytes, timing.frame).await {
+            return ended;
+        }
+    }
+    Ended::Replaced
+}
+
+/// Returns the bytes of a frame, or none if the peer would close the connection because of its size.
+fn encode(frame: &Frame) -> Vec<u8> {
+    let bytes = frame_of(frame);
+    if bytes.len() > PEER_FRAME_BYTES_MAX {
+        error!(bytes = bytes.len(), "not sent: the frame exceeds the size limit of peers");
+        return Vec::new();
+    }
+    bytes
+}
+
+/// Writes a frame. `within` limits each step and not the whole frame, so that a slow connection can finish it.
+pub(super) async fn write_frame(to: &mut WriteHalf, mut rest: &[u8], within: Duration) -> Result<(), Ended> {
+    while !rest.is_empty() {
+        let taken = timeout(within, to.write(rest)).await.map_err(|_| Ended::Stalled)?.map_err(FrameError::Io)?;
+        if taken == 0 {
+            return Err(FrameError::Io(io::ErrorKind::WriteZero.into()).into());
+        }
+        rest = &rest[taken..];
+    }
+    timeout(within, to.flush()).await.map_err(|_| Ended::Stalled)?.map_err(FrameError::Io)?;
+    Ok(())
+}
