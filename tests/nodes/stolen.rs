@@ -169,6 +169,9 @@ async fn t5_a_thief_who_lies_to_voters_and_clients_is_held_to_the_limit_and_shut
     let (before, genesis) = (client.status().await.unwrap(), client.genesis(None, PATIENCE).await.unwrap().told);
     let store = before.nodes.values().flatten().find_map(|status| status.peers.get(&site)?.store).unwrap();
     office.nodes.remove("north").unwrap().kill().await;
+    let restore = "paxbank restore redb:north --continue --voters A --out restored.jsonl";
+    office.fails(restore, "add --trust north").await;
+    office.ok(&format!("{restore} --trust north")).await;
     let liar = Liar { site, cluster: genesis.cluster(), store, entropy: Entropy::from_seed(1), settles: 0 };
     let thief = Thief::new(&keys.join("north.pem"), liar, Bank::new(&genesis), before.nodes[&site].clone().unwrap());
     let starts = || VOTERS.map(|voter| office.nodes[voter].log().matches("starting again").count());
