@@ -189,7 +189,9 @@ impl Start {
         let home = (home.growing(self.grows()), effects);
         let own = context.address().recipient();
         let actor = LedgerActor::new(self.me, home, neighbours, own, self.config.timing.settle_age);
-        context.run(actor.with_links(self.linked_nodes().next().is_some()).delegating(self.is_shop(self.me)))
+        // A single voter gets its first link without a restart.
+        let has_links = self.linked_nodes().next().is_some() || self.grows();
+        context.run(actor.with_links(has_links).delegating(self.is_shop(self.me)))
     }
 
     pub(crate) fn run_acceptor(

@@ -5,6 +5,9 @@ use super::client::Status;
 /// A drain has ended, and has left money at the site (V8).
 pub(crate) const UNDRAINED: &str = "accounts that keep money here, because it is held or no other site can take it";
 
+/// The access file that a limited site has got from its voters has no section for it (T3).
+pub(crate) const NO_LIMITS: &str = "the access file of most voters lacks its limits, so it sells nothing";
+
 /// A shop has returned to a restored bank, and is at work on its lost approvals (B8).
 pub(crate) const REPEATING: &str = "it is repeating its approvals of the lost bank";
 

@@ -32,8 +32,8 @@ struct Office {
 }
 
 impl Office {
-    async fn start() -> Self {
-        let mut office = Self { nodes: BTreeMap::new(), directory: tempfile::tempdir().unwrap() };
+    async fn with_keys() -> Self {
+        let office = Self { nodes: BTreeMap::new(), directory: tempfile::tempdir().unwrap() };
         let owner = Fingerprint::of(TOKEN.as_bytes());
         let script = format!(
             r#"paxbank certs new keys A=127.0.0.1 B=127.0.0.1 C=127.0.0.1
@@ -41,6 +41,11 @@ impl Office {
                 'may = ["settle", "members", "freeze"]' >> keys/access.toml"#
         );
         office.ok(&script).await;
+        office
+    }
+
+    async fn start() -> Self {
+        let mut office = Self::with_keys().await;
         let ports = [(); 7].map(|()| format!("127.0.0.1:{}", crate::redis::free_port()));
         let peers = format!("A={},B={},C={}", ports[0], ports[1], ports[2]);
         for (index, name) in VOTERS.into_iter().enumerate() {
@@ -55,7 +60,8 @@ impl Office {
         office.until(&format!("paxbank invite keys north --daily 200 --client-listen {}", ports[6])).await;
         office.run("north", "--config north.toml").await;
         office.ok("paxbank members add north --deadline 50s").await;
-        office.until("till status && paxbank status | grep 'north has used 0 of 200, 0 of 20000 entries'").await;
+        office.ok("till status").await;
+        office.until("paxbank status | grep 'north has used 0 of 200, 0 of 20000 entries'").await;
         let fill = "paxbank open north; paxbank open sales@north
             for card in 1 2 3; do paxbank open card-$card@A; paxbank transfer A card-$card@A 300 --wait settled; done";
         office.ok(fill).await;
@@ -156,6 +162,25 @@ async fn t4_a_till_works_only_at_its_shop_whose_sales_above_the_limit_wait() {
     assert!(left.contains("card-4@north: its money goes to card-5@A"), "{left}");
     office.fails("thief balance card-1@A", "has left the bank").await;
     office.ok("paxbank reopen card-3@A; paxbank transfer card-3@A B 300; paxbank transfer card-1@A B 90").await;
+}
+
+#[tokio::test]
+async fn t3_a_single_voter_settles_what_waits_as_soon_as_the_limit_is_raised() {
+    let mut office = Office::with_keys().await;
+    let flags = "--id A --opening 100 --peer-listen 127.0.0.1:0 --client-listen 127.0.0.1:0";
+    office.run("A", &format!("{flags} --identity keys/A.pem --access keys/access.toml")).await;
+    office.until("paxbank members voters A").await;
+    office.ok("paxbank invite keys north --daily 50").await;
+    office.edit("[site.north]", "[site.nroth]");
+    office.run("north", "--config north.toml --client-listen 127.0.0.1:0").await;
+    office.ok("paxbank members add north --deadline 50s | grep 'lacks its limits'").await;
+    office.edit("[site.nroth]", "[site.north]");
+    let day = "paxbank members add north | grep 'serves customers'; paxbank open north
+        paxbank transfer A north 80 --wait settled; paxbank transfer north A 40; paxbank transfer north A 40";
+    office.ok(day).await;
+    office.until("paxbank status | grep '1 waiting'").await;
+    office.edit("daily = [\"50\"]", "daily = 80");
+    office.until("paxbank balance A | grep 'settled 100'").await;
 }
 
 #[tokio::test]

@@ -10,6 +10,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use humantime::format_duration;
 use serde_json::json;
+use tokio::time::{sleep, timeout};
 
 use super::confirm::confirm;
 use super::{DeadlineArgs, NodesArgs};
@@ -21,6 +22,7 @@ use crate::ledger::voters::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
 use crate::types::shell::{option, paxbank};
 use crate::types::{Height, NodeId};
 use crate::wire::client::MemberStatus;
+use crate::wire::remarks::NO_LIMITS;
 use lost::Lost;
 pub(in crate::cli) use lost::own_lost_approvals;
 use voters::NameVoters;
@@ -36,6 +38,11 @@ const NOTES: &str = "Exit status: 0 answered, 2 wrong use, 3 no node could answe
 
 const INTERRUPTED: &str =
     "the change may still happen: paxbank members shows that. Run the command again, which is safe";
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Time in which a changed access file reaches a shop. The voters and the shop need two seconds each to read it.
+const LIMITS_WITHIN: Duration = Duration::from_secs(15);
 
 const REPLACE_EXAMPLES: &str = "Examples:
   paxbank members replace C
@@ -184,7 +191,11 @@ impl Add {
             let FromNode { node, told } = unless_interrupted(client.add(new, within), INTERRUPTED).await?;
             has_voters = report.voters().is_some();
             let role = if has_voters { " without a vote" } else { "" };
-            lines.push(format!("{new} takes part{role}, and serves customers (from node {node} at height {told})."));
+            let source = format!("from node {node} at height {told}");
+            lines.push(match has_voters && !gets_its_limits(&client, new).await {
+                true => format!("{new} takes part{role} ({source}), but {NO_LIMITS}: copy the file to them."),
+                false => format!("{new} takes part{role}, and serves customers ({source})."),
+            });
             let added = if self.new.len() == 1 { json!(new) } else { json!(self.new) };
             json = json!({ "added": added, "height": told, "node": node });
         }
@@ -200,6 +211,16 @@ impl Add {
         json["settings"] = settings.into();
         Ok(Report { human, json }.into())
     }
+}
+
+/// Waits until a limited site has the section that `invite` has just written. Returns false if it does not come.
+async fn gets_its_limits(client: &Client, site: NodeId) -> bool {
+    let arrival = async {
+        while client.remark_of(site, &[NO_LIMITS]).await.flatten().is_some() {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    timeout(LIMITS_WITHIN, arrival).await.is_ok()
 }
 
 /// Returns the number of nodes and the last release whose clients accept no more, if the bank has just so many (V9).

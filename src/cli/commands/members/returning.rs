@@ -5,15 +5,13 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::INTERRUPTED;
+use super::{INTERRUPTED, POLL_INTERVAL};
 use crate::cli::signals::unless_interrupted;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::{Client, ClientError, FromNode, MemberStatus, STATUS_WITHIN};
 use crate::ledger::members::ENDED_STORE;
 use crate::types::NodeId;
 use crate::wire::remarks::{NOT_REPEATED, REPEATING};
-
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 async fn member(client: &Client, shop: NodeId) -> Option<MemberStatus> {
     client.members(STATUS_WITHIN).await.ok()?.told.into_iter().find(|member| member.node == shop)

@@ -21,6 +21,11 @@ impl Home {
         self.own_budget().is_some()
     }
 
+    /// Returns true if this is a limited site whose access file allows it no entry.
+    pub(crate) fn lacks_own_limits(&self) -> bool {
+        self.own_budget().is_some_and(|budget| budget.entries.limit == 0)
+    }
+
     /// Records what a voter has said about the allowances of this site.
     pub(crate) fn hear_allowance(&mut self, notice: AllowanceNotice) {
         self.limited.last_seq = Some(notice.last_seq);
