@@ -146,6 +146,8 @@ pub struct Others {
     pub dials_out: bool,
     /// True for a limited site, which also dials out. A [`server::Server`] takes this from its certificate (T1).
     pub is_limited: bool,
+    /// The limits in the access file. The ledger needs them before it forwards any money (T6).
+    pub site_limits: BTreeMap<NodeId, SiteLimits>,
 }
 
 impl Others {

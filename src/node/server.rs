@@ -87,9 +87,10 @@ pub struct MoreListeners {
 }
 
 impl MoreListeners {
-    fn with_role_of_certificate(mut self) -> Self {
+    fn with_limits_of_access(mut self) -> Self {
         self.others.is_limited = self.access.as_ref().is_some_and(|access| access.now().identity().is_limited());
         self.others.dials_out |= self.others.is_limited;
+        self.others.site_limits.extend(self.access.iter().flat_map(|access| access.now().restrictions().sites.clone()));
         self
     }
 }
@@ -124,7 +125,7 @@ impl Server {
     /// # Errors
     /// Like [`Server::start`].
     pub async fn start_at(config: ServerConfig, more: MoreListeners, mut entropy: Entropy) -> Result<Self, StoreError> {
-        let more = more.with_role_of_certificate();
+        let more = more.with_limits_of_access();
         let ServerConfig { mut node, store, peer_listener, client_listener, peers, network } = config;
         let addresses = LocalAddresses::of(&peer_listener, &client_listener, &more)?;
         let peers_at = addresses.advertise(&mut node);

@@ -91,6 +91,7 @@ impl Start {
         if others.is_limited {
             home.limit_site(me);
         }
+        home.set_site_limits(&others.site_limits);
 
         let summary = summarize(me, &bank, &known_peers);
         let mut start = Self {

@@ -159,7 +159,7 @@ async fn t4_a_till_works_only_at_its_shop_whose_sales_above_the_limit_wait() {
 
     let left = office.ok("paxbank members remove north --heir A --stolen --yes --deadline 50s").await;
     assert!(left.contains("frozen  card-3@A") && left.contains("5 of card-2@A for sales@north"), "{left}");
-    assert!(left.contains("card-4@north: its money goes to card-5@A"), "{left}");
+    assert!(left.contains("card-4@north: replaced by card-5@A"), "{left}");
     office.fails("thief balance card-1@A", "has left the bank").await;
     office.ok("paxbank reopen card-3@A; paxbank transfer card-3@A B 300; paxbank transfer card-1@A B 90").await;
 }
@@ -181,6 +181,35 @@ async fn t3_a_single_voter_settles_what_waits_as_soon_as_the_limit_is_raised() {
     office.until("paxbank status | grep '1 waiting'").await;
     office.edit("daily = [\"50\"]", "daily = 80");
     office.until("paxbank balance A | grep 'settled 100'").await;
+}
+
+#[tokio::test]
+async fn t6_money_follows_the_replacement_of_a_shop_only_within_its_limit() {
+    let mut office = Office::start().await;
+    office.ok("paxbank invite keys south").await;
+    office.run("south", "--config south.toml --client-listen 127.0.0.1:0").await;
+    let cards = "paxbank members add south --deadline 50s; paxbank open card-old@south; paxbank open card-new@A
+        paxbank transfer B card-old@south 120 --wait settled; paxbank settle
+        till replace card-old@south card-new@A --deadline 30s";
+    office.ok(cards).await;
+    let has = |total: u64| format!("paxbank balance card-new@A --output json | jq -e '.total == {total}'");
+    let settle = "for each in 1 2 3 4; do paxbank settle; done";
+    let top_up = |amount: u64| format!("paxbank transfer B card-old@south {amount}; {settle}");
+    office.until(&has(120)).await;
+
+    // A voter forwards while the north is closed.
+    office.nodes.remove("north").unwrap().terminate().await;
+    office.ok(&top_up(50)).await;
+    office.until(&format!("{} && paxbank status | grep 'north has used 170 of 200'", has(170))).await;
+    office.ok(&format!("{}; {}", top_up(40), has(170))).await;
+    office.edit("daily = [\"200\"]", "daily = 500");
+    office.until(&has(210)).await;
+
+    office.ok("paxbank members remove north --heir A --stolen --yes --deadline 50s").await;
+    office.until("paxbank settle").await;
+    office.ok(&format!("{}; {}", top_up(1), has(210))).await;
+    office.ok(&format!("{}; paxbank replace card-old@south card-new@A --at B", top_up(1_000))).await;
+    office.until(&has(1_211)).await;
 }
 
 #[tokio::test]

@@ -337,6 +337,7 @@ impl World {
         }
         let site_limits = self.record.borrow().limited.clone();
         others.is_limited = site_limits.contains_key(&id);
+        others.site_limits = site_limits;
         let shop_network = Some(self.network.clone().recipient());
         let start = Node::start_with_shops(config, seams, others, shop_network);
         let served = self.has_listeners.then(|| (Arc::new(self.genesis.clone()), board.clone()));
@@ -345,9 +346,6 @@ impl World {
         let (node, listener) = RunningNode::start_with(start, listen).await?;
         self.clocks.get(&id).into_iter().for_each(|clock| node.node().use_clock(*clock));
         self.floats.get(&id).into_iter().for_each(|floats| node.node().use_floats(floats.clone()));
-        if !site_limits.is_empty() {
-            node.node().use_site_limits(site_limits);
-        }
         let (own, outdated_sender) = (node.node().clone(), self.outdated_sender.clone());
         let shutdown_time = self.shutdown_time.clone();
         tokio::task::spawn_local(async move {

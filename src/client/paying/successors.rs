@@ -14,8 +14,9 @@ use crate::wire::client::{CallBody, ReadLevel, ReplyBody};
 /// Time limit for one read of a balance. The replacement itself is decided.
 const READ_WITHIN: Duration = Duration::from_secs(3);
 
-/// The most settlements to wait for: the sites forward their money, a lender repays, and it forwards a surplus.
-const SETTLEMENTS_MAX: usize = 3;
+/// The most settlements to wait for: the sites forward their money, a lender repays, and it forwards a surplus. Two more
+/// bring the money of a shop to a voter (T6).
+const SETTLEMENTS_MAX: usize = 5;
 
 impl Client {
     /// Replaces `old` by `new`, at the site of `part` if the user has named one.

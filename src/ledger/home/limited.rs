@@ -2,11 +2,13 @@
 //!
 //! - `budget.rs` counts the allowances of a site, and `screen.rs` cuts its log. The rest of the log *waits*.
 //! - `own.rs` keeps an honest site within its limits.
+//! - `replacements.rs` counts the money that follows the cards which a limited site has replaced.
 //!
 //! Each voter counts in its memory. No block depends on that, so voters with different limits still have one chain.
 
 mod budget;
 mod own;
+mod replacements;
 mod screen;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +26,9 @@ use crate::types::{NodeId, Seq};
 pub(super) struct LimitedSites {
     /// The peers that have shown the certificate of a limited site.
     shown: BTreeSet<NodeId>,
-    /// The sites with a section in the access file. Only voters have them.
+    /// The sites with a section in the access file, and the members of the bank that have had one.
+    listed: Arc<BTreeSet<NodeId>>,
+    /// The allowances of the sites with a section. Only voters have them.
     budgets: BTreeMap<NodeId, Budget>,
     backlogs: BTreeMap<NodeId, WaitingLog>,
     /// The time of the steady clock up to which the budgets are refilled.
@@ -62,7 +66,10 @@ impl Home {
 
     /// Sets the limits of the access file.
     pub(crate) fn set_site_limits(&mut self, by_site: &BTreeMap<NodeId, SiteLimits>) {
-        let LimitedSites { budgets, own, .. } = &mut self.limited;
+        let LimitedSites { listed, budgets, own, .. } = &mut self.limited;
+        // Deleting the section of a stolen site must not let money follow its replacements.
+        let sites = listed.iter().filter(|site| self.bank.has_node(**site)).chain(by_site.keys());
+        *listed = Arc::new(sites.copied().filter(|site| self.voters.is_site(*site)).collect());
         budgets.retain(|site, _| by_site.contains_key(site));
         for (site, limits) in by_site.iter().filter(|(site, _)| self.voters.is_site(**site)) {
             if !self.voters.is_site(self.me) {
@@ -72,6 +79,7 @@ impl Home {
         if let Some(own) = own {
             own.limits = by_site.get(&self.me).cloned().unwrap_or_default();
         }
+        budgets.values_mut().chain(own).for_each(|budget| budget.limited_sites = listed.clone());
         self.read_site_limits();
     }
 
@@ -88,7 +96,11 @@ impl Home {
             return;
         }
         self.limited.has_caught_up |= !is_fetched;
-        for run in block.runs().iter().filter(|_| self.limited.has_caught_up) {
+        if !self.limited.has_caught_up {
+            return;
+        }
+        self.count_forwarding(block);
+        for run in block.runs() {
             let Some(budget) = self.limited.budgets.get_mut(&run.origin) else { continue };
             let extras = block.extras_of(run.origin);
             budget.entries.take(run.operations.len() as u64);

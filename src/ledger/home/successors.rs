@@ -56,6 +56,8 @@ impl Home {
         };
         Some(match self.successor_of(old) {
             _ if old == new => Reason::SameAccount.into(),
+            // The successor was closed since, or the replacements form a circle.
+            Some(named) if named == new && self.receiver_for(old).is_none() => naming(new, Some(Cause::NotOpen)),
             Some(named) if named == new => return None,
             Some(named) => naming(named, Some(Cause::Replaced)),
             None if self.usable_place(new).is_none() => naming(new, None),

@@ -33,7 +33,7 @@ impl Remove {
 fn list(SiteRemains { frozen, successors, holds, debts, .. }: &SiteRemains, units: &UnitTable) -> Vec<String> {
     let mut lines = Vec::new();
     for part in frozen {
-        let successor = successors.get(part).map(|new| format!(": its money goes to {new} until you reopen it"));
+        let successor = successors.get(part).map(|new| format!(": replaced by {new}; reopen it if that was the thief"));
         lines.push(format!("frozen  {}{}", part.whole(), successor.unwrap_or_default()));
     }
     for hold in holds {

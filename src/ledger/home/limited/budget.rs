@@ -1,10 +1,11 @@
 //! The allowances of one limited site, which refill evenly over a day (T3).
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::replacements::limited_namers;
 use crate::ledger::{AccountState, Action, Bank, Details, LimitUse, Operation, SiteAllowance, SiteLimits};
 use crate::types::{AccountId, Amount, NodeId, UnitTable, sum};
-
-/// Number of replacements in a row that are followed. They may form a circle.
-const SUCCESSORS_MAX: usize = 16;
 
 const DAY_MS: u128 = 24 * 3_600 * 1_000;
 
@@ -14,6 +15,8 @@ pub(super) struct Bucket {
     pub(super) limit: u64,
     /// The used part times [`DAY_MS`], so that a short refill of a small limit is not rounded away.
     scaled_use: u128,
+    /// The part of the use that replacements have paid for, and that no site has forwarded yet.
+    prepaid: u64,
 }
 
 impl Bucket {
@@ -34,12 +37,15 @@ impl Bucket {
 
     fn refill(&mut self, elapsed_ms: u64) {
         self.scaled_use = self.scaled_use.saturating_sub(u128::from(self.limit) * u128::from(elapsed_ms));
+        self.prepaid = self.prepaid.min(self.usage().used);
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Budget {
     pub(super) limits: SiteLimits,
+    /// All sites whose replacements count for a limit (T6).
+    pub(super) limited_sites: Arc<BTreeSet<NodeId>>,
     pub(super) entries: Bucket,
     /// In the order of the bank's units.
     money: Vec<Bucket>,
@@ -78,8 +84,40 @@ impl Budget {
 
     /// Counts the money of an entry. Returns false if it is more than the rest.
     pub(super) fn take_money(&mut self, bank: &Bank, operation: &Operation, details: Option<&Details>) -> bool {
-        let cost = cost(bank, &operation.action, details).units();
-        self.money.get_mut(bank.units().position_of(operation.account())).map_or(cost == 0, |money| money.take(cost))
+        let (account, cost) = (operation.account(), cost(bank, &operation.action, details));
+        if let Some(namers) = self.namers_if_forwarded(bank, &operation.action, details) {
+            // A site cannot refuse to forward for head office (C2). More than its limit would hold its sales back for ever.
+            return namers.is_empty() || self.take_forwarded(bank, account, cost);
+        }
+        let Some(money) = self.money.get_mut(bank.units().position_of(account)) else { return cost == Amount::ZERO };
+        if matches!(operation.action, Action::Set { .. }) {
+            money.prepaid = money.prepaid.saturating_add(cost.units());
+        }
+        money.take(cost.units())
+    }
+
+    /// Returns the limited sites on whose word an entry forwards money to a settled successor, if it does that.
+    fn namers_if_forwarded(&self, bank: &Bank, action: &Action, details: Option<&Details>) -> Option<BTreeSet<NodeId>> {
+        let (&Action::Transfer { from, to, .. }, Details { replaces: Some(old), debt: None, .. }) = (action, details?)
+        else {
+            return None;
+        };
+        (**old == bank.whole_of(from) && bank.marks().debts().owed_by(from) == Amount::ZERO).then_some(())?;
+        limited_namers((bank, bank.marks()), &self.limited_sites, (from, to))
+    }
+
+    pub(super) fn can_forward(&self, bank: &Bank, old: AccountId, amount: Amount) -> bool {
+        let money = self.money.get(bank.units().position_of(old));
+        money.is_some_and(|money| amount.units().saturating_sub(money.prepaid) <= money.left())
+    }
+
+    /// Counts forwarded money, as far as no replacement has paid for it. Returns false if it is more than the rest.
+    pub(super) fn take_forwarded(&mut self, bank: &Bank, old: AccountId, amount: Amount) -> bool {
+        self.money.get_mut(bank.units().position_of(old)).is_some_and(|money| {
+            let prepaid = money.prepaid.min(amount.units());
+            money.prepaid -= prepaid;
+            money.take(amount.units() - prepaid)
+        })
     }
 
     pub(super) fn allowance(&self, units: &UnitTable) -> SiteAllowance {
@@ -104,26 +142,9 @@ pub(super) fn cost(bank: &Bank, action: &Action, details: Option<&Details>) -> A
             amount
         }
         (Action::Transfer { amount, .. }, Some(Details { debt: Some(_), .. })) => amount,
-        // A site cannot refuse to forward (C2), and more than a day's limit would hold its sales back for ever.
-        (Action::Transfer { from, to, .. }, Some(Details { replaces: Some(old), .. }))
-            if **old == bank.whole_of(from) && is_successor(bank, from, to) =>
-        {
-            Amount::ZERO
-        }
         (Action::Transfer { from, to, amount }, _) if bank.whole_of(from) != bank.whole_of(to) => amount,
         _ => Amount::ZERO,
     }
-}
-
-/// Returns true if settled replacements lead from one account to the other.
-fn is_successor(bank: &Bank, old: AccountId, new: AccountId) -> bool {
-    let next = |account: &AccountId| {
-        let named = bank.marks().successors_of(*account).find(|(part, _)| bank.whole_of(*part) == *account);
-        named.map(|(_, successor)| bank.whole_of(successor))
-    };
-    std::iter::successors(next(&bank.whole_of(old)), next)
-        .take(SUCCESSORS_MAX)
-        .any(|account| account == bank.whole_of(new))
 }
 
 #[cfg(test)]
@@ -132,7 +153,7 @@ mod tests {
 
     #[test]
     fn a_limit_refills_evenly_and_never_above_one_day() {
-        let mut bucket = Bucket { limit: 24, scaled_use: 0 };
+        let mut bucket = Bucket { limit: 24, ..Bucket::default() };
         assert!(bucket.take(24));
         (0..3_599).for_each(|_| bucket.refill(1_000));
         assert_eq!(bucket.left(), 0);

@@ -102,9 +102,8 @@ impl Home {
             let opener = opener.filter(|_| !to.is_some_and(|to| self.is_at_voter(to)));
             if let Some(part) = opener.and_then(|voter| self.bank.whole_of(from).at(voter).ok()) {
                 asked += 1;
-                if asked <= OPENINGS_MAX && self.bank.balance(part).is_none() {
-                    let lack = Lack { to: from, from: part, has: amount, lacks: Amount::ZERO, id: self.id_of_now() };
-                    step.funds_requests.insert(part.home(), lack);
+                if asked <= OPENINGS_MAX {
+                    self.request_opening(step, part, (from, amount));
                 }
             } else if let Some(to) = to {
                 has_gifts = true;
@@ -116,6 +115,28 @@ impl Home {
         let goes_on = has_gifts || asked > 0;
         self.sites.drain.left = if goes_on { 0 } else { self.undrained().len() };
         goes_on
+    }
+
+    /// Moves money of this shop's part to a voter, or asks the voters for a part that can take it (T6).
+    pub(in crate::ledger::home) fn give_to_a_voter(&mut self, step: &mut Step, from: AccountId, amount: Amount) {
+        if !self.voters.is_site(self.me) || self.is_cut_off() || !self.has_entries_to_spare() {
+            return;
+        }
+        if let Some(to) = self.taker_of(from, 0, self.sites.unlinked()).filter(|to| self.is_at_voter(*to)) {
+            return self.append_own_transfer(step, self.id_of_now(), (from, to, amount), None);
+        }
+        let voters = self.bank.members().voters().into_iter().flatten().filter(|voter| !self.is_out_of_reach(**voter));
+        for part in voters.filter_map(|voter| self.bank.whole_of(from).at(*voter).ok()) {
+            self.request_opening(step, part, (from, amount));
+        }
+    }
+
+    /// Asks a voter to open a part for the money of this site's own one, unless it exists.
+    fn request_opening(&self, step: &mut Step, part: AccountId, (own, has): (AccountId, Amount)) {
+        if self.bank.balance(part).is_none() {
+            let lack = Lack { to: own, from: part, has, lacks: Amount::ZERO, id: self.id_of_now() };
+            step.funds_requests.insert(part.home(), lack);
+        }
     }
 
     /// Returns the parts at this site that a drain empties. A voter keeps the accounts that have never paid elsewhere.

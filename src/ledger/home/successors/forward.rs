@@ -1,21 +1,37 @@
 //! Moves the money of replaced accounts: first to their debts, then to their successors (C2, C3).
 //!
-//! Each site moves its own parts, by its chain and its log. None asks another one, so none waits for a site that is off.
+//! Each site moves its own parts, by its chain and its log. None waits for a site that is off.
 
 use std::collections::BTreeSet;
 
 use super::RECORD_ENTRIES;
-use crate::ledger::home::{Home, Step};
+use crate::ledger::effect::Effect;
+use crate::ledger::home::{Home, HomeAction, Step};
 use crate::ledger::{AccountState, Block, DebtMark, Details};
 use crate::types::{AccountId, Amount, sum};
+
+/// The most unfinished accounts that are examined for one block. Debts that nobody pays add up over the years.
+const RETRIES_MAX: usize = 32;
 
 /// The replaced accounts that may need an entry of this site.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::ledger::home) struct ForwardQueue {
     /// Accounts to examine at the end of this step.
     due: BTreeSet<AccountId>,
-    /// Accounts to examine after the next block: they owe, or their money could not leave.
+    /// Accounts to examine again: they owe, or their money could not leave.
     unfinished: BTreeSet<AccountId>,
+    /// The unfinished account with which the next retry begins.
+    next: Option<AccountId>,
+}
+
+impl ForwardQueue {
+    /// Makes the next unfinished accounts due, in turn.
+    fn retry(&mut self) {
+        let first = self.next.unwrap_or(AccountId::FIRST);
+        let mut in_turn = self.unfinished.range(first..).chain(self.unfinished.range(..first)).copied();
+        self.due.extend(in_turn.by_ref().take(RETRIES_MAX));
+        self.next = in_turn.next();
+    }
 }
 
 impl Home {
@@ -34,8 +50,7 @@ impl Home {
 
     /// Has the unfinished accounts examined after a block, and those for which it brings a debt.
     pub(in crate::ledger::home) fn note_replaced_debtors(&mut self, block: &Block) {
-        let ForwardQueue { due, unfinished } = &mut self.forwarding;
-        due.append(unfinished);
+        self.forwarding.retry();
         if !self.holds.open().has_successors() || self.bank.marks().debts().is_empty() {
             return;
         }
@@ -45,6 +60,12 @@ impl Home {
                 self.note_if_replaced(debtor);
             }
         }
+    }
+
+    /// Examines unfinished accounts without a block, because links and allowances change.
+    pub(crate) fn retry_forwarding(&mut self) -> Vec<Effect<HomeAction>> {
+        self.forwarding.retry();
+        self.finish(Step::default())
     }
 
     /// Moves the money of the replaced accounts that have changed.
@@ -60,6 +81,8 @@ impl Home {
             }
             if self.successor_of(old).is_some() && (self.has_debts(old) || !self.funded_parts(old).is_empty()) {
                 self.forwarding.unfinished.insert(old);
+            } else {
+                self.forwarding.unfinished.remove(&old);
             }
         }
         step.settle |= self.last_seq() > before;
@@ -76,7 +99,10 @@ impl Home {
             self.cover_debts(step, (part, old), self.paid_first_by_others(part));
             let amount = self.spendable(part).unwrap_or_default();
             if amount > Amount::ZERO && self.has_room_for(RECORD_ENTRIES) {
-                self.pay_to_successor(step, part, new, amount);
+                match self.admit_forwarding(old, new, amount) {
+                    true => self.pay_to_successor(step, part, new, amount),
+                    false => self.give_to_a_voter(step, part, amount),
+                }
             }
         }
         if self.has_debts(old) && self.state_of(new).is_open() {
