@@ -66,6 +66,7 @@ mod members;
 mod older_clients;
 mod opening;
 mod orders;
+mod own_client;
 mod preparing;
 mod pulse;
 pub(crate) mod questions;
@@ -81,6 +82,7 @@ mod units;
 mod unsettled;
 mod upgrade;
 
+pub(crate) use own_client::OwnClient;
 pub(crate) use pulse::Pulse;
 pub use search::ChainSearches;
 pub use service::{ClientPorts, Service};

@@ -164,7 +164,7 @@ async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, O
     let mut peer_listeners = listen(flags.peer_listen(), "--peer-listen").await?;
     let mut client_listeners = listen(&flags.client_listen, "--client-listen").await?;
     let repeater = flags.comeback()?.map(Comeback::resume).transpose()?.flatten();
-    let access = flags.load_access()?.map(|access| access.with_own_token(repeater.as_ref().map(Repeater::token)));
+    let access = flags.load_access()?;
     flags.dial_out |= access.as_ref().is_some_and(|access| access.now().identity().is_limited());
     let http = flags.http_sockets(access.as_ref()).await?;
     if access.is_none() {
@@ -215,6 +215,7 @@ async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, O
         floats: flags.floats,
         kept_names: flags.kept_names.into_iter().collect(),
         voter_addresses,
+        own_client: repeater.as_ref().map(Repeater::own_client),
         keeper: kept.map(KeptSettings::start_keeper).transpose()?,
     };
     let server = Server::start_at(config, more, Entropy::from_os()).await.map_err(|error| cannot_start(&error))?;

@@ -296,8 +296,8 @@ impl Client {
     }
 
     /// Keeps the client from connecting with other nodes than the given ones, which would see its token.
-    pub(crate) fn confined(self) -> Self {
-        self.directory.confine();
+    pub(crate) fn confined(self, token: &str) -> Self {
+        self.directory.confine(token);
         self
     }
 

@@ -468,6 +468,7 @@ impl Node {
             peer_stores: self.peer_stores.clone(),
             rises_to: self.rises_to,
             is_limited: self.is_limited,
+            own_client: None,
             allowances: self.ledger.clone().recipient(),
             left_behind: self.ledger.clone().recipient(),
             floats: Vec::new(),

@@ -14,7 +14,7 @@ use tracing::{info, warn};
 use super::monitor::Monitor;
 use super::{Node, NodeConfig, NotRunning, Others, Seams};
 use crate::actors::board::{Absences, BankSummary, HadLink, ReadStatus, Remark, Serve, WhenGrown, WhenHalted};
-use crate::actors::client_connection::Service;
+use crate::actors::client_connection::{OwnClient, Service};
 use crate::actors::counts::{CountWith, Counts};
 use crate::actors::index::{Feed, IndexActor, IndexHealth, IndexPort};
 use crate::actors::ledger::{KeepOrdinary, OpenShop, ReadUndrained};
@@ -84,6 +84,7 @@ pub struct MoreListeners {
     pub(crate) voter_addresses: VoterAddresses,
     /// The receiver of the settings that they tell this one.
     pub(crate) keeper: Option<std::sync::mpsc::Sender<ToldSettings>>,
+    pub(crate) own_client: Option<Arc<OwnClient>>,
 }
 
 impl MoreListeners {
@@ -164,6 +165,7 @@ impl Server {
         if let Some(ports) = Arc::get_mut(&mut ports) {
             ports.newcomers = Some(network.clone().recipient());
             (ports.network, ports.ordinary) = (Some(network.clone().recipient()), ordinary);
+            ports.own_client = more.own_client;
             ports.calls = Some(network.clone().recipient());
             ports.peer_floats = Some(board.clone().recipient());
             ports.floats = more.floats.iter().map(Float::account).collect();

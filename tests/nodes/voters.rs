@@ -80,7 +80,8 @@ impl Shops {
 
     async fn ends(&self, line: &str, status: i32, text: &str) -> String {
         let (found, output) = self.paxbank(line).await;
-        assert!(found == status && output.contains(text), "{line}: {found}: {output}");
+        let logs = || self.nodes.values().map(NodeProcess::log).collect::<String>();
+        assert!(found == status && output.contains(text), "{line}: {found}: {output}\n{}", logs());
         output
     }
 

@@ -17,8 +17,10 @@ use crate::wire::client::{CallBody, Failure, FailureCode, Hold, READS_EXTENDED, 
 /// The client of a connection.
 #[derive(Clone)]
 pub(crate) enum Caller {
-    /// A client of a node without an access file, or the node itself. It can do everything.
+    /// A client of a node without an access file. It can do everything.
     Anybody,
+    /// The [own client](super::OwnClient) of a node with an access file. It can do everything, and has audit lines.
+    Node,
     /// A client with the rights in the access file.
     Known(Access, Authentication),
 }
@@ -162,10 +164,14 @@ impl Reads {
 impl Caller {
     /// Stores the token of the client's `hello`.
     pub(super) fn set_token(&mut self, token: Option<Fingerprint>) {
-        let Self::Known(access, Authentication::Token(shown)) = self else { return };
-        *shown = token.or(*shown);
-        if token.is_some_and(|token| access.is_own_token(token)) {
-            *self = Self::Anybody;
+        if let Self::Known(_, Authentication::Token(shown)) = self {
+            *shown = token.or(*shown);
+        }
+    }
+
+    pub(super) fn become_the_node(&mut self) {
+        if let Self::Known(..) = self {
+            *self = Self::Node;
         }
     }
 
@@ -198,7 +204,9 @@ impl Caller {
 
     /// Returns the name of the client for the audit log.
     pub(super) fn name(&self) -> Option<String> {
-        let Self::Known(access, authentication) = self else { return None };
+        let Self::Known(access, authentication) = self else {
+            return matches!(self, Self::Node).then(|| "this node".to_owned());
+        };
         let credentials = access.now();
         let name = match (authentication, identify(&credentials, authentication)) {
             (_, Ok((_, name))) => name.to_string(),

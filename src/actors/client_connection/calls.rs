@@ -89,6 +89,9 @@ impl ClientConnection {
         let known_units = CallerUnits::of_call(self.pulse.newest_version(), units_known);
         if !self.pulse.greeted() {
             self.caller.set_token(self.pulse.token());
+            if self.service.ports.own_client.as_ref().is_some_and(|own| own.has_token(self.pulse.token())) {
+                self.caller.become_the_node();
+            }
             self.introduced = IntroducedClient::of(&self.caller, self.from);
         }
         self.audit = self.introduced.clone().and_then(|identity| CallAudit::of(identity, &ask));
@@ -133,6 +136,9 @@ impl ClientConnection {
         check_version(ask, self.pulse.newest_version())?;
         known_units.check_call(&self.service.ports.ordinary.units(), ask)?;
         self.caller.admit(ask)?;
+        if let Some(own) = self.service.ports.own_client.as_ref().filter(|_| ask.row().route.requests_len().is_some()) {
+            own.check_turn(self.pulse.token())?;
+        }
         self.service.check_may_change(ask)
     }
 

@@ -59,8 +59,9 @@ impl Pulse {
         self.newest.get()
     }
 
+    /// Keeps the first token. A client that repeats its `hello`, for the clock or the units, sends none.
     pub(super) fn set_token(&self, token: Option<&str>) {
-        self.token.set(token.map(|token| Fingerprint::of(token.as_bytes())));
+        self.token.set(self.token().or(token.map(|token| Fingerprint::of(token.as_bytes()))));
     }
 
     pub(super) fn token(&self) -> Option<Fingerprint> {

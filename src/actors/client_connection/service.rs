@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use actix::Recipient;
 
-use super::ChainSearches;
+use super::{ChainSearches, OwnClient};
 use crate::actors::board::{ReadPeerFloats, ReadStatus};
 use crate::actors::ledger::{
     AddUnit, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, SubmitChecked, UseLevel,
@@ -73,6 +73,7 @@ pub struct ClientPorts {
     pub(crate) voters: BTreeSet<NodeId>,
     /// True at a limited site.
     pub(crate) is_limited: bool,
+    pub(crate) own_client: Option<Arc<OwnClient>>,
     /// The monotonic clock on which deadlines of payments are measured.
     pub steady: SteadyClock,
 }

@@ -39,8 +39,10 @@ struct ComebackRecord {
 enum ComebackStage {
     /// The old store is being moved aside.
     Moving,
-    /// Its approvals are being made again.
+    /// Its approvals are being made again, before any new one.
     Repeating,
+    /// The shop sells, and tries the missing approvals again.
+    Retrying,
     #[default]
     Done,
 }
@@ -68,7 +70,7 @@ impl Comeback {
 
     /// Records that the shop leaves the bank `lost` for `bank`.
     pub(super) fn begin(&mut self, lost: Hash, bank: Hash) -> Result<(), Failure> {
-        if self.record.stage == ComebackStage::Repeating {
+        if self.record.stage != ComebackStage::Done {
             let old = self.old_store();
             warn!(
                 "approvals in {} are still missing, and are not tried again; `members lost` lists them",
@@ -90,7 +92,7 @@ impl Comeback {
             info!("the store of the lost bank is now in {}", aside.display());
             self.enter(ComebackStage::Repeating)?;
         }
-        (self.record.stage == ComebackStage::Repeating).then(|| Repeater::new(self)).transpose()
+        (self.record.stage != ComebackStage::Done).then(|| Repeater::new(self)).transpose()
     }
 
     fn move_store(&self, aside: &Path) -> io::Result<()> {

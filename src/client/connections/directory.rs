@@ -117,7 +117,8 @@ impl Directory {
         &self.given
     }
 
-    pub(in crate::client) fn confine(&self) {
+    pub(in crate::client) fn confine(&self, token: &str) {
+        self.greeter.own_token.get_or_init(|| token.to_owned());
         locked(&self.known).is_confined = true;
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::sync::OnceLock;
 use std::sync::{Arc, Mutex};
 
 use tokio::io::BufReader;
@@ -50,7 +51,11 @@ pub(in crate::client) struct Hop {
 }
 
 /// Opens connections. A client with an identity uses TLS only.
-pub(in crate::client) struct Greeter(Option<Mutex<TlsIdentity>>);
+pub(in crate::client) struct Greeter {
+    identity: Option<Mutex<TlsIdentity>>,
+    /// The token of a client in the process of its node. It is sent without TLS, too.
+    pub(super) own_token: OnceLock<String>,
+}
 
 /// An identity, and the TLS settings made from it.
 type TlsIdentity = (Identity, Result<Arc<rustls::ClientConfig>, String>);
@@ -62,7 +67,7 @@ fn with_tls_config(identity: Identity) -> TlsIdentity {
 
 impl Greeter {
     pub(in crate::client) fn new(identity: Option<Identity>) -> Self {
-        Self(identity.map(|identity| Mutex::new(with_tls_config(identity))))
+        Self { identity: identity.map(|identity| Mutex::new(with_tls_config(identity))), own_token: OnceLock::new() }
     }
 
     /// Returns the identity that this greeter shows.
@@ -72,7 +77,7 @@ impl Greeter {
 
     /// Returns the current identity of the client. Its file may be renewed while the client runs.
     fn current_identity(&self) -> Option<TlsIdentity> {
-        let mut current = locked(self.0.as_ref()?);
+        let mut current = locked(self.identity.as_ref()?);
         if let Some(renewed) = current.0.renewed() {
             *current = with_tls_config(renewed);
         }
@@ -119,7 +124,7 @@ impl Greeter {
         let is_distrusted = !is_given && shown.as_ref().is_some_and(|shown| shown.is_limited);
         // A thief could use the token at other nodes. The voter that forwards the connection vouches for it instead.
         let token = tls_identity.as_ref().and_then(|(identity, _)| identity.token()).filter(|_| !is_distrusted);
-        let (tag, ask) = (0, greeting(token));
+        let (tag, ask) = (0, greeting(token.or(self.own_token.get().map(String::as_str))));
         let written = match forward_to {
             Some(forward_to) => write_frame(&mut writer, &ForwardCall { tag, ask, forward_to }).await,
             None => write_frame(&mut writer, &Call { tag, ask }).await,

@@ -172,8 +172,6 @@ impl Credentials {
 /// The credentials of a node at each moment, and what rights must know about the accounts of the bank.
 #[derive(Clone)]
 pub struct Access {
-    /// A token that never leaves the process of the node, and has all rights there.
-    own_token: Option<Fingerprint>,
     credentials: watch::Receiver<Arc<Credentials>>,
     ordinary: OrdinaryAccounts,
     secured_peers: SecuredPeers,
@@ -205,15 +203,7 @@ impl Access {
     /// Creates an access that always uses the newest of these credentials.
     pub fn new(credentials: watch::Receiver<Arc<Credentials>>) -> Self {
         let (ordinary, secured_peers, withdrawn_by_voters) = Default::default();
-        Self { own_token: None, credentials, ordinary, secured_peers, withdrawn_by_voters }
-    }
-
-    pub(crate) fn with_own_token(self, token: Option<&str>) -> Self {
-        Self { own_token: token.map(|token| Fingerprint::of(token.as_bytes())), ..self }
-    }
-
-    pub(crate) fn is_own_token(&self, token: Fingerprint) -> bool {
-        self.own_token == Some(token)
+        Self { credentials, ordinary, secured_peers, withdrawn_by_voters }
     }
 
     /// The accounts that rights must not take for remote parts.

@@ -92,6 +92,7 @@ impl Bakery {
         assert!(waiting.contains("settled 50.00"), "{waiting}");
         self.ok("hq", "cp keys/access.toml.before keys/access.toml").await;
         self.chain.nodes["south"].logged("2 of 2 approvals of the lost bank are settled").await;
+        assert!(self.chain.nodes["south"].log().contains(r#""client":"this node""#), "the audit log lacks them");
         self.pay(4, ("card-2@south", "sales@south"), 2_500).await;
         self.until("hq", "paxbank balance sales@south", "can spend 75.00 EUR; settled 75.00").await;
     }

@@ -47,3 +47,38 @@ async fn b8_shops_of_a_lost_bank_stop_and_one_command_brings_each_back_with_its_
     }
     bank.ok("doctor").await;
 }
+
+#[tokio::test]
+async fn b8_a_shop_repeats_its_sales_and_its_refunds_for_others_before_it_sells() {
+    let mut bank = Shops::start().await;
+    bank.add("S").await;
+    bank.load("card@S", 50).await;
+    bank.load("sales@S", 20).await;
+    bank.ok("open sales@A").await;
+    let sale = bank.new_id();
+    bank.ok(&format!("transfer card@S sales@A 10 --id {sale} --wait settled")).await;
+    bank.ok("export chain.jsonl").await;
+    bank.ok(&format!("transfer sales@S card@S 4 --for {sale} --at S --alone")).await;
+    bank.ok("transfer card@S sales@S 44").await;
+    let file = format!("--restored={}", bank.directory.path().join("restored.jsonl").display());
+    bank.ok("restore chain.jsonl --continue --voters A --out restored.jsonl").await;
+    bank.kill(&["A"]).await;
+    std::fs::remove_dir_all(bank.directory.path().join("A")).unwrap();
+    bank.run("A", &[&file]).await;
+    bank.until("A", |status| status.state == State::Ready && status.peers.values().any(|peer| peer.returns)).await;
+
+    // The backup still has 40 on the card.
+    let impatient_customer = async {
+        loop {
+            let (status, output) = bank.paxbank("transfer card@S sales@S 1 --at S --alone").await;
+            assert_ne!(status, 0, "{output}");
+        }
+    };
+    tokio::select! {
+        _ = bank.ends("members replace S", 0, "is settled in this one") => {}
+        () = impatient_customer => {}
+    }
+    for (account, total) in [("sales@A", 10), ("sales@S", 60), ("card@S", 0)] {
+        assert_eq!(bank.json(&format!("balance {account}")).await["total"], total, "{account}");
+    }
+}

@@ -61,7 +61,8 @@ impl Lost {
         let store = self.redis.log_in(self.store).map_err(Failure::usage)?;
         let (losses, lost_at) = find_losses(&client, store, self.archive.as_slice(), within).await?;
         let lost: Vec<_> = losses.iter().filter_map(entry_json).collect();
-        Ok(Report { human: approvals::write(&rows::approvals(&losses, lost_at)), json: json!({ "lost": lost }) }.into())
+        let table: Vec<_> = rows::approvals(&losses, lost_at).into_iter().map(rows::refunded_by_seller).collect();
+        Ok(Report { human: approvals::write(&table), json: json!({ "lost": lost }) }.into())
     }
 }
 

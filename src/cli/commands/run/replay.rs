@@ -172,7 +172,8 @@ impl TableReplay<'_> {
 
     /// Returns the payment of the table that a row refunds.
     fn refunded_payment(&self, refund: &LostApproval) -> Option<&Repeated> {
-        let payments = self.repeated(refund.details.refund_of?).filter(|payment| payment.parts[0].to == refund.from());
+        let seller = refund.details.paid_to.as_deref().copied().unwrap_or(refund.from());
+        let payments = self.repeated(refund.details.refund_of?).filter(|payment| payment.parts[0].to == seller);
         // Several accounts may have used the id. The refund may also go to an account that has replaced the payer.
         payments.max_by_key(|payment| payment.parts.iter().any(|part| part.from.whole() == refund.to().whole()))
     }

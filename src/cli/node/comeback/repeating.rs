@@ -1,6 +1,7 @@
 //! Makes the approvals of a shop's old store again, as a client of its own node. So all rules for new sales hold, and the
 //! shop needs no right at any other node.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Recipient;
@@ -10,11 +11,12 @@ use tracing::{info, warn};
 
 use super::{Comeback, ComebackStage};
 use crate::actors::board::Remark;
+use crate::actors::client_connection::OwnClient;
 use crate::cli::Failure;
 use crate::cli::certs::token::new_token;
 use crate::cli::commands::{own_lost_approvals, repeat_approvals};
 use crate::cli::files::approvals::LostApproval;
-use crate::client::{Client, ClientOptions};
+use crate::client::{Client, ClientOptions, State};
 use crate::node::server::Server;
 use crate::store::StoreAddress;
 use crate::wire::access::Access;
@@ -30,6 +32,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(600);
 pub(in crate::cli::node) struct Repeater {
     comeback: Comeback,
     token: String,
+    own_client: Arc<OwnClient>,
     /// The approvals, once they were read.
     approvals: Option<Vec<LostApproval>>,
     /// Number of those that were missing after the last try.
@@ -38,12 +41,13 @@ pub(in crate::cli::node) struct Repeater {
 
 impl Repeater {
     pub(super) fn new(comeback: Comeback) -> Result<Self, Failure> {
-        Ok(Self { comeback, token: new_token().map_err(Failure::usage)?, approvals: None, missing: 0 })
+        let token = new_token().map_err(Failure::usage)?;
+        let own_client = Arc::new(OwnClient::new(&token, comeback.record.stage == ComebackStage::Repeating));
+        Ok(Self { comeback, token, own_client, approvals: None, missing: 0 })
     }
 
-    /// Returns the token to which the node must grant all rights.
-    pub(in crate::cli::node) fn token(&self) -> &str {
-        &self.token
+    pub(in crate::cli::node) fn own_client(&self) -> Arc<OwnClient> {
+        self.own_client.clone()
     }
 
     /// Works on a thread of its own, because it reads a whole chain. Ends with the runtime of the node.
@@ -51,7 +55,7 @@ impl Repeater {
         let identity = access.map(|access| access.now().identity().without_key().with_token(&self.token));
         let client =
             Client::with_optional_identity([server.client_address().to_string()], ClientOptions::default(), identity)?;
-        let (client, status) = (client.confined().adopting_bank_unit(), server.remarks());
+        let (client, status) = (client.confined(&self.token).adopting_bank_unit(), server.remarks());
         status.do_send(Remark(Some(REPEATING.to_owned())));
         let (mut node_runs, node_ended) = oneshot::channel::<()>();
         actix_rt::spawn(async move { node_runs.closed().await });
@@ -72,6 +76,10 @@ impl Repeater {
         let (old_store, mut pause) = (self.comeback.old_store(), PAUSE_MIN);
         // The new store fetches the whole chain first.
         while client.settle(Some(self.comeback.node), WITHIN).await.is_err() {
+            // A shop sells while it is cut off.
+            if self.is_cut_off(client).await {
+                self.own_client.let_others_in();
+            }
             sleep(PAUSE_MIN).await;
         }
         while old_store.exists() {
@@ -80,15 +88,28 @@ impl Repeater {
                 Ok(missing) => format!("{missing}, which its log names"),
                 Err(failure) => failure.message.replace("; ", ", "),
             };
+            self.sell_in(ComebackStage::Retrying);
             let advice = format!("It tries again until {} is moved away", old_store.display());
             status.do_send(Remark(Some(format!("{NOT_REPEATED}: {why}. {advice}"))));
             sleep(pause).await;
             pause = PAUSE_MAX.min(2 * pause);
         }
-        if let Err(failure) = self.comeback.enter(ComebackStage::Done) {
+        self.sell_in(ComebackStage::Done);
+        status.do_send(Remark(None));
+    }
+
+    /// Enters a stage in which the shop serves its tills.
+    fn sell_in(&mut self, stage: ComebackStage) {
+        self.own_client.let_others_in();
+        if let Err(failure) = self.comeback.enter(stage) {
             warn!("{}; the next start checks the old store again", failure.message);
         }
-        status.do_send(Remark(None));
+    }
+
+    async fn is_cut_off(&self, client: &Client) -> bool {
+        let status =
+            client.direct_status().await.ok().and_then(|mut report| report.nodes.remove(&self.comeback.node)?);
+        status.is_some_and(|status| status.state == State::Ready && !status.are_a_majority(&status.peers_up))
     }
 
     /// Returns the number of approvals that the bank still lacks.

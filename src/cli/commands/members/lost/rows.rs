@@ -45,6 +45,14 @@ pub(super) fn approvals(losses: &[Loss], lost_at: Height) -> Vec<LostApproval> {
     postpone_restrictions(approvals)
 }
 
+/// Lets the seller make a refund that another shop has made. A table has no column for that shop's claim (C7).
+pub(super) fn refunded_by_seller(mut approval: LostApproval) -> LostApproval {
+    if let Some(seller) = approval.details.paid_to.take() {
+        approval.parts.iter_mut().for_each(|part| part.from = *seller);
+    }
+    approval
+}
+
 fn is_needed(entry: &Entry, details: &Details) -> bool {
     match entry.operation.action {
         // A refill or a pay-out of nothing matters only for its reference, or for later refunds (L17, L18).
@@ -99,15 +107,13 @@ fn of_entry(entry: &Entry, details: &Details, lost_at: Height) -> LostApproval {
         Action::Set { .. } if details.successor.is_some() => ApprovalKind::Replace,
         Action::Set { state, .. } => ApprovalKind::Set(state),
     };
-    let paid_to = details.paid_to.as_deref().copied();
-    let mut details = Details { together: 0, replaces: None, paid_to: None, ..details.clone() };
+    let mut details = Details { together: 0, replaces: None, ..details.clone() };
     if matches!(kind, ApprovalKind::Pay | ApprovalKind::PayOut) {
         // With a reference, the row is paid once.
         details.reference.get_or_insert_with(|| format!("lost {}:{}", entry.origin, entry.seq).into());
     }
     let (from, to, amount) = entry.operation.parts();
-    // The account that was paid refunds without another site (C7).
-    let (from, to) = (paid_to.unwrap_or(from), details.successor.take().map_or(to, |successor| *successor));
+    let to = details.successor.take().map_or(to, |successor| *successor);
     let parts = vec![PaymentPart::new(from, to, amount)];
     LostApproval { kind, id: entry.operation.id, parts, details, group: None, lost_at }
 }

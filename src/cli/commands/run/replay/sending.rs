@@ -37,11 +37,17 @@ impl ReplayRow {
         match self.divided_among.as_ref().map(|payers| (payers.first(), payers.others().to_vec())) {
             Some(payers) if approval.details.refund_of.is_some() => (to, others) = payers,
             Some(payers) => (from, others) = payers,
+            None if approval.details.refund_of.is_some() => {
+                others.extend(approval.parts.iter().map(|part| part.to).filter(|other| *other != to));
+            }
             None => others.extend(approval.parts[1..].iter().map(|part| part.from)),
         }
         let amount = if price == Price::All { Amount::new(u64::MAX) } else { approval.amount() };
         let payment = Payment::new(id, from, to, amount).with(approval.details.clone());
-        CheckedLeg { others, price, ..payment.into() }
+        let mut leg = CheckedLeg { others, price, ..payment.into() };
+        // The shop finds the seller's account again by itself (C6).
+        leg.manner.is_alone |= leg.payment.details.paid_to.take().is_some();
+        leg
     }
 
     /// Returns the result of the row, for which some refusals mean that all is as it should be.
@@ -110,7 +116,9 @@ impl TableReplay<'_> {
             ApprovalKind::PayOut => return self.pay_out(row, id).await,
             // Only a refill can pay nothing, and use its reference for that (L17).
             ApprovalKind::Pay if row.approval.amount() == Amount::ZERO => self.balance(row, id, Price::FillTo).await,
-            ApprovalKind::Pay if row.divided_among.is_some() => self.balance(row, id, Price::Fixed).await,
+            ApprovalKind::Pay if row.divided_among.is_some() || row.approval.details.paid_to.is_some() => {
+                self.balance(row, id, Price::Fixed).await
+            }
             ApprovalKind::Pay | ApprovalKind::Hold | ApprovalKind::Release => {
                 let mut answers = self.pay(&row.payments(id)).await;
                 // The part that has failed tells why.

@@ -1,0 +1,38 @@
+//! The client with which a shop that has returned to a restored bank repeats its lost approvals (B8).
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::failure;
+use crate::wire::access::identity::Fingerprint;
+use crate::wire::client::{Failure, FailureCode};
+use crate::wire::remarks::REPEATING;
+
+/// A client in the process of the node, which has all rights there.
+#[derive(Debug)]
+pub(crate) struct OwnClient {
+    token: Fingerprint,
+    /// True while no other client may send orders. A new sale could spend the money of a lost one.
+    goes_first: AtomicBool,
+}
+
+impl OwnClient {
+    pub(crate) fn new(token: &str, goes_first: bool) -> Self {
+        Self { token: Fingerprint::of(token.as_bytes()), goes_first: goes_first.into() }
+    }
+
+    pub(crate) fn let_others_in(&self) {
+        self.goes_first.store(false, Ordering::Relaxed);
+    }
+
+    pub(super) fn has_token(&self, token: Option<Fingerprint>) -> bool {
+        token == Some(self.token)
+    }
+
+    /// Checks that the client with this token may send an order now.
+    pub(super) fn check_turn(&self, token: Option<Fingerprint>) -> Result<(), Failure> {
+        match self.goes_first.load(Ordering::Relaxed) && !self.has_token(token) {
+            true => Err(failure(FailureCode::NotReady, REPEATING)),
+            false => Ok(()),
+        }
+    }
+}
