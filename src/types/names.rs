@@ -134,6 +134,10 @@ impl AccountId {
         Some(Self { home, name: Name(name) })
     }
 
+    pub(super) fn with_home(self, home: NodeId) -> Self {
+        Self { home, ..self }
+    }
+
     /// Returns the account that a node name alone stands for.
     pub fn of_node(home: NodeId) -> Self {
         Self::new(home.as_str(), home).expect("a node name fits an account name")

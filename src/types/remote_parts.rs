@@ -48,6 +48,16 @@ impl AccountId {
         remote_part.filter(is_read_back).ok_or(NoPart { account: self, site })
     }
 
+    /// Like [`AccountId::at`], for each of the sites at which there can be a part. The name is built and checked only once,
+    /// because a bank may have hundreds of sites.
+    pub(crate) fn at_each(self, sites: impl Iterator<Item = NodeId>) -> impl Iterator<Item = Self> {
+        let mut remote_part = None;
+        sites.filter_map(move |site| match site == self.home() {
+            true => self.at(site).ok(),
+            false => remote_part.get_or_insert_with(|| self.at(site).ok()).map(|part| part.with_home(site)),
+        })
+    }
+
     /// Returns the account that a remote part belongs to, by its name. Any other account belongs to itself.
     #[must_use]
     pub fn whole(self) -> Self {
@@ -116,6 +126,17 @@ mod tests {
         assert_eq!(at("alice..A@B", "C"), None, "a remote part has none");
         assert_eq!(at("alice@A..B", "C"), None, "it would be that of alice..A@B");
         assert_eq!(at("alice@.A", "B"), None, "it would be that of alice.@A");
+    }
+
+    #[test]
+    fn the_parts_at_many_sites_are_those_at_each_one() {
+        let sites = ["A", "B", "C", ".A", "A..B"].map(|site| site.parse().unwrap());
+        for whole in
+            ["alice@A", "alice.@B", "alice..A@B", "alice..A@A", "alice@.A", "alice@A..B", "x..A..B@C"].map(account)
+        {
+            let one_by_one = sites.iter().filter_map(|site| whole.at(*site).ok());
+            assert!(whole.at_each(sites.into_iter()).eq(one_by_one), "{whole}");
+        }
     }
 
     #[test]

@@ -99,7 +99,7 @@ impl Client {
         let (nodes, home) = (self.directory.homes(), self.directory.serving_node(account.home()));
         let is_other = |site: &&NodeId| **site != home && self.directory.serving_node(**site) == **site;
         let others = nodes.keys().filter(is_other).filter(|_| nodes.contains_key(&home));
-        others.filter_map(|site| account.at(*site).ok()).collect()
+        account.at_each(others.copied()).collect()
     }
 
     /// Checks that the bank has a node, or had it.

@@ -121,8 +121,7 @@ impl ChainIndex {
     pub(super) fn parts_of(&self, account: AccountId) -> Vec<AccountId> {
         let exists = |account: &AccountId| self.accounts.number(*account).is_some();
         let whole = self.whole_of(account);
-        let remote_parts =
-            self.nodes.iter().filter(|node| **node != whole.home()).filter_map(|node| whole.at(*node).ok());
+        let remote_parts = whole.at_each(self.nodes.iter().copied().filter(|node| *node != whole.home()));
         std::iter::once(whole).chain(remote_parts).filter(exists).collect()
     }
 

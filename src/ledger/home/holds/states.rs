@@ -19,7 +19,7 @@ impl Home {
     /// opened.
     pub fn state_of(&self, account: AccountId) -> AccountState {
         let whole = self.bank.whole_of(account);
-        let mut parts = self.bank.watermarks().keys().filter_map(|site| whole.at(*site).ok());
+        let mut parts = self.bank.possible_parts(whole);
         match self.holds.state(whole) {
             AccountState::Open if parts.any(|part| self.is_frozen_part(part)) => AccountState::Frozen,
             state => state,

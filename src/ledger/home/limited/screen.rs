@@ -140,7 +140,7 @@ impl Screening<'_> {
     fn has_free_name(&self, account: AccountId) -> bool {
         match account.is_remote_part() {
             true => self.exists(account.whole()) && !self.exists(account),
-            false => !self.bank.watermarks().keys().any(|site| account.at(*site).is_ok_and(|part| self.exists(part))),
+            false => !self.bank.possible_parts(account).any(|part| self.exists(part)),
         }
     }
 

@@ -42,7 +42,7 @@ impl Home {
         let whole = self.bank.whole_of(account);
         let has_new_parts = self.book.has_openings() && self.bank.balance(whole).is_some();
         let sites = self.bank.watermarks().keys().filter(move |_| has_new_parts);
-        let names = std::iter::once(whole).chain(sites.filter_map(move |site| whole.at(*site).ok()));
+        let names = std::iter::once(whole).chain(whole.at_each(sites.copied()));
         self.bank.parts_of(account).chain(names.filter_map(|part| Some((part, self.book.new_place(part)?))))
     }
 
