@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use actix::{Actor, Context, Handler, Message as ActixMessage, MessageResult, Recipient};
+use actix::{Actor, AsyncContext as _, Context, Handler, Message as ActixMessage, MessageResult, Recipient};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tracing::{debug, info, warn};
@@ -62,7 +62,7 @@ use frames::{CallTicket, Frame, Notice};
 pub(crate) use genesis::fetch_genesis;
 pub(crate) use newcomers::ReadNewcomer;
 pub(crate) use peers::{Acquainted, AttachTo, OwnBank};
-use queue::{Queued, SendQueue};
+use queue::{HELD_FOR, Queued, SendQueue};
 pub(crate) use restored::{AdmittedStore, AfterRestore, WhenReturned};
 pub use sent::ReadSent;
 use settings::{ToldSettings, VoterAddresses, VoterSettings};
@@ -149,6 +149,8 @@ pub struct TcpNetwork {
     /// Credentials to check peers. Without them, the name in a peer's HELLO is trusted.
     access: Option<Access>,
     sent: sent::SentLog,
+    /// True while a timer runs that sends the held frames of all connections.
+    will_flush: bool,
     /// The clients that wait for a shop to dial.
     calls: BTreeMap<CallTicket, oneshot::Sender<TcpStream>>,
     /// A permit for each further connection that this shop may dial for a client now.
@@ -215,6 +217,7 @@ impl TcpNetwork {
             tasks: Vec::new(),
             access: None,
             sent: sent::SentLog::default(),
+            will_flush: false,
             calls: BTreeMap::new(),
             call_backs: Arc::new(Semaphore::new(calls::CALL_BACKS_MAX)),
             client_listener: None,
@@ -425,12 +428,18 @@ impl Handler<ConnectionReport> for TcpNetwork {
 impl Handler<Outgoing> for TcpNetwork {
     type Result = ();
 
-    fn handle(&mut self, Outgoing { to, message, .. }: Outgoing, _: &mut Context<Self>) {
+    fn handle(&mut self, Outgoing { to, message, .. }: Outgoing, ctx: &mut Context<Self>) {
         let has_many_shops = self.connections.len() > NODES_MAX && !self.is_voter(to);
         let Some(LinkConnection { queue, dials_out, .. }) = self.connections.get_mut(&to) else { return };
         let name = message.name();
         if !queue.push_message(message, has_many_shops && *dials_out, |message| self.sent.record(to, message)) {
             debug!(peer = %to, message = name, "dropped: the send queue of the peer is full");
+        }
+        if queue.has_held_frames() && !std::mem::replace(&mut self.will_flush, true) {
+            ctx.run_later(HELD_FOR, |network, _| {
+                network.will_flush = false;
+                network.connections.values_mut().for_each(|connection| connection.queue.flush());
+            });
         }
     }
 }

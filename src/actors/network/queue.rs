@@ -9,11 +9,15 @@ use tokio::time::Instant;
 
 use super::frames::Frame;
 use crate::paxos::liaison::ShopMessage;
-use crate::paxos::{Commit, Message};
+use crate::paxos::{Accept, Commit, Message};
 use crate::types::{Hash, NodeId};
 
 /// Time for which a shop counts as involved after it was asked for its log or its money, or has had entries in a block.
 const INVOLVED_FOR: Duration = Duration::from_millis(500);
+
+/// The time for which frames may be held, and the number of their bytes.
+pub(super) const HELD_FOR: Duration = Duration::from_millis(50);
+const HELD_BYTES_MAX: usize = 64 << 10;
 
 /// The sending end of a connection. Dropping it closes the connection.
 pub(super) struct SendQueue {
@@ -22,27 +26,24 @@ pub(super) struct SendQueue {
     bulky: BulkyPermits,
     shown: ShownBlocks,
     involved_until: Instant,
+    /// Frames for which nobody waits. They leave with the next other frame, or with [`SendQueue::flush`].
+    held: Vec<Frame>,
+    held_bytes: usize,
 }
 
 /// A frame in the queue.
 pub(super) struct Queued {
+    /// The held frames that go before it.
+    pub(super) earlier: Vec<Frame>,
     pub(super) frame: Frame,
-    /// True if nobody waits for the frame, so that it may leave a moment later, together with others.
-    pub(super) may_wait: bool,
     /// A bulky message holds its permit until it is sent.
-    permit: Option<OwnedSemaphorePermit>,
-}
-
-impl Queued {
-    /// Lets the next message of the same kind into the queue.
-    pub(super) fn release_permit(&mut self) {
-        self.permit = None;
-    }
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl SendQueue {
     pub(super) fn new(peer: NodeId, queue: mpsc::Sender<Queued>) -> Self {
-        Self { peer, queue, bulky: BulkyPermits::new(), shown: ShownBlocks::default(), involved_until: Instant::now() }
+        let (shown, held, held_bytes) = Default::default();
+        Self { peer, queue, bulky: BulkyPermits::new(), shown, held, held_bytes, involved_until: Instant::now() }
     }
 
     /// Queues a message, and shows it to `record`. Returns false if the queue is full, or still has a bulky message of
@@ -52,13 +53,20 @@ impl SendQueue {
     pub(super) fn push_message(&mut self, message: Message, one_of_many: bool, record: impl FnOnce(&Message)) -> bool {
         let may_wait = one_of_many && self.may_wait(&message);
         let message = self.shown.shorten(message);
-        let permit = self.bulky.of(&message).map(|kind| kind.clone().try_acquire_owned()).transpose();
-        let (Ok(permit), Ok(slot)) = (permit, self.queue.try_reserve()) else { return false };
+        let is_held = may_wait && self.reserve_held_bytes(&message);
+        let kind = self.bulky.of(&message).filter(|_| !is_held);
+        let Ok(permit) = kind.map(|kind| kind.clone().try_acquire_owned()).transpose() else { return false };
+        if self.queue.capacity() == 0 || self.queue.is_closed() {
+            return false;
+        }
         if let Message::Accept(accept) = &message {
             self.shown.record(accept.block.hash());
         }
         record(&message);
-        slot.send(Queued { frame: Frame::Paxos(message), may_wait, permit });
+        if !is_held {
+            return self.send(Frame::Paxos(message), permit);
+        }
+        self.held.push(Frame::Paxos(message));
         true
     }
 
@@ -67,7 +75,34 @@ impl SendQueue {
         if matches!(frame, Frame::Shop(ShopMessage::Pull(_))) {
             self.involved_until = Instant::now() + INVOLVED_FOR;
         }
-        self.queue.try_send(Queued { frame, may_wait: false, permit: None }).is_ok()
+        self.send(frame, None)
+    }
+
+    pub(super) fn has_held_frames(&self) -> bool {
+        !self.held.is_empty()
+    }
+
+    /// Queues the held frames.
+    pub(super) fn flush(&mut self) {
+        if let Some(last) = self.held.pop() {
+            self.send(last, None);
+        }
+    }
+
+    fn send(&mut self, frame: Frame, permit: Option<OwnedSemaphorePermit>) -> bool {
+        self.held_bytes = 0;
+        self.queue.try_send(Queued { earlier: std::mem::take(&mut self.held), frame, _permit: permit }).is_ok()
+    }
+
+    /// Returns false if a message is too large to be held, or if the line is slow. Held messages need no permit.
+    fn reserve_held_bytes(&mut self, message: &Message) -> bool {
+        self.held_bytes += match message {
+            Message::Accept(Accept { block, .. }) | Message::Commit(Commit { block: Some(block), .. }) => {
+                block.bytes_bound()
+            }
+            _ => size_of::<Frame>(),
+        };
+        self.held_bytes <= HELD_BYTES_MAX && self.queue.capacity() == self.queue.max_capacity()
     }
 
     fn may_wait(&mut self, message: &Message) -> bool {
@@ -82,6 +117,12 @@ impl SendQueue {
             self.involved_until = now + INVOLVED_FOR;
         }
         self.involved_until < now
+    }
+}
+
+impl Drop for SendQueue {
+    fn drop(&mut self) {
+        self.flush();
     }
 }
 
@@ -156,8 +197,27 @@ mod tests {
         assert!(push(promise(1)) && !push(promise(2)));
         assert!(push(Message::BlocksResponse(crate::paxos::BlocksResponse { blocks: Vec::new() })));
         assert!(push(Message::ReconcileRequest(ReconcileRequest {})));
-        receiver.try_recv().unwrap().release_permit();
+        drop(receiver.try_recv().unwrap());
         assert!(push(promise(3)));
+    }
+
+    #[test]
+    fn v9_the_blocks_for_one_of_many_shops_leave_together_and_before_any_later_frame() {
+        let (sender, mut receiver) = mpsc::channel(8);
+        let mut queue = SendQueue::new("north".parse().unwrap(), sender);
+        let push_blocks = |queue: &mut SendQueue| {
+            for block in crate::node::testing::chain(3) {
+                let commit = Commit { height: block.height(), hash: block.hash(), block: Some(block) };
+                assert!(queue.push_message(commit.into(), true, |_| {}));
+            }
+        };
+        push_blocks(&mut queue);
+        assert!(receiver.is_empty());
+        queue.flush();
+        assert_eq!(receiver.try_recv().unwrap().earlier.len(), 2);
+        push_blocks(&mut queue);
+        queue.push_message(ReconcileRequest {}.into(), true, |_| {});
+        assert_eq!((receiver.try_recv().unwrap().earlier.len(), queue.has_held_frames()), (3, false));
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use actix::{Addr, Recipient};
 use tokio::io::{AsyncWriteExt as _, BufReader};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 use tracing::error;
 
 use super::{Ended, REASON_MAX};
@@ -25,10 +25,6 @@ use crate::wire::socket::{ReadHalf, WriteHalf};
 
 /// The interval at which the link is informed that a long message is still arriving.
 const ARRIVING_INTERVAL: Duration = Duration::from_millis(200);
-
-/// The time for which frames may wait for others, and the number of their bytes.
-const HELD_FOR: Duration = Duration::from_millis(50);
-const HELD_BYTES_MAX: usize = 64 << 10;
 
 /// Passes the peer's messages to its link until the connection ends. While a long frame arrives, the link gets notices,
 /// so that the peer does not count as silent.
@@ -70,14 +66,9 @@ pub(super) async fn receive(
 
 /// Writes the queued messages until a write fails, or until the network drops the queue for a newer connection.
 pub(super) async fn transmit(mut to: WriteHalf, mut waiting: mpsc::Receiver<Queued>, timing: &NetworkTiming) -> Ended {
-    while let Some(mut last) = waiting.recv().await {
-        let (mut bytes, until) = (encode(&last.frame), Instant::now() + HELD_FOR);
-        while last.may_wait && bytes.len() < HELD_BYTES_MAX {
-            last.release_permit();
-            let Ok(Some(next)) = timeout_at(until, waiting.recv()).await else { break };
-            bytes.extend(encode(&next.frame));
-            last = next;
-        }
+    while let Some(queued) = waiting.recv().await {
+        let mut bytes = encode(&queued.frame);
+        bytes.splice(..0, queued.earlier.iter().flat_map(encode));
         if let Err(ended) = write_frame(&mut to, &bytes, timing.frame).await {
             return ended;
         }
