@@ -1,4 +1,4 @@
-//! A shop that `paxbank invite` has made, its till, and the thief of both, with TLS on loopback (T1 to T5).
+//! A shop that `paxbank invite` has made, its till, and the thief of both, with TLS on loopback (T1 to T6).
 
 #[path = "../common/liar.rs"]
 mod liar;
@@ -38,7 +38,7 @@ impl Office {
         let script = format!(
             r#"paxbank certs new keys A=127.0.0.1 B=127.0.0.1 C=127.0.0.1
             printf '%s\n' '[client.owner]' 'tokens = ["{owner}"]' 'read = ["*@*"]' 'debit = ["*@*"]' 'open = ["*@*"]' \
-                'may = ["settle", "members", "freeze"]' >> keys/access.toml"#
+                'may = ["settle", "members", "freeze", "supply"]' >> keys/access.toml"#
         );
         office.ok(&script).await;
         office
@@ -210,6 +210,20 @@ async fn t6_money_follows_the_replacement_of_a_shop_only_within_its_limit() {
     office.ok(&format!("{}; {}", top_up(1), has(210))).await;
     office.ok(&format!("{}; paxbank replace card-old@south card-new@A --at B", top_up(1_000))).await;
     office.until(&has(1_211)).await;
+}
+
+#[tokio::test]
+async fn t6_a_replacement_counts_in_the_unit_of_its_card() {
+    let office = Office::start().await;
+    office.ok("paxbank unit PTS:0 --for 'pts-*' --yes").await;
+    office.edit("parts = [", "parts = [\"pts-*@*\", ");
+    office.edit("daily = [", "daily = [\"900 PTS\", ");
+    office.until("paxbank open pts-old@A").await;
+    office.ok("paxbank open pts-new@B; paxbank supply 700 --at pts-old@A; paxbank settle").await;
+    office.fails("paxbank replace pts-old@A card-1@A", "unit").await;
+    office.until("paxbank replace pts-old@A pts-new@B --at north").await;
+    office.until("paxbank balance pts-new@B | grep 'settled 700 PTS'").await;
+    office.until("paxbank status | grep 'north has used 0 of 200, 700 PTS of 900 PTS'").await;
 }
 
 #[tokio::test]
