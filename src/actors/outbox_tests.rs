@@ -1,8 +1,9 @@
 use super::*;
-use crate::ledger::Block;
 use crate::ledger::effect::{HaltReason, Record};
+use crate::ledger::{AccountState, Action, Block, Details, Extras, Operation, Run};
 use crate::node::testing::{Recorder, Sent, ballot, chain};
 use crate::paxos::roles::RoleMessage::Halt;
+use crate::types::{AccountId, Amount, Hash, Height, Seq};
 
 fn outbox(recorder: &Recorder) -> Outbox<u8> {
     Outbox::new(recorder.neighbours(), recorder.recipient())
@@ -85,6 +86,33 @@ async fn r3_r7_an_action_that_overtakes_a_block_waits_for_other_records() {
     assert_eq!(outbox.on_durable(Durable(2)), [3, 5]);
     assert_eq!(outbox.push_past_blocks(6), Some(6));
     assert_eq!(outbox.on_durable(Durable(3)), [4]);
+}
+
+#[actix_rt::test]
+async fn r3_c7_no_action_overtakes_a_block_with_a_claim_or_a_freeze() {
+    let account: AccountId = "B".parse().unwrap();
+    let seller: AccountId = "A".parse().unwrap();
+    let empty_hold = Action::Hold { from: account, to: seller, amount: Amount::ZERO };
+    let claim = Details { paid_to: Some(seller.into()), ..Details::default() }.held_until(1);
+    let release = Details { from_hold: Some(7.into()), ..Details::default() };
+    let set = |state| Action::Set { account, state };
+    let recorder = Recorder::new(tokio::time::pause);
+    for (action, details, overtakes) in [
+        (empty_hold, Some(claim), false),
+        (set(AccountState::Frozen), None, false),
+        (empty_hold, Some(release), true),
+        (set(AccountState::Open), None, true),
+    ] {
+        let run = Run { origin: account.home(), first: Seq(1), operations: vec![Operation { id: 1.into(), action }] };
+        let mut extras = Extras::default();
+        extras.push(0, 1, 1);
+        details.into_iter().for_each(|details| extras.put(Seq(1), details));
+        let block = Block::with_extras(Height(1), Hash::ZERO, Hash::ZERO, vec![run], vec![extras]).unwrap();
+        let mut outbox = outbox(&recorder);
+        assert_eq!(outbox.put_off([Effect::Persist(Record::Block(block.into()))]), [0; 0]);
+        assert_eq!(outbox.push_past_blocks(1).is_some(), overtakes, "{action:?}");
+        assert_eq!(outbox.on_durable(Durable(1)).is_empty(), overtakes, "{action:?}");
+    }
 }
 
 #[actix_rt::test]

@@ -1,13 +1,14 @@
 //! Persistence, the only actor that writes to the store.
 //!
 //! - [`PersistenceActor`] takes [`Persist`], and answers with [`Durable`] or stops the node with [`Halt`].
-//! - [`ReadBlocks`] and [`ReadHead`] read the stored chain, and [`CloseStore`] ends all writes.
+//! - [`ReadBlocks`] reads the stored chain, `head.rs` its head, and [`CloseStore`] ends all writes.
 //! - [`PersistenceTiming`] has its delays. `search.rs` notices a store that was deleted or moved.
 //!
 //! It writes the records of all roles in one order. Records that arrive during a write are combined in the next one,
 //! and a busy node also waits a moment for more records. Upholds R3, R7, R8 and R13. It waits for nothing but the
 //! store.
 
+mod head;
 mod search;
 
 use std::collections::VecDeque;
@@ -19,13 +20,12 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::{debug, error, info, warn};
 
-use super::message::{
-    BlocksReader, CloseStore, Durable, Halt, IsHindered, Persist, ROLE_MAILBOX, ReadBlocks, ReadHead, Stop, StoreView,
-};
+use super::message::{BlocksReader, CloseStore, Durable, Halt, IsHindered, Persist, ROLE_MAILBOX, ReadBlocks, Stop};
 use super::task::next_turn;
 use crate::actors::advice::store_error_text;
 use crate::ledger::effect::{HaltReason, Record, Urgency};
 use crate::store::{DamagedBlocks, Head, Journal, Plan, StoreError, StoreFuture, StoreHost};
+use head::HeadReader;
 use search::StoreSearch;
 
 /// Delays of Persistence.
@@ -57,6 +57,7 @@ pub struct PersistenceActor {
     /// Duration of the last write.
     took: Duration,
     reads: VecDeque<ReadBlocks>,
+    head_readers: Vec<HeadReader>,
     under_way: Option<UnderWay>,
     /// True if the last write contained more than one urgent request. Then more are likely to come, and the next write
     /// gathers them first.
@@ -120,6 +121,7 @@ impl PersistenceActor {
             is_timer_running: false,
             took: Duration::ZERO,
             reads: VecDeque::new(),
+            head_readers: Vec::new(),
             under_way: None,
             shared: false,
             gathering: false,
@@ -240,6 +242,7 @@ impl PersistenceActor {
                 for (reply_to, ticket) in acks {
                     reply_to.do_send(Durable(ticket));
                 }
+                actor.answer_head_readers();
                 actor.proceed(ctx);
             }
             // The node has already halted.
@@ -375,16 +378,6 @@ impl Handler<ReadBlocks> for PersistenceActor {
             self.reads.push_back(read);
             self.proceed(ctx);
         }
-    }
-}
-
-impl Handler<ReadHead> for PersistenceActor {
-    type Result = ();
-
-    fn handle(&mut self, ReadHead(reply_to): ReadHead, _: &mut Context<Self>) {
-        let trouble = self.write_trouble().or_else(|| self.damaged.told());
-        // The reader may have gone away.
-        drop(reply_to.send(StoreView { head: self.durable.clone(), trouble }));
     }
 }
 

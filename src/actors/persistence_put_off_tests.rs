@@ -87,3 +87,25 @@ async fn the_next_part_of_a_checkpoint_takes_along_what_can_wait() {
     fixture.script.end_write(Ok(()));
     fixture.recorder.expect([Durable(1).into()]).await;
 }
+
+#[actix_rt::test]
+async fn r3_the_head_has_a_block_that_was_put_off() {
+    let fixture = Fixture::start();
+    fixture.put_off(1, Record::Block(chain(1).remove(0)));
+    let (reply_to, mut view) = oneshot::channel();
+    fixture.persistence.do_send(ReadHead(reply_to));
+    fixture.recorder.expect_nothing().await;
+    assert!(view.try_recv().is_err());
+    fixture.script.end_write(Ok(()));
+    assert_eq!(view.await.unwrap().head.height, Height(1));
+}
+
+#[actix_rt::test]
+async fn the_head_is_reported_without_a_block_whose_write_hangs() {
+    let fixture = Fixture::start();
+    fixture.persist("B", 1, Record::Block(chain(1).remove(0)));
+    let (reply_to, mut view) = oneshot::channel();
+    fixture.persistence.do_send(ReadHead(reply_to));
+    fixture.recorder.advance(Duration::from_secs(1)).await;
+    assert_eq!(view.try_recv().unwrap().head.height, Height(0));
+}

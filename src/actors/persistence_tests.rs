@@ -4,7 +4,7 @@ use std::rc::Rc;
 use actix::Addr;
 use tokio::sync::oneshot;
 
-use super::super::message::BlocksRead;
+use super::super::message::{BlocksRead, ReadHead};
 use super::*;
 use crate::ledger::effect::{Record, Urgency};
 use crate::ledger::{Block, Checkpoint, Memory, SettledAt};

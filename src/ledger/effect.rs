@@ -37,7 +37,7 @@ pub enum Effect<A> {
 pub enum WaitsFor {
     /// No writes. The action only depends on data that is durable elsewhere, or reports nothing.
     Nothing,
-    /// All writes except those of blocks. Blocks are chosen, and so durable at a majority (R3).
+    /// All writes except those of ordinary blocks, which are chosen, and so durable at a majority (R3).
     Log,
     /// All writes.
     All,
@@ -125,6 +125,18 @@ impl Record {
             Self::Log { operations, .. } => operations.len(),
             Self::Refused { refusals, .. } => refusals.len(),
             _ => 0,
+        }
+    }
+
+    /// Returns true if a PROMISE may leave before this record is durable (R3).
+    ///
+    /// Other sites conclude from a PROMISE that this one obeys the blocks below it, also after a crash. So a block that
+    /// restricts its approvals is written first.
+    fn may_be_overtaken(&self) -> bool {
+        match self {
+            Self::Block(block) => !block.restricts_sites(),
+            Self::Checkpoint { .. } => true,
+            _ => false,
         }
     }
 }

@@ -291,7 +291,7 @@ pub struct StoreView {
     pub trouble: Option<String>,
 }
 
-/// Asks Persistence for a [`StoreView`].
+/// Asks Persistence for a [`StoreView`] that has the blocks which the node has applied, unless its store is slow.
 #[derive(Debug, ActixMessage)]
 #[rtype(result = "()")]
 pub struct ReadHead(pub oneshot::Sender<StoreView>);

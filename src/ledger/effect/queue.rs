@@ -46,8 +46,8 @@ pub struct ReleaseQueue<A> {
     durable: u64,
     /// Actions from `push`, each with the ticket that it waits for: that of the last write before it.
     held: VecDeque<(u64, A)>,
-    /// The ticket of the last write with a record that is neither a block nor a checkpoint. Actions from
-    /// `push_past_blocks` wait for this write.
+    /// The ticket of the last write with a record that must not be overtaken. Actions from `push_past_blocks` wait for
+    /// this write.
     last_other_write: u64,
     /// Actions from `push_past_blocks`, each with the ticket that it waits for. They do not wait for later writes of
     /// blocks, so they can overtake `held`.
@@ -112,7 +112,8 @@ impl<A> ReleaseQueue<A> {
         released
     }
 
-    /// Adds an action that waits for all earlier writes except those of blocks.
+    /// Adds an action that waits for all earlier writes, except those of checkpoints and of blocks without a claim, a
+    /// freeze or a closing.
     pub fn push_past_blocks(&mut self, action: A) -> Released<A> {
         let mut released = Released { writes: Vec::new(), actions: Vec::new(), halt: None };
         if self.halted {
@@ -152,7 +153,7 @@ impl<A> ReleaseQueue<A> {
         if records.is_empty() {
             return None;
         }
-        if !records.iter().all(|record| matches!(record, Record::Block(_) | Record::Checkpoint { .. })) {
+        if !records.iter().all(Record::may_be_overtaken) {
             self.last_other_write = self.last_ticket;
         }
         if urgency != Urgency::Later {

@@ -11,6 +11,7 @@ pub fn messages(record: &mut Record, outgoing: &Outgoing) -> CheckResult {
     r3_messages_report_only_durable_state(&reached, outgoing)?;
     r3_a_vote_is_durable_before_it_is_sent(record, outgoing)?;
     r3_a_committed_block_is_chosen(record, outgoing)?;
+    c7_a_promise_overtakes_no_claim_and_no_freeze(record, &reached, outgoing)?;
     r4_a_promise_reports_the_last_vote(record, outgoing)?;
     r1_no_vote_above_the_next_height(record, &reached, outgoing)?;
     r11_babies_do_not_vote(&reached, outgoing)?;
@@ -74,6 +75,23 @@ fn r3_a_committed_block_is_chosen(record: &mut Record, Outgoing { from, message,
     ensure(is_chosen(record, commit.height, commit.hash), || {
         format!("R3: {from} says {message:?}; nothing of the kind is")
     })
+}
+
+/// C7, L9: others conclude from a PROMISE that its sender obeys the claims and freezes below it, also after a crash.
+fn c7_a_promise_overtakes_no_claim_and_no_freeze(
+    record: &Record,
+    reached: &Reached,
+    Outgoing { from, message, .. }: &Outgoing,
+) -> CheckResult {
+    let Message::Promise(promise) = message else { return Ok(()) };
+    let unwritten = (reached.height.next().0..promise.height.0).filter_map(|height| record.chain.block(Height(height)));
+    let restriction =
+        unwritten.flat_map(|block| block.entries()).find(|(entry, _, details)| match entry.operation.action {
+            Action::Hold { .. } => details.is_some_and(|details| details.paid_to.is_some()),
+            Action::Set { state, .. } => !state.is_open(),
+            Action::Transfer { .. } | Action::Open { .. } => false,
+        });
+    ensure(restriction.is_none(), || format!("C7, L9: {from} says {message:?}; its disk lacks {restriction:?}"))
 }
 
 /// R3: a reported vote is durable, unless a later vote or the block itself has replaced it in the store.

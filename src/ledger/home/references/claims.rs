@@ -2,7 +2,8 @@
 //! *claims* the payment:
 //!
 //! 1. It appends a hold of 0 for the seller's account. No site whose chain has that hold refunds the payment.
-//! 2. After the block with the hold, a collection hears the seller. The chain then has all refunds of the seller.
+//! 2. After the block with the hold, a collection hears the seller. The chain then has all refunds of the seller, and
+//!    the seller's disk has the hold (R3).
 //! 3. It decides the refund, and releases the hold with a later entry.
 
 use std::collections::{BTreeMap, BTreeSet};
