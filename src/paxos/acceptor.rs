@@ -1,6 +1,8 @@
 //! The acceptor. It has one durable promise for all heights, and one vote at the node's next height. Rules R1, R3, R5,
 //! R6.
 
+mod invariants;
+
 use std::collections::BTreeMap;
 
 use super::message::{Accept, Accepted, Message, Nack, NackKind, Prepare, Promise};

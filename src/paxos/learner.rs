@@ -1,6 +1,8 @@
 //! The learner of Paxos. It counts votes, and hands chosen blocks to the ledger in the order of their heights.
 //! It implements the rules R3, R5 and R6 of `docs/internals/protocol.md`.
 
+mod invariants;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

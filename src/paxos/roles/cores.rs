@@ -3,6 +3,7 @@
 //!
 //! A *core* has the rules of a role, without I/O: it takes a message, and returns actions for its actor to perform. The
 //! cores have no clocks, so they ignore the distances (answer times) of peers. Their actors use these for timers.
+//! In debug builds, each core of Paxos checks its invariants after each message.
 
 use super::{Examined, HelloHeard, LinkChanged, RoleMessage, ToAcceptor, ToLearner, ToProposer, ToReconcile};
 use crate::ledger::Change;
@@ -26,6 +27,15 @@ pub enum Step<T> {
 impl Acceptor {
     /// Handles a message. The caller passes a request to the Ledger, which returns it as [`ToAcceptor::Examined`].
     pub fn handle(&mut self, message: ToAcceptor) -> Vec<Effect<AcceptorAction>> {
+        let before = self.progress();
+        let effects = self.dispatch(message);
+        if cfg!(debug_assertions) {
+            self.assert_invariants(before, &effects);
+        }
+        effects
+    }
+
+    fn dispatch(&mut self, message: ToAcceptor) -> Vec<Effect<AcceptorAction>> {
         match message {
             ToAcceptor::Examined(Examined::Prepare(from, prepare, view)) => {
                 return self.on_prepare(from, prepare, view);
@@ -59,6 +69,15 @@ impl AcceptorAction {
 impl Learner {
     /// Handles a message.
     pub fn handle(&mut self, message: ToLearner) -> Vec<LearnerAction> {
+        let before = self.progress();
+        let actions = self.dispatch(message);
+        if cfg!(debug_assertions) {
+            self.assert_invariants(before, &actions);
+        }
+        actions
+    }
+
+    fn dispatch(&mut self, message: ToLearner) -> Vec<LearnerAction> {
         match message {
             ToLearner::Proposed(ballot, block) => {
                 self.on_proposed(ballot, block);
@@ -93,6 +112,15 @@ impl LearnerAction {
 impl Proposer {
     /// Handles a message.
     pub fn handle(&mut self, message: ToProposer) -> Vec<ProposerAction> {
+        let before = self.progress();
+        let actions = self.dispatch(message);
+        if cfg!(debug_assertions) {
+            self.assert_invariants(before);
+        }
+        actions
+    }
+
+    fn dispatch(&mut self, message: ToProposer) -> Vec<ProposerAction> {
         match message {
             ToProposer::Settle(last) => self.on_settle(last),
             ToProposer::Gather { ticket, shop, givers } => self.on_gather(ticket, shop, givers),

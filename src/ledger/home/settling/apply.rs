@@ -36,8 +36,13 @@ impl Home {
         {
             return self.halt(HaltReason::ForeignOwnEntry(seq));
         }
+        let last_seq = self.last_seq();
         self.bank.advance(delta);
         self.book.remove_settled(own.len(), self.log_first());
+        debug_assert!(
+            self.last_seq() == last_seq || block.change().is_some(),
+            "invariant R8: a block has moved the end of the log from {last_seq}"
+        );
         self.references.mark_settled(extras, block.height());
         let (height, hash) = (block.height(), block.hash());
         let origin = self.me;
