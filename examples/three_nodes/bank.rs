@@ -1,25 +1,39 @@
 //! The cluster of the example. It records the messages between the nodes.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::rc::Rc;
+use std::sync::Arc;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use paxos_banking::actors::message::{BankView, Outgoing};
 use paxos_banking::cli::say;
 use paxos_banking::cluster::{Cluster, ClusterConfig, ClusterError};
-use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::{Answer, Block, Genesis, HomeLimits, Request, Wait};
+use paxos_banking::ledger::{Block, Genesis, HomeLimits};
 use paxos_banking::node::Timing;
 use paxos_banking::paxos::Message;
 use paxos_banking::store::StoreAddress;
-use paxos_banking::triplets::Triplet;
-use paxos_banking::types::{Height, NodeId, TransferId};
-use paxos_banking::wire::wall_clock_ms;
-use std::sync::Arc;
+use paxos_banking::types::{Height, NodeId};
 use tokio::sync::Notify;
 
 use crate::wire::message_text;
+use crate::{read_chain, wait_for_same_height};
+
+/// Returns the settings of the nodes.
+///
+/// `transfers` is the largest number of transfers that will follow. A block has room for all of them, so one settlement
+/// always includes everything.
+pub fn config(genesis: Genesis, store: StoreAddress, transfers: usize) -> ClusterConfig {
+    let limits = HomeLimits {
+        log_entries_max: transfers.max(100_000),
+        block_bytes_max: transfers.max(50_000) * 160,
+        settle_at_entries: None,
+        ..HomeLimits::default()
+    };
+    // Settles only if money is short, and always waits for all connected nodes. So the results are exact.
+    let mut timing = Timing { settle_age: None, ..Timing::default() };
+    timing.proposer.grace = None;
+    ClusterConfig { genesis, limits, timing, store }
+}
 
 /// Drops the next message of a kind to a node, and notifies the program.
 pub struct Trap {
@@ -38,77 +52,33 @@ struct Wire {
     zombie: Option<NodeId>,
 }
 
+/// A cluster whose messages are recorded.
 pub struct Bank {
     pub cluster: Cluster,
-    entropy: Entropy,
     wire: Rc<RefCell<Wire>>,
 }
 
 impl Bank {
     /// Starts the three nodes and waits until all serve clients.
-    ///
-    /// `transfers` is the largest number of transfers that will follow. A block has room for all of them, so one settlement always
-    /// includes everything.
-    pub async fn start(genesis: Genesis, store: StoreAddress, transfers: usize) -> Result<Self> {
-        let limits = HomeLimits {
-            log_entries_max: transfers.max(100_000),
-            block_bytes_max: transfers.max(50_000) * 160,
-            settle_at_entries: None,
-            ..HomeLimits::default()
-        };
-        // Settles only if money is short, and always waits for all connected nodes. So the results are exact.
-        let mut timing = Timing { settle_age: None, ..Timing::default() };
-        timing.proposer.grace = None;
-        let mut entropy = Entropy::from_os();
+    pub async fn start(genesis: Genesis, store: StoreAddress) -> Result<Self> {
         let wire = Rc::new(RefCell::new(Wire::default()));
         let tapped_wire = wire.clone();
         let tap = Box::new(move |message: &Outgoing| tapped_wire.borrow_mut().pass(message));
-        let config = ClusterConfig { genesis, limits, timing, store };
-        let cluster = Cluster::start(config, entropy.split(), tap).await?;
-        cluster.complete().await?;
-        let bank = Self { cluster, entropy, wire };
-        bank.level().await?;
+        let cluster = crate::start(config(genesis, store, 100), tap).await?;
+        let bank = Self { cluster, wire };
         bank.take_messages();
         Ok(bank)
     }
 
-    pub fn request(&mut self, transfer: &Triplet) -> Request {
-        let Triplet { from, to, amount } = *transfer;
-        Request { id: self.new_id(), from, to, amount, wait: Wait::Local }
-    }
-
-    pub fn new_id(&mut self) -> TransferId {
-        TransferId::from_parts(wall_clock_ms(), self.entropy.wide())
-    }
-
-    /// Sends a transfer to its home and waits for the decision.
-    pub async fn decide(&self, request: Request) -> Result<Answer> {
-        match self.cluster.transfer(request).await? {
-            answer @ (Answer::Approved(_) | Answer::Refused(_)) => Ok(answer),
-            other => bail!("the transfer {} got no decision but {other:?}", request.id),
-        }
-    }
-
     /// Waits until all running nodes have applied the last block.
     pub async fn level(&self) -> Result<Height> {
-        self.wait_for_same_height(self.cluster.nodes()).await
+        wait_for_same_height(&self.cluster, self.cluster.nodes()).await
     }
 
     /// Waits until all nodes that are connected with `with` have applied the last block.
     pub async fn level_with(&self, with: NodeId) -> Result<Height> {
         let is_reachable = |node: &NodeId| self.cluster.hears(with, *node);
-        self.wait_for_same_height(self.cluster.nodes().into_iter().filter(is_reachable).collect()).await
-    }
-
-    async fn wait_for_same_height(&self, nodes: BTreeSet<NodeId>) -> Result<Height> {
-        let mut height = Height(0);
-        for node in &nodes {
-            height = height.max(self.view(*node).await?.height);
-        }
-        for node in &nodes {
-            self.cluster.applied(*node, height).await?;
-        }
-        Ok(height)
+        wait_for_same_height(&self.cluster, self.cluster.nodes().into_iter().filter(is_reachable).collect()).await
     }
 
     pub async fn view(&self, node: NodeId) -> Result<BankView> {
@@ -117,14 +87,7 @@ impl Bank {
 
     /// Returns the blocks after `after` from a node's store.
     pub async fn chain(&self, node: NodeId, after: Height) -> Result<Vec<Arc<Block>>> {
-        let height = self.view(node).await?.height;
-        let mut blocks: Vec<Arc<Block>> = Vec::new();
-        let mut next = after.next();
-        while next <= height {
-            blocks.extend(self.cluster.node(node)?.blocks(next, height, 4 << 20).await??);
-            next = blocks.last().map_or(next, |block| block.height().next());
-        }
-        Ok(blocks)
+        read_chain(self.cluster.node(node)?, after).await
     }
 
     /// Starts a killed node again. Its recovery is recorded until the messages are taken.
@@ -163,7 +126,7 @@ impl Wire {
         if self.shown {
             say(&format!("    {}", message_text(message)));
         }
-        // The story takes the messages step by step. If a file is run, nobody takes them.
+        // Nobody takes the messages while the prompt waits for a command.
         if self.passed.len() < 10_000 {
             self.passed.push(message.clone());
         }

@@ -10,9 +10,9 @@ use paxos_banking::actors::message::{BankView, Collected};
 use paxos_banking::cli::session::{Executor, KnownNames, Session, SessionArgs, interrupted};
 use paxos_banking::cli::{Failure, Finished, Output, Report, say};
 use paxos_banking::cluster::ClusterError;
-use paxos_banking::ledger::{Answer, Genesis, Opening, Wait};
+use paxos_banking::ledger::{Answer, Genesis, Opening, Request, Wait};
 use paxos_banking::node::{Node, NotRunning};
-use paxos_banking::render::{nodes_text, opening_text, settled_json, settled_text};
+use paxos_banking::render::{nodes_text, opening_text, settled_json, settled_text, transfer_text};
 use paxos_banking::shell::{Command, Grammar, Names};
 use paxos_banking::store::StoreAddress;
 use paxos_banking::triplets::Triplet;
@@ -22,7 +22,9 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use crate::bank::Bank;
-use crate::report::{arrow, node_json, node_lines, outcome_json, outcome_text, settled_lines};
+use crate::new_id;
+use crate::report::{node_json, outcome_json, outcome_text, settled_lines};
+use crate::text::node_lines;
 use crate::wire::message_json;
 
 /// Time limit for a decision. Without a majority, there is none.
@@ -59,7 +61,7 @@ pub struct Interactive {
 
 /// Runs the session and returns its exit status.
 pub async fn converse(genesis: Genesis, store: StoreAddress, arguments: SessionArgs, output: Output) -> Result<u8> {
-    let bank = Bank::start(genesis.clone(), store, 100).await?;
+    let bank = Bank::start(genesis.clone(), store).await?;
     let names = KnownNames::default();
     *names.lock() = Names::of(&genesis);
     let session = Session { program: "three_nodes", grammar: Grammar::Cluster, output, names, arguments };
@@ -120,28 +122,30 @@ impl Interactive {
         }
     }
 
-    async fn transfer(&mut self, transfer: &Triplet, settled: bool) -> Result<Finished, Failure> {
-        let home = self.running(transfer.from.home())?;
+    async fn transfer(&self, transfer: &Triplet, settled: bool) -> Result<Finished, Failure> {
+        let Triplet { from, to, amount } = *transfer;
+        let home = self.running(from.home())?;
         let view = self.view(home).await?;
-        let spendable = view.spendable.get(&transfer.from).copied().unwrap_or_default();
-        let (what, block) = (arrow(transfer), view.height.next());
-        if spendable < transfer.amount && view.spendable.contains_key(&transfer.from) {
+        let spendable = view.spendable.get(&from).copied().unwrap_or_default();
+        let what = transfer_text(from, to, amount);
+        let block = view.height.next();
+        if spendable < amount && view.spendable.contains_key(&from) {
             self.say(&format!("  {what:<10} {home} can see only {spendable}: it runs Paxos for block {block}"));
         } else if settled {
             self.say(&format!("  {what:<10} {home} runs Paxos for block {block}, which is to hold it"));
         }
-        let mut request = self.bank.request(transfer);
-        request.wait = if settled { Wait::Settled } else { Wait::Local };
+        let wait = if settled { Wait::Settled } else { Wait::Local };
+        let request = Request { id: new_id(), from, to, amount, wait };
         let answer = self.bank.cluster.transfer(request);
-        self.decide(request.id, what, transfer.from, view.height, answer).await
+        self.decide(request.id, what, from, view.height, answer).await
     }
 
-    async fn open(&mut self, account: AccountId) -> Result<Finished, Failure> {
+    async fn open(&self, account: AccountId) -> Result<Finished, Failure> {
         let home = self.running(account.home())?;
         let view = self.view(home).await?;
-        let (what, id) = (opening_text(account), self.bank.new_id());
+        let id = new_id();
         let answer = self.bank.cluster.open(Opening { id, account, wait: Wait::Settled });
-        self.decide(id, what, account, view.height, answer).await
+        self.decide(id, opening_text(account), account, view.height, answer).await
     }
 
     /// Waits for the decision, and prints it with the blocks that it needed.

@@ -1,146 +1,116 @@
 //! A replicated bank of three nodes in one process.
 //!
-//! Without arguments, it plays a worked example and explains each message. With a file, it runs the transfers in it. See
-//! `three_nodes --help`.
+//! This file starts the nodes, pays, and prints the chain, with the library's public API alone. The worked example
+//! (`story.rs`) and the prompt (`interactive.rs`) build on it. `three_nodes --help` lists the flags.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use anyhow::{Result, bail};
+use paxos_banking::cluster::{Cluster, ClusterConfig, Tap};
+use paxos_banking::entropy::Entropy;
+use paxos_banking::ledger::{Answer, Block, Genesis, Request, Wait};
+use paxos_banking::node::Node;
+use paxos_banking::render::{entries, entry_text};
+use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
+
+/// Returns block 0 of a bank with the nodes A, B and C. Each is the home of one account, which has its name.
+fn genesis(opening: Amount) -> Result<Genesis> {
+    let nodes: [NodeId; 3] = ["A".parse()?, "B".parse()?, "C".parse()?];
+    Ok(Genesis::with_equal_openings(nodes, opening)?)
+}
+
+/// Starts the nodes, and waits until they serve clients. `tap` sees each message between them, and may drop it.
+async fn start(config: ClusterConfig, tap: Tap) -> Result<Cluster> {
+    let cluster = Cluster::start(config, Entropy::from_os(), tap).await?;
+    cluster.complete().await?;
+    // The stores may be those of an earlier run, which ended while one node was behind.
+    wait_for_same_height(&cluster, cluster.nodes()).await?;
+    Ok(cluster)
+}
+
+/// Sends a transfer to the home of its payer. The home approves alone if it can, and otherwise runs Paxos first.
+async fn pay(cluster: &Cluster, Transfer { from, to, amount }: Transfer) -> Result<Answer> {
+    let request = Request { id: new_id(), from, to, amount, wait: Wait::Local };
+    match cluster.transfer(request).await? {
+        answer @ (Answer::Approved(_) | Answer::Refused(_)) => Ok(answer),
+        other => bail!("the transfer {} got no decision but {other:?}", request.id),
+    }
+}
+
+/// Prints a line for each block after the genesis: its height, its hash and its entries.
+async fn print_chain(node: &Node, print: impl Fn(&str)) -> Result<()> {
+    for block in read_chain(node, Height(0)).await? {
+        let entries: Vec<String> = entries(&block).map(|entry| entry_text(&entry)).collect();
+        let entries = if entries.is_empty() { "empty".to_owned() } else { entries.join(", ") };
+        print(&format!("  {}  {}  {entries}", block.height(), block.hash().short()));
+    }
+    Ok(())
+}
+
+/// Runs `three_nodes FILE`: starts the nodes, pays one transfer after the other, and prints the chain.
+async fn run_transfers(config: ClusterConfig, transfers: &[Transfer], mut report: report::Report) -> Result<()> {
+    let cluster = start(config, Box::new(|_message| true)).await?;
+    for &transfer in transfers {
+        let answer = pay(&cluster, transfer).await?;
+        report.add_decision(&cluster, transfer, answer).await?;
+    }
+    // Prints the balances and calls `print_chain`, or prints both as JSON.
+    report.finish(&cluster).await
+}
+
+/// An amount that one account pays to another.
+#[derive(Clone, Copy)]
+struct Transfer {
+    from: AccountId,
+    to: AccountId,
+    amount: Amount,
+}
+
+/// Returns the id for a new request. Ids begin with the time, because a home remembers only the newest ones.
+#[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a client may read the wall clock")]
+fn new_id() -> TransferId {
+    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+    let now_ms = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
+    TransferId::from_parts(now_ms, Entropy::from_os().wide())
+}
+
+/// Reads the blocks above a height from the store of a node.
+async fn read_chain(node: &Node, after: Height) -> Result<Vec<Arc<Block>>> {
+    const PAGE_BYTES: usize = 4 << 20;
+    let height = node.bank().await?.height;
+    let mut blocks: Vec<Arc<Block>> = Vec::new();
+    let mut next = after.next();
+    while next <= height {
+        blocks.extend(node.blocks(next, height, PAGE_BYTES).await??);
+        next = blocks.last().map_or(next, |block| block.height().next());
+    }
+    Ok(blocks)
+}
+
+/// Waits until these nodes have applied the newest block that any of them has. Returns its height.
+async fn wait_for_same_height(cluster: &Cluster, nodes: BTreeSet<NodeId>) -> Result<Height> {
+    let mut height = Height(0);
+    for &node in &nodes {
+        height = height.max(cluster.node(node)?.bank().await?.height);
+    }
+    for &node in &nodes {
+        cluster.applied(node, height).await?;
+    }
+    Ok(height)
+}
+
+// The rest of the program. These files also use helpers of the `paxbank` command, which are not public API.
+mod arguments;
 mod bank;
 mod interactive;
+mod program;
 mod reads;
 mod report;
 mod story;
+mod text;
 mod wire;
 
-use std::fs::File;
-use std::io::{IsTerminal as _, Write as _};
-use std::path::{Path, PathBuf};
-use std::process::ExitCode;
-
-use anyhow::{Context, Result};
-use clap::Parser;
-use paxos_banking::cli::session::SessionArgs;
-use paxos_banking::cli::{LogWriter, Output, RedisLogin, say, without_secrets};
-use paxos_banking::ledger::Genesis;
-use paxos_banking::store::StoreAddress;
-use paxos_banking::triplets::{Reader, Triplet};
-use paxos_banking::types::{AccountId, Amount, NodeId};
-use tracing::Level;
-use tracing_subscriber::filter::Targets;
-use tracing_subscriber::fmt;
-use tracing_subscriber::layer::SubscriberExt as _;
-use tracing_subscriber::util::SubscriberInitExt as _;
-
-/// Three nodes of a replicated bank in one process: A, B and C, each home of one account of its own name.
-///
-/// Without FILE, it plays a worked example with 100 on each account, step by step. In the end, a node is killed in the middle
-/// of a round, and comes back.
-#[derive(Parser)]
-#[command(version, before_long_help = EXAMPLES, after_long_help = NOTES)]
-struct Arguments {
-    /// Transfers to run, one per line: (A, B, 4), A B 4, or a table as CSV or TSV. # begins a comment.
-    #[arg(conflicts_with_all = ["interactive", "commands", "keep_going"])]
-    file: Option<PathBuf>,
-    /// The opening balance of each account, in the smallest unit.
-    #[arg(long, default_value = "100", allow_hyphen_values = true, value_name = "AMOUNT")]
-    opening: Amount,
-    /// The store of the nodes: redb:DIR, redis://HOST:PORT/DATABASE (rediss:// for TLS), unix:SOCKET (also a Redis), or
-    /// memory [default: redb in a temporary directory].
-    #[arg(long, value_name = "STORE")]
-    store: Option<StoreAddress>,
-    #[command(flatten)]
-    redis: RedisLogin,
-    /// Accept a Redis whose settings allow it to lose acknowledged writes.
-    #[arg(long)]
-    accept_unsafe_store: bool,
-    /// Run the commands that are typed, or those of stdin if it is no terminal. These are the commands of paxbank shell, and
-    /// kill C, revive C, partition A | B C and heal.
-    #[arg(long)]
-    interactive: bool,
-    /// Serve a page where you can watch the nodes, kill them and cut their network. It needs --features http.
-    /// Without any input, as in a container, it runs until Ctrl-C or SIGTERM.
-    #[arg(long, conflicts_with_all = ["file", "store", "interactive"])]
-    page: bool,
-    #[command(flatten)]
-    session: SessionArgs,
-    /// Print text for people, or one JSON object at the end. With --interactive, print one object for each command.
-    #[arg(long, value_enum, default_value_t = Output::Human)]
-    output: Output,
-}
-
-const EXAMPLES: &str = "Examples:
-  three_nodes                                    the worked example
-  three_nodes transfers.txt --opening 10         a file of transfers, 10 on each account
-  three_nodes transfers.txt --store redb:bank    the same, kept in the directory bank: a second run goes on there
-  three_nodes --store redis://127.0.0.1:6379/0   kept in the Redis that `redis-server redis.conf` starts
-  three_nodes --output json                      one JSON object for programs
-  three_nodes --interactive                      a prompt: help lists what can be said to it
-  three_nodes --page                             the same in a browser
-  three_nodes --interactive -c 'kill C; A B 150; A B 30; revive C; status'";
-
-const NOTES: &str = "\
-RUST_LOG=info shows what the nodes log, on stderr.";
-
-fn main() -> ExitCode {
-    let arguments = Arguments::try_parse().unwrap_or_else(|error| without_secrets(error).exit());
-    paxos_banking::node::abort_on_panic();
-    if arguments.page {
-        let shown = paxos_banking::cli::show_page(arguments.opening, arguments.session, arguments.output);
-        return ExitCode::from(shown.unwrap_or_else(|failure| {
-            eprintln!("three_nodes: {}", failure.message);
-            failure.status
-        }));
-    }
-    let filter = std::env::var("RUST_LOG").ok().and_then(|text| text.parse().ok());
-    let filter = filter.unwrap_or_else(|| Targets::new().with_default(Level::ERROR));
-    let colours = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let layer = fmt::layer().with_writer(LogWriter::stderr).with_ansi(colours);
-    tracing_subscriber::registry().with(layer).with(filter).init();
-    let mut log = LogWriter::stderr();
-    let status = actix_rt::System::new().block_on(run(arguments)).unwrap_or_else(|error| {
-        // If stderr is closed, the exit status still reports the failure.
-        let _ = log.write_all(format!("three_nodes: {error:#}\n").as_bytes());
-        2
-    });
-    log.finish();
-    ExitCode::from(status)
-}
-
-/// Runs the example and returns its exit status.
-async fn run(arguments: Arguments) -> Result<u8> {
-    let nodes: Vec<NodeId> = ["A", "B", "C"].iter().map(|name| name.parse()).collect::<Result<_, _>>()?;
-    let genesis = Genesis::with_equal_openings(nodes, arguments.opening)?;
-    // Checks the whole file first, so that a mistake in it leaves nothing half done.
-    let transfers = arguments.file.as_deref().map(|file| read(file, &genesis)).transpose()?;
-    let temporary = match arguments.store {
-        Some(_) => None,
-        None => Some(tempfile::tempdir().context("cannot make a temporary directory for the stores")?),
-    };
-    let store = match (arguments.store, &temporary) {
-        (Some(store), _) if arguments.accept_unsafe_store => store.accept_unsafe(),
-        (Some(store), _) => store,
-        (None, Some(directory)) => StoreAddress::Redb(directory.path().to_owned()),
-        (None, None) => StoreAddress::Memory,
-    };
-    let store = arguments.redis.log_in(store).map_err(anyhow::Error::msg)?;
-    if arguments.interactive || arguments.session.commands.is_some() {
-        return interactive::converse(genesis, store, arguments.session, arguments.output).await;
-    }
-    let human = arguments.output == Output::Human;
-    let report = match transfers {
-        None => story::play(genesis, store, human).await?,
-        Some(transfers) => report::run_all(genesis, store, &transfers, human).await?,
-    };
-    match arguments.output {
-        Output::Human => report.print_human(),
-        Output::Json => say(&report.json().to_string()),
-    }
-    Ok(0)
-}
-
-fn read(file: &Path, genesis: &Genesis) -> Result<Vec<Triplet>> {
-    let shown = file.display();
-    let opened = File::open(file).with_context(|| format!("cannot read {shown}"))?;
-    let known: Vec<_> = genesis.opening().keys().map(AccountId::to_string).collect();
-    let (exists, known) = (|account: AccountId| genesis.opening().contains_key(&account), known.join(", "));
-    let wrong = |error| anyhow::anyhow!("{shown}, {error}");
-    Reader::new(opened).map(|line| line.and_then(|line| line.of_bank(exists, &known)).map_err(wrong)).collect()
+fn main() -> std::process::ExitCode {
+    program::main()
 }

@@ -1,64 +1,107 @@
 //! The results of the transfers, for people and for programs.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use paxos_banking::actors::message::BankView;
-use paxos_banking::cli::say;
-use paxos_banking::ledger::{Answer, Approval, Block, Entry, Genesis, Reason};
+use paxos_banking::cli::{Output, say};
+use paxos_banking::cluster::Cluster;
+use paxos_banking::ledger::{Answer, Genesis, Reason};
+use paxos_banking::node::Node;
 use paxos_banking::render::{
-    balances_json, balances_text, block_json, entries, entry_json, entry_text, genesis_json, reason_json, reason_text,
-    transfer_text,
+    balances_json, balances_text, block_json, entry_json, genesis_json, reason_json, transfer_text,
 };
-use paxos_banking::store::StoreAddress;
-use paxos_banking::triplets::Triplet;
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use serde_json::{Value, json};
 
 use crate::bank::Bank;
+use crate::text::{decision_text, node_lines, settles_text};
+use crate::{Transfer, print_chain, read_chain, wait_for_same_height};
+
+/// The output of a run. Text is printed as things happen, and JSON as one object at the end.
+pub struct Report {
+    genesis: Genesis,
+    output: Output,
+    decided: Vec<Decided>,
+}
+
+impl Report {
+    pub fn new(genesis: Genesis, output: Output) -> Self {
+        Self { genesis, output, decided: Vec::new() }
+    }
+
+    /// Prints a line, unless the output is for programs.
+    pub fn say(&self, text: &str) {
+        if self.output == Output::Human {
+            say(text);
+        }
+    }
+
+    /// Prints and records the decision that a home has just made.
+    pub async fn add_decision(&mut self, cluster: &Cluster, transfer: Transfer, answer: Answer) -> Result<()> {
+        let decided = Decided::read(cluster, transfer, answer).await?;
+        self.say(&decided.sentence());
+        self.record(decided);
+        Ok(())
+    }
+
+    /// Records a decision for the JSON object.
+    pub fn record(&mut self, decided: Decided) {
+        self.decided.push(decided);
+    }
+
+    /// Waits until all running nodes have applied the last block. Prints their state, and the chain.
+    pub async fn finish(self, cluster: &Cluster) -> Result<()> {
+        wait_for_same_height(cluster, cluster.nodes()).await?;
+        let first = cluster.node(*cluster.nodes().first().context("no node is running")?)?;
+        match self.output {
+            Output::Human => self.print_text(cluster, first).await,
+            Output::Json => self.print_json(cluster, first).await,
+        }
+    }
+
+    async fn print_text(&self, cluster: &Cluster, chain_of: &Node) -> Result<()> {
+        say("\nThe nodes:");
+        for node in cluster.nodes() {
+            let view = cluster.node(node)?.bank().await?;
+            node_lines(node, &view).iter().for_each(|line| say(line));
+        }
+        say("\nThe chain, the same on every node that runs:");
+        say(&format!("  0  {}  genesis: {} each", self.genesis.id().short(), opening(&self.genesis)));
+        print_chain(chain_of, say).await
+    }
+
+    async fn print_json(&self, cluster: &Cluster, chain_of: &Node) -> Result<()> {
+        let transfers: Vec<_> = self.decided.iter().map(Decided::json).collect();
+        let mut nodes = serde_json::Map::new();
+        for node in cluster.nodes() {
+            nodes.insert(node.to_string(), node_json(&cluster.node(node)?.bank().await?));
+        }
+        let mut blocks = vec![genesis_json(&self.genesis)];
+        blocks.extend(read_chain(chain_of, Height(0)).await?.iter().map(|block| block_json(block)));
+        say(&json!({ "transfers": transfers, "nodes": nodes, "blocks": blocks }).to_string());
+        Ok(())
+    }
+}
 
 /// A transfer with its decision, and with the state of its home at that time.
 pub struct Decided {
-    pub transfer: Triplet,
-    pub answer: Answer,
-    pub height: Height,
-    pub spendable: Amount,
-}
-
-pub struct Report {
-    genesis: Genesis,
-    decided: Vec<Decided>,
-    nodes: BTreeMap<NodeId, BankView>,
-    blocks: Vec<Arc<Block>>,
-}
-
-/// Sends the transfers to their homes, one after the other.
-pub async fn run_all(genesis: Genesis, store: StoreAddress, transfers: &[Triplet], human: bool) -> Result<Report> {
-    let mut bank = Bank::start(genesis.clone(), store, transfers.len()).await?;
-    let mut decided = Vec::new();
-    for transfer in transfers {
-        let one = decide(&mut bank, transfer).await?;
-        if human {
-            say(&one.sentence());
-        }
-        decided.push(one);
-    }
-    Report::new(genesis, &bank, decided).await
-}
-
-pub async fn decide(bank: &mut Bank, transfer: &Triplet) -> Result<Decided> {
-    let request = bank.request(transfer);
-    let answer = bank.decide(request).await?;
-    let view = bank.view(transfer.from.home()).await?;
-    let spendable = view.spendable.get(&transfer.from).copied().unwrap_or_default();
-    Ok(Decided { transfer: *transfer, answer, height: view.height, spendable })
+    pub transfer: Transfer,
+    answer: Answer,
+    height: Height,
+    spendable: Amount,
 }
 
 impl Decided {
+    /// Reads the state of the home that has just given this answer.
+    pub async fn read(cluster: &Cluster, transfer: Transfer, answer: Answer) -> Result<Self> {
+        let view = cluster.node(transfer.from.home())?.bank().await?;
+        let spendable = view.spendable.get(&transfer.from).copied().unwrap_or_default();
+        Ok(Self { transfer, answer, height: view.height, spendable })
+    }
+
     pub fn sentence(&self) -> String {
-        let outcome = decision_text(&self.answer, Some((self.transfer.from, self.spendable)));
-        format!("{:<10} {outcome}", arrow(&self.transfer))
+        let Transfer { from, to, amount } = self.transfer;
+        let outcome = decision_text(&self.answer, Some((from, self.spendable)));
+        format!("{:<10} {outcome}", transfer_text(from, to, amount))
     }
 
     fn json(&self) -> Value {
@@ -81,58 +124,9 @@ impl Decided {
             _ => Value::Null,
         };
         let outcome = if reason.is_null() { "approved" } else { "refused" };
-        let Triplet { from, to, amount } = self.transfer;
+        let Transfer { from, to, amount } = self.transfer;
         json!({ "from": from, "to": to, "amount": amount, "outcome": outcome, "reason": reason })
     }
-}
-
-impl Report {
-    /// Waits until all running nodes have applied the last block, and reads their state.
-    pub async fn new(genesis: Genesis, bank: &Bank, decided: Vec<Decided>) -> Result<Self> {
-        bank.level().await?;
-        let mut nodes = BTreeMap::new();
-        for node in bank.cluster.nodes() {
-            nodes.insert(node, bank.view(node).await?);
-        }
-        let blocks = match nodes.keys().next() {
-            Some(node) => bank.chain(*node, Height(0)).await?,
-            None => Vec::new(),
-        };
-        Ok(Self { genesis, decided, nodes, blocks })
-    }
-
-    pub fn json(&self) -> Value {
-        let node = |(node, view): (&NodeId, &BankView)| (node.to_string(), node_json(view));
-        let blocks = self.blocks.iter().map(|block| block_json(block));
-        json!({
-            "transfers": self.decided.iter().map(Decided::json).collect::<Vec<_>>(),
-            "nodes": self.nodes.iter().map(node).collect::<serde_json::Map<_, _>>(),
-            "blocks": std::iter::once(genesis_json(&self.genesis)).chain(blocks).collect::<Vec<_>>(),
-        })
-    }
-
-    pub fn print_human(&self) {
-        say("\nThe nodes:");
-        for (node, view) in &self.nodes {
-            node_lines(*node, view).iter().for_each(|line| say(line));
-        }
-        say("\nThe chain, the same on every node that runs:");
-        say(&format!("  0  {}  genesis: {} each", self.genesis.id().short(), opening(&self.genesis)));
-        for block in &self.blocks {
-            let entries: Vec<_> = entries(block).collect();
-            say(&format!("  {}  {}  {}", block.height(), block.hash().short(), list(entries.iter())));
-        }
-    }
-}
-
-/// Formats the state of a node for people.
-pub fn node_lines(node: NodeId, view: &BankView) -> [String; 4] {
-    [
-        format!("  {node}  height {}, tip {}", view.height, view.tip.short()),
-        format!("     settled    {}", balances_text(&view.settled)),
-        format!("     spendable  {}", balances_text(&view.spendable)),
-        format!("     log        {}", list(view.log.iter())),
-    ]
 }
 
 /// Formats the state of a node for programs.
@@ -149,32 +143,11 @@ pub fn node_json(view: &BankView) -> Value {
 /// Describes the blocks after a height, and the balances after them.
 pub async fn settled_lines(bank: &Bank, node: NodeId, after: Height, view: &BankView) -> Result<Vec<String>> {
     let blocks = bank.chain(node, after).await?;
-    let line = |block: &Arc<Block>| {
-        let entries: Vec<_> = entries(block).collect();
-        let (height, count) = (block.height(), crate::wire::entries_text(entries.len()));
-        format!("Block {height} settles {count}: {}.", list(entries.iter()))
-    };
-    let mut lines: Vec<_> = blocks.iter().map(line).collect();
+    let mut lines: Vec<_> = blocks.iter().map(|block| settles_text(block)).collect();
     if !blocks.is_empty() {
         lines.push(format!("Balances: {}.", balances_text(&view.settled)));
     }
     Ok(lines)
-}
-
-/// Describes a decision, and what the account can spend after it.
-fn decision_text(answer: &Answer, spendable: Option<(AccountId, Amount)>) -> String {
-    match answer {
-        Answer::Approved(Approval { origin, seq, height }) => {
-            let settled = height.map_or_else(String::new, |height| format!(", settled in block {height}"));
-            let can = spendable.map(|(account, amount)| format!(", {account} can still spend {amount}"));
-            format!("approved as entry {origin}:{seq}{settled}{}", can.unwrap_or_default())
-        }
-        Answer::Refused(reason) => format!("refused: {}", reason_text(reason)),
-        Answer::Conflict => "not done: the id was used before for something else".to_owned(),
-        Answer::Expired => "unknown: the id is older than what its home remembers".to_owned(),
-        Answer::Busy | Answer::NotReady => "not decided: the home is not ready; say it again later".to_owned(),
-        Answer::Pending => "not decided yet".to_owned(),
-    }
 }
 
 /// Describes the outcome of a transfer or an opening, with advice if it is unknown.
@@ -201,14 +174,4 @@ pub fn outcome_json(id: TransferId, what: &str, answer: Option<&Answer>) -> Valu
 
 fn opening(genesis: &Genesis) -> Amount {
     genesis.opening().values().next().copied().unwrap_or_default()
-}
-
-pub fn arrow(Triplet { from, to, amount }: &Triplet) -> String {
-    transfer_text(*from, *to, *amount)
-}
-
-/// Lists entries with their numbers: `A:1 A→C 20, ...`.
-pub fn list<'a>(entries: impl Iterator<Item = &'a Entry>) -> String {
-    let shown: Vec<_> = entries.map(entry_text).collect();
-    if shown.is_empty() { "empty".to_owned() } else { shown.join(", ") }
 }

@@ -4,31 +4,30 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::Result;
-use paxos_banking::cli::say;
-use paxos_banking::ledger::Genesis;
-use paxos_banking::render::balances_text;
+use paxos_banking::ledger::{Genesis, Request, Wait};
+use paxos_banking::render::{balances_text, transfer_text};
 use paxos_banking::store::StoreAddress;
-use paxos_banking::triplets::Triplet;
 use paxos_banking::types::{AccountId, Amount, Height, NodeId};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::bank::{Bank, Trap};
-use crate::report::{Decided, Report, arrow, decide, list, settled_lines};
+use crate::report::{Decided, Report, settled_lines};
+use crate::text::list;
 use crate::wire::message_text;
+use crate::{Transfer, new_id, pay};
 
 /// Prints the story, or nothing if the output is for programs.
 struct Story {
     bank: Bank,
-    tell: bool,
-    decided: Vec<Decided>,
+    report: Report,
 }
 
 /// Plays the worked example.
-pub async fn play(genesis: Genesis, store: StoreAddress, tell: bool) -> Result<Report> {
+pub async fn play(genesis: Genesis, store: StoreAddress, report: Report) -> Result<()> {
     let place = store.to_string();
-    let bank = Bank::start(genesis.clone(), store, 100).await?;
-    let mut story = Story { bank, tell, decided: Vec::new() };
+    let bank = Bank::start(genesis, store).await?;
+    let mut story = Story { bank, report };
     let before = story.bank.view("A".parse()?).await?;
     story.say(&format!(
         "Three nodes in one process, their stores in {place}. Settled: {}.",
@@ -64,33 +63,33 @@ pub async fn play(genesis: Genesis, store: StoreAddress, tell: bool) -> Result<R
     let height = story.bank.level().await?;
     story.messages();
     story.say(&format!("  C is ready at height {height} after {}.", ms(began.elapsed())));
-    Report::new(genesis, &story.bank, story.decided).await
+    story.report.finish(&story.bank.cluster).await
 }
 
 impl Story {
     fn say(&self, text: &str) {
-        if self.tell {
-            say(text);
-        }
+        self.report.say(text);
     }
 
     async fn transfer(&mut self, from: &str, to: &str, amount: u64) -> Result<()> {
-        let transfer = Triplet { from: from.parse()?, to: to.parse()?, amount: Amount::new(amount) };
-        let before = self.announce(&transfer).await?;
+        let transfer = Transfer { from: from.parse()?, to: to.parse()?, amount: Amount::new(amount) };
+        let before = self.announce(transfer).await?;
         let began = Instant::now();
-        let decided = decide(&mut self.bank, &transfer).await?;
+        let answer = pay(&self.bank.cluster, transfer).await?;
+        let decided = Decided::read(&self.bank.cluster, transfer, answer).await?;
         self.conclude(before, began.elapsed(), decided).await
     }
 
     /// Runs a transfer, and kills `victim` as soon as an ACCEPT for it passes. That ACCEPT is lost.
     async fn transfer_while_dying(&mut self, from: &str, to: &str, amount: u64, victim: &str) -> Result<()> {
-        let transfer = Triplet { from: from.parse()?, to: to.parse()?, amount: Amount::new(amount) };
+        let transfer = Transfer { from: from.parse()?, to: to.parse()?, amount: Amount::new(amount) };
         let victim: NodeId = victim.parse()?;
-        let before = self.announce(&transfer).await?;
+        let before = self.announce(transfer).await?;
         let sprung = Rc::new(Notify::new());
         self.bank.set_trap(Trap { to: victim, message: "ACCEPT", sprung: sprung.clone() });
         let began = Instant::now();
-        let request = self.bank.request(&transfer);
+        let Transfer { from, to, amount } = transfer;
+        let request = Request { id: new_id(), from, to, amount, wait: Wait::Local };
         let mut answer = tokio::task::spawn_local(self.bank.cluster.transfer(request));
         let early = tokio::select! {
             biased;
@@ -102,17 +101,17 @@ impl Story {
             Some(answer) => answer,
             None => answer.await??,
         };
-        let view = self.bank.view(transfer.from.home()).await?;
-        let spendable = view.spendable.get(&transfer.from).copied().unwrap_or_default();
-        self.conclude(before, began.elapsed(), Decided { transfer, answer, height: view.height, spendable }).await
+        let decided = Decided::read(&self.bank.cluster, transfer, answer).await?;
+        self.conclude(before, began.elapsed(), decided).await
     }
 
     /// Announces a round of Paxos if the home needs one. Returns the height of the home.
-    async fn announce(&self, transfer: &Triplet) -> Result<Height> {
-        let view = self.bank.view(transfer.from.home()).await?;
-        let spendable = view.spendable.get(&transfer.from).copied().unwrap_or_default();
-        if spendable < transfer.amount {
-            let (what, home) = (arrow(transfer), transfer.from.home());
+    async fn announce(&self, Transfer { from, to, amount }: Transfer) -> Result<Height> {
+        let home = from.home();
+        let view = self.bank.view(home).await?;
+        let spendable = view.spendable.get(&from).copied().unwrap_or_default();
+        if spendable < amount {
+            let what = transfer_text(from, to, amount);
             self.say(&format!(
                 "  {what:<10} {home} can see only {spendable}: it runs Paxos for block {}",
                 view.height.next()
@@ -132,7 +131,7 @@ impl Story {
         }
         lines.iter().for_each(|line| self.say(&format!("  {line}")));
         self.say(&format!("  {}", decided.sentence()));
-        self.decided.push(decided);
+        self.report.record(decided);
         Ok(())
     }
 
