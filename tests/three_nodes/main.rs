@@ -1,4 +1,5 @@
-//! Tests of `examples/three_nodes` as a process: its arguments, stdout and exit status.
+//! Tests of `examples/three_nodes` as a process: its arguments, stdout and exit status. `scenarios` plays the protocol
+//! message by message, with the commands and the printer of the example.
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
@@ -14,6 +15,8 @@ use redis_server::RedisServer;
 mod redis_server;
 
 mod interactive;
+mod scenarios;
+mod stage;
 
 /// Returns the path of the example. Builds it first, because cargo does not do this for a single test. `tests/all.sh`
 /// has already built it, and sets `EXAMPLES_ARE_BUILT`. It builds it with other packages, and so with other features of
