@@ -104,7 +104,7 @@ causes! {
     SiteLimit = "site_limit",
     /// The client may not read the debit account, and does not get the cause.
     Withheld = "withheld",
-    /// The account that was to be replaced has another successor, which the reason names.
+    /// The account that was to be replaced, or to pay a refund, has a successor, which the reason names.
     Replaced = "replaced",
     /// The account that was to be the successor is frozen or closed.
     NotOpen = "not_open",

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{AccountPattern, Amount, Seq, Unit, UnitTable, text};
+use crate::types::{AccountId, AccountPattern, Amount, Seq, Unit, UnitTable, text};
 
 /// The section of a site in the access file. The default allows nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -62,6 +62,10 @@ pub struct SiteAllowance {
     /// The reason why the first of them has had to wait.
     #[serde(default, deserialize_with = "text::deserialize_option")]
     pub reason: Option<String>,
+    /// Up to ten accounts that the site has replaced, and whose money waits at this voter (T6). Empty unless the client
+    /// may read all accounts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unforwarded: Vec<AccountId>,
 }
 
 impl SiteAllowance {
@@ -90,4 +94,7 @@ pub struct AllowanceNotice {
     pub is_held: bool,
     /// The last entry that the limit `entries` allows now.
     pub last_seq: Seq,
+    /// The largest use of `daily` in any unit, in percent. Programs up to 0.6.0 do not send it.
+    #[serde(default)]
+    pub daily_percent: u8,
 }

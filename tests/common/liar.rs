@@ -107,7 +107,7 @@ impl Liar {
             ShopMessage::Settled(Settled { number, height: Height(u64::MAX), not_heard: None }),
             ShopMessage::RosterRequest { has: Some(number) },
             ShopMessage::Roster(Roster { version: number, since: 0, has_majority: false, sites: [].into() }),
-            ShopMessage::Allowance(AllowanceNotice { is_held: true, last_seq: Seq(0) }),
+            ShopMessage::Allowance(AllowanceNotice { is_held: true, last_seq: Seq(0), daily_percent: u8::MAX }),
         ]
     }
 

@@ -138,11 +138,12 @@ async fn t4_a_till_works_only_at_its_shop_whose_sales_above_the_limit_wait() {
     office.fails("thief freeze card-1@A --at A", "can only read at this node").await;
     office.fails("paxbank transfer B sales@north 1 --at north", "limits of this site").await;
     office.fails("till transfer card-1@A sales@north 201 --at north --alone", "limits of this site").await;
-    office.fails("till replace card-1@A card-4@north", "limits of this site").await;
     office.fails("paxbank members voters north", "north is a limited site").await;
 
     office.ok("till transfer card-1@A sales@north 150 --at north --alone").await;
     office.until("paxbank doctor | grep 'problem.*has used 80 of 200.*1 waiting'").await;
+    let freeze = "paxbank freeze card-4@north --output json | jq -e '.origin != \"north\" and .height > 0'";
+    office.ok(&format!("{freeze}; paxbank reopen card-4@north --wait local")).await;
     office.fails("paxbank members remove north --heir A --yes", "wait for its limits").await;
     office.edit("daily = [\"200\"]", "daily = 500");
     office.until("paxbank status | grep 'north has used 230 of 500.*entries$'").await;
@@ -189,27 +190,32 @@ async fn t6_money_follows_the_replacement_of_a_shop_only_within_its_limit() {
     office.ok("paxbank invite keys south").await;
     office.run("south", "--config south.toml --client-listen 127.0.0.1:0").await;
     let cards = "paxbank members add south --deadline 50s; paxbank open card-old@south; paxbank open card-new@A
-        paxbank transfer B card-old@south 120 --wait settled; paxbank settle
+        paxbank transfer B card-old@south 70 --wait settled --output json | jq -r .id > load; paxbank settle
         till replace card-old@south card-new@A --deadline 30s";
     office.ok(cards).await;
     let has = |total: u64| format!("paxbank balance card-new@A --output json | jq -e '.total == {total}'");
     let settle = "for each in 1 2 3 4; do paxbank settle; done";
     let top_up = |amount: u64| format!("paxbank transfer B card-old@south {amount}; {settle}");
-    office.until(&has(120)).await;
+    office.until(&format!("{} && paxbank status | grep 'north has used 70 of 200'", has(70))).await;
+    office.fails("paxbank transfer card-old@south B 70 --for $(cat load)", "replaced by card-new@A").await;
 
-    // A voter forwards while the north is closed.
+    // A voter forwards while the north is closed, and leaves half of the allowance for sales.
     office.nodes.remove("north").unwrap().terminate().await;
-    office.ok(&top_up(50)).await;
-    office.until(&format!("{} && paxbank status | grep 'north has used 170 of 200'", has(170))).await;
-    office.ok(&format!("{}; {}", top_up(40), has(170))).await;
+    office.ok(&top_up(140)).await;
+    office.until(&format!("{} && paxbank doctor | grep 'follows in portions.*card-old@south'", has(100))).await;
     office.edit("daily = [\"200\"]", "daily = 500");
     office.until(&has(210)).await;
 
-    office.ok("paxbank members remove north --heir A --stolen --yes --deadline 50s").await;
+    office.ok("paxbank members remove north --heir A --stolen --yes --deadline 50s | grep 'delete .site.north'").await;
     office.until("paxbank settle").await;
     office.ok(&format!("{}; {}", top_up(1), has(210))).await;
-    office.ok(&format!("{}; paxbank replace card-old@south card-new@A --at B", top_up(1_000))).await;
+    office.until("paxbank doctor | grep 'has stopped following.*card-old@south'").await;
+    office.ok(&format!("{}; paxbank replace card-old@south card-new@A", top_up(1_000))).await;
     office.until(&has(1_211)).await;
+
+    // The limits of the north do not concern what an administrator does with its former customers.
+    office.ok("paxbank transfer B sales@north 9 --wait settled; paxbank replace sales@north card-new@A").await;
+    office.until(&has(1_220)).await;
 }
 
 #[tokio::test]
@@ -217,13 +223,13 @@ async fn t6_a_replacement_counts_in_the_unit_of_its_card() {
     let office = Office::start().await;
     office.ok("paxbank unit PTS:0 --for 'pts-*' --yes").await;
     office.edit("parts = [", "parts = [\"pts-*@*\", ");
-    office.edit("daily = [", "daily = [\"900 PTS\", ");
+    office.edit("daily = [", "daily = [\"1500 PTS\", ");
     office.until("paxbank open pts-old@A").await;
     office.ok("paxbank open pts-new@B; paxbank supply 700 --at pts-old@A; paxbank settle").await;
     office.fails("paxbank replace pts-old@A card-1@A", "unit").await;
     office.until("paxbank replace pts-old@A pts-new@B --at north").await;
     office.until("paxbank balance pts-new@B | grep 'settled 700 PTS'").await;
-    office.until("paxbank status | grep 'north has used 0 of 200, 700 PTS of 900 PTS'").await;
+    office.until("paxbank status | grep 'north has used 0 of 200, 700 PTS of 1500 PTS'").await;
 }
 
 #[tokio::test]

@@ -16,16 +16,16 @@ use crate::shops::{chain_of, join};
 use crate::sites::{PATIENCE, Shops, node};
 use crate::world::simulate;
 
-fn limits(parts: &str, daily: u64, entries: u64) -> SiteLimits {
+pub fn limits(parts: &str, daily: u64, entries: u64) -> SiteLimits {
     SiteLimits { parts: vec![parts.parse().unwrap()], daily: vec![daily.to_string().into()], entries }
 }
 
-fn card(number: u64) -> AccountId {
+pub fn card(number: u64) -> AccountId {
     format!("card-{number}@A").parse().unwrap()
 }
 
 /// Starts a bank whose shops have the limits of `paxbank invite`, with cards that have 100 each.
-async fn limited_chain(shops: &[NodeId], cards: u64, seed: u64) -> Shops {
+pub async fn limited_chain(shops: &[NodeId], cards: u64, seed: u64) -> Shops {
     let mut bank = chain_of(&[], seed).await;
     for shop in shops {
         bank.0.limit(*shop, limits("card-*@*", 15_000, 20_000));
@@ -38,7 +38,7 @@ async fn limited_chain(shops: &[NodeId], cards: u64, seed: u64) -> Shops {
 }
 
 /// Returns true if a shop approves a sale.
-async fn sells(bank: &Shops, shop: NodeId, payer: AccountId, amount: u64) -> bool {
+pub async fn sells(bank: &Shops, shop: NodeId, payer: AccountId, amount: u64) -> bool {
     let (from, to, amount) = (payer.at(shop).unwrap(), AccountId::of_node(shop), Amount::new(amount));
     let sale = bank.0.node(shop).unwrap().transfer(Request { id: bank.new_id(), from, to, amount, wait: Wait::Local });
     matches!(timeout(PATIENCE, sale).await.expect("the sale is decided").unwrap(), Answer::Approved(_))
@@ -56,7 +56,7 @@ async fn allowance(bank: &Shops, shop: NodeId) -> SiteAllowance {
     all.into_iter().map(|all| all.unwrap()[&shop].clone()).max_by_key(|allowance| allowance.waiting).unwrap()
 }
 
-fn balance(bank: &Shops, account: AccountId) -> u64 {
+pub fn balance(bank: &Shops, account: AccountId) -> u64 {
     bank.0.record.borrow().chain.tip().balance(account).unwrap().units()
 }
 

@@ -44,6 +44,7 @@ mod properties;
 mod receipts;
 mod record;
 mod references;
+mod replacements;
 mod round_trips;
 mod sales;
 mod shares;

@@ -144,7 +144,10 @@ impl Reads {
             }
             ReplyBody::Status(Status { levels: Some(levels), access, .. }) => {
                 if let Some(access) = access.as_mut().filter(|_| !self.is_granted(|grants, _| grants.may_read_all())) {
-                    access.allowances.values_mut().for_each(|allowance| allowance.daily.clear());
+                    for allowance in access.allowances.values_mut() {
+                        allowance.daily.clear();
+                        allowance.unforwarded.clear();
+                    }
                 }
                 levels.floats.retain(|float| self.may_read(*float));
                 if !self.is_granted(|grants, _| grants.may_read_all() || grants.supply) {

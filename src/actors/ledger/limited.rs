@@ -35,6 +35,8 @@ pub(crate) struct ReadLeftBehind(pub(crate) NodeId);
 pub(super) struct Notices {
     /// The sites that were told last that their entries wait.
     held: BTreeSet<NodeId>,
+    /// The sites that have had a recent ALLOWANCE on their present link.
+    told: BTreeSet<NodeId>,
     ticks: u64,
     lines: LogLimiter,
 }
@@ -46,8 +48,11 @@ impl LedgerActor {
         self.notices.ticks += 1;
         self.tell_held_sites();
         if self.notices.ticks.is_multiple_of(TICKS_PER_NOTICE) {
-            self.core.linked_limited_sites().for_each(|site| self.tell_allowance(site));
+            self.notices.told.clear();
         }
+        let linked: BTreeSet<_> = self.core.linked_limited_sites().collect();
+        linked.difference(&self.notices.told).for_each(|site| self.tell_allowance(*site));
+        self.notices.told = linked;
     }
 
     /// Informs the sites whose entries wait, or wait no longer.

@@ -140,9 +140,20 @@ impl Remove {
                  --store STORE lists it."
             ),
         };
-        let human = format!("{gone} has left (from node {node} at height {told}). {rest}");
+        let mut human = format!("{gone} has left (from node {node} at height {told}). {rest}");
+        if report.allowance_of(gone).is_some() {
+            human = format!("{human}\n{}", stopped_following(gone));
+        }
         Ok(Report { human, json: json!({ "removed": gone, "heir": heir, "height": told, "node": node }) }.into())
     }
+}
+
+/// Returns the line about the replacements of a limited site that has left (T6).
+fn stopped_following(site: NodeId) -> String {
+    format!(
+        "Money no longer follows the cards that {site} has replaced. To let it go on, delete [site.{site}] from the \
+         access file of the voters."
+    )
 }
 
 fn loss_warning(node: NodeId) -> String {

@@ -167,7 +167,7 @@ fn reach_text(reach: &ReachJson, account: AccountId, state: AccountState) -> Opt
         (Some(site), _) if state == AccountState::Frozen => {
             let money = reach
                 .can_still_pay
-                .map_or_else(|| "the money that is there".to_owned(), |sum| Unit::of(account).show(sum).to_string());
+                .map_or_else(|| "an unknown sum".to_owned(), |sum| Unit::of(account).show(sum).to_string());
             format!(
                 "Not heard: {sites}. Until the freeze arrives there, {money} can still be paid, counting known limits \
                  of advances. At a site that runs and is cut off: {}",

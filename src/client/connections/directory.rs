@@ -71,7 +71,7 @@ struct KnownNodes {
     heirs: BTreeMap<NodeId, NodeId>,
     /// Nodes that the client has given up on since their last connection, and when.
     silent: BTreeMap<NodeId, Instant>,
-    /// The limited sites that the client has reached at no given address.
+    /// The limited sites that the client has reached.
     limited: BTreeSet<NodeId>,
     /// The only site that takes the orders of this client.
     bound_to: Option<NodeId>,
@@ -167,6 +167,11 @@ impl Directory {
     /// Returns false for a limited site whose address the client was not given (T4).
     pub(in crate::client) fn believes(&self, node: NodeId) -> bool {
         locked(&self.known).believes(node)
+    }
+
+    /// Returns true if the client has seen that a node is a limited site.
+    pub(in crate::client) fn is_limited(&self, node: NodeId) -> bool {
+        locked(&self.known).limited.contains(&node)
     }
 
     pub(in crate::client) fn bound_to(&self) -> Option<NodeId> {
@@ -353,7 +358,7 @@ impl Directory {
         let within = self.connect_within.min(until.saturating_duration_since(Instant::now()));
         let opened =
             timeout_at(until, NodeConnection::open(address, route, within, (&self.greeter, &self.units))).await;
-        let (connection, Greeting { welcome, further, earlier, voters, bound_to, is_distrusted }) = opened
+        let (connection, Greeting { welcome, further, earlier, voters, bound_to, is_limited, is_distrusted }) = opened
             .unwrap_or_else(|_| {
                 let why = format!("no answer within {within:.1?}");
                 Err(NodeError::Unreachable { address: address.to_owned(), why })
@@ -373,8 +378,8 @@ impl Directory {
             if !known.live.get(&node).is_some_and(|live| live.is_live()) {
                 known.live.insert(node, connection.clone());
             }
+            known.limited.extend(is_limited.then_some(node));
             if is_distrusted {
-                known.limited.insert(node);
                 return Ok(connection);
             }
             known.bound_to = bound_to;

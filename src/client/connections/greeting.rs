@@ -37,6 +37,8 @@ pub(in crate::client) struct Greeting {
     pub(in crate::client) earlier: Vec<Fork>,
     pub(in crate::client) voters: BTreeSet<NodeId>,
     pub(in crate::client) bound_to: Option<NodeId>,
+    /// True if the node has the certificate of a limited site.
+    pub(in crate::client) is_limited: bool,
     /// True for a limited site, unless the client was given its address (T4).
     pub(in crate::client) is_distrusted: bool,
 }
@@ -121,7 +123,8 @@ impl Greeter {
         };
         let (reader, mut writer) = socket.into_split();
         let mut reader = BufReader::with_capacity(1 << 16, reader);
-        let is_distrusted = !is_given && shown.as_ref().is_some_and(|shown| shown.is_limited);
+        let is_limited = shown.as_ref().is_some_and(|shown| shown.is_limited);
+        let is_distrusted = is_limited && !is_given;
         // A thief could use the token at other nodes. The voter that forwards the connection vouches for it instead.
         let token = tls_identity.as_ref().and_then(|(identity, _)| identity.token()).filter(|_| !is_distrusted);
         let (tag, ask) = (0, greeting(token.or(self.own_token.get().map(String::as_str))));
@@ -161,7 +164,11 @@ impl Greeter {
             Some(Shown { party, .. }) if party != Party::Node(welcome.node) => {
                 Err(version(format!("it claims to be {}, but presents the certificate of {party}", welcome.node)))
             }
-            _ => Ok((reader, writer, Greeting { welcome, further, earlier, voters, bound_to, is_distrusted })),
+            _ => Ok((
+                reader,
+                writer,
+                Greeting { welcome, further, earlier, voters, bound_to, is_limited, is_distrusted },
+            )),
         }
     }
 }

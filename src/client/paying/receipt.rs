@@ -41,9 +41,9 @@ pub struct Receipt {
     /// pay-out or change of an account's state: the sites that it may not have reached. For a refund whose payment is
     /// unknown: the sites that may know it.
     pub not_heard: BTreeSet<NodeId>,
-    /// The settled money that the sites in `not_heard` have of an account that was frozen, and the limits of their advances,
-    /// as far as these are known. They can pay it until they know of the freeze. `None` if the client may not read the
-    /// account.
+    /// The settled money that the sites in `not_heard` have of an account that was frozen, and the limits of their
+    /// advances. They can pay it until they know of the freeze. `None` if such a limit is unknown, or if the client may
+    /// not read the account.
     pub can_still_pay: Option<Amount>,
     /// The earliest time that a new id needs, in milliseconds since 1970. Only set if the id was expired, and an id
     /// with the present time would be expired too.

@@ -16,7 +16,7 @@ use crate::client::reading::reads::{Missed, MoreAnswers, Retry, is_impossible_pa
 use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
 use crate::client::sites::survey::Ability;
 use crate::client::{Client, ClientError, NodeError, Outcome, Payer, Receipt, millis, moment_after};
-use crate::ledger::{AccountState, Action, Approval, Cause, Wait};
+use crate::ledger::{AccountState, Action, Approval, Cause, Reason, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId, sum};
 use crate::wire::client::{Balance, CallBody, ReadLevel, ReplyBody, State};
 
@@ -56,6 +56,7 @@ impl Client {
     /// state once it is settled.
     ///
     /// - The home of the account freezes it. If the home cannot decide now, the first other site that can freezes it.
+    ///   A voter goes before a limited site.
     ///   A retry gets the first answer, unless its site is silent and has not settled it.
     ///   [`Receipt::not_heard`] has the sites that may not know it yet, and [`Receipt::can_still_pay`] their money.
     /// - All sites are asked to reopen it. If it stays frozen, for example by a site in [`Receipt::not_heard`], the
@@ -191,11 +192,21 @@ impl Client {
             match self.send_state(part, change).await {
                 // The chain has no room for the account's remote parts, so only its home can freeze it (N2).
                 Err(error) if is_impossible_part(part, &error) => self.send_state(account, change).await,
+                Ok(receipt) if part != account && self.may_be_new_at_home(&receipt, account, change).await => {
+                    self.send_state(account, change).await
+                }
                 result => result,
             }
         };
         let receipt = self.decide_at_one_site(request, change.time_left(), send).await?;
         Ok(self.with_reach(Receipt { payer: None, ..receipt }, account, change).await)
+    }
+
+    /// Returns true if a voter has refused for an unknown account, which a limited home that runs may have in its log.
+    async fn may_be_new_at_home(&self, receipt: &Receipt, account: AccountId, change: StateChange<'_>) -> bool {
+        matches!((&receipt.outcome, &receipt.cause), (Outcome::Refused(Reason::UnknownAccount { .. }), None))
+            && self.directory.is_limited(account.home())
+            && self.check_height(account.home(), Height::default(), change.skip_at()).await.is_ok()
     }
 
     /// Asks all sites to reopen their parts. Sites other than the home refuse that unless they have frozen theirs.
@@ -270,7 +281,7 @@ impl Client {
     }
 
     /// Returns the settled money of an account at these sites, as `node` knows it, and what they may advance to it. `None` if
-    /// there are no sites, or if the client may not read the account.
+    /// there are no sites, if the client may not read the account, or if the limits of their advances are unknown.
     async fn money_at(&self, sites: &BTreeSet<NodeId>, account: AccountId, node: NodeId) -> Option<Amount> {
         let mut money = (!sites.is_empty()).then_some(Amount::ZERO)?;
         for part in self.parts_of(Payer::Account(account)) {
@@ -282,20 +293,25 @@ impl Client {
                 }
             }
         }
-        Some(sum([money, self.advances_at(sites, account, node).await]))
+        Some(sum([money, self.advances_at(sites, account, node).await?]))
     }
 
-    /// Returns the most that these sites advance to an account (A9). A shop may know no other shop, so a voter is asked, too.
-    async fn advances_at(&self, sites: &BTreeSet<NodeId>, account: AccountId, node: NodeId) -> Amount {
-        let voter = self.directory.voters().into_iter().find(|voter| *voter != node && !sites.contains(voter));
+    /// Returns the most that these sites advance to an account, if that is known (A9). A shop may know no other shop,
+    /// so a voter is asked, too.
+    async fn advances_at(&self, sites: &BTreeSet<NodeId>, account: AccountId, node: NodeId) -> Option<Amount> {
+        let voters = self.directory.voters();
+        let voter = voters.iter().copied().find(|voter| *voter != node && !sites.contains(voter));
         let mut limits = BTreeMap::new();
+        let mut is_complete = voters.is_empty();
         for node in [node].into_iter().chain(voter) {
             let answer = self.try_once(node, Instant::now() + SITE_WITHIN, CallBody::Lenders { account }).await;
             if let Ok(ReplyBody::Lenders(lenders)) = answer {
                 limits.extend(lenders.into_iter().filter(|(site, _)| sites.contains(site)));
+                is_complete |= voters.contains(&node);
             }
         }
-        sum(limits.into_values())
+        let is_known = |site| is_complete || voters.contains(site) || limits.contains_key(site);
+        sites.iter().all(is_known).then(|| sum(limits.values().copied()))
     }
 
     /// Returns the cause for which an account still cannot pay at `node`, which has just reopened its part.

@@ -89,9 +89,10 @@ impl SiteRequest {
     }
 
     /// Returns true if this request leaves the site of `part`, although that has its id. A site that cannot write may
-    /// have a freeze only in its memory, while the other sites go on paying.
+    /// have a freeze only in its memory, while the other sites go on paying. The log of a limited site may wait.
     fn avoids(&self, part: AccountId, survey: &Survey) -> bool {
-        self.kind == SiteRequestKind::Freeze && !survey.can_decide(part.home(), Ability::Log)
+        let yields_to_voter = || survey.may_be_limited(part.home()) && survey.able_voter().is_some();
+        self.kind == SiteRequestKind::Freeze && (!survey.can_decide(part.home(), Ability::Log) || yields_to_voter())
     }
 
     /// Returns the outcome of this request if its id has this settled approval.

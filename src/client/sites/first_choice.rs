@@ -132,16 +132,17 @@ impl Client {
         None
     }
 
-    /// Returns the part at the first site that can decide: the home, then the others by name. A silent site that may
-    /// have the id does not stop a freeze, because a stolen card must not pay.
+    /// Returns the part at the first site that can decide: the home, then the others by name. A voter goes before a
+    /// limited site, whose log may wait. A silent site that may have the id does not stop a freeze, because a stolen
+    /// card must not pay.
     async fn part_to_freeze(&self, account: AccountId, survey: &Survey, patience: Duration) -> AccountId {
         let stand_in = self
             .parts_elsewhere(account)
             .into_iter()
             .find(|remote_part| survey.can_stand_in(*remote_part, Ability::Log));
-        match stand_in.filter(|_| !survey.can_decide(account.home(), Ability::Log)) {
-            Some(remote_part) if !self.is_other_account(remote_part, Instant::now() + patience).await => remote_part,
-            _ => account,
-        }
+        let first = stand_in.filter(|_| !survey.can_decide(account.home(), Ability::Log)).unwrap_or(account);
+        let voter = survey.able_voter().filter(|_| survey.may_be_limited(first.home()));
+        let part = voter.and_then(|voter| account.at(voter).ok()).unwrap_or(first);
+        if part != account && self.is_other_account(part, Instant::now() + patience).await { account } else { part }
     }
 }

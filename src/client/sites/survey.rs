@@ -78,6 +78,8 @@ impl Questions {
 struct SiteReport {
     /// False for a limited site whose address the client was not given.
     is_believed: bool,
+    /// True for a limited site, and for one that has left and may have been limited.
+    may_be_limited: bool,
     condition: Condition,
     version: u32,
     peers_up: BTreeSet<NodeId>,
@@ -133,6 +135,17 @@ impl Survey {
             0 => (peers_up.len() + 1) * 2 < nodes,
             all => voters.iter().filter(|voter| **voter == site || peers_up.contains(voter)).count() * 2 < all,
         })
+    }
+
+    /// Returns true if a site has answered, and its freezes and replacements may be subject to limits (T3, T6).
+    pub(super) fn may_be_limited(&self, site: NodeId) -> bool {
+        self.reports.get(&site).is_some_and(|report| report.may_be_limited)
+    }
+
+    /// Returns the first voter by name that can decide now, and can have its entries settled.
+    pub(super) fn able_voter(&self) -> Option<NodeId> {
+        let nodes = self.reports.len();
+        self.able_sites().find(|site| self.reports[site].voters.contains(site) && !self.is_outvoted(*site, nodes))
     }
 
     /// Returns true if a site says that it has stopped.
@@ -295,7 +308,11 @@ impl Client {
             };
             let delay = delays.next().unwrap_or(self.options.retry_delay_max);
             if !is_temporary || Instant::now() + delay >= until {
-                return answer.map(|report| self.believed_part(connection.node(), report, questions));
+                let node = connection.node();
+                let may_be_limited =
+                    self.directory.is_limited(node) || node != site && !self.directory.voters().is_empty();
+                return answer
+                    .map(|report| SiteReport { may_be_limited, ..self.believed_part(node, report, questions) });
             }
             sleep(delay).await;
         }
@@ -334,6 +351,7 @@ impl Client {
                     voters,
                     by_id,
                     is_believed: true,
+                    may_be_limited: false,
                 });
             }
             rest = later;
@@ -377,6 +395,7 @@ impl Client {
             voters: BTreeSet::new(),
             by_id,
             is_believed: true,
+            may_be_limited: false,
         })
     }
 }

@@ -35,10 +35,19 @@ pub(super) struct LimitedSites {
     refilled_ms: Option<u64>,
     /// False from a start or an outage until a block arrives that was not fetched.
     has_caught_up: bool,
-    /// The limits of this node, if it is a limited site. It counts no use.
+    /// The limits of this node, if it is a limited site, and their use by the chain.
     own: Option<Budget>,
+    /// The result of [`Home::forwarders`], cached until the next block.
+    forwarders: Option<u64>,
     /// The [`AllowanceNotice::last_seq`] that this node was told last.
     last_seq: Option<Seq>,
+}
+
+impl LimitedSites {
+    /// Returns the allowances of a site, if the node `me` counts them.
+    fn budget_of(&mut self, site: NodeId, me: NodeId) -> Option<&mut Budget> {
+        if site == me { self.own.as_mut() } else { self.budgets.get_mut(&site) }
+    }
 }
 
 /// The last log of a site, of which this proposer has not taken all.
@@ -95,13 +104,14 @@ impl Home {
         if block.height() != self.bank.height().next() {
             return;
         }
+        self.limited.forwarders = None;
         self.limited.has_caught_up |= !is_fetched;
         if !self.limited.has_caught_up {
             return;
         }
         self.count_forwarding(block);
         for run in block.runs() {
-            let Some(budget) = self.limited.budgets.get_mut(&run.origin) else { continue };
+            let Some(budget) = self.limited.budget_of(run.origin, self.me) else { continue };
             let extras = block.extras_of(run.origin);
             budget.entries.take(run.operations.len() as u64);
             for entry in run.entries() {
@@ -114,9 +124,9 @@ impl Home {
     pub(crate) fn refill_allowances(&mut self) {
         let now_ms = self.clock.now().0;
         self.limited.has_caught_up &= self.limited.budgets.is_empty() || !self.is_cut_off();
-        let LimitedSites { budgets, backlogs, refilled_ms, .. } = &mut self.limited;
+        let LimitedSites { budgets, own, backlogs, refilled_ms, .. } = &mut self.limited;
         let elapsed_ms = now_ms - refilled_ms.replace(now_ms).unwrap_or(now_ms);
-        budgets.values_mut().for_each(|budget| budget.refill(elapsed_ms));
+        budgets.values_mut().chain(own).for_each(|budget| budget.refill(elapsed_ms));
         backlogs.retain(|site, backlog| backlog.log.last() > Some(self.bank.watermark(*site)));
         for (site, backlog) in backlogs.iter_mut().filter(|(_, backlog)| backlog.is_held) {
             let budget = budgets.get(site).cloned().unwrap_or_default();
@@ -190,13 +200,18 @@ impl Home {
     pub(crate) fn allowance_notice(&self, site: NodeId) -> AllowanceNotice {
         let left = self.limited.budgets.get(&site).map_or(0, |budget| budget.entries.left());
         let is_held = self.limited.backlogs.get(&site).is_some_and(|backlog| backlog.is_held);
-        AllowanceNotice { is_held, last_seq: Seq(self.bank.watermark(site).0.saturating_add(left)) }
+        let daily_percent = self.limited.budgets.get(&site).map_or(0, Budget::daily_percent);
+        AllowanceNotice { is_held, last_seq: Seq(self.bank.watermark(site).0.saturating_add(left)), daily_percent }
     }
 
-    /// Returns the allowances of all limited sites of the bank.
+    /// Returns the allowances of all limited sites of the bank, and of former ones for which money waits.
     pub(crate) fn site_allowances(&self) -> BTreeMap<NodeId, SiteAllowance> {
         let sites = self.bank.nodes().filter(|site| self.may_be_limited(*site));
-        sites.map(|site| (site, self.site_allowance(site))).collect()
+        let mut by_site: BTreeMap<_, _> = sites.map(|site| (site, self.site_allowance(site))).collect();
+        for (site, accounts) in self.unforwarded() {
+            by_site.entry(site).or_default().unforwarded = accounts;
+        }
+        by_site
     }
 
     pub(crate) fn site_allowance(&self, site: NodeId) -> SiteAllowance {

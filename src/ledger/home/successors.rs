@@ -68,6 +68,12 @@ impl Home {
         })
     }
 
+    /// Returns the grounds against a refund out of an account that is replaced, which name its successor (C5).
+    pub(super) fn grounds_against_refund_from(&self, payer: AccountId) -> Option<Grounds> {
+        let reason = Reason::UnknownAccount { height: self.bank.height(), account: self.successor_of(payer)? };
+        Some(Grounds { reason, cause: Some(Cause::Replaced) })
+    }
+
     /// Follows a freeze that names a successor with a transfer of 0 to that, from which the index learns whose payments
     /// can be refunded to it (C5).
     pub(super) fn record_replacement(&mut self, step: &mut Step, order: &AccountOrder) {

@@ -1,6 +1,6 @@
 //! Checks who can connect to the nodes, and whether their access files agree.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::CheckResults;
 use crate::client::{Status, StatusReport};
@@ -74,6 +74,30 @@ pub(super) fn check_allowances(report: &StatusReport, findings: &mut CheckResult
     }
     if let Some((_, subject, usage)) = largest {
         findings.ok(&subject, format!("{usage}, the most of the sites that are well within their limits"));
+    }
+}
+
+/// Names the cards whose money waits, because a limited site has replaced them (T6).
+pub(super) fn check_forwarding(statuses: &[&Status], findings: &mut CheckResults) {
+    let mut by_site: BTreeMap<NodeId, BTreeSet<String>> = BTreeMap::new();
+    for (site, allowance) in statuses.iter().flat_map(|status| &status.access).flat_map(|access| &access.allowances) {
+        for account in &allowance.unforwarded {
+            by_site.entry(*site).or_default().insert(account.to_string());
+        }
+    }
+    for (site, accounts) in by_site {
+        let subject = format!("site {site}");
+        let accounts = Vec::from_iter(accounts).join(", ");
+        if statuses.iter().any(|status| status.heirs.contains_key(&site)) {
+            let message = format!("has left, so money has stopped following cards that it replaced: {accounts}");
+            let advice = "delete its section in the voters' access file, or repeat paxbank replace as an administrator";
+            findings.warning(&subject, message, advice);
+        } else {
+            let message =
+                format!("money follows in portions, within its limit, for cards that it replaced: {accounts}");
+            let advice = "raise its `daily` in the voters' access file, or repeat paxbank replace as an administrator";
+            findings.warning(&subject, message, advice);
+        }
     }
 }
 

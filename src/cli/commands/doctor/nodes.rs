@@ -70,6 +70,7 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     if report.voters().is_some() {
         check_founders(&statuses, findings);
         access::check_allowances(report, findings);
+        access::check_forwarding(&statuses, findings);
         findings.merge_nodes();
     }
 }

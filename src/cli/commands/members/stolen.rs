@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{INTERRUPTED, Remove, confirm, loss_warning, unless_interrupted};
+use super::{INTERRUPTED, Remove, confirm, loss_warning, stopped_following, unless_interrupted};
 use crate::cli::{Failure, Finished, Report};
 use crate::client::FromNode;
 use crate::types::UnitTable;
@@ -22,6 +22,7 @@ impl Remove {
             format!("It leaves {} frozen accounts, {} holds and {} debts.", frozen.len(), holds.len(), debts.len()),
         ];
         lines.extend(list(&told, &units));
+        lines.extend((!successors.is_empty()).then(|| stopped_following(gone)));
         let json = json!({
             "removed": gone, "heir": heir, "height": height, "node": node, "frozen": frozen, "holds": holds, "debts": debts,
             "successors": successors,

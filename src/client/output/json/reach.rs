@@ -17,8 +17,8 @@ pub(crate) struct ReachJson {
     /// pay-out has not reached.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) not_heard: BTreeSet<NodeId>,
-    /// The money that these sites can pay or advance until they know of the freeze. Absent if the caller may not read the
-    /// account.
+    /// The money that these sites can pay or advance until they know of the freeze. Absent if that is unknown, or if
+    /// the caller may not read the account.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) can_still_pay: Option<Amount>,
     /// `can_still_pay` as a text.

@@ -53,7 +53,8 @@ Cause::SiteLimit => "the limits of this site do not allow it ([site.NAME] in the
         Cause::OverLimit => "it is more than this client may transfer at a time (`most` in the access file)".to_owned(),
         Cause::Withheld => "only those who may read the payer's account are told why".to_owned(),
         Cause::Replaced => {
-            format!("the account was replaced by {}; replace that one, or reopen this one first", named_in(reason))
+            let new = named_in(reason);
+            format!("the account was replaced by {new}; pay out of that one or replace it, or reopen this one first")
         }
         Cause::NotOpen => format!("{} is frozen or closed; reopen it, or choose another account", named_in(reason)),
         Cause::RefundElsewhere => format!(

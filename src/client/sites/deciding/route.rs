@@ -26,6 +26,11 @@ impl Client {
             }
         }
         let is_clear = |survey: &Survey, request: &SiteRequest| match (request.sent_id, request.kind) {
+            (_, SiteRequestKind::Freeze)
+                if survey.may_be_limited(request.account().home()) && survey.able_voter().is_none() =>
+            {
+                false
+            }
             (Some(id), _) | (None, SiteRequestKind::EndOfHold(id)) => {
                 let parts = self.parts_with(survey, (id, request.account()), Some(Known::Approved));
                 parts.into_iter().any(|part| !request.avoids(part, survey))

@@ -15,8 +15,8 @@ pub(super) struct Bucket {
     pub(super) limit: u64,
     /// The used part times [`DAY_MS`], so that a short refill of a small limit is not rounded away.
     scaled_use: u128,
-    /// The part of the use that replacements have paid for, and that no site has forwarded yet.
-    prepaid: u64,
+    /// Money that voters have forwarded beyond their half. It counts once it fits, so it delays no sale (T6).
+    deferred: u64,
 }
 
 impl Bucket {
@@ -37,7 +37,18 @@ impl Bucket {
 
     fn refill(&mut self, elapsed_ms: u64) {
         self.scaled_use = self.scaled_use.saturating_sub(u128::from(self.limit) * u128::from(elapsed_ms));
-        self.prepaid = self.prepaid.min(self.usage().used);
+        self.take_deferred();
+    }
+
+    /// Returns the part of the rest that forwarding may use. Half of the limit is kept for sales.
+    pub(super) fn spare(self) -> u64 {
+        self.left().saturating_sub(self.limit / 2)
+    }
+
+    fn take_deferred(&mut self) {
+        let count = self.deferred.min(self.spare());
+        self.deferred -= count;
+        self.take(count);
     }
 }
 
@@ -77,23 +88,42 @@ impl Budget {
         others.chain(is_claimed.then(|| action.account())).all(|account| self.allows(bank, site, account))
     }
 
+    /// Returns the allowance in the unit of an account.
+    pub(super) fn money_for(&self, bank: &Bank, account: AccountId) -> Bucket {
+        self.money.get(bank.units().position_of(account)).copied().unwrap_or_default()
+    }
+
     /// Returns the daily limit in the unit of an account.
     pub(super) fn daily_for(&self, bank: &Bank, account: AccountId) -> Amount {
-        Amount::new(self.money.get(bank.units().position_of(account)).map_or(0, |money| money.limit))
+        Amount::new(self.money_for(bank, account).limit)
+    }
+
+    /// Returns the largest use of a daily limit, in percent.
+    pub(super) fn daily_percent(&self) -> u8 {
+        self.money.iter().map(|money| money.usage().percent()).max().unwrap_or(0)
+    }
+
+    /// Raises the use of each daily limit to this percentage.
+    pub(super) fn use_at_least(&mut self, percent: u8) {
+        for money in &mut self.money {
+            let scaled_use = u128::from(money.limit) * DAY_MS * u128::from(percent.min(100)) / 100;
+            money.scaled_use = money.scaled_use.max(scaled_use);
+        }
     }
 
     /// Counts the money of an entry. Returns false if it is more than the rest.
     pub(super) fn take_money(&mut self, bank: &Bank, operation: &Operation, details: Option<&Details>) -> bool {
         let (account, cost) = (operation.account(), cost(bank, &operation.action, details));
-        if let Some(namers) = self.namers_if_forwarded(bank, &operation.action, details) {
-            // A site cannot refuse to forward for head office (C2). More than its limit would hold its sales back for ever.
-            return namers.is_empty() || self.take_forwarded(bank, account, cost);
+        // A site cannot refuse to forward for head office (C2). More than its limit would hold its sales back for ever.
+        if self.namers_if_forwarded(bank, &operation.action, details).is_some_and(|namers| namers.is_empty()) {
+            return true;
         }
         let Some(money) = self.money.get_mut(bank.units().position_of(account)) else { return cost == Amount::ZERO };
-        if matches!(operation.action, Action::Set { .. }) {
-            money.prepaid = money.prepaid.saturating_add(cost.units());
+        match operation.action {
+            // The debts may have outgrown the limit since the site has approved the replacement.
+            Action::Set { .. } if money.limit > 0 => money.take(cost.units().min(money.limit)),
+            _ => money.take(cost.units()),
         }
-        money.take(cost.units())
     }
 
     /// Returns the limited sites on whose word an entry forwards money to a settled successor, if it does that.
@@ -106,18 +136,12 @@ impl Budget {
         limited_namers((bank, bank.marks()), &self.limited_sites, (from, to))
     }
 
-    pub(super) fn can_forward(&self, bank: &Bank, old: AccountId, amount: Amount) -> bool {
-        let money = self.money.get(bank.units().position_of(old));
-        money.is_some_and(|money| amount.units().saturating_sub(money.prepaid) <= money.left())
-    }
-
-    /// Counts forwarded money, as far as no replacement has paid for it. Returns false if it is more than the rest.
-    pub(super) fn take_forwarded(&mut self, bank: &Bank, old: AccountId, amount: Amount) -> bool {
-        self.money.get_mut(bank.units().position_of(old)).is_some_and(|money| {
-            let prepaid = money.prepaid.min(amount.units());
-            money.prepaid -= prepaid;
-            money.take(amount.units() - prepaid)
-        })
+    /// Counts money that a voter forwards for this site.
+    pub(super) fn take_forwarded(&mut self, bank: &Bank, old: AccountId, amount: Amount) {
+        if let Some(money) = self.money.get_mut(bank.units().position_of(old)) {
+            money.deferred = money.deferred.saturating_add(amount.units());
+            money.take_deferred();
+        }
     }
 
     pub(super) fn allowance(&self, units: &UnitTable) -> SiteAllowance {
@@ -131,9 +155,9 @@ impl Budget {
 pub(super) fn cost(bank: &Bank, action: &Action, details: Option<&Details>) -> Amount {
     let owed_by = |part| bank.marks().debts().owed_by(part);
     match (*action, details) {
-        // All sites give the money of the account to the successor, which also pays its debts (C2, C3).
+        // The successor pays the debts (C3). The money of the account counts when it moves (T6).
         (Action::Set { account, .. }, Some(Details { successor: Some(_), .. })) => {
-            sum(bank.parts_of(account).flat_map(|(part, at)| [*bank.balances().at(at), owed_by(part)]))
+            sum(bank.parts_of(account).map(|(part, _)| owed_by(part)))
         }
         // A successor would pay the debt again each time that its money disappears.
         (Action::Transfer { from, amount, .. } | Action::Hold { from, amount, .. }, _)
@@ -161,5 +185,16 @@ mod tests {
         assert_eq!(bucket.left(), 1);
         bucket.refill(u64::MAX);
         assert!(!bucket.take(25));
+    }
+
+    #[test]
+    fn forwarding_beyond_half_of_the_limit_delays_only_further_forwarding() {
+        let mut bucket = Bucket { limit: 24, deferred: 20, ..Bucket::default() };
+        bucket.refill(8 * 3_600_000);
+        assert_eq!([bucket.left(), bucket.spare()], [12, 0]);
+        bucket.refill(8 * 3_600_000);
+        assert_eq!([bucket.left(), bucket.spare()], [12, 0]);
+        bucket.refill(3_600_000);
+        assert_eq!([bucket.left(), bucket.spare()], [13, 1]);
     }
 }

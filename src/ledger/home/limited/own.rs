@@ -29,6 +29,7 @@ impl Home {
     /// Records what a voter has said about the allowances of this site.
     pub(crate) fn hear_allowance(&mut self, notice: AllowanceNotice) {
         self.limited.last_seq = Some(notice.last_seq);
+        self.limited.own.iter_mut().for_each(|budget| budget.use_at_least(notice.daily_percent));
     }
 
     /// Returns false for a part at this site that `parts` does not allow.

@@ -1,16 +1,24 @@
 //! Keeps the replacements of limited sites within their limits (T6).
 //!
 //! The *namer* of a successor is the site whose freeze names it. A thief could replace empty cards by his own, and wait for
-//! their top-ups. So only voters forward for a limited namer, out of its allowance.
+//! their top-ups. So money that follows on the word of a limited namer counts for its allowance, when it moves. It
+//! moves in portions, which leave half of the allowance for sales.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::budget::Bucket;
 use crate::ledger::home::{Home, is_of_home};
 use crate::ledger::{Bank, Block, Encumbrances};
-use crate::types::{AccountId, Amount, NodeId};
+use crate::types::{AccountId, Amount, NodeId, Seq, sum};
 
 /// Number of replacements in a row that are followed. They may form a circle.
 const SUCCESSORS_MAX: usize = 64;
+
+/// A portion is at least the refill of one hour. Otherwise a large card would cause a block every second.
+const PORTIONS_PER_DAY: u64 = 24;
+
+/// The most accounts with unforwarded money that a status names for one site.
+const UNFORWARDED_MAX: usize = 10;
 
 /// Returns the limited sites on whose word alone `new` succeeds `old`, or `None` if it does not succeed it.
 pub(super) fn limited_namers(
@@ -34,33 +42,124 @@ pub(super) fn limited_namers(
     None
 }
 
+/// Returns the part of an amount that an allowance lets follow now.
+fn portion_of(money: Bucket, amount: u64) -> u64 {
+    match money.spare() {
+        spare if spare >= amount => amount,
+        spare if spare >= money.limit / PORTIONS_PER_DAY => spare,
+        _ => 0,
+    }
+}
+
 impl Home {
-    /// Returns true if this site may forward an amount from `old` to `new`. A voter counts it for the namers then.
-    pub(in crate::ledger::home) fn admit_forwarding(&mut self, old: AccountId, new: AccountId, amount: Amount) -> bool {
+    /// Returns the part of an amount that this site may forward from `old` to `new` now. A voter counts it at once.
+    pub(in crate::ledger::home) fn admit_forwarding(
+        &mut self,
+        old: AccountId,
+        new: AccountId,
+        amount: Amount,
+    ) -> Amount {
+        let Some(namers) = self.namers_of(old, new) else { return Amount::ZERO };
+        let mut portion = amount.units();
+        let is_shop = self.voters.is_site(self.me);
+        for namer in &namers {
+            portion = match is_shop {
+                true => self.portion_at_shop(*namer, old, portion),
+                false => self.portion_at_voter(*namer, old, portion),
+            };
+        }
+        if !is_shop {
+            self.count_for_namers(&namers, old, Amount::new(portion));
+        }
+        Amount::new(portion)
+    }
+
+    /// Like [`limited_namers`], by the chain and the log.
+    fn namers_of(&self, old: AccountId, new: AccountId) -> Option<BTreeSet<NodeId>> {
         if self.limited.listed.is_empty() {
-            return true;
+            return Some(BTreeSet::new());
         }
         let namers_in = |marks| limited_namers((&self.bank, marks), &self.limited.listed, (old, new));
-        let Some(mut namers) = namers_in(self.holds.open()) else { return false };
+        let mut namers = namers_in(self.holds.open())?;
         // The other voters count by the chain, so a confirmation has to be settled first.
         namers.extend(namers_in(self.bank.marks()).into_iter().flatten());
-        let allows = |namer: &NodeId| match (*namer == self.me, &self.limited.own) {
-            (true, own) => own.as_ref().is_none_or(|own| amount <= own.daily_for(&self.bank, old)),
-            (false, _) => {
-                let budget = self.limited.budgets.get(namer).filter(|_| self.bank.has_node(*namer));
-                budget.is_some_and(|budget| budget.can_forward(&self.bank, old, amount))
-            }
-        };
-        let is_allowed = namers.iter().all(allows);
-        if is_allowed {
-            self.count_for_namers(&namers, old, amount);
+        Some(namers)
+    }
+
+    /// Returns the portion that a shop forwards itself. A limited site does that only where no voter can, and only for
+    /// its own replacements: while it is cut off, or until the chain has the replacement.
+    fn portion_at_shop(&self, namer: NodeId, old: AccountId, amount: u64) -> u64 {
+        if namer != self.me {
+            return 0;
         }
-        is_allowed
+        let Some(mut budget) = self.limited.own.clone() else { return amount };
+        let is_settled = self.bank.marks().successors_of(old).next().is_some();
+        // After a start, only a voter knows how much is used.
+        if !self.is_cut_off() && (is_settled || self.limited.last_seq.is_none()) {
+            return 0;
+        }
+        // Voters may be forwarding the money of this site's other replacements. Without a line they know only the
+        // chain.
+        let marks = if self.is_cut_off() { self.bank.marks() } else { self.holds.open() };
+        let replaced = marks.successors().map(|(part, _)| part).filter(|part| part.home() == self.me);
+        for account in replaced.filter(|part| is_settled || part.whole() != old) {
+            let elsewhere = self.bank.parts_of(account).filter(|(part, _)| !self.is_home_of(*part));
+            budget.take_forwarded(&self.bank, account, sum(elsewhere.map(|part| self.part_spendable(part))));
+        }
+        for (seq, operation) in (self.log_first().0..).map(Seq).zip(self.log()) {
+            if portion_of(budget.money_for(&self.bank, old), amount) == 0 {
+                break;
+            }
+            budget.take_money(&self.bank, operation, self.book.extras().details(seq));
+        }
+        portion_of(budget.money_for(&self.bank, old), amount)
+    }
+
+    fn portion_at_voter(&mut self, namer: NodeId, old: AccountId, amount: u64) -> u64 {
+        let Some(budget) = self.limited.budgets.get(&namer) else { return 0 };
+        let money = budget.money_for(&self.bank, old);
+        let portion = portion_of(money, amount);
+        // An entry that waits gets the refill first. It may need more than half of the allowance.
+        if portion == 0 || !self.bank.has_node(namer) || self.is_cut_off() || self.limited.backlogs.contains_key(&namer)
+        {
+            return 0;
+        }
+        // Voters learn of each other's portions with their blocks. So each takes its share, and waits for that block.
+        match self.forwarders() {
+            1 => portion,
+            _ if !self.unsettled_replacements().is_empty() => 0,
+            voters => portion.min(money.spare() / voters),
+        }
+    }
+
+    /// Returns the number of voters that may forward money now: this one, and those with money of a replaced account.
+    fn forwarders(&mut self) -> u64 {
+        let count = self.limited.forwarders.unwrap_or_else(|| {
+            let has_money = |voter: NodeId| {
+                let mut parts = self.bank.marks().successors().filter_map(|(part, _)| part.whole().at(voter).ok());
+                parts.any(|part| self.bank.balance(part) > Some(self.bank.marks().held_of(part)))
+            };
+            let voters = self.bank.members().voters().into_iter().flatten();
+            1 + voters.filter(|voter| **voter != self.me && has_money(**voter)).count() as u64
+        });
+        *self.limited.forwarders.insert(count)
+    }
+
+    /// Returns some replaced accounts whose money waits at this node, by the limited site that has replaced them.
+    pub(super) fn unforwarded(&self) -> BTreeMap<NodeId, Vec<AccountId>> {
+        let mut by_namer: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (old, new) in self.accounts_to_forward() {
+            for namer in self.namers_of(old, new).unwrap_or_default() {
+                let accounts = by_namer.entry(namer).or_default();
+                accounts.extend((accounts.len() < UNFORWARDED_MAX).then_some(old));
+            }
+        }
+        by_namer
     }
 
     /// Counts what the other voters forward in the next block.
     pub(super) fn count_forwarding(&mut self, block: &Block) {
-        if self.limited.budgets.is_empty() || !self.bank.marks().has_successors() {
+        if self.limited.listed.is_empty() || !self.bank.marks().has_successors() {
             return;
         }
         for (entry, _, details) in block.entries() {
@@ -75,7 +174,7 @@ impl Home {
 
     fn count_for_namers(&mut self, namers: &BTreeSet<NodeId>, old: AccountId, amount: Amount) {
         for namer in namers {
-            if let Some(budget) = self.limited.budgets.get_mut(namer) {
+            if let Some(budget) = self.limited.budget_of(*namer, self.me) {
                 budget.take_forwarded(&self.bank, old, amount);
             }
         }

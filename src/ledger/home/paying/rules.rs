@@ -121,7 +121,11 @@ impl Home {
             return refused(Cause::SiteLimit);
         }
         if let Some(cause) = self.refusal_cause(request, details, accounts) {
-            return refused(cause);
+            let is_frozen_refund = cause == Cause::Frozen && details.is_some_and(|details| details.refund_of.is_some());
+            return match self.grounds_against_refund_from(request.from).filter(|_| is_frozen_refund) {
+                Some(grounds) => Err(Objection::Refused(grounds)),
+                None => refused(cause),
+            };
         }
         let hold = details.and_then(|details| details.from_hold).map(|id| (request.from, id));
         if hold.is_some_and(|id| trial.ended_holds.contains(&id)) {

@@ -88,6 +88,12 @@ impl Home {
         step.settle |= self.last_seq() > before;
     }
 
+    /// Returns the replaced accounts of which this site still has free money, each with the account that is to get it.
+    pub(in crate::ledger::home) fn accounts_to_forward(&self) -> impl Iterator<Item = (AccountId, AccountId)> {
+        let funded = self.forwarding.unfinished.iter().filter(|old| !self.funded_parts(**old).is_empty());
+        funded.filter_map(|old| Some((*old, self.receiver_for(*old)?)))
+    }
+
     /// Returns the last successor of an account, if it can be paid. Blocks do not check successors (L1).
     pub(super) fn receiver_for(&self, old: AccountId) -> Option<AccountId> {
         let exists = |new: &AccountId| self.usable_place(*new).is_some() && self.bank.units().is_one_unit(old, *new);
@@ -100,8 +106,8 @@ impl Home {
             let amount = self.spendable(part).unwrap_or_default();
             if amount > Amount::ZERO && self.has_room_for(RECORD_ENTRIES) {
                 match self.admit_forwarding(old, new, amount) {
-                    true => self.pay_to_successor(step, part, new, amount),
-                    false => self.give_to_a_voter(step, part, amount),
+                    Amount::ZERO => self.give_to_a_voter(step, part, amount),
+                    portion => self.pay_to_successor(step, part, new, portion),
                 }
             }
         }
