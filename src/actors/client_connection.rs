@@ -73,6 +73,7 @@ pub(crate) mod questions;
 mod recall;
 mod referred;
 mod refunds;
+mod repeating;
 mod repeats;
 mod search;
 mod service;

@@ -39,8 +39,12 @@ pub enum Why {
         /// Error of the last attempt.
         last: Option<Arc<NodeError>>,
     },
-    /// The id is so old that the home of the account has forgotten it (R10). The home will not execute the transfer.
-    #[error("the id is older than what its home remembers; it will not be executed any more, look it up in the chain")]
+    /// The id is so old that the home of the account has forgotten it (R10). No retry executes the transfer. If a
+    /// lost store has approved it, an operator can still make it again.
+    #[error(
+        "the id is older than what its home remembers, so no retry executes it; look it up in the chain, and if a store \
+         was lost, among its approvals, which may still be repeated"
+    )]
     Expired,
     /// The caller stopped waiting. No call of this library returns this value; it is for callers that drop a call.
     #[error("the wait was interrupted before a decision was heard")]

@@ -156,6 +156,8 @@ pub struct Client {
     /// The number of further units with which the amounts of the next calls were parsed (U5).
     parsed_with: Arc<Mutex<Option<u8>>>,
     own_node: Option<OwnNode>,
+    /// The time of the lost approvals that the orders of this client repeat (R19).
+    repeated_ms: Option<u64>,
 }
 
 // Earlier releases promised these. Only the function in `own_node` lacks them, and it has no state of its own.
@@ -208,6 +210,7 @@ impl Client {
             seen: Arc::default(),
             parsed_with: Arc::default(),
             own_node: None,
+            repeated_ms: None,
         })
     }
 
@@ -216,6 +219,14 @@ impl Client {
     #[must_use]
     pub fn with_entropy(self, entropy: Entropy) -> Self {
         Self { entropy: Arc::new(Mutex::new(entropy)), ..self }
+    }
+
+    /// Returns a client whose orders repeat approvals that a lost store has made at `time_ms`. They need their first
+    /// ids, and the right `members`. Their refusals are not final.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn repeating(&self, time_ms: u64) -> Self {
+        Self { repeated_ms: Some(time_ms), ..self.clone() }
     }
 
     /// Generates an id for a new transfer. Uses the clocks of the nodes if they are known, and otherwise that of this

@@ -182,7 +182,7 @@ pub struct Member {
     /// The last settled seq of the node's earlier stores. Their later approvals are lost.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub lost_after: Seq,
-    /// The node never executes ids up to this one, unless a block contains them.
+    /// The node executes ids up to this one only to repeat an approval of a lost store (R19).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub horizon: Option<TransferId>,
     /// The node's earlier stores.
@@ -255,6 +255,15 @@ impl Members {
     /// Returns the [`Member::horizon`] of a node.
     pub fn horizon_of(&self, node: NodeId) -> Option<TransferId> {
         self.nodes.get(&node)?.horizon
+    }
+
+    /// Returns the last id that a lost store may have approved for the accounts that a node serves now (R19).
+    pub(crate) fn lost_up_to(&self, node: NodeId) -> Option<TransferId> {
+        // A node that has left in order names an id that it has seen. Any other horizon ends a millisecond (R18).
+        let is_estimated = |id: &TransferId| *id == TransferId::from_parts(id.unix_ms(), u128::MAX);
+        let inherited = self.heirs.iter().filter(|(_, heir)| heir.node == node);
+        let horizons = inherited.map(|(left, heir)| Some(heir.above).filter(is_estimated).max(self.horizon_of(*left)));
+        horizons.fold(self.horizon_of(node), Ord::max)
     }
 
     /// Returns the height at which a node joined the bank, or 0 for a founder.

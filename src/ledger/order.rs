@@ -59,6 +59,14 @@ pub enum Order {
     },
     /// Like [`Order::Open`] and [`Order::Set`], with a reference.
     Account(Box<AccountOrder>),
+    /// Makes approvals of a lost store again, under their first ids (R19).
+    #[non_exhaustive]
+    Repeated {
+        /// The order, which is not [`Order::Transfers`].
+        order: Box<Self>,
+        /// The time of the first approval, in milliseconds since 1970.
+        time_ms: u64,
+    },
 }
 
 /// An opening or a change of state, with its reference.
@@ -161,6 +169,7 @@ impl Order {
             Self::Transfers(requests, _) => requests.len(),
             Self::Legs { legs, .. } => legs.len(),
             Self::Payments(payments) => payments.len(),
+            Self::Repeated { order, .. } => order.len(),
             Self::UpTo(_) | Self::Open(_) | Self::Set { .. } | Self::Account(_) | Self::Cancel { .. } => 1,
         }
     }
@@ -170,9 +179,32 @@ impl Order {
         self.len() == 0
     }
 
-    /// Returns the legs of [`Order::Legs`]. Any other order has none.
+    /// Returns the same order as the repetition of approvals that a lost store has made at `time_ms`.
+    pub(crate) fn repeated(self, time_ms: u64) -> Self {
+        let order = match self {
+            // Their fast path knows no other time than the present.
+            Self::Transfers(requests, until) => {
+                let legs = requests.into_iter().map(|request| Leg::plain(request, until)).collect();
+                Self::Legs { legs, together: false }
+            }
+            order => order,
+        };
+        Self::Repeated { order: order.into(), time_ms }
+    }
+
+    /// Returns the legs of [`Order::Legs`], also if it is repeated. Any other order has none.
     pub(crate) fn legs(&self) -> &[Leg] {
-        if let Self::Legs { legs, .. } = self { legs } else { &[] }
+        match self {
+            Self::Legs { legs, .. } => legs,
+            Self::Repeated { order, .. } => order.legs(),
+            _ => &[],
+        }
+    }
+
+    /// Returns the account and the id of each request, with one for each payer of a list (R10).
+    pub(crate) fn identities(&self) -> impl Iterator<Item = (AccountId, TransferId)> {
+        let subject = self.subject().map(|(id, account)| (account, id));
+        self.transfers().map(|(request, _)| (request.from, request.id)).chain(subject)
     }
 
     /// Returns the id and the account of an order that is about an account, and moves no money.
@@ -211,6 +243,7 @@ impl Order {
         match self {
             Self::Transfers(requests, _) => requests.iter().map(|request| request.id).collect(),
             Self::Legs { legs, .. } => legs.iter().map(|leg| leg.payment.request.id).collect(),
+            Self::Repeated { order, .. } => order.ids(),
             _ => self.subject().map(|(id, _)| id).into_iter().collect(),
         }
     }

@@ -22,6 +22,10 @@ pub struct CallFrame {
     /// amount for an account of a later unit. `None` for amounts of programs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub units_known: Option<u8>,
+    /// With an order that repeats approvals of a lost store under their ids: the time of these, in milliseconds since
+    /// 1970 (R19). Nodes up to release 0.6.0 ignore it, and answer `expired`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repeated_ms: Option<u64>,
 }
 
 /// A [`Reply`](super::client::Reply) with all its fields.
@@ -49,7 +53,7 @@ pub struct ReplyFrame {
 impl CallFrame {
     /// Creates a call.
     pub fn new(tag: u64, ask: CallBody, units_known: Option<u8>) -> Self {
-        Self { tag, ask, units_known }
+        Self { tag, ask, units_known, repeated_ms: None }
     }
 
     /// Reads the call in a frame, whose content is not trusted.
@@ -72,7 +76,7 @@ impl CallFrame {
             3 => Some(u8::try_from(from.name("units_known").and_then(|()| from.number())?).ok()?),
             _ => return None,
         };
-        Some(Self { tag, ask, units_known })
+        Some(Self::new(tag, ask, units_known))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The beginnings of those reasons in a node's status that commands pass on.
+//! The beginnings of those reasons in a node's status or failures that commands pass on.
 
 use super::client::Status;
 
@@ -13,6 +13,10 @@ pub(crate) const REPEATING: &str = "it is repeating its approvals of the lost ba
 
 /// A shop that has returned could not repeat all of its lost approvals.
 pub(crate) const NOT_REPEATED: &str = "approvals of the lost bank are missing";
+
+/// The failure of a search for an id that the node has not found, and that may still be repeated (R19).
+pub(crate) const MAY_BE_LOST: &str =
+    "a store that was lost may have approved this id, and that approval may still be repeated";
 
 impl Status {
     /// Returns the one of the node's reasons that begins like this.

@@ -126,9 +126,35 @@ async fn a_payment_of_several_payers_stays_one_payment_with_its_parts_and_refund
     let retry = succeeds(&bank, "transfer promo@A,ann@A C 35 --at C --alone --reference call-1").await;
     let parts: Vec<_> = retry["parts"].as_array().unwrap().iter().map(|part| &part["amount"]).collect();
     assert_eq!(json!([parts, retry["refunded"]]), json!([[10, 25], 28]), "{retry}");
-    let call = retry["paid_before"].as_str().unwrap();
+    assert_eq!(retry["paid_before"], call);
     succeeds(&bank, &format!("transfer C promo@A,ann@A 7 --for {call} --wait settled")).await;
     assert_eq!(balances(&bank, "total", ["promo@A", "ann@A"]).await, [110, 50]);
+}
+
+#[tokio::test]
+async fn r19_a_lost_id_is_unknown_until_its_row_is_repeated_with_its_time() {
+    let mut bank = Bank::start(Stores::Redb, 1_000).await;
+    all_succeed(&bank, &["open card@C", "transfer C card@C 50"]).await;
+    cut_off(&bank).await;
+    let sale = id_of(&bank, "transfer card@C C 30").await;
+    let time = succeeds(&bank, &format!("outcome {sale} card@C --at C")).await["time_ms"].clone();
+    let invoice = id_of(&bank, "transfer card@C C 10 --reference R-1").await;
+    succeeds(&bank, &format!("transfer C card@C 4 --for {invoice}")).await;
+    lose_store(&mut bank).await;
+    succeeds(&bank, "members remove C --heir B --yes --deadline 50s").await;
+    let retry = format!("transfer card@C C 30 --id {sale}");
+    for command in [&retry, &format!("cancel {sale} card@C"), &format!("outcome {sale} card@C")] {
+        let (status, answer) = run_json(&bank, command).await;
+        assert_eq!((status, &answer["reason"]["code"]), (4, &json!("expired")), "{command}: {answer}");
+    }
+    // The customer pays the invoice again, and still gets her refund.
+    succeeds(&bank, "transfer card@C C 10 --reference R-1").await;
+
+    run_list_twice(&bank, &list(&bank).await).await;
+    assert_eq!(id_of(&bank, &retry).await, sale);
+    assert!(time.is_u64() && succeeds(&bank, &format!("outcome {sale} card@C")).await["time_ms"] == time);
+    succeeds(&bank, &format!("transfer C card@C 1 --for {sale}")).await;
+    assert_eq!(balances(&bank, "total", ["card@C"]).await, [50 - 30 - 10 + 4 + 1]);
 }
 
 #[tokio::test]

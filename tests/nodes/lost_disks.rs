@@ -191,7 +191,7 @@ async fn a_node_continues_with_a_new_store_and_lost_approvals_can_be_paid_again(
     let from = format!("redb:{}", old.display());
     let output = bank.paxbank(&["members", "lost", "--store", &from]).await;
     let lost = String::from_utf8(output.stdout).unwrap();
-    assert_eq!(lost, "from,to,amount,reference,note,for\nC,B,7,lost C:2,,\n");
+    assert!(lost.lines().count() == 2 && lost.contains("\nC,B,7,lost C:2,,,pay,"), "{lost}");
     let file = bank.store_directory("lost.csv");
     std::fs::write(&file, lost).unwrap();
     // Two operators run the file.

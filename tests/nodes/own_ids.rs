@@ -49,7 +49,7 @@ async fn a_new_store_pays_under_new_ids_at_once_and_never_under_one_that_the_los
     let (status, paid) = pay(&bank, own_id(0)).await;
     assert_eq!(status, 0, "{paid}");
     let (status, late) = pay(&bank, cancelled).await;
-    assert_eq!((status, &late["reason"]["code"]), (1, &json!("expired")), "{late}");
+    assert_eq!((status, &late["reason"]["code"]), (4, &json!("expired")), "unknown, like an approval: {late}");
 }
 
 #[tokio::test]
@@ -84,8 +84,8 @@ async fn an_heir_says_from_when_it_accepts_ids_if_a_settled_one_was_dated_ahead(
     succeeds(&bank, &format!("transfer C A 1 --id {ahead} --wait settled")).await;
     bank.kill("C").await;
     succeeds(&bank, "members remove C --heir B --yes --deadline 50s").await;
-    let (status, refused) = pay(&bank, own_id(0)).await;
-    assert_eq!((status, &refused["reason"]["ids_from_ms"]), (1, &json!(ahead.unix_ms() + 1)), "{refused}");
+    let (status, expired) = pay(&bank, own_id(0)).await;
+    assert_eq!((status, &expired["reason"]["ids_from_ms"]), (4, &json!(ahead.unix_ms() + 1)), "{expired}");
     let (status, paid) = pay(&bank, TransferId::from_parts(ahead.unix_ms() + 1, 0)).await;
     assert_eq!((status, &paid["origin"]), (0, &json!("B")), "{paid}");
     let (status, again) = pay(&bank, ahead).await;

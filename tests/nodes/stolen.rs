@@ -166,6 +166,24 @@ async fn t4_a_till_works_only_at_its_shop_whose_sales_above_the_limit_wait() {
 }
 
 #[tokio::test]
+async fn r19_the_right_members_repeats_the_approvals_of_a_lost_store_and_nothing_else() {
+    let office = Office::start().await;
+    let list = "id=$(paxbank transfer A B 1 --output json | jq -r .id)
+        printf '%s\\n' from,to,amount,reference,action,id,block card-1@A,B,7,R-1,pay,$id,1 > lost.csv";
+    office.ok(list).await;
+    office.edit("debit = [\"*@*\"]", "debit = []");
+    office.until("paxbank transfer A A 1 2>&1 | grep 'may not debit'").await;
+    office.fails("paxbank run lost.csv", "may not debit card-1@A").await;
+
+    office.ok("paxbank members remove north --heir A --stolen --yes --deadline 50s").await;
+    office.until("paxbank run lost.csv | grep '^1 approved'").await;
+    office.edit("debit = []", "debit = [\"*@*\"]");
+    office.edit("\"members\", ", "");
+    office.until("paxbank members voters A B C 2>&1 | grep 'may not change'").await;
+    office.fails("sed s/card-1/card-2/ lost.csv > forged.csv; paxbank run forged.csv", "may not repeat").await;
+}
+
+#[tokio::test]
 async fn t3_a_single_voter_settles_what_waits_as_soon_as_the_limit_is_raised() {
     let mut office = Office::with_keys().await;
     let flags = "--id A --opening 100 --peer-listen 127.0.0.1:0 --client-listen 127.0.0.1:0";

@@ -6,12 +6,13 @@
 //! - `draw`: random orders, with all options.
 //! - `chain`: the facts about each order, read from the entries alone.
 //! - `asking`: the questions, whose answers must agree with these facts.
-//! - `lost_cards`: a campaign of its own in the same bank.
+//! - `lost_cards`, `lost_sales`: campaigns of their own in the same bank.
 
 mod asking;
 mod chain;
 mod draw;
 mod lost_cards;
+mod lost_sales;
 
 use std::cell::RefCell;
 use std::io::ErrorKind;

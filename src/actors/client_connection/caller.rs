@@ -9,7 +9,7 @@ use super::upgrade::level_of_client;
 use crate::ledger::{Details, Found, Verdict};
 use crate::types::{AccountId, ClientName, NodeId};
 use crate::wire::access::identity::Fingerprint;
-use crate::wire::access::rights::{Grants, PLAIN};
+use crate::wire::access::rights::{Denial, Grants, PLAIN};
 use crate::wire::access::tls::Shown;
 use crate::wire::access::{Access, Credentials, OrdinaryAccounts, Party, Rights};
 use crate::wire::client::{CallBody, Failure, FailureCode, Hold, READS_EXTENDED, ReplyBody, Status};
@@ -184,6 +184,19 @@ impl Caller {
 
     /// Checks that the client may send this call. The check uses names only, and reads no state of the bank.
     pub(super) fn admit(&self, ask: &CallBody) -> Result<(), Failure> {
+        self.admit_if(ask, |grants, ordinary| grants.allow_in(ordinary, ask))
+    }
+
+    /// Checks that the client may repeat lost approvals with this call (R19).
+    pub(super) fn admit_repeated(&self, ask: &CallBody) -> Result<(), Failure> {
+        self.admit_if(ask, |grants, _| if grants.members { Ok(()) } else { Err(Denial::Repeat) })
+    }
+
+    fn admit_if(
+        &self,
+        ask: &CallBody,
+        allow: impl FnOnce(&Grants, &OrdinaryAccounts) -> Result<(), Denial>,
+    ) -> Result<(), Failure> {
         let Self::Known(access, authentication) = self else { return Ok(()) };
         let credentials = access.now();
         let (rights, name) = identify(&credentials, authentication)?;
@@ -191,7 +204,7 @@ impl Caller {
         let grants = rights.clients.get(&name).ok_or_else(|| unknown_client(name))?;
         let allowed = credentials.restrictions().check((name, credentials.node()), access.ordinary(), ask);
         allowed
-            .and_then(|()| grants.allow_in(access.ordinary(), ask))
+            .and_then(|()| allow(grants, access.ordinary()))
             .map_err(|what| failure(FailureCode::BadCall, format!("{name} {what}")))
     }
 

@@ -85,7 +85,9 @@ impl ClientConnection {
     /// Checks the client's rights, and passes the call on as a question or an order. `room` is the call's share of the
     /// window. Returns false if no more calls are read from this client.
     fn handle_call(&mut self, call: CallFrame, room: OwnedSemaphorePermit, ctx: &mut Context<Self>) -> bool {
-        let CallFrame { tag, ask, units_known } = call;
+        let CallFrame { tag, ask, units_known, repeated_ms } = call;
+        let can_be_repeated = || ask.row().route.requests_len().is_some() && !matches!(ask, CallBody::Cancel { .. });
+        let repeated_ms = repeated_ms.filter(|_| can_be_repeated());
         let known_units = CallerUnits::of_call(self.pulse.newest_version(), units_known);
         if !self.pulse.greeted() {
             self.caller.set_token(self.pulse.token());
@@ -96,7 +98,7 @@ impl ClientConnection {
         }
         self.audit = self.introduced.clone().and_then(|identity| CallAudit::of(identity, &ask));
         if self.pulse.greeted()
-            && let Err(denied) = self.admit(&ask, known_units)
+            && let Err(denied) = self.admit(&ask, known_units, repeated_ms.is_some())
         {
             self.refuse(tag, Some(room), denied, ctx);
             return true;
@@ -120,22 +122,30 @@ impl ClientConnection {
                     CallBody::PayUpTo { .. } | CallBody::PayAlone { .. } => Some(Wait::Local),
                     _ => None,
                 };
+                let repetition = repeated_ms.map(|time_ms| self.repetition(&ask, time_ms));
                 let (order, within) = read_order(ask);
                 let slot = self.open(tag, count, within, Some(room), ctx);
                 if let Some(wait) = payments_wait {
                     self.count_payments(slot, wait);
                 }
-                self.take_order(slot, order, ctx);
+                match (order, repetition) {
+                    (Ok(order), Some(repetition)) if count > 0 => self.take_repeated(slot, order, repetition, ctx),
+                    (order, _) => self.take_order(slot, order, ctx),
+                }
             }
         }
         true
     }
 
     /// Checks that the client knows the names and units of the call's accounts, and that it has the right to the call.
-    fn admit(&self, ask: &CallBody, known_units: CallerUnits) -> Result<(), Failure> {
+    fn admit(&self, ask: &CallBody, known_units: CallerUnits, is_repeated: bool) -> Result<(), Failure> {
         check_version(ask, self.pulse.newest_version())?;
         known_units.check_call(&self.service.ports.ordinary.units(), ask)?;
-        self.caller.admit(ask)?;
+        if is_repeated {
+            self.caller.admit_repeated(ask)?;
+        } else {
+            self.caller.admit(ask)?;
+        }
         if let Some(own) = self.service.ports.own_client.as_ref().filter(|_| ask.row().route.requests_len().is_some()) {
             own.check_turn(self.pulse.token())?;
         }

@@ -128,7 +128,15 @@ impl Reads {
         most
     }
 
-    /// Gives a leg those rights of the client that only the home can apply.
+    /// Gives an order those rights of the client that only the home can apply.
+    pub(super) fn grant_order(&self, order: &mut Order) {
+        match order {
+            Order::Legs { legs, .. } => legs.iter_mut().for_each(|leg| self.grant(leg)),
+            Order::Account(order) => order.most = self.most_out_of(order.account()),
+            _ => {}
+        }
+    }
+
     fn grant(&self, leg: &mut Leg) {
         leg.tells_balance = leg.tells_balance && leg.payers().all(|part| self.may_read(part.request.from.whole()));
         leg.allowance.may_borrow = self.is_granted(|grants, _| grants.may_advance());
@@ -159,11 +167,8 @@ impl ClientConnection {
             Ok(order) => order,
             failed => return self.submit(slot, failed, ctx),
         };
-        if let Order::Legs { legs, .. } = &mut order {
-            let reads = self.caller.reads();
-            legs.iter_mut().for_each(|leg| reads.grant(leg));
-        } else if let Order::Account(order) = &mut order {
-            order.most = self.caller.reads().most_out_of(order.account());
+        if !matches!(order, Order::Transfers(..)) {
+            self.caller.reads().grant_order(&mut order);
         }
         if self.service.needs_preparation(&order) {
             self.queued.push_back(QueuedOrder { slot, order: None });
@@ -226,7 +231,7 @@ impl ClientConnection {
     }
 
     /// Sends an order that had to wait. The waiting time of its client may have ended meanwhile.
-    fn submit_late(&mut self, slot: u32, order: Result<Order, Failure>, ctx: &mut Context<Self>) {
+    pub(super) fn submit_late(&mut self, slot: u32, order: Result<Order, Failure>, ctx: &mut Context<Self>) {
         let Some(until) = self.calls.get(&slot).map(|call| call.until) else { return };
         let is_over = order.is_ok() && (self.closing || until <= Instant::now());
         self.submit(slot, order, ctx);

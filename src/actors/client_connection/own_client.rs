@@ -1,8 +1,10 @@
 //! The client with which a shop that has returned to a restored bank repeats its lost approvals (B8).
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::failure;
+use crate::types::Height;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{Failure, FailureCode};
 use crate::wire::remarks::REPEATING;
@@ -13,15 +15,29 @@ pub(crate) struct OwnClient {
     token: Fingerprint,
     /// True while no other client may send orders. A new sale could spend the money of a lost one.
     goes_first: AtomicBool,
+    /// The height at which the bank had all approvals of the old store again.
+    repeated_all_at: OnceLock<Height>,
 }
 
 impl OwnClient {
     pub(crate) fn new(token: &str, goes_first: bool) -> Self {
-        Self { token: Fingerprint::of(token.as_bytes()), goes_first: goes_first.into() }
+        Self {
+            token: Fingerprint::of(token.as_bytes()),
+            goes_first: goes_first.into(),
+            repeated_all_at: OnceLock::new(),
+        }
     }
 
     pub(crate) fn let_others_in(&self) {
         self.goes_first.store(false, Ordering::Relaxed);
+    }
+
+    pub(crate) fn set_repeated_all_at(&self, height: Height) {
+        self.repeated_all_at.get_or_init(|| height);
+    }
+
+    pub(super) fn repeated_all_at(&self) -> Option<Height> {
+        self.repeated_all_at.get().copied()
     }
 
     pub(super) fn has_token(&self, token: Option<Fingerprint>) -> bool {

@@ -438,6 +438,8 @@ impl Service {
     ///
     /// Traces that the client must not see are removed first, so that not even the time of the answer reveals them.
     async fn trace(&self, id: TransferId, reads: &Reads) -> Result<ReplyBody, Failure> {
+        // Read first, because a repetition may end during the search.
+        let repeated_all_at = self.repeated_all_at();
         let (reply_to, traces) = oneshot::channel();
         self.ports.trace.send(ReadTrace { id, reply_to }).await.map_err(|_| stopped())?;
         let traces = await_reply(traces, PATIENCE).await?;
@@ -457,6 +459,9 @@ impl Service {
         if traces.is_empty() {
             // The id may be in a block that this node lacks.
             self.check_ready().await?;
+        }
+        if traces.iter().all(Found::was_never_seen) {
+            self.check_not_lost(id, repeated_all_at).await?;
         }
         if level >= LEVEL_WITH_EXTRAS {
             self.describe_settled(id, &mut traces, reads).await?;

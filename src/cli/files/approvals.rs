@@ -1,11 +1,10 @@
 //! The table of lost approvals, which `paxbank members lost` writes and `paxbank run` reads.
 //!
-//! It begins with the columns of a table of payments. If ordinary payments are all that was lost, it has no others.
+//! It begins with the columns of a table of payments.
 
 mod reader;
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 use std::time::{Duration, UNIX_EPOCH};
 
 pub(in crate::cli) use self::reader::{peek, read};
@@ -13,12 +12,17 @@ use crate::cli::csv::{Dialect, to_read_back};
 use crate::ledger::{AccountState, Details, PaymentPart};
 use crate::types::{AccountId, Amount, Height, TransferId, Unit, sum};
 
+/// The last time that can be written, at the end of the year 9999. An id can have a later one.
+const TIME_MAX_MS: u64 = 253_402_300_799_999;
+
 /// An approval that a store had, and the bank lacks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::cli) struct LostApproval {
     pub kind: ApprovalKind,
-    /// The id that it had. Refunds, charges and releases in later rows name it.
+    /// The id that it had, and gets again.
     pub id: TransferId,
+    /// The time of the approval, in milliseconds since 1970.
+    pub time_ms: u64,
     /// One part for each payer, in their order, and at least one. A row about one account has it on both sides.
     pub parts: Vec<PaymentPart>,
     pub details: Details,
@@ -99,10 +103,9 @@ enum Field {
     Group,
     Hold,
     Until,
+    PaidTo,
+    Time,
 }
-
-/// Number of columns that a table of payments has, too.
-const PAYMENT_COLUMNS: usize = 6;
 
 impl LostApproval {
     /// Returns the first debit account, or the account that the row is about.
@@ -118,18 +121,8 @@ impl LostApproval {
         sum(self.parts.iter().map(|part| part.amount))
     }
 
-    /// Returns true if a table of payments can hold the row. `lost` has the ids of all rows.
-    fn is_ordinary(&self, lost: &BTreeSet<TransferId>) -> bool {
-        self.kind == ApprovalKind::Pay
-            && self.parts.len() == 1
-            && self.amount() > Amount::ZERO
-            && self.group.is_none()
-            && self.details.from_hold.is_none()
-            && self.details.refund_of.is_none_or(|payment| !lost.contains(&payment))
-    }
-
     fn cell(&self, field: Field) -> Cow<'_, str> {
-        let Details { reference, note, refund_of, until_ms, from_hold, .. } = &self.details;
+        let Details { reference, note, refund_of, until_ms, from_hold, paid_to, .. } = &self.details;
         let texts = || to_read_back(reference.as_deref().unwrap_or_default(), note.as_deref().unwrap_or_default());
         let typed = |amount| Unit::of(self.from()).typed(amount);
         let id = |id: Option<TransferId>| id.map(|id| id.to_string()).unwrap_or_default().into();
@@ -149,6 +142,8 @@ impl LostApproval {
             Field::Group => self.group.as_deref().unwrap_or_default().into(),
             Field::Hold => id(*from_hold),
             Field::Until => until_ms.map(time_text).unwrap_or_default().into(),
+            Field::PaidTo => paid_to.as_ref().map(ToString::to_string).unwrap_or_default().into(),
+            Field::Time => time_text(self.time_ms.min(TIME_MAX_MS)).into(),
             Field::To | Field::Amount | Field::Parts => "".into(),
         }
     }
@@ -167,9 +162,7 @@ fn time_text(unix_ms: u64) -> String {
 
 /// Formats the table, without a last line feed.
 pub(in crate::cli) fn write(approvals: &[LostApproval]) -> String {
-    let lost = approvals.iter().map(|approval| approval.id).collect();
-    let are_ordinary = approvals.iter().all(|approval| approval.is_ordinary(&lost));
-    let columns = &reader::COLUMNS[..if are_ordinary { PAYMENT_COLUMNS } else { reader::COLUMNS.len() }];
+    let columns = &reader::COLUMNS;
     let header = Dialect::Programs.header(columns.iter().map(|column| column.names[0]));
     let row = |approval: &LostApproval| Dialect::Programs.row(columns.iter().map(|column| approval.cell(column.kind)));
     std::iter::once(header).chain(approvals.iter().map(row)).collect::<Vec<_>>().join("\n")

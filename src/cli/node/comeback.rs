@@ -17,7 +17,7 @@ use crate::cli::Failure;
 use crate::cli::certs::write_file;
 use crate::store::StoreAddress;
 use crate::store::durable::{create_parents, sync_name};
-use crate::types::{Hash, NodeId};
+use crate::types::{Hash, Height, NodeId};
 
 /// The last return of a shop with an embedded store.
 pub(super) struct Comeback {
@@ -32,6 +32,9 @@ struct ComebackRecord {
     /// The lost banks that the settings of the shop may still name, the oldest first.
     lost: Vec<Hash>,
     stage: ComebackStage,
+    /// The height at which the bank had all approvals of the old store again.
+    #[serde(default)]
+    repeated_all_at: Option<Height>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,10 +82,11 @@ impl Comeback {
         }
         self.record.lost.push(lost);
         self.record.bank = bank;
+        self.record.repeated_all_at = None;
         self.enter(ComebackStage::Moving)
     }
 
-    /// Moves the old store aside, if that is due. Returns the work that is left for the running node.
+    /// Moves the old store aside, if that is due. Returns the repeater of a shop that has returned.
     pub(super) fn resume(mut self) -> Result<Option<Repeater>, Failure> {
         if self.record.stage == ComebackStage::Moving {
             let aside = self.old_store();
@@ -92,7 +96,7 @@ impl Comeback {
             info!("the store of the lost bank is now in {}", aside.display());
             self.enter(ComebackStage::Repeating)?;
         }
-        (self.record.stage != ComebackStage::Done).then(|| Repeater::new(self)).transpose()
+        (!self.record.lost.is_empty()).then(|| Repeater::new(self)).transpose()
     }
 
     fn move_store(&self, aside: &Path) -> io::Result<()> {

@@ -212,6 +212,12 @@ impl Client {
         Err(failed(*last, FailureCode::NotReady, text))
     }
 
+    /// Returns a node as the serving node sees it that knows most about it. Not all may have a link with it.
+    #[cfg(feature = "cli")]
+    pub(crate) async fn member(&self, node: NodeId) -> Option<MemberStatus> {
+        self.member_seen_by_peer(node, &self.direct_status().await.ok()?, STATUS_WITHIN).await.ok()?.1
+    }
+
     /// Returns what another serving node knows of this one, and the name of that node.
     async fn member_seen_by_peer(
         &self,
@@ -225,7 +231,9 @@ impl Client {
         let others = report.believed().filter(ready);
         // A node that has a link with this one refuses to treat it as lost.
         let rank = |status: &&Status| {
-            (!status.peers_up.contains(&node), status.is_site(status.node), !status.peers.contains_key(&node))
+            let peer = status.peers.get(&node);
+            let has_seen_new_store = peer.is_some_and(|peer| peer.newcomer.is_some());
+            (!status.peers_up.contains(&node), status.is_site(status.node), !has_seen_new_store, peer.is_none())
         };
         let Some(other) = others.min_by_key(rank) else {
             return Err(failed(node, FailureCode::NotReady, "no other node serves clients; start them".to_owned()));

@@ -254,7 +254,8 @@ impl NodeConnection {
             Ok(waiting) => waiting,
             Err(error) => return BatchResult::unsent(count, error),
         };
-        self.send(queue_slot, CallFrame::new(tag.number(), ask(within(until)), client.parsed_with()));
+        let call = CallFrame::new(tag.number(), ask(within(until)), client.parsed_with());
+        self.send(queue_slot, CallFrame { repeated_ms: client.repeated_ms, ..call });
         match timeout_at(until, ended).await {
             Ok(Ok(FinishedBatch(batch))) => batch,
             Ok(Err(_)) => BatchResult::lost(count, self.last_error()),

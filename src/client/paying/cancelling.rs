@@ -288,7 +288,8 @@ impl Client {
     /// Resolves the outcome of a request out of `account` if its home has forgotten the id. Returns any other receipt
     /// unchanged.
     ///
-    /// The home accepts no request with such an id, so the payment is in a block if it was ever approved.
+    /// The home accepts no request with such an id, so the payment is in a block if it was ever approved. The outcome
+    /// stays unknown if a lost store may have approved it (R19).
     ///
     /// # Errors
     /// [`ClientError::Conflict`] if the id was used for something else than `asked`.
@@ -310,7 +311,7 @@ impl Client {
             return if is_same { Ok(approved) } else { Err(ClientError::Conflict(id)) };
         }
         if !self.is_absent(&findings, account) {
-            return Ok(receipt);
+            return Ok(Receipt { ids_from_ms, ..receipt });
         }
         Ok(Receipt { payer: receipt.payer, ids_from_ms, ..self.never_executed() })
     }

@@ -58,7 +58,7 @@ impl Client {
             };
             let found = approved_entries(leg, &findings);
             if found.is_empty() && !self.is_absent(&findings, from) {
-                return Ok(unknown(findings.not_heard.into_values().next()));
+                return Ok(Receipt { ids_from_ms, ..unknown(findings.not_heard.into_values().next()) });
             }
             let is_over = found.is_empty();
             entries.extend(found);

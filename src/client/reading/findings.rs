@@ -14,6 +14,7 @@ use crate::client::{Client, Outcome, Payer, Receipt, moment_after};
 use crate::ledger::{Action, Found, Trace, Verdict};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId, sum};
 use crate::wire::client::{CallBody, Referred, ReplyBody};
+use crate::wire::remarks::MAY_BE_LOST;
 
 /// All uses of an id, from the answers of all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,6 +54,13 @@ impl<T> Findings<T> {
 }
 
 impl Findings {
+    /// Returns the nodes that count as not heard only because a lost store may have approved the id (R19).
+    pub(crate) fn lost_stores(&self) -> impl Iterator<Item = NodeId> {
+        let is_lost =
+            |error: &NodeError| matches!(error, NodeError::Failed { failure, .. } if failure.message == MAY_BE_LOST);
+        self.not_heard.iter().filter(move |(_, error)| is_lost(error)).map(|(node, _)| *node)
+    }
+
     /// Returns the outcome of the id for this account.
     pub fn of(&self, account: AccountId) -> Option<&Found> {
         self.found.iter().find(|found| found.from == account)

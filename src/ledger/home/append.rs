@@ -111,8 +111,11 @@ impl Home {
         step.settle = true;
     }
 
-    /// Remembers a refusal.
+    /// Remembers a refusal, unless its request is a repeated one, which can be tried again (R19).
     pub(super) fn refuse(&mut self, step: &mut Step, refusal: Refusal) {
+        if self.repeated_ms(refusal.action.account(), refusal.id).is_some() {
+            return;
+        }
         // Before the step is written, because the same batch may contain a copy of the request.
         self.memory.refused(&refusal, self.own_place(refusal.action.account()).is_some());
         step.refused.push(refusal);

@@ -171,6 +171,9 @@ impl Home {
         if let Err(answer) = self.check_order(legs) {
             return step.actions.reply_all(waiters, &answer);
         }
+        if self.is_retry_of_repeated(legs) {
+            return step.actions.reply_all(waiters, &Answer::Pending);
+        }
         if self.answer_as_before(step, legs, waiters) {
             return;
         }

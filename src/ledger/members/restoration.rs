@@ -26,7 +26,7 @@ pub struct Restoration {
     pub nodes: BTreeSet<NodeId>,
     /// The nodes that vote from the next block on.
     pub voters: BTreeSet<NodeId>,
-    /// No home executes ids up to this one, unless a block contains them.
+    /// Homes execute ids up to this one only to repeat an approval of a lost store (R19).
     pub horizon: TransferId,
     /// A random number, so that two restores of one backup are two banks.
     pub random: u64,

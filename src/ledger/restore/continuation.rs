@@ -73,6 +73,8 @@ pub(crate) struct Ending {
     /// The height of the newest store of each node that has one.
     pub(crate) stores: BTreeMap<NodeId, Height>,
     pub(crate) left_out: BTreeMap<NodeId, LostLogEnd>,
+    /// The sites without a vote in the lost bank, which return with their own approvals (B8).
+    pub(crate) shops: BTreeSet<NodeId>,
 }
 
 impl Continuation {
@@ -123,10 +125,12 @@ impl Continuation {
         let logs = self.take_newest_logs();
         let left_out = self.settle(&logs, &mut blocks);
         let logged = blocks.iter().map(|block| block.entry_count()).sum::<usize>() - voted;
+        let lost_voters = self.bank.voters();
+        let shops = self.bank.nodes().filter(|node| lost_voters.is_site(*node)).collect();
         self.append(self.restore_block(fork, voters, now_ms, entropy), &mut blocks);
         let stores = logs.iter().map(|(node, compared)| (*node, compared.log.height)).collect();
         let Self { bank, last_entries, .. } = self;
-        Ending { blocks, bank, fork, fork_time_ms, voted, logged, last_entries, stores, left_out }
+        Ending { blocks, bank, fork, fork_time_ms, voted, logged, last_entries, stores, left_out, shops }
     }
 
     fn append(&mut self, block: Arc<Block>, blocks: &mut Vec<Arc<Block>>) {

@@ -17,7 +17,7 @@ async fn b8_shops_of_a_lost_bank_stop_and_one_command_brings_each_back_with_its_
         bank.ok(command).await;
     }
     let file = format!("--restored={}", bank.directory.path().join("restored.jsonl").display());
-    bank.ok("restore chain.jsonl --continue --voters A --out restored.jsonl").await;
+    bank.ends("restore chain.jsonl --continue --voters A --out restored.jsonl", 0, "with their stores: S.").await;
     bank.kill(&["A"]).await;
     let sale = "transfer card@S sales@S 5 --at S --alone --reference R-1";
     bank.ok(sale).await;
@@ -81,4 +81,46 @@ async fn b8_a_shop_repeats_its_sales_and_its_refunds_for_others_before_it_sells(
     for (account, total) in [("sales@A", 10), ("sales@S", 60), ("card@S", 0)] {
         assert_eq!(bank.json(&format!("balance {account}")).await["total"], total, "{account}");
     }
+}
+
+#[tokio::test]
+async fn r19_a_refund_that_returns_before_its_sale_is_unknown_and_then_made_once() {
+    let mut bank = Shops::start().await;
+    bank.add("S").await;
+    bank.add("T").await;
+    bank.load("card@S", 50).await;
+    bank.load("sales@T", 20).await;
+    bank.ok("open sales@S").await;
+    bank.ok("export chain.jsonl").await;
+    let [sale, refund, cancelled] = [(); 3].map(|()| bank.new_id());
+    bank.ok(&format!("transfer card@S sales@S 30 --id {sale} --wait settled")).await;
+    let refund_at_t = format!("transfer sales@T card@S 10 --for {sale} --at T --alone --id {refund}");
+    bank.ok(&refund_at_t).await;
+    bank.ok(&format!("cancel {cancelled} card@S --at S")).await;
+    let file = format!("--restored={}", bank.directory.path().join("restored.jsonl").display());
+    bank.ok("restore chain.jsonl --continue --voters A --out restored.jsonl").await;
+    bank.kill(&["A"]).await;
+    std::fs::remove_dir_all(bank.directory.path().join("A")).unwrap();
+    bank.run("A", &[&file]).await;
+    bank.until("A", |status| {
+        status.state == State::Ready && status.peers.values().filter(|peer| peer.returns).count() == 2
+    })
+    .await;
+
+    bank.ends("members replace T", 1, "approvals of the lost bank are missing").await;
+    for command in [&refund_at_t, &format!("cancel {refund} sales@T --at T")] {
+        bank.ends(command, 4, "may still be repeated").await;
+    }
+    bank.ends("members replace S", 0, "is settled in this one").await;
+    bank.until("T", |status| status.reason.is_none()).await;
+    bank.ok(&refund_at_t).await;
+    // A shop that has repeated everything knows that it has not approved any other id.
+    bank.ends(&format!("transfer card@S sales@S 1 --id {cancelled}"), 1, "refused").await;
+
+    let mut files = std::fs::read_dir(bank.directory.path().join("T")).unwrap().map(|file| file.unwrap().path());
+    let old = files.find(|path| path.to_string_lossy().contains("T.lost-")).unwrap();
+    let table = bank.ok(&format!("members lost --store redb:{}", old.display())).await;
+    std::fs::write(bank.directory.path().join("lost.csv"), table).unwrap();
+    bank.ends("run lost.csv", 0, " 0 refused").await;
+    assert_eq!(bank.json("balance card@S --read fresh").await["total"], 50 - 30 + 10);
 }

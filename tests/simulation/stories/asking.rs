@@ -24,6 +24,7 @@ struct Inquiry {
     bank: Client,
     dice: Dice,
     facts: Facts,
+    /// True if sites have forgotten ids, or have lost them with a store.
     forgets_ids: bool,
     counts: Counts,
     contradictions: Vec<String>,
@@ -35,9 +36,10 @@ pub async fn ask_about_all(world: &mut World, diary: &Diary) -> Counts {
     let facts = Facts::read(&world.record.borrow().chain, &legs);
     let (bank, dice) = (client(world), Dice(world.entropy.split()));
     let forgets_ids = world.record.borrow().limits.ids_remembered_max < HomeLimits::default().ids_remembered_max;
-    let mut inquiry = Inquiry { bank, dice, facts, forgets_ids, counts: Counts::default(), contradictions: Vec::new() };
     // A lost store takes its refusals and its unsettled approvals with it (R16).
     let has_lost_store = !world.record.borrow().exempt.destroyed.is_empty();
+    let forgets_ids = forgets_ids || has_lost_store;
+    let mut inquiry = Inquiry { bank, dice, facts, forgets_ids, counts: Counts::default(), contradictions: Vec::new() };
     for (leg, answer) in diary.answers.iter().filter(|(_, answer)| !has_lost_store || is_settled(answer)) {
         inquiry.check_earlier_answer(leg, answer);
     }
@@ -121,7 +123,7 @@ impl Inquiry {
                 units(receipt.refunded) <= self.facts.refunded(one.id)
             }
             Some(one) => units(receipt.refunded) == self.facts.refunded(one.id),
-            // A site that has forgotten an id cannot always prove that it was never executed (R10).
+            // A site that has forgotten an id cannot always prove that it was never executed (R10, R19).
             None if matches!(receipt.outcome, Outcome::Unknown(_)) => self.forgets_ids && self.facts.of(leg).is_empty(),
             None => self.facts.of(leg).is_empty() && !is_approved(receipt),
         });

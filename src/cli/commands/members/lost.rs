@@ -11,7 +11,7 @@ use clap::Args;
 use serde_json::json;
 
 use self::old_store::OldStore;
-use self::rows::Loss;
+use self::rows::{Loss, LostEntry};
 use crate::cli::commands::forks::lineage_for;
 use crate::cli::commands::survivors::StoreOpener;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
@@ -32,7 +32,8 @@ const LOST_EXAMPLES: &str = "Examples:
 const LOST_NOTES: &str = "\
 Nothing is paid. Look through the file before you run it: a customer may have paid again meanwhile. It has payments,
 refunds, holds, openings and changes of state, in their order. After a restore, it also has what the store knows of
-other sites above the fork. The file can be run again: no row is made twice.
+other sites above the fork. Each row keeps its id and its time, and none is made twice. To run the file, a client
+needs the rights members and settle, and must be able to read all accounts.
 
 Exit status: 0 answered, 2 wrong use, or the node still uses that store, 3 no node could answer, 5 the store is
 damaged.";
@@ -61,7 +62,7 @@ impl Lost {
         let store = self.redis.log_in(self.store).map_err(Failure::usage)?;
         let (losses, lost_at) = find_losses(&client, store, self.archive.as_slice(), within).await?;
         let lost: Vec<_> = losses.iter().filter_map(entry_json).collect();
-        let table: Vec<_> = rows::approvals(&losses, lost_at).into_iter().map(rows::refunded_by_seller).collect();
+        let table = rows::approvals(&losses, lost_at);
         Ok(Report { human: approvals::write(&table), json: json!({ "lost": lost }) }.into())
     }
 }
@@ -73,7 +74,7 @@ pub(in crate::cli) async fn own_lost_approvals(
     within: Duration,
 ) -> Result<Vec<LostApproval>, Failure> {
     let (mut losses, lost_at) = find_losses(client, store, &[], within).await?;
-    losses.retain(|loss| matches!(loss, Loss::Entry(entry, _) if entry.origin == node));
+    losses.retain(|loss| matches!(loss, Loss::Entry(LostEntry { entry, .. }) if entry.origin == node));
     Ok(rows::approvals(&losses, lost_at))
 }
 
@@ -101,14 +102,14 @@ async fn find_losses(
             return Err(Failure::usage(format!("the bank still uses this store of {node}: start the node with it")));
         };
         check_units(&old.units, &units)?;
-        let is_lost = |loss: &Loss| !matches!(loss, Loss::Entry(entry, _) if end.includes(entry));
+        let is_lost = |loss: &Loss| !matches!(loss, Loss::Entry(lost) if end.includes(&lost.entry));
         losses.extend(old.settled.into_iter().filter(is_lost));
         logs.extend(old.log.into_iter().filter(is_lost));
         lost_at = lost_at.min(end.height);
     }
     losses.append(&mut logs);
     losses.retain(|loss| match loss {
-        Loss::Entry(entry, _) => entries.insert((entry.origin, entry.seq)),
+        Loss::Entry(LostEntry { entry, .. }) => entries.insert((entry.origin, entry.seq)),
         Loss::Supply(supply) => supplies.insert(supply.id),
     });
     Ok((losses, lost_at))
@@ -128,7 +129,7 @@ fn check_units(lost: &UnitTable, present: &UnitTable) -> Result<(), Failure> {
 
 /// Returns an entry for programs, unless a home has made it to move money between the sites of an account.
 fn entry_json(loss: &Loss) -> Option<EntryJson> {
-    let Loss::Entry(entry, details) = loss else { return None };
+    let Loss::Entry(LostEntry { entry, details, .. }) = loss else { return None };
     let action = entry.operation.action;
     let is_move = is_of_home(entry) && action.is_within_an_account() && !matches!(action, Action::Set { .. });
     (!is_move).then(|| EntryJson::new(entry, None, Some(details).filter(|details| !details.is_empty())))

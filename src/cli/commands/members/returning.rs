@@ -8,19 +8,15 @@ use tokio::time::{Instant, sleep};
 use super::{INTERRUPTED, POLL_INTERVAL};
 use crate::cli::signals::unless_interrupted;
 use crate::cli::{Failure, Finished, Report};
-use crate::client::{Client, ClientError, FromNode, MemberStatus, STATUS_WITHIN};
+use crate::client::{Client, ClientError, FromNode, MemberStatus};
 use crate::ledger::members::ENDED_STORE;
 use crate::types::NodeId;
 use crate::wire::remarks::{NOT_REPEATED, REPEATING};
 
-async fn member(client: &Client, shop: NodeId) -> Option<MemberStatus> {
-    client.members(STATUS_WITHIN).await.ok()?.told.into_iter().find(|member| member.node == shop)
-}
-
 /// Returns true if a node comes back with the approvals of its old store, so that none is given up.
 pub(super) async fn is_returning(client: &Client, shop: NodeId, within: Duration) -> bool {
     let began = Instant::now();
-    while let Some(MemberStatus { peer, outside, heir: None, votes, .. }) = member(client, shop).await {
+    while let Some(MemberStatus { peer, outside, heir: None, votes, .. }) = client.member(shop).await {
         if votes == Some(true) {
             break;
         }
@@ -44,7 +40,7 @@ pub(super) async fn is_returning(client: &Client, shop: NodeId, within: Duration
 /// Lets the shop in, and waits until it has repeated its approvals.
 pub(super) async fn bring_back(client: &Client, shop: NodeId, within: Duration) -> Result<Finished, Failure> {
     let admission = async {
-        match member(client, shop).await {
+        match client.member(shop).await {
             // The lost bank has added the shop above the fork.
             Some(member) if member.outside || member.peer.away_ms.is_none() && member.lost_after.is_none() => {
                 client.add(shop, within).await

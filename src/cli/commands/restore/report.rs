@@ -106,17 +106,29 @@ fn node_json(node: NodeId, ending: &Ending) -> Value {
 fn next_steps(file: &Path, ending: &Ending, voters: &BTreeSet<NodeId>) -> Vec<String> {
     let start = paxbank("node").option("restored", file.display());
     let mut steps = vec![
-        "Unless this is a rehearsal, stop all nodes of the lost bank: one that runs still approves.".to_owned(),
+        "Unless this is a rehearsal, stop all nodes of the lost bank but its shops: one that runs still approves."
+            .to_owned(),
         format!(
             "Start {} with empty stores, and their usual settings, this once without --no-new-bank: {start}",
             nodes_text(voters)
         ),
     ];
-    let others: Vec<_> = ending.bank.nodes().filter(|node| !voters.contains(node)).collect();
+    let sites = ending.bank.nodes().filter(|node| !voters.contains(node));
+    let (shops, others): (Vec<_>, Vec<_>) = sites.partition(|node| ending.shops.contains(node));
+    if !shops.is_empty() {
+        steps.push(format!(
+            "Leave the shops running, with their stores: {}. Then paxbank members replace brings each one back with \
+             its sales. Only a shop on Redis needs a new store, and --bank.",
+            nodes_text(&shops)
+        ));
+    }
     if !others.is_empty() {
         let start = paxbank("node").option("bank", ending.bank.tip());
         steps.push(format!("Then start {} with empty stores, and their usual settings: {start}", nodes_text(&others)));
-        steps.push("Let each of these in with paxbank members replace, or remove it.".to_owned());
+        steps.push(
+            "Let each of these in with paxbank members replace, or remove it. Keep the old stores for paxbank members lost."
+                .to_owned(),
+        );
     }
     steps
 }

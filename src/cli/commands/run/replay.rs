@@ -1,7 +1,7 @@
 //! Makes the rows of a table of lost approvals again, one after the other.
 //!
-//! The lost ids have expired (R16), so each row gets a new one. Its last 80 bits are a hash of the row, the *key*, by
-//! which a later run finds the entry in the chain. A *step* is one row, or the rows of a group.
+//! Each row keeps its id and its time (R19), so a later run finds it in the chain. A *step* is one row, or the rows of a
+//! group.
 
 mod earlier;
 mod report;
@@ -14,38 +14,34 @@ use std::time::Duration;
 use self::earlier::SinceLoss;
 use self::report::{ReplayReport, RowEnd};
 use super::RunFile;
-use super::ids::{bits, key_in};
 use crate::cli::files::approvals::{self, ApprovalKind, LostApproval};
 use crate::cli::files::table::TableOptions;
 use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::{Client, HoldState};
-use crate::ledger::PaymentPart;
-use crate::types::{AccountId, AccountList, Amount, Hasher, TransferId};
+use crate::ledger::entry::EXPIRY_ID;
+use crate::ledger::split::refund_part_id;
+use crate::types::{AccountId, AccountList, Amount, TransferId};
 use crate::wire::wall_clock_ms;
 
 /// The time for which a hold is made although its end has passed, if a later row ends it.
 const BRIEF_HOLD_MS: u64 = 3_600_000;
 
-/// A row, with the ids that its payment or its hold has now.
+/// A row as it is sent.
 #[derive(Clone)]
 struct ReplayRow {
     approval: LostApproval,
-    key: u128,
     /// The payers of a payment or of its refund, if the home is to divide the amount among them.
     divided_among: Option<AccountList>,
-}
-
-/// A payment or a hold of the table that the bank has again.
-struct Repeated {
-    id: TransferId,
-    parts: Vec<PaymentPart>,
 }
 
 struct TableReplay<'a> {
     client: &'a Client,
     within: Duration,
+    rows: &'a [LostApproval],
     earlier: SinceLoss,
-    by_lost_id: BTreeMap<TransferId, Vec<Repeated>>,
+    /// The ids under which clients have paid the references of rows again since the loss, by the id and the payee of the
+    /// row. Its refunds and charges concern that payment.
+    paid_again: BTreeMap<(TransferId, AccountId), TransferId>,
     /// The holds that a row charges or releases.
     ending_holds: BTreeSet<TransferId>,
 }
@@ -97,32 +93,37 @@ async fn make_all(
     within: Duration,
     mut record: impl FnMut(&LostApproval, &RowEnd),
 ) -> Result<(), Failure> {
+    let approvals: &[_] = &approvals.iter().cloned().map(with_usable_id).collect::<Vec<_>>();
     let earlier = SinceLoss::find(client, approvals, within).await?;
     let ending_holds = approvals.iter().filter_map(|approval| approval.details.from_hold).collect();
-    let mut replay = TableReplay { client, within, earlier, by_lost_id: BTreeMap::new(), ending_holds };
+    let mut replay =
+        TableReplay { client, within, rows: approvals, earlier, paid_again: BTreeMap::new(), ending_holds };
     let mut is_stuck = false;
     for step in approvals.chunk_by(|one, next| one.group.is_some() && one.group == next.group) {
         // Later rows may need the money or the state of an undecided one.
         let ends = if is_stuck { step.iter().map(|_| RowEnd::HeldBack).collect() } else { replay.make(step).await };
         for (approval, end) in step.iter().zip(ends) {
             is_stuck |= end.is_undecided();
-            replay.remember(approval, &end);
+            if let Some(other) = end.approved_id().filter(|id| *id != approval.id) {
+                replay.paid_again.insert((approval.id, approval.to()), other);
+            }
             record(approval, &end);
         }
     }
     Ok(())
 }
 
-/// Returns the key of a row. A payment whose amount was corrected gets another one, and its reference then conflicts.
-fn key_of(approval: &LostApproval) -> u128 {
-    let mut hasher = Hasher::new("paxbank lost 1");
-    approval.from().hash_into(hasher.text(approval.kind.name()).bytes(&approval.id.to_bytes()));
-    // All releases at the end time of a hold have the same id (L4).
-    hasher.bytes(&approval.details.from_hold.unwrap_or(approval.id).to_bytes());
-    if approval.kind == ApprovalKind::Pay {
-        approval.to().hash_into(hasher.number(approval.amount().units()));
+/// Gives an id to the release of a hold at its end time. All of these have one id, which no client may use (L4).
+fn with_usable_id(mut row: LostApproval) -> LostApproval {
+    if let Some(hold) = row.details.from_hold.filter(|_| row.id == EXPIRY_ID.into()) {
+        row.id = refund_part_id(hold, 1);
     }
-    key_in(bits(hasher.finish()).into()).into()
+    row
+}
+
+/// Returns the account that got the payment which a row refunds (C6).
+fn seller_of(refund: &LostApproval) -> AccountId {
+    refund.details.paid_to.as_deref().copied().unwrap_or(refund.from())
 }
 
 impl TableReplay<'_> {
@@ -148,13 +149,13 @@ impl TableReplay<'_> {
         self.client.settle(Some(home), self.within).await.is_ok()
     }
 
-    /// Replaces the lost ids in a row. Returns `None` for a hold whose time is over.
+    /// Returns a row as it is sent first, or `None` for a hold whose time is over.
     fn prepare(&self, lost: &LostApproval) -> Option<ReplayRow> {
         let mut approval = lost.clone();
         let details = &mut approval.details;
-        details.refund_of = self.refunded_payment(lost).map(|payment| payment.id).or(details.refund_of);
-        let hold = details.from_hold.and_then(|id| self.repeated(id).find(|hold| hold.parts[0].from == lost.from()));
-        details.from_hold = hold.map(|hold| hold.id).or(details.from_hold);
+        let in_bank = |id, payee| self.paid_again.get(&(id, payee)).copied().unwrap_or(id);
+        details.refund_of = details.refund_of.map(|payment| in_bank(payment, seller_of(lost)));
+        details.from_hold = details.from_hold.map(|hold| in_bank(hold, lost.to()));
         if let Some(until_ms) = &mut details.until_ms {
             // Only the charge of a hold takes money from an account that a row has frozen in between.
             if self.ending_holds.contains(&lost.id) {
@@ -163,25 +164,15 @@ impl TableReplay<'_> {
                 return None;
             }
         }
-        Some(ReplayRow { approval, key: key_of(lost), divided_among: None })
-    }
-
-    fn repeated(&self, lost: TransferId) -> impl Iterator<Item = &Repeated> {
-        self.by_lost_id.get(&lost).into_iter().flatten()
+        Some(ReplayRow { approval, divided_among: None })
     }
 
     /// Returns the payment of the table that a row refunds.
-    fn refunded_payment(&self, refund: &LostApproval) -> Option<&Repeated> {
-        let seller = refund.details.paid_to.as_deref().copied().unwrap_or(refund.from());
-        let payments = self.repeated(refund.details.refund_of?).filter(|payment| payment.parts[0].to == seller);
+    fn refunded_payment(&self, refund: &LostApproval) -> Option<&LostApproval> {
+        let id = refund.details.refund_of?;
+        let payments = self.rows.iter().filter(|payment| payment.id == id && payment.to() == seller_of(refund));
         // Several accounts may have used the id. The refund may also go to an account that has replaced the payer.
         payments.max_by_key(|payment| payment.parts.iter().any(|part| part.from.whole() == refund.to().whole()))
-    }
-
-    fn remember(&mut self, approval: &LostApproval, end: &RowEnd) {
-        if let Some(id) = end.approved_id() {
-            self.by_lost_id.entry(approval.id).or_default().push(Repeated { id, parts: approval.parts.clone() });
-        }
     }
 
     /// Adapts the rows of a step that has failed to what has happened since the loss. Returns true if any is changed.
@@ -222,7 +213,7 @@ impl TableReplay<'_> {
         let findings = self.client.find_at(id, payer, self.within).await.ok()?;
         match findings.of(payer) {
             Some(hold) => self.client.state_of_hold(hold, self.within).await,
-            None => findings.not_heard.is_empty().then_some(HoldState::Ended),
+            None => (findings.lost_stores().count() == findings.not_heard.len()).then_some(HoldState::Ended),
         }
     }
 }

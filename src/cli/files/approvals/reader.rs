@@ -12,7 +12,7 @@ use crate::cli::files::table::{
 };
 use crate::ledger::{Details, PaymentPart};
 use crate::types::text_file::TextReader;
-use crate::types::{AccountId, AccountList, Amount, Height, Unit, sum};
+use crate::types::{AccountId, AccountList, Amount, Height, TransferId, Unit, sum};
 
 const ROW_BYTES_MAX: usize = 64 << 10;
 
@@ -28,7 +28,7 @@ const fn column(
     Column { kind, names, fallback: Fallback::NONE, number, content }
 }
 
-pub(super) static COLUMNS: [Column<Field>; 13] = {
+pub(super) static COLUMNS: [Column<Field>; 15] = {
     use CellContent::{Amount, Name, Text};
     use ColumnCount::{AtMostOne, One};
     [
@@ -45,6 +45,8 @@ pub(super) static COLUMNS: [Column<Field>; 13] = {
         column(Field::Group, &["group"], AtMostOne, Name),
         column(Field::Hold, &["hold"], AtMostOne, Name),
         column(Field::Until, &["until"], AtMostOne, Name),
+        column(Field::PaidTo, &["seller"], AtMostOne, Name),
+        column(Field::Time, &["time"], AtMostOne, Name),
     ]
 };
 
@@ -110,8 +112,10 @@ impl ApprovalCells<'_> {
         if group.is_some() && (parts.len() > 1 || !may_be_grouped) {
             return Err("a group has only payments of one payer, holds and releases".to_owned());
         }
-        let (id, lost_at) = (self.required(Field::Id)?, Height(self.required(Field::LostAt)?));
-        Ok(LostApproval { kind, id, parts, details, group: group.map(Into::into), lost_at })
+        let id: TransferId = self.required(Field::Id)?;
+        let lost_at = Height(self.required(Field::LostAt)?);
+        let time_ms = self.optional(Field::Time)?.map_or(id.unix_ms(), unix_ms);
+        Ok(LostApproval { kind, id, time_ms, parts, details, group: group.map(Into::into), lost_at })
     }
 
     /// Reads the details that a row of this kind can have.
@@ -125,13 +129,10 @@ impl ApprovalCells<'_> {
             ApprovalKind::Pay => Ok(Details {
                 refund_of: self.optional(Field::Refund)?,
                 from_hold: self.optional(Field::Hold)?,
+                paid_to: self.optional(Field::PaidTo)?.map(Box::new),
                 ..details
             }),
-            ApprovalKind::Hold => {
-                let until: humantime::Timestamp = self.required(Field::Until)?;
-                let until_ms = until.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-                Ok(details.held_until(until_ms.try_into().unwrap_or(u64::MAX)))
-            }
+            ApprovalKind::Hold => Ok(details.held_until(unix_ms(self.required(Field::Until)?))),
             ApprovalKind::Release => Ok(details.out_of(self.required(Field::Hold)?)),
             ApprovalKind::PayOut
             | ApprovalKind::Open
@@ -175,6 +176,10 @@ impl ApprovalCells<'_> {
     }
 }
 
+fn unix_ms(time: humantime::Timestamp) -> u64 {
+    time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis().try_into().unwrap_or(u64::MAX)
+}
+
 fn title(field: Field) -> &'static str {
     COLUMNS[field as usize].names[0]
 }
@@ -184,13 +189,13 @@ mod tests {
     use super::*;
     use crate::cli::files::approvals::write;
 
-    const TABLE: &str = "from,to,amount,reference,note,for,action,id,block,parts,group,hold,until
-ann@B,,,,,,open,01ARZ3NDEKTSV4RRFFQ69G5FA1,7,,,,
-\"gift@B,ann@B\",B,35,'17,\"a, #2\",,pay,01ARZ3NDEKTSV4RRFFQ69G5FA2,7,30 + 5,,,
-B,\"gift@B,ann@B\",6,R-1,,01ARZ3NDEKTSV4RRFFQ69G5FA2,pay,01ARZ3NDEKTSV4RRFFQ69G5FA3,7,1 + 5,,,
-ann@B,B,,,,,release,01ARZ3NDEKTSV4RRFFQ69G5FA4,7,,B:5,01ARZ3NDEKTSV4RRFFQ69G5FA0,
-ann@B,B,9,,,,hold,01ARZ3NDEKTSV4RRFFQ69G5FA5,7,,B:5,,2027-01-09T00:00:00.250Z
-bob..A@B,,,,,,freeze,01ARZ3NDEKTSV4RRFFQ69G5FA6,7,,,,";
+    const TABLE: &str = "from,to,amount,reference,note,for,action,id,block,parts,group,hold,until,seller,time
+ann@B,,,,,,open,01ARZ3NDEKTSV4RRFFQ69G5FA1,7,,,,,,2027-01-08T10:00:00Z
+\"gift@B,ann@B\",B,35,'17,\"a, #2\",,pay,01ARZ3NDEKTSV4RRFFQ69G5FA2,7,30 + 5,,,,,2027-01-08T10:00:01Z
+B,\"gift@B,ann@B\",6,R-1,,01ARZ3NDEKTSV4RRFFQ69G5FA2,pay,01ARZ3NDEKTSV4RRFFQ69G5FA3,7,1 + 5,,,,C,2027-01-08T10:00:02Z
+ann@B,B,,,,,release,01ARZ3NDEKTSV4RRFFQ69G5FA4,7,,B:5,01ARZ3NDEKTSV4RRFFQ69G5FA0,,,2027-01-08T10:00:03Z
+ann@B,B,9,,,,hold,01ARZ3NDEKTSV4RRFFQ69G5FA5,7,,B:5,,2027-01-09T00:00:00.250Z,,2027-01-08T10:00:04Z
+bob..A@B,,,,,,freeze,01ARZ3NDEKTSV4RRFFQ69G5FA6,7,,,,,,2027-01-08T10:00:05Z";
 
     #[test]
     fn a_table_is_written_as_it_was_read_also_after_windows_has_saved_it() {
@@ -214,6 +219,7 @@ bob..A@B,,,,,,freeze,01ARZ3NDEKTSV4RRFFQ69G5FA6,7,,,,";
             (",01ARZ3NDEKTSV4RRFFQ69G5FA2,pay", ",,pay", "line 4: only the payers"),
             ("01ARZ3NDEKTSV4RRFFQ69G5FA0", "", "line 5: the cell hold is empty"),
             ("2027-01-09T", "09.01.2027 ", "line 6: the cell until is invalid"),
+            ("2027-01-08T10:00:00Z", "noon", "line 2: the cell time is invalid"),
             ("FA6,7,,", "FA6,7,,B:5", "line 7: a group has only"),
         ] {
             let message = read(TABLE.replace(right, wrong).as_bytes()).unwrap_err();

@@ -1,5 +1,5 @@
-//! Makes the approvals of a shop's old store again, as a client of its own node. So all rules for new sales hold, and the
-//! shop needs no right at any other node.
+//! Makes the approvals of a shop's old store again (R19), as a client of its own node. So all rules for new sales hold, and
+//! the shop needs no right at any other node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,8 @@ use crate::wire::remarks::{NOT_REPEATED, REPEATING};
 /// Time limit for each request.
 const WITHIN: Duration = Duration::from_secs(10);
 
-/// The pauses between tries, which double. A sale may need a card or a top-up of a shop that returns later.
+/// The pauses between tries, which grow by a quarter. A row may need a card, a top-up or a sale of a shop that returns
+/// later.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 
@@ -43,6 +44,9 @@ impl Repeater {
     pub(super) fn new(comeback: Comeback) -> Result<Self, Failure> {
         let token = new_token().map_err(Failure::usage)?;
         let own_client = Arc::new(OwnClient::new(&token, comeback.record.stage == ComebackStage::Repeating));
+        if let Some(height) = comeback.record.repeated_all_at {
+            own_client.set_repeated_all_at(height);
+        }
         Ok(Self { comeback, token, own_client, approvals: None, missing: 0 })
     }
 
@@ -52,6 +56,9 @@ impl Repeater {
 
     /// Works on a thread of its own, because it reads a whole chain. Ends with the runtime of the node.
     pub(in crate::cli::node) fn start(self, server: &Server, access: Option<&Access>) -> Result<(), Failure> {
+        if self.comeback.record.stage == ComebackStage::Done {
+            return Ok(());
+        }
         let identity = access.map(|access| access.now().identity().without_key().with_token(&self.token));
         let client =
             Client::with_optional_identity([server.client_address().to_string()], ClientOptions::default(), identity)?;
@@ -84,7 +91,11 @@ impl Repeater {
         }
         while old_store.exists() {
             let why = match self.try_all(client).await {
-                Ok(0) => break,
+                Ok(0) => {
+                    self.comeback.record.repeated_all_at = Some(client.seen());
+                    self.own_client.set_repeated_all_at(client.seen());
+                    break;
+                }
                 Ok(missing) => format!("{missing}, which its log names"),
                 Err(failure) => failure.message.replace("; ", ", "),
             };
@@ -92,7 +103,7 @@ impl Repeater {
             let advice = format!("It tries again until {} is moved away", old_store.display());
             status.do_send(Remark(Some(format!("{NOT_REPEATED}: {why}. {advice}"))));
             sleep(pause).await;
-            pause = PAUSE_MAX.min(2 * pause);
+            pause = PAUSE_MAX.min(pause + pause / 4);
         }
         self.sell_in(ComebackStage::Done);
         status.do_send(Remark(None));

@@ -11,6 +11,7 @@ use super::{Digits, ReasonJson};
 use crate::client::{Client, ClientError, Findings, HoldState, Payer, Receipt};
 use crate::ledger::{Action, Cause, Found, Verdict};
 use crate::types::{AccountId, TransferId, nodes_text, sum};
+use crate::wire::remarks::MAY_BE_LOST;
 
 /// Message for an id that is refused for one account, which may be only one payer of a paid list.
 const NAME_ALL_PAYERS: &str = "another account has paid with this id; if the payment had several payers, name them all";
@@ -161,6 +162,9 @@ impl OutcomeJson {
         let not_heard: BTreeSet<_> = findings.not_heard.keys().copied().collect();
         let missing = nodes_text(&not_heard);
         let reason = match (missing.is_empty(), findings.found.is_empty()) {
+            (false, _) if findings.lost_stores().count() == not_heard.len() => {
+                ReasonJson::new(Cause::Expired.code(), Some(format!("at {missing}, {MAY_BE_LOST}")))
+            }
             (true, is_unseen) => {
                 let seen =
                     if is_unseen { "none has seen this id" } else { "the one that would make it has not refused it" };

@@ -217,7 +217,7 @@ impl OutcomeJson {
             }
             Outcome::Unknown(unknown) => {
                 let reason = ReasonJson::new(unknown.why.code(), Some(unknown.why.to_string()));
-                Self::without_entry(id, OutcomeCode::Unknown, reason)
+                Self::without_entry(id, OutcomeCode::Unknown, reason.accepting_ids_from(receipt.ids_from_ms))
             }
         };
         (outcome.payer_unit, outcome.split) = (unit, SplitJson::of(receipt));

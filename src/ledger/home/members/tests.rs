@@ -218,7 +218,8 @@ fn r16_a_clock_that_was_wrong_once_does_not_lock_out_the_customers_of_a_new_stor
     home.hear_clocks(c, &[(b, late.unix_ms())].into());
     assert_eq!(horizon_of_new_store(&mut home.clone(), "B", NEW).unix_ms(), NOW_MS + 3_000);
     let _ = home.remove(ticket(0), (b, node("A")), BTreeMap::new());
-    assert_eq!(horizon(&proposed(&mut home)), late, "an heir would pay it again");
+    let end_of_its_millisecond = TransferId::from_parts(late.unix_ms(), u128::MAX);
+    assert_eq!(horizon(&proposed(&mut home)), end_of_its_millisecond, "an heir would pay it again");
 }
 
 #[test]

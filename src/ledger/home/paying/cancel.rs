@@ -29,6 +29,10 @@ impl Home {
         if !self.is_ready() || !self.can_withdraw(&account) {
             return step.actions.reply(ticket, Answer::NotReady);
         }
+        // The lost store has approved this id, so it is too late to cancel it (R19).
+        if self.repeated_ms(account, id).is_some() {
+            return step.actions.reply(ticket, Answer::Pending);
+        }
         let reason = self.legacy_reason(account);
         let cause = Some(Cause::Cancelled);
         let grounds = Grounds { reason, cause };

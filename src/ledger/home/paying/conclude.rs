@@ -149,6 +149,8 @@ impl Home {
         attempt: Attempt,
         asks_early: bool,
     ) {
+        let first = &order.legs[0].payment.request;
+        step.repeated_ms = self.repeated_ms(first.from, first.id);
         match attempt {
             Attempt::Passes(accounts) => {
                 let leg @ Leg { payment: Described { request, details, .. }, .. } = &order.legs[0];
@@ -182,6 +184,7 @@ impl Home {
             }
             Attempt::Waits(_) => step.actions.reply_all(waiters, &Answer::Pending),
         }
+        step.repeated_ms = None;
     }
 
     /// Appends the advances and the entries of an order as one group. Returns the first entry of each leg.

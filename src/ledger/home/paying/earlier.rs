@@ -296,7 +296,8 @@ impl Home {
     ) -> Lookup {
         let owner = self.owner(request.from, accounts);
         let (identity, content) = ((request.id, request.from), || Some(Content::of_request(request, details)));
-        self.memory.look_up_at(self.bank.balances(), owner, self.shelf(accounts), identity, content)
+        let known = self.memory.look_up_at(self.bank.balances(), owner, self.shelf(accounts), identity, content);
+        self.with_exemption(known, request.from, request.id)
     }
 
     /// Returns the entries that were made under the id of a leg, or under its reference if the id is unknown, in the

@@ -163,7 +163,7 @@ impl Home {
 
     /// Returns true if a node that has left the bank may have refused this id, when it was the home of the account.
     pub(in crate::ledger::home) fn may_be_refused_by_previous_home(&self, account: AccountId, id: TransferId) -> bool {
-        self.inherited_above(account).is_some_and(|last| id <= last)
+        self.inherited_above(account).is_some_and(|last| id <= last) && !self.is_exempt_from_horizon(account, id)
     }
 }
 

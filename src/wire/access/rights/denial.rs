@@ -36,6 +36,9 @@ pub enum Denial {
     /// The client may not change the bank itself.
     #[error("may not change the bank's nodes or format; nothing was changed")]
     Members,
+    /// Only a client that may replace stores may repeat their approvals.
+    #[error("may not repeat lost approvals, which needs the right `members`; nothing was executed")]
+    Repeat,
     /// The client may not create money.
     #[error("may not make more money; nothing was changed")]
     Supply,

@@ -52,15 +52,13 @@ impl OldStore {
             } else if let Some(Change::Supply(supply)) = block.change() {
                 settled.push(Loss::Supply(*supply));
             } else {
-                let entries = block.entries();
-                settled.extend(
-                    entries.map(|(entry, _, details)| Loss::Entry(entry, details.cloned().unwrap_or_default())),
-                );
+                settled.extend(block.entries().map(|(entry, time_ms, details)| Loss::of(entry, time_ms, details)));
             }
         }
         let log = &store.content.log;
-        let loss = |entry: &Entry| Loss::Entry(*entry, log.extras.details(entry.seq).cloned().unwrap_or_default());
-        let (log, units) = (log.entries.iter().map(loss).collect(), bank.units().clone());
+        let entries = log.entries.iter().zip(log.extras.times_ms());
+        let log = entries.map(|(entry, time_ms)| Loss::of(*entry, time_ms, log.extras.details(entry.seq))).collect();
+        let units = bank.units().clone();
         let (incarnation, cluster) = (store.content.incarnation, store.content.genesis.cluster());
         Ok(Self { node, incarnation, cluster, common, has_left, units, settled, log })
     }

@@ -11,8 +11,22 @@ use crate::types::{AccountId, Amount, Height};
 /// An entry or a block that the bank lacks.
 #[expect(clippy::large_enum_variant, reason = "nearly all losses are entries")]
 pub(super) enum Loss {
-    Entry(Entry, Details),
+    Entry(LostEntry),
     Supply(Supply),
+}
+
+pub(super) struct LostEntry {
+    pub(super) entry: Entry,
+    pub(super) details: Details,
+    time_ms: u64,
+}
+
+impl Loss {
+    /// Returns the loss of an entry. Below format level 2, it has only the time in its id.
+    pub(super) fn of(entry: Entry, time_ms: Option<u64>, details: Option<&Details>) -> Self {
+        let time_ms = time_ms.unwrap_or(entry.operation.id.unix_ms());
+        Self::Entry(LostEntry { entry, details: details.cloned().unwrap_or_default(), time_ms })
+    }
 }
 
 /// Returns the approvals in an order in which they can be made again.
@@ -20,12 +34,13 @@ pub(super) fn approvals(losses: &[Loss], lost_at: Height) -> Vec<LostApproval> {
     let (mut approvals, mut rest) = (Vec::new(), losses);
     while let Some(first) = rest.first() {
         let count = match first {
-            Loss::Entry(_, details) => (details.together as usize).clamp(1, rest.len()),
+            Loss::Entry(lost) => (lost.details.together as usize).clamp(1, rest.len()),
             Loss::Supply(Supply { id, to, after, .. }) => {
                 let (parts, details) = (vec![PaymentPart::new(*to, *to, *after)], Details::default());
                 approvals.push(LostApproval {
                     kind: ApprovalKind::Supply,
                     id: *id,
+                    time_ms: id.unix_ms(),
                     parts,
                     details,
                     group: None,
@@ -37,7 +52,7 @@ pub(super) fn approvals(losses: &[Loss], lost_at: Height) -> Vec<LostApproval> {
         let group;
         (group, rest) = rest.split_at(count);
         let entries = group.iter().filter_map(|loss| match loss {
-            Loss::Entry(entry, details) => is_needed(entry, details).then_some((entry, details)),
+            Loss::Entry(lost) => is_needed(lost).then_some(lost),
             Loss::Supply(_) => None,
         });
         approvals.extend(of_group(&entries.collect::<Vec<_>>(), lost_at));
@@ -45,15 +60,7 @@ pub(super) fn approvals(losses: &[Loss], lost_at: Height) -> Vec<LostApproval> {
     postpone_restrictions(approvals)
 }
 
-/// Lets the seller make a refund that another shop has made. A table has no column for that shop's claim (C7).
-pub(super) fn refunded_by_seller(mut approval: LostApproval) -> LostApproval {
-    if let Some(seller) = approval.details.paid_to.take() {
-        approval.parts.iter_mut().for_each(|part| part.from = *seller);
-    }
-    approval
-}
-
-fn is_needed(entry: &Entry, details: &Details) -> bool {
+fn is_needed(LostEntry { entry, details, .. }: &LostEntry) -> bool {
     match entry.operation.action {
         // A refill or a pay-out of nothing matters only for its reference, or for later refunds (L17, L18).
         Action::Transfer { amount: Amount::ZERO, .. } => {
@@ -67,11 +74,11 @@ fn is_needed(entry: &Entry, details: &Details) -> bool {
 }
 
 /// Returns the rows for entries that were approved together: one row if they are the parts of one payment.
-fn of_group(entries: &[(&Entry, &Details)], lost_at: Height) -> Vec<LostApproval> {
-    let mut rows: Vec<_> = entries.iter().map(|(entry, details)| of_entry(entry, details, lost_at)).collect();
-    let [(first_entry, first_details), _, ..] = entries else { return rows };
+fn of_group(entries: &[&LostEntry], lost_at: Height) -> Vec<LostApproval> {
+    let mut rows: Vec<_> = entries.iter().map(|lost| of_entry(lost, lost_at)).collect();
+    let [LostEntry { entry: first_entry, details: first_details, .. }, _, ..] = entries else { return rows };
     let first = rows[0].clone();
-    let is_part = |(index, (row, (_, details))): (usize, (&LostApproval, &(&Entry, &Details)))| {
+    let is_part = |(index, (row, LostEntry { details, .. })): (usize, (&LostApproval, &&LostEntry))| {
         let is_payment = matches!(row.kind, ApprovalKind::Pay | ApprovalKind::PayOut) && details.from_hold.is_none();
         let is_same_request = match details.refund_of {
             // L16
@@ -97,7 +104,7 @@ fn of_group(entries: &[(&Entry, &Details)], lost_at: Height) -> Vec<LostApproval
     rows
 }
 
-fn of_entry(entry: &Entry, details: &Details, lost_at: Height) -> LostApproval {
+fn of_entry(LostEntry { entry, details, time_ms }: &LostEntry, lost_at: Height) -> LostApproval {
     let kind = match entry.operation.action {
         Action::Transfer { .. } if details.replaces.is_some() && details.refund_of.is_none() => ApprovalKind::PayOut,
         Action::Transfer { .. } => ApprovalKind::Pay,
@@ -109,13 +116,13 @@ fn of_entry(entry: &Entry, details: &Details, lost_at: Height) -> LostApproval {
     };
     let mut details = Details { together: 0, replaces: None, ..details.clone() };
     if matches!(kind, ApprovalKind::Pay | ApprovalKind::PayOut) {
-        // With a reference, the row is paid once.
+        // With a reference, the row is paid once, also after its home has forgotten the id.
         details.reference.get_or_insert_with(|| format!("lost {}:{}", entry.origin, entry.seq).into());
     }
     let (from, to, amount) = entry.operation.parts();
     let to = details.successor.take().map_or(to, |successor| *successor);
     let parts = vec![PaymentPart::new(from, to, amount)];
-    LostApproval { kind, id: entry.operation.id, parts, details, group: None, lost_at }
+    LostApproval { kind, id: entry.operation.id, time_ms: *time_ms, parts, details, group: None, lost_at }
 }
 
 /// Moves each freeze and each closing behind the payments that it would stop. Other sites approved those before they

@@ -3,23 +3,34 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::key_of;
 use super::report::RowEnd;
 use crate::cli::Failure;
-use crate::cli::commands::run::ids::key_in;
 use crate::cli::files::approvals::{ApprovalKind, LostApproval};
 use crate::client::{Client, Outcome, Receipt};
 use crate::ledger::home::is_of_home;
 use crate::ledger::{AccountState, Action, Approval, Cause};
-use crate::types::{AccountId, NodeId, TransferId};
+use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
+
+/// The id of a request, and its debit account or the account that it is about (R10).
+type Identity = (TransferId, AccountId);
 
 /// The facts about a table that the blocks since the loss show.
 #[derive(Default)]
 pub(super) struct SinceLoss {
-    /// The first entry of each row that was made, by its key.
-    made: BTreeMap<u128, (TransferId, Approval)>,
-    /// The keys of the rows that must not be made any more, with the reason.
-    overruled: BTreeMap<u128, &'static str>,
+    /// The entries of the rows that were made.
+    made: BTreeMap<Identity, MadeEntry>,
+    /// The rows that must not be made any more, with the reason.
+    overruled: BTreeMap<Identity, &'static str>,
+}
+
+struct MadeEntry {
+    approval: Approval,
+    amount: Amount,
+}
+
+/// Returns the identity of each part of a row.
+fn identities(row: &LostApproval) -> impl Iterator<Item = Identity> {
+    row.parts.iter().map(|part| (row.id, part.from))
 }
 
 impl SinceLoss {
@@ -30,16 +41,19 @@ impl SinceLoss {
         let settled = client.settle(None, within).await?;
         let (height, not_heard) = settled.told;
         check_sites(client, rows, &not_heard, within).await?;
-        let keys: BTreeSet<_> = rows.iter().map(key_of).collect();
+        let wanted: BTreeSet<_> = rows.iter().flat_map(identities).collect();
         let mut restricted_since = BTreeSet::new();
         let mut pages = client.chain(Some(settled.node), lost_at.next(), Some(height), within);
         while let Some(blocks) = pages.next().await? {
             for block in blocks {
                 for (entry, ..) in block.entries() {
-                    let (id, key) = (entry.operation.id, key_in(entry.operation.id).into());
+                    let (account, _, amount) = entry.operation.parts();
+                    let identity = (entry.operation.id, account);
                     let approval = Approval { origin: entry.origin, seq: entry.seq, height: Some(block.height()) };
                     match entry.operation.action {
-                        _ if keys.contains(&key) => _ = earlier.made.entry(key).or_insert((id, approval)),
+                        _ if wanted.contains(&identity) => {
+                            _ = earlier.made.insert(identity, MadeEntry { approval, amount })
+                        }
                         Action::Set { account, state: AccountState::Open } => _ = restricted_since.remove(&account),
                         Action::Set { account, .. } if !is_of_home(&entry) => _ = restricted_since.insert(account),
                         _ => {}
@@ -55,13 +69,13 @@ impl SinceLoss {
     fn find_overruled(&mut self, rows: &[LostApproval], restricted_since: &BTreeSet<AccountId>) {
         let (mut with_later_state, mut ended_holds) = (BTreeSet::new(), BTreeSet::new());
         for row in rows.iter().rev() {
-            let (key, account) = (key_of(row), row.from());
+            let (account, is_made) = (row.from(), self.approval_of(row).is_some());
             let why = match row.kind {
-                ApprovalKind::Set(_) | ApprovalKind::Replace if self.made.contains_key(&key) => {
+                ApprovalKind::Set(_) | ApprovalKind::Replace if is_made => {
                     with_later_state.insert(account);
                     continue;
                 }
-                _ if self.made.contains_key(&key) => {
+                _ if is_made => {
                     ended_holds.extend(row.details.from_hold.map(|hold| (account, hold)));
                     continue;
                 }
@@ -74,20 +88,29 @@ impl SinceLoss {
                 ApprovalKind::Hold if ended_holds.contains(&(account, row.id)) => "a later row has ended the hold",
                 _ => continue,
             };
-            self.overruled.insert(key, why);
+            self.overruled.insert((row.id, account), why);
         }
+    }
+
+    /// Returns the first entry of a row that was made. A payment whose amount was corrected since is none, and conflicts.
+    fn approval_of(&self, row: &LostApproval) -> Option<Approval> {
+        let entries = || identities(row).filter_map(|identity| self.made.get(&identity));
+        // The further entries of a refund have other ids.
+        let is_comparable = row.kind == ApprovalKind::Pay && row.details.refund_of.is_none();
+        let is_same = !is_comparable || sum(entries().map(|entry| entry.amount)) == row.amount();
+        entries().map(|entry| entry.approval).min_by_key(|approval| approval.seq).filter(|_| is_same)
     }
 
     /// Returns the results of a step that need not be sent.
     pub(super) fn ends_of(&self, step: &[LostApproval]) -> Option<Vec<RowEnd>> {
         let end = |row: &LostApproval| {
             // A pay-out may have been interrupted between its two payments. Their references keep them from repeating.
-            let key = Some(key_of(row)).filter(|_| row.kind != ApprovalKind::PayOut)?;
-            let Some((id, approval)) = self.made.get(&key) else {
-                return self.overruled.get(&key).filter(|_| step.len() == 1).map(|why| RowEnd::Needless(why));
+            let Some(approval) = self.approval_of(row).filter(|_| row.kind != ApprovalKind::PayOut) else {
+                let why = self.overruled.get(&(row.id, row.from())).filter(|_| step.len() == 1);
+                return why.map(|why| RowEnd::Needless(why));
             };
-            let receipt = Receipt::new(Outcome::Approved(*approval), Some(Cause::PaidBefore(*id)));
-            Some(RowEnd::Answered(*id, receipt.into()))
+            let receipt = Receipt::new(Outcome::Approved(approval), Some(Cause::PaidBefore(row.id)));
+            Some(RowEnd::Answered(row.id, receipt.into()))
         };
         let ends: Vec<_> = step.iter().map(end).collect();
         let without_entry = || RowEnd::Needless("its group was made without it");

@@ -24,6 +24,8 @@ pub(super) enum RowEnd {
     Needless(&'static str),
     /// The pay-out with this id has paid more than the row, and the refund of the difference was not approved.
     Overpaid(TransferId, Box<Payment>),
+    /// The site has not exempted the id from its horizon.
+    Expired,
     /// An earlier row is not decided.
     HeldBack,
 }
@@ -61,7 +63,7 @@ impl RowEnd {
             Self::Failed(error) => {
                 !self.is_conflict() && !self.is_refused() && error.code() != FailureCode::BadCall.name()
             }
-            Self::Supplied | Self::Needless(_) | Self::Overpaid(..) => false,
+            Self::Supplied | Self::Needless(_) | Self::Overpaid(..) | Self::Expired => false,
             Self::HeldBack => true,
         }
     }
@@ -85,6 +87,10 @@ impl RowEnd {
                 let back = transfer_text(refund.from, refund.to, refund.amount);
                 let why = format!("all money was paid out, and the refund of the surplus, {back}, is not approved");
                 (OutcomeCode::Unknown, "overpaid", why)
+            }
+            Self::Expired => {
+                let why = "its site does not repeat this id; if that runs release 0.6.0 or an earlier one, upgrade it";
+                (OutcomeCode::NotSent, "expired", why.to_owned())
             }
             Self::HeldBack => (OutcomeCode::NotSent, "not_sent", "an earlier row is not decided".to_owned()),
         };

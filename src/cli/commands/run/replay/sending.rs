@@ -1,22 +1,27 @@
 //! Sends the rows of a step once, to the site that had approved them.
 
+use std::time::Duration;
+
 use super::report::RowEnd;
 use super::{ReplayRow, TableReplay};
-use crate::cli::commands::run::ids::key_in;
 use crate::cli::files::approvals::ApprovalKind;
-use crate::client::{CheckedLeg, ClientError, Delivery, Outcome, Payment, Receipt, Unknown, Why};
+use crate::client::{CheckedLeg, Client, ClientError, Delivery, Outcome, Payment, Receipt, Unknown, Why};
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{AccountState, Cause, Details, Opening, PaymentPart, Price, Reason, Wait};
-use crate::types::{AccountId, Amount, TransferId};
-
-/// Maximum number of ids for a row whose home rejects the time in them. The client knows its clock by then.
-const IDS_MAX: usize = 3;
+use crate::types::Amount;
 
 type Answer = Result<Receipt, ClientError>;
 
+/// A client whose orders get the time of one step.
+struct RowSender {
+    client: Client,
+    within: Duration,
+}
+
 impl ReplayRow {
     /// Returns the entries of the row, as its home has made them (L15, L16).
-    fn payments(&self, id: TransferId) -> Vec<Payment> {
+    fn payments(&self) -> Vec<Payment> {
+        let id = self.approval.id;
         let (mut parts, details) = (self.approval.parts.clone(), &self.approval.details);
         let is_refund = details.refund_of.is_some();
         if is_refund {
@@ -31,7 +36,7 @@ impl ReplayRow {
     }
 
     /// Returns the row as one request, whose amounts the home chooses.
-    fn balancing(&self, id: TransferId, price: Price) -> CheckedLeg {
+    fn balancing(&self, price: Price) -> CheckedLeg {
         let approval = &self.approval;
         let (mut from, mut to, mut others) = (approval.from(), approval.to(), Vec::new());
         match self.divided_among.as_ref().map(|payers| (payers.first(), payers.others().to_vec())) {
@@ -43,15 +48,12 @@ impl ReplayRow {
             None => others.extend(approval.parts[1..].iter().map(|part| part.from)),
         }
         let amount = if price == Price::All { Amount::new(u64::MAX) } else { approval.amount() };
-        let payment = Payment::new(id, from, to, amount).with(approval.details.clone());
-        let mut leg = CheckedLeg { others, price, ..payment.into() };
-        // The shop finds the seller's account again by itself (C6).
-        leg.manner.is_alone |= leg.payment.details.paid_to.take().is_some();
-        leg
+        let payment = Payment::new(approval.id, from, to, amount).with(approval.details.clone());
+        CheckedLeg { others, price, ..leg_of(payment) }
     }
 
     /// Returns the result of the row, for which some refusals mean that all is as it should be.
-    fn end(&self, id: TransferId, answer: Answer) -> RowEnd {
+    fn end(&self, answer: Answer) -> RowEnd {
         match (self.approval.kind, answer) {
             (ApprovalKind::Open, Ok(Receipt { outcome: Outcome::Refused(Reason::AccountExists { .. }), .. })) => {
                 RowEnd::Needless("the account exists")
@@ -59,42 +61,51 @@ impl ReplayRow {
             (ApprovalKind::Set(AccountState::Open), Ok(Receipt { cause: Some(Cause::NotFrozen), .. })) => {
                 RowEnd::Needless("that site has not frozen the account")
             }
-            (_, answer) => RowEnd::of(id, answer),
+            (_, Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Expired, .. }), .. })) => RowEnd::Expired,
+            (_, answer) => RowEnd::of(self.approval.id, answer),
         }
     }
 }
 
+/// Returns the leg of a payment. A shop that refunds another one's sale finds the seller's account by itself (C6).
+fn leg_of(payment: Payment) -> CheckedLeg {
+    let mut leg = CheckedLeg::from(payment);
+    leg.manner.is_alone = leg.payment.details.paid_to.take().is_some();
+    leg
+}
+
 impl TableReplay<'_> {
-    /// Sends the rows of a step under new ids. `None` stands for a row about a hold that is over.
+    /// Sends the rows of a step. `None` stands for a row about a hold that is over.
     pub(super) async fn send(&self, step: &[Option<ReplayRow>]) -> Vec<RowEnd> {
         let rows: Vec<_> = step.iter().flatten().collect();
-        let mut ends = Vec::new();
-        for _ in 0..IDS_MAX {
-            let ids: Vec<_> = rows.iter().map(|row| self.new_id(row.approval.from(), row.key)).collect();
-            ends = match rows[..] {
-                [] => break,
-                [row] => vec![self.send_row(row, ids[0]).await],
-                _ => {
-                    let payments: Vec<_> = rows.iter().zip(&ids).flat_map(|(row, id)| row.payments(*id)).collect();
-                    ids.iter().zip(self.pay(&payments).await).map(|(id, answer)| RowEnd::of(*id, answer)).collect()
+        let sender =
+            |row: &ReplayRow| RowSender { client: self.client.repeating(row.approval.time_ms), within: self.within };
+        let ends = match rows[..] {
+            [] => Vec::new(),
+            [row] => {
+                // Only an account that a block has opened gets new money.
+                if row.approval.kind == ApprovalKind::Supply {
+                    self.settle_at(row.approval.from()).await;
                 }
-            };
-            if !ends.iter().any(is_time_rejected) {
-                break;
+                vec![sender(row).send_row(row).await]
             }
-        }
+            [first, ..] => {
+                let payments: Vec<_> = rows.iter().flat_map(|row| row.payments()).collect();
+                let answers = sender(first).pay(&payments).await;
+                rows.iter().zip(answers).map(|(row, answer)| row.end(answer)).collect()
+            }
+        };
         let mut ends = ends.into_iter();
         step.iter()
             .map(|row| row.as_ref().and_then(|_| ends.next()).unwrap_or(RowEnd::Needless("the hold is over")))
             .collect()
     }
+}
 
-    fn new_id(&self, payer: AccountId, key: u128) -> TransferId {
-        self.client.new_id_with(payer.home(), |_| key)
-    }
-
-    async fn send_row(&self, row: &ReplayRow, id: TransferId) -> RowEnd {
-        let (client, within, account) = (self.client, self.within, row.approval.from());
+impl RowSender {
+    async fn send_row(&self, row: &ReplayRow) -> RowEnd {
+        let Self { ref client, within } = *self;
+        let (id, account) = (row.approval.id, row.approval.from());
         let reference = row.approval.details.reference.as_deref();
         let answer = match row.approval.kind {
             ApprovalKind::Open => {
@@ -108,31 +119,28 @@ impl TableReplay<'_> {
                 client.replace_account((id, reference), old, new, Wait::Settled, within).await
             }
             ApprovalKind::Supply => {
-                // Only an account that a block has opened gets new money.
-                self.settle_at(account).await;
                 let supplied = client.supply(account, row.approval.amount(), within).await;
                 return supplied.map_or_else(RowEnd::Failed, |_| RowEnd::Supplied);
             }
-            ApprovalKind::PayOut => return self.pay_out(row, id).await,
+            ApprovalKind::PayOut => return self.pay_out(row).await,
             // Only a refill can pay nothing, and use its reference for that (L17).
-            ApprovalKind::Pay if row.approval.amount() == Amount::ZERO => self.balance(row, id, Price::FillTo).await,
+            ApprovalKind::Pay if row.approval.amount() == Amount::ZERO => self.balance(row, Price::FillTo).await,
             ApprovalKind::Pay if row.divided_among.is_some() || row.approval.details.paid_to.is_some() => {
-                self.balance(row, id, Price::Fixed).await
+                self.balance(row, Price::Fixed).await
             }
             ApprovalKind::Pay | ApprovalKind::Hold | ApprovalKind::Release => {
-                let mut answers = self.pay(&row.payments(id)).await;
+                let mut answers = self.pay(&row.payments()).await;
                 // The part that has failed tells why.
                 let is_cause = |answer: &Answer| !matches!(answer, Ok(Receipt { cause: Some(Cause::Together), .. }));
                 answers.swap_remove(answers.iter().position(is_cause).unwrap_or_default())
             }
         };
-        row.end(id, answer)
+        row.end(answer)
     }
 
     /// Makes all of these payments or none, and returns an answer for each.
     async fn pay(&self, payments: &[Payment]) -> Vec<Answer> {
-        let (legs, together): (Vec<_>, _) =
-            (payments.iter().cloned().map(CheckedLeg::from).collect(), payments.len() > 1);
+        let (legs, together): (Vec<_>, _) = (payments.iter().cloned().map(leg_of).collect(), payments.len() > 1);
         let named: Vec<_> = legs.iter().cloned().map(CheckedLeg::with_reference_kind).collect();
         let answers = self.client.deliver(&named, self.delivery().together(together)).await;
         match answers.first() {
@@ -144,8 +152,8 @@ impl TableReplay<'_> {
         }
     }
 
-    async fn balance(&self, row: &ReplayRow, id: TransferId, price: Price) -> Answer {
-        self.client.deliver(&[row.balancing(id, price)], self.delivery()).await.swap_remove(0)
+    async fn balance(&self, row: &ReplayRow, price: Price) -> Answer {
+        self.client.deliver(&[row.balancing(price)], self.delivery()).await.swap_remove(0)
     }
 
     fn delivery(&self) -> Delivery {
@@ -154,12 +162,12 @@ impl TableReplay<'_> {
 
     /// Empties a frozen account, which pays in no other way. Then refunds what that has paid beyond the lost amount:
     /// money that the lost site could not reach, or that has arrived since.
-    async fn pay_out(&self, row: &ReplayRow, id: TransferId) -> RowEnd {
-        let mut receipt = match self.balance(row, id, Price::All).await {
-            Ok(receipt) if receipt.id.is_some_and(|id| u128::from(key_in(id)) == row.key) => receipt,
-            answer => return RowEnd::of(id, answer),
+    async fn pay_out(&self, row: &ReplayRow) -> RowEnd {
+        let (lost, id) = (&row.approval, row.approval.id);
+        let mut receipt = match self.balance(row, Price::All).await {
+            Ok(receipt) if receipt.is_approved() && receipt.id == Some(id) => receipt,
+            answer => return row.end(answer),
         };
-        let (lost, paid_as) = (&row.approval, receipt.id.unwrap_or(id));
         let mut paid = std::mem::take(&mut receipt.parts);
         if paid.is_empty() {
             paid.push(PaymentPart::new(lost.from(), lost.to(), receipt.paid.unwrap_or_default()));
@@ -170,28 +178,16 @@ impl TableReplay<'_> {
             else {
                 continue;
             };
-            let reference = Some(format!("surplus {} of {paid_as}", index + 1).into());
-            let details = Details { reference, refund_of: Some(paid_as), ..Details::default() };
-            let refund =
-                Payment::new(self.client.new_id_for(part.to), part.to, part.from.whole(), surplus).with(details);
+            let reference = Some(format!("surplus {} of {id}", index + 1).into());
+            let details = Details { reference, refund_of: Some(id), ..Details::default() };
+            let refund = Payment::new(refund_part_id(id, index + 1), part.to, part.from.whole(), surplus).with(details);
             match self.pay(std::slice::from_ref(&refund)).await.pop() {
                 Some(Ok(refunded)) if refunded.is_approved() => {
                     receipt.paid = receipt.paid.and_then(|paid| paid.checked_sub(surplus));
                 }
-                _ => return RowEnd::Overpaid(paid_as, refund.into()),
+                _ => return RowEnd::Overpaid(id, refund.into()),
             }
         }
         RowEnd::of(id, Ok(Receipt { refunded: None, ..receipt }))
-    }
-}
-
-/// Returns true if the home has executed nothing, because it does not accept the time in the id.
-fn is_time_rejected(end: &RowEnd) -> bool {
-    match end {
-        RowEnd::Answered(_, receipt) => {
-            matches!(receipt.outcome, Outcome::Unknown(Unknown { why: Why::Expired, .. }))
-                || receipt.cause == Some(Cause::Expired)
-        }
-        end => matches!(end, RowEnd::Failed(ClientError::NotReady(_))),
     }
 }

@@ -1,0 +1,65 @@
+//! The calls that concern the approvals of a lost store (R19): the orders that repeat them, and searches for their ids.
+
+use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
+
+use super::caller::Reads;
+use super::orders::bad_call;
+use super::preparing::Prepared;
+use super::{ClientConnection, Service};
+use crate::ledger::Order;
+use crate::types::{Height, TransferId};
+use crate::wire::client::{CallBody, Failure};
+use crate::wire::remarks::MAY_BE_LOST;
+
+/// A call that repeats lost approvals, of a client with the right `members`.
+pub(super) struct Repetition {
+    time_ms: u64,
+    /// The result of the check of the client's other rights, which only ids of a lost store do without.
+    rights: Result<(), Failure>,
+}
+
+impl ClientConnection {
+    /// Returns the repetition for a call whose entries are to get this time.
+    pub(super) fn repetition(&self, ask: &CallBody, time_ms: u64) -> Repetition {
+        Repetition { time_ms, rights: self.caller.admit(ask) }
+    }
+
+    /// Prepares the repeated order of an open call, and sends it to the Ledger.
+    pub(super) fn take_repeated(&self, slot: u32, mut order: Order, repetition: Repetition, ctx: &mut Context<Self>) {
+        let (service, index) = (self.service.clone(), self.statements.clone());
+        let (reads, version) = (self.caller.reads(), self.pulse.newest_version());
+        let prepared = async move {
+            let lost_up_to = service.read_members().await?.lost_up_to(service.node);
+            if order.identities().all(|(_, id)| Some(id) <= lost_up_to) {
+                Reads::All.grant_order(&mut order);
+            } else {
+                repetition.rights?;
+                reads.grant_order(&mut order);
+            }
+            let order = match service.prepare(&index, order, version).await? {
+                Prepared::Ready(order) => order,
+                Prepared::AwaitsSettlement(order, settlement) => service.settle_for(&index, order, settlement).await?,
+            };
+            Ok(order.repeated(repetition.time_ms))
+        };
+        ctx.spawn(prepared.into_actor(self).map(move |order, actor, ctx| actor.submit_late(slot, order, ctx)));
+    }
+}
+
+impl Service {
+    /// Returns the height at which this shop had repeated all approvals of its old store (B8).
+    pub(super) fn repeated_all_at(&self) -> Option<Height> {
+        self.ports.own_client.as_ref()?.repeated_all_at()
+    }
+
+    /// Fails if a lost store may have approved an id that this node has not found. Clients then count the node as not
+    /// heard, and call the outcome unknown.
+    pub(super) async fn check_not_lost(&self, id: TransferId, repeated_all_at: Option<Height>) -> Result<(), Failure> {
+        let members = self.read_members().await?;
+        let store_since = members.nodes().get(&self.node).map(|member| member.since);
+        if Some(id) > members.lost_up_to(self.node) || repeated_all_at.is_some() && repeated_all_at >= store_since {
+            return Ok(());
+        }
+        Err(bad_call(MAY_BE_LOST))
+    }
+}

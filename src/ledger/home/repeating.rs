@@ -1,0 +1,66 @@
+//! Makes the approvals of a lost store again, under their first ids and with their first times (R19).
+//!
+//! A repeated order is decided like a new one, except that the horizon of the lost store does not count for it, and that
+//! its refusal is not remembered.
+
+use std::collections::BTreeMap;
+
+use super::{Home, HomeAction};
+use crate::ledger::effect::Effect;
+use crate::ledger::outcome::Lookup;
+use crate::ledger::{Leg, Order};
+use crate::types::{AccountId, TransferId};
+
+/// The repeated requests that are being decided, or are pending.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Repetitions {
+    /// The times of their first approvals, by debit account and id.
+    times_ms: BTreeMap<(AccountId, TransferId), u64>,
+    /// True while the order that has just arrived is a repeated one.
+    is_arriving: bool,
+}
+
+impl Home {
+    /// Decides an order that a lost store has approved at `time_ms`.
+    pub(super) fn execute_repeated(&mut self, batch: u64, order: &Order, time_ms: u64) -> Vec<Effect<HomeAction>> {
+        let time_ms = time_ms.min(self.clock.newest_ms());
+        // The clients of an order that is pending already rely on its refusal.
+        for (account, id) in order.identities().filter(|(account, id)| self.pending.find(*account, *id).is_none()) {
+            self.repetitions.times_ms.insert((account, id), time_ms);
+        }
+        self.repetitions.is_arriving = true;
+        let effects = self.execute(batch, order);
+        self.repetitions.is_arriving = false;
+        effects
+    }
+
+    /// Returns the time of the first approval, if the request is being repeated.
+    pub(super) fn repeated_ms(&self, account: AccountId, id: TransferId) -> Option<u64> {
+        self.repetitions.times_ms.get(&(account, id)).copied()
+    }
+
+    /// Returns true if a request may be executed although its id has expired.
+    pub(super) fn is_exempt_from_horizon(&self, account: AccountId, id: TransferId) -> bool {
+        self.repeated_ms(account, id).is_some()
+            && Some(id) <= self.bank.members().lost_up_to(self.me)
+            // The memory may have forgotten an earlier repetition.
+            && self.open_hold((account, id)).is_none()
+    }
+
+    /// Returns what the memory knows of an id, with the exemption of repeated requests.
+    pub(super) fn with_exemption(&self, known: Lookup, account: AccountId, id: TransferId) -> Lookup {
+        if known == Lookup::Expired && self.is_exempt_from_horizon(account, id) { Lookup::New } else { known }
+    }
+
+    /// Returns true if these legs are a client's retry of a repeated order that is pending. The client must not join
+    /// that order, whose refusal would not be final.
+    pub(super) fn is_retry_of_repeated(&self, legs: &[Leg]) -> bool {
+        let mut requests = legs.iter().flat_map(Leg::parts).map(|part| &part.request);
+        !self.repetitions.is_arriving && requests.any(|request| self.repeated_ms(request.from, request.id).is_some())
+    }
+
+    /// Forgets the repeated requests that are not pending. Each step ends with this.
+    pub(super) fn end_repetitions(&mut self) {
+        self.repetitions.times_ms.retain(|(account, id), _| self.pending.find(*account, *id).is_some());
+    }
+}
