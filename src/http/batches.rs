@@ -79,8 +79,8 @@ pub(super) async fn make_transfers(
     let NewPayments { transfers, together, alone, reference } = payments.0;
     let mut transfers: Vec<_> = transfers.into_iter().map(|Object(new)| new).collect();
     transfers.iter_mut().for_each(|new| new.alone |= alone);
-    let key =
-        checked_reference(reference.as_deref())?.map(|text| Key::Reference(text.into())).or(Key::of_any_age(&request)?);
+    let reference = checked_reference(reference.as_deref())?.map(|text| Key::Reference(text.into()));
+    let keys: Vec<_> = Key::of_any_age(&request)?.into_iter().chain(reference).collect();
     check_unambiguous(&caller, transfers.iter().filter_map(NewPayment::units)).await?;
     let is_described = |new: &NewPayment| {
         new.reference.is_some() || new.note.is_some() || new.refund_of.is_some() || new.from_hold.is_some()
@@ -103,7 +103,7 @@ pub(super) async fn make_transfers(
     }
     let terms = (wait.into(), within_ms.left(&request));
     let outcomes =
-        match caller.run_to_completion(move |client| pay(client, transfers, (key, together), terms)).await?? {
+        match caller.run_to_completion(move |client| pay(client, transfers, (keys, together), terms)).await?? {
             Ok(outcomes) => outcomes,
             Err(outcomes) => return Ok(HttpResponse::Conflict().json(BatchOutcomes { outcomes })),
         };
@@ -117,23 +117,24 @@ pub(super) async fn make_transfers(
 type UnlessKeyUsed<T> = Result<T, Vec<OutcomeJson>>;
 
 /// Checks the payments of a list. Returns each leg that can be sent, and the outcome of each that cannot.
+///
+/// The last of the `keys` names the payments.
 async fn check_all(
     client: &Client,
     transfers: Vec<NewPayment>,
-    key: Option<&Key>,
+    keys: &[Key],
     delivery: Delivery,
 ) -> Result<UnlessKeyUsed<Vec<Sendable<CheckedLeg>>>, Problem> {
     check_units(client, &transfers).await?;
     let (mut legs, mut rejected) = (Vec::with_capacity(transfers.len()), Vec::new());
     for (new, index) in transfers.into_iter().zip(0..) {
-        match new.into_leg(key.map(|key| key.at(index)).as_ref(), client) {
+        match new.into_leg(keys.last().map(|key| key.at(index)).as_ref(), client) {
             Ok(leg) => legs.push(leg),
             Err(outcome) => rejected.push((legs.len() + rejected.len(), outcome)),
         }
     }
-    if let Some(key) = key
-        && !client.claim_key(("batch", &key.text()), &mut legs, delivery.left()).await
-    {
+    let texts: Vec<_> = keys.iter().map(Key::text).collect();
+    if !keys.is_empty() && !client.claim_batch_keys(&texts, &mut legs, delivery.left()).await {
         let mut outcomes: Vec<_> = legs.iter().map(|leg| *key_conflict(leg, client)).collect();
         rejected.into_iter().for_each(|(position, outcome)| outcomes.insert(position, *outcome));
         return Ok(Err(outcomes));
@@ -148,11 +149,11 @@ async fn check_all(
 async fn pay(
     client: Borrowed,
     transfers: Vec<NewPayment>,
-    (key, together): (Option<Key>, bool),
+    (keys, together): (Vec<Key>, bool),
     (wait, within): (Wait, Duration),
 ) -> Result<UnlessKeyUsed<Vec<OutcomeJson>>, Problem> {
     let delivery = Delivery::new(wait, within).together(together);
-    let checked = match check_all(&client, transfers, key.as_ref(), delivery).await? {
+    let checked = match check_all(&client, transfers, &keys, delivery).await? {
         Ok(checked) => checked,
         Err(conflicts) => return Ok(Err(conflicts)),
     };

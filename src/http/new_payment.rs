@@ -8,7 +8,6 @@ use utoipa::ToSchema;
 use super::key::Key;
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::client::{CheckedLeg, Client, ClientError, Details, OneLeg, OrderError};
-use crate::ledger::details::canonical;
 use crate::ledger::{Manner, NOTE_BYTES_MAX, Price, REFERENCE_BYTES_MAX};
 use crate::types::{AccountList, Amount, NodeId, TransferId};
 
@@ -131,7 +130,7 @@ impl NewPayment {
     }
 }
 
-/// Has a single leg record a key that is not its reference. Returns the conflict if the key was used for another one.
+/// Gives a single leg a key that is no id. Returns the conflict if the key was used for another one.
 pub(super) async fn claim_key(
     client: &Client,
     key: Option<&Key>,
@@ -139,11 +138,7 @@ pub(super) async fn claim_key(
     within: Duration,
 ) -> Sendable<OneLeg> {
     let Some(Key::Reference(key)) = key else { return Ok(leg) };
-    let is_reference = leg.details.reference.as_deref().is_some_and(|own| canonical(own) == canonical(key));
-    let kind = if leg.is_hold { "hold" } else { "payment" };
-    let is_valid =
-        is_reference || Box::pin(client.claim_key((kind, key), std::slice::from_mut(&mut leg), within)).await;
-    if is_valid { Ok(leg) } else { Err(key_conflict(&leg, client)) }
+    if client.claim_key(key, &mut leg, within).await { Ok(leg) } else { Err(key_conflict(&leg, client)) }
 }
 
 /// Returns the outcome of a leg whose key was used for other legs.

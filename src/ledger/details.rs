@@ -148,6 +148,11 @@ impl Details {
         }
     }
 
+    /// Returns the payment that an entry of this amount refunds. A hold refunds nothing: the payment out of it does.
+    pub(crate) fn refunded_payment(&self, amount: Amount) -> Option<TransferId> {
+        self.refund_of.filter(|_| !self.is_hold(amount))
+    }
+
     /// Returns the account that made the payment which a refund to `to` gives back.
     pub(crate) fn refunded_payer(&self, to: AccountId) -> AccountId {
         self.replaces.as_deref().copied().unwrap_or(to)

@@ -57,6 +57,8 @@ pub struct Leg {
     pub tells_balance: bool,
     /// True if the leg pays 0, and only records its reference.
     pub is_record: bool,
+    /// If the reference is the key of the request: a question about that key for each payer (K4).
+    pub key_questions: Vec<Described>,
 }
 
 impl From<Described> for Leg {
@@ -64,7 +66,16 @@ impl From<Described> for Leg {
         // The order says which legs are a group.
         payment.details.together = 0;
         let (others, price, manner, allowance) = Default::default();
-        Self { payment, others, price, manner, allowance, tells_balance: false, is_record: false }
+        Self {
+            payment,
+            others,
+            price,
+            manner,
+            allowance,
+            tells_balance: false,
+            is_record: false,
+            key_questions: Vec::new(),
+        }
     }
 }
 
@@ -86,6 +97,12 @@ impl Leg {
 
     pub(crate) fn parts_mut(&mut self) -> impl Iterator<Item = &mut Described> {
         std::iter::once(&mut self.payment).chain(&mut self.others)
+    }
+
+    /// Returns all requests that the index may have a past for.
+    #[cfg(feature = "node")]
+    pub(crate) fn questions_mut(&mut self) -> impl Iterator<Item = &mut Described> {
+        std::iter::once(&mut self.payment).chain(&mut self.others).chain(&mut self.key_questions)
     }
 
     /// Returns true if the request has the amount of the leg's only entry.

@@ -2,8 +2,9 @@
 
 use crate::ledger::cause::Deadline;
 use crate::ledger::details::Details;
+use crate::ledger::entry::Operation;
 use crate::ledger::request::Request;
-use crate::types::{AccountId, Amount, Height, Seq, TransferId};
+use crate::types::{AccountId, Amount, Height, Seq, TransferId, sum};
 
 /// The payment for which a reference was used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -20,12 +21,44 @@ pub struct Used {
     pub seq: Seq,
     /// The height of its block, if it is settled.
     pub height: Option<Height>,
+    /// The sum of all entries of the payment, which may have several payers. `amount` if the others are unknown.
+    pub total: Amount,
+    /// The payment that the entry refunds.
+    pub refund_of: Option<TransferId>,
+    /// The money that the entry spends.
+    pub source: Source,
 }
 
 impl Used {
-    /// Returns true if a request with the same reference asks for this payment, and not for another one.
-    pub(super) fn is_for(&self, request: &Request) -> bool {
-        (self.to, self.amount) == (request.to, request.amount)
+    /// Returns the use by an unsettled entry.
+    pub fn new(seq: Seq, operation: &Operation, details: &Details) -> Self {
+        let (from, to, amount) = operation.parts();
+        let (refund_of, source) = (details.refunded_payment(amount), Source::of(details, amount));
+        Self { id: operation.id, from, to, amount, seq, height: None, total: amount, refund_of, source }
+    }
+
+    /// Returns the same use with the total of its payment, given id, payee and amount of the entries around it.
+    pub(super) fn among(self, entries: impl Iterator<Item = (TransferId, AccountId, Amount)>) -> Self {
+        let own = entries.filter(|(id, to, _)| (*id, *to) == (self.id, self.to));
+        Self { total: sum(own.map(|(.., amount)| amount)), ..self }
+    }
+}
+
+/// The money that a payment spends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Source {
+    /// The free money of its payers.
+    Balance,
+    /// The money of the hold with this id.
+    Hold(TransferId),
+    /// Either. Indexes up to release 0.6.0 do not say which.
+    Unrecorded,
+}
+
+impl Source {
+    /// Returns the source of an entry of this amount. A release spends nothing, and has its hold in its key (K1).
+    pub(crate) fn of(details: &Details, amount: Amount) -> Self {
+        details.from_hold.filter(|_| !details.is_hold(amount)).map_or(Self::Balance, Self::Hold)
     }
 }
 

@@ -167,3 +167,42 @@ async fn k4_the_key_of_a_batch_is_valid_for_no_other_payments() {
     let longer = client.send(&Order::batch([pay(1), pay(2), pay(3)]).reference("run-1")).await.unwrap();
     assert!(longer.iter().all(|result| matches!(result, Err(ClientError::Conflict(_)))), "{longer:?}");
 }
+
+#[tokio::test]
+async fn k4_a_key_is_used_once_with_a_reference_beside_it_or_without() {
+    let mut bank = bank().await;
+    ends(&bank, 0, "open empty@A").await;
+    let payment = json!({ "from": ["empty@A", "card@A"], "to": "B", "amount": 1 });
+    let requests = [
+        ("/v1/transfers", payment.clone()),
+        ("/v1/holds", json!({ "from": "card@A", "to": "B", "amount": 1, "at": "C" })),
+        ("/v1/batches", json!({ "transfers": [payment] })),
+    ];
+    let orders = [(None, Some("R")), (Some("S"), None), (Some("T"), Some("U"))];
+    // After a restart, only the index has the keys.
+    for is_restarted in [false, true] {
+        let http = Http::of(&bank, "B").await;
+        for (path, body) in &requests {
+            for (number, (first, second)) in orders.into_iter().enumerate() {
+                let key = format!("key {number} of {path}");
+                let with = |reference: Option<&str>| {
+                    let mut body = body.clone();
+                    body["reference"] = json!(reference.map(|text| format!("{text} {path}")));
+                    body
+                };
+                twice(&http, path, &key, &with(first)).await;
+                let (status, answer) = post(&http, path, &key, &with(second)).await;
+                assert!(status == 409 && answer.to_string().contains("conflict"), "{key} {is_restarted}: {answer}");
+            }
+        }
+        assert_eq!([card(&http, "total").await, card(&http, "held").await], [94, 3]);
+        if !is_restarted {
+            bank.settled().await;
+            for node in ["A", "C"] {
+                bank.kill(node).await;
+                bank.run(node).await;
+                bank.all_ready().await;
+            }
+        }
+    }
+}

@@ -61,8 +61,7 @@ impl CardWorld {
     fn past(&self, details: &Details, reached: Height) -> Past {
         let used = self.chain.iter().filter(|block| block.height() <= reached).find_map(|block| {
             let (entry, ..) = block.entries().find(|(_, _, paid)| *paid == Some(details))?;
-            let (from, to, amount) = entry.operation.parts();
-            Some(Used { id: entry.operation.id, from, to, amount, seq: entry.seq, height: Some(block.height()) })
+            Some(Used { height: Some(block.height()), ..Used::new(entry.seq, &entry.operation, details) })
         });
         Past { reached, used, ..Past::default() }
     }

@@ -47,9 +47,8 @@ pub fn past(blocks: &[Arc<Block>], request: &Request, details: &Details) -> Past
     let described = || entries(blocks).filter_map(|(entry, details, height)| Some((entry, details?, height)));
     let own = || described().filter(|(entry, ..)| entry.operation.account() == request.from);
     let used = details.reference.as_ref().and_then(|reference| {
-        let (entry, _, height) = own().find(|(_, details, _)| details.reference.as_ref() == Some(reference))?;
-        let (_, to, amount) = entry.operation.parts();
-        Some(Used { id: entry.operation.id, from: request.from, to, amount, seq: entry.seq, height: Some(height) })
+        let (entry, details, height) = own().find(|(_, details, _)| details.reference.as_ref() == Some(reference))?;
+        Some(Used { height: Some(height), ..Used::new(entry.seq, &entry.operation, details) })
     });
     let paid = details.refund_of.and_then(|payment| {
         let to_sender = |entry: &Entry| {

@@ -10,7 +10,9 @@ use super::{Service, failure, stopped};
 use crate::actors::index::Statements;
 use crate::actors::message::FindUse;
 use crate::ledger::home::PATIENCE_MS;
-use crate::ledger::{AccountOrder, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_SIXTH, Leg, Past, ReferenceKind};
+use crate::ledger::{
+    AccountOrder, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_SIXTH, Leg, OrderKey, Past, ReferenceKind,
+};
 use crate::store::index::PastQuery;
 use crate::types::{AccountId, Height};
 use crate::wire::client::{Failure, FailureCode, ReadLevel, ReplyBody};
@@ -19,6 +21,24 @@ use crate::wire::client::{Failure, FailureCode, ReadLevel, ReplyBody};
 const LOOKUP_WITHIN: Duration = Duration::from_secs(1);
 
 impl Service {
+    /// Turns a key that is the reference of its leg into a question, so that it is not recorded (K4).
+    pub(super) fn ask_about_key(&self, leg: &mut Leg) {
+        let order_key = leg.payment.details.order_key.filter(|key| key.1 == OrderKey::AS_REFERENCE);
+        if order_key.is_none() {
+            return;
+        }
+        leg.parts_mut().for_each(|part| part.details.order_key = None);
+        if self.ports.ordinary.level() >= LEVEL_SIXTH {
+            let question = |&Described { request, until, .. }: &Described| Described {
+                request,
+                until,
+                details: Details { order_key, ..Details::default() },
+                past: Past::default(),
+            };
+            leg.key_questions = leg.payers().map(question).collect();
+        }
+    }
+
     /// Raises the format level for the keys of these legs. If it cannot rise, removes the keys that a leg can do
     /// without: all but the reference of a hold (K5).
     pub(super) async fn allow_keys(&self, legs: &mut [Leg]) -> Result<(), Failure> {

@@ -99,7 +99,16 @@ fn read_legs(legs: Vec<CallLeg>, (wait, until): (Wait, Deadline), tells_balance:
         let payment = parts.next().filter(|_| transfers.len() <= PAYERS_MAX);
         let payment = payment.ok_or_else(|| bad_call(format!("a payment has 1 to {PAYERS_MAX} payers")))?;
         let (manner, allowance) = (Manner { pays_part: up_to, is_alone: alone }, Allowance::default());
-        Ok(Leg { payment, others: parts.collect(), price, manner, allowance, tells_balance, is_record })
+        Ok(Leg {
+            payment,
+            others: parts.collect(),
+            price,
+            manner,
+            allowance,
+            tells_balance,
+            is_record,
+            key_questions: Vec::new(),
+        })
     };
     // `collect` would make room for four of these large values.
     let mut read = Vec::with_capacity(legs.len());

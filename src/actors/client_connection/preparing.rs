@@ -73,6 +73,7 @@ impl Service {
         }
         let settlement = match (order.new_state(), &mut order) {
             (_, Order::Legs { legs, together }) => {
+                legs.iter_mut().for_each(|leg| self.ask_about_key(leg));
                 self.allow_keys(legs).await?;
                 self.allow_levels_for(legs, *together, version).await?;
                 self.look_up(index, legs).await?;
@@ -211,8 +212,8 @@ impl Service {
             Box::pin(self.find_sales(index, legs)).await?;
         }
         let needs_index = |details: &Details| details.reference.is_some() || details.refund_of.is_some();
-        let mut asked: Vec<_> =
-            legs.iter_mut().flat_map(Leg::parts_mut).filter(|part| needs_index(&part.details)).collect();
+        let concerned = legs.iter_mut().filter(|leg| needs_index(&leg.payment.details));
+        let mut asked: Vec<_> = concerned.flat_map(Leg::questions_mut).collect();
         // The fast path: nearly all references are new.
         if let Ok(index) = index {
             index.filter.remove_new(&mut asked, durable.unwrap_or_default());

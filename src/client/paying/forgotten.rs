@@ -1,11 +1,11 @@
-//! Finds the entries of a leg in the chain, if its site has forgotten them. A request has the amount of its entry only if
-//! it has one payer and a fixed price, so `cancelling.rs` cannot look up any other.
+//! Finds the entries of a leg in the chain, if its site has forgotten them. `cancelling.rs` compares only accounts and
+//! amount, which is enough for one payer and a fixed price, without a refund or a hold to end.
 
 use std::time::Duration;
 
 use super::leg::CheckedLeg;
 use crate::client::error::{Unknown, Why};
-use crate::client::{Client, ClientError, Findings, Outcome, Payment, Receipt, Transfer};
+use crate::client::{Client, ClientError, Details, Findings, Outcome, Payment, Receipt, Transfer};
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{Found, PaymentPart, Verdict};
 use crate::types::{AccountId, Amount, TransferId, sum};
@@ -70,7 +70,7 @@ impl Client {
             return Ok(Receipt { ids_from_ms, ..self.never_executed() });
         };
         let is_asked = |found: &Found| leg.transfers().any(|Transfer(_, _, to, _)| to == found.to);
-        let is_same_kind = entries[0].is_hold == leg.payment.details.is_hold(entries[0].amount);
+        let is_same_kind = is_same_kind(&leg.payment.details, &entries[0]);
         let paid = sum(entries.iter().map(|found| found.amount));
         if !is_same_kind || !entries.iter().all(is_asked) || paid > amount || paid < amount && !leg.may_pay_less() {
             return Err(ClientError::Conflict(id));
@@ -83,6 +83,17 @@ impl Client {
         let receipt = Receipt::from(Outcome::Approved(approval)).for_request(id);
         Ok(Receipt { payer, paid: Some(paid), parts, refunded, ..receipt })
     }
+}
+
+/// Returns true if an entry is a hold like the request with its id, and has the refunded payment and the hold that the
+/// request names. A request that names none only asks for the outcome (R10).
+fn is_same_kind(asked: &Details, entry: &Found) -> bool {
+    let made = entry.details.clone().unwrap_or_default();
+    let fits = |asked: Option<TransferId>, made| asked.is_none() || asked == made;
+    // A node reports the details together with the time, or neither.
+    let is_related =
+        entry.time_ms.is_none() || fits(asked.refund_of, made.refund_of) && fits(asked.from_hold, made.from_hold);
+    is_related && entry.is_hold == asked.is_hold(entry.amount)
 }
 
 /// Returns the approvals of an id for the debit accounts of a payment, in their order. Another site than the named one

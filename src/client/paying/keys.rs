@@ -29,22 +29,61 @@ pub(crate) fn reference_for(key: &str, purpose: &str) -> String {
 }
 
 impl Client {
-    /// Has the first legs of an order record its key. Returns false if one of their payers has used the key for other
-    /// legs. Each `kind` of order has keys of its own.
-    pub(crate) async fn claim_key(&self, (kind, key): (&str, &str), legs: &mut [OneLeg], within: Duration) -> bool {
-        let key =
-            OrderKey(short_hash(Hasher::new("paxbank order key 1").text(kind).text(&canonical(key))), hash_of(legs));
+    /// Has the first legs of a batch record its keys, in turn. Returns false if one of their payers has used one of the
+    /// keys for other legs.
+    pub(crate) async fn claim_batch_keys(&self, keys: &[String], legs: &mut [OneLeg], within: Duration) -> bool {
+        let hash = hash_of(legs);
+        let keys: Vec<_> = keys.iter().map(|key| order_key("batch", key, hash)).collect();
         let mut parts = BTreeSet::new();
-        // The payee may send a charge, and has no right to the keys of the payer.
-        for leg in legs.iter_mut().filter(|leg| leg.details.from_hold.is_none()).take(RECORDING_LEGS) {
-            leg.details.order_key = Some(key);
-            let payer = leg.from.first();
-            parts.extend(leg.site.and_then(|site| payer.at(site).ok()));
-            parts.extend((!leg.manner.is_alone).then_some(payer));
+        let recording = legs.iter_mut().filter(|leg| leg.can_record_key()).take(RECORDING_LEGS);
+        for (leg, key) in recording.zip(keys.iter().cycle()) {
+            leg.details.order_key = Some(*key);
+            parts.extend(leg.possible_parts());
         }
-        let details = Details { order_key: Some(key), ..Details::default() };
-        let uses = join_all(parts.into_iter().map(|part| self.find_use(part, &details, within)).collect::<Vec<_>>());
-        uses.await.into_iter().flatten().all(|(_, legs)| legs.units() == key.1)
+        let keys: Vec<_> = keys.into_iter().map(|key| Details { order_key: Some(key), ..Details::default() }).collect();
+        self.find_uses(&parts, &keys, within).await.iter().all(|legs| legs.units() == hash)
+    }
+
+    /// Gives a single payment or hold its key. Returns false if one of its payers has used the key for another request,
+    /// be it as the reference of that request, or beside it.
+    #[cfg(feature = "http")]
+    pub(crate) async fn claim_key(&self, key: &str, leg: &mut OneLeg, within: Duration) -> bool {
+        if !leg.can_record_key() {
+            return true;
+        }
+        let kind = if leg.is_hold { "hold" } else { "payment" };
+        // The fast path: the home compares the key, so nothing is asked before.
+        if leg.details.reference.as_deref().is_some_and(|own| canonical(own) == canonical(key)) {
+            leg.details.order_key = Some(order_key(kind, key, OrderKey::AS_REFERENCE));
+            return true;
+        }
+        let hash = hash_of(std::slice::from_ref(leg));
+        leg.details.order_key = Some(order_key(kind, key, hash));
+        let beside = [Details { order_key: leg.details.order_key, ..Details::default() }];
+        let reference = |text: &str| Details { reference: Some(text.into()), ..Details::default() };
+        let instead = match leg.is_hold {
+            // Below format level 6, a payment of 0 has the key of a hold (K5).
+            true => {
+                vec![reference(key).naming(crate::ledger::ReferenceKind::Hold), reference(&reference_for(key, "hold"))]
+            }
+            false => vec![reference(key)],
+        };
+        let parts = leg.possible_parts().collect();
+        let uses = futures_util::future::join(
+            self.find_uses(&parts, &beside, within),
+            self.find_uses(&parts, &instead, within),
+        );
+        let (hashes, amounts) = Box::pin(uses).await;
+        if hashes.is_empty() { amounts.is_empty() } else { hashes.iter().all(|legs| legs.units() == hash) }
+    }
+
+    /// Returns the amounts of [`Client::find_use`] for each of these parts and keys.
+    async fn find_uses(&self, parts: &BTreeSet<AccountId>, keys: &[Details], within: Duration) -> Vec<Amount> {
+        let mut questions = Vec::new();
+        for part in parts {
+            questions.extend(keys.iter().map(|key| self.find_use(*part, key, within)));
+        }
+        join_all(questions).await.into_iter().flatten().map(|(_, amount)| amount).collect()
     }
 
     /// Returns the id and the amount of the entry for which an account has used the key in `key`. Returns `None` if the
@@ -62,6 +101,27 @@ impl Client {
             _ => None,
         }
     }
+}
+
+impl OneLeg {
+    /// Returns false for a charge. The payee may send it, and has no right to the keys of the payer.
+    fn can_record_key(&self) -> bool {
+        self.details.from_hold.is_none()
+    }
+
+    /// Returns the parts that pay this leg while all sites are up (S10). Only the payers that pay record a key.
+    fn possible_parts(&self) -> impl Iterator<Item = AccountId> {
+        let first_home = self.from.iter().map(|payer| payer.home()).min();
+        self.from.iter().flat_map(move |payer| {
+            let homes = [Some(payer.home()), first_home].into_iter().flatten().filter(|_| !self.manner.is_alone);
+            self.site.into_iter().chain(homes).map(move |site| payer.at(site).unwrap_or(payer))
+        })
+    }
+}
+
+/// Returns a key with the hash of its legs. Each `kind` of order has keys of its own.
+fn order_key(kind: &str, key: &str, legs: u64) -> OrderKey {
+    OrderKey(short_hash(Hasher::new("paxbank order key 1").text(kind).text(&canonical(key))), legs)
 }
 
 /// Returns a hash of what the legs pay. A retry may have other ids, notes and sites.

@@ -100,7 +100,7 @@ impl OneLeg {
         let id = self.id.unwrap_or_else(|| new_id(first_payer));
         let kind = reference_kind(self.is_hold, details, *amount);
         let payment = Payment::new(id, first_payer, first_payee, *amount).with(details.clone().naming(kind));
-        Ok(CheckedLeg { others, price, manner, instead_of: *instead_of, ..payment.into() })
+        Ok(CheckedLeg { others, price, manner, instead_of: *instead_of, names_site: site.is_some(), ..payment.into() })
     }
 
     /// Returns the part of a payer that the site of the leg spends.
@@ -140,12 +140,14 @@ pub(crate) struct CheckedLeg {
     pub(crate) is_record: bool,
     /// True if the leg goes to the site that it names, whichever site has its id or its hold.
     pub(crate) is_pinned: bool,
+    /// True if the caller has chosen the site, which may be the home of the payers all the same.
+    pub(crate) names_site: bool,
 }
 
 impl From<Payment> for CheckedLeg {
     fn from(payment: Payment) -> Self {
-        let (others, price, manner, instead_of, is_record, is_pinned) = Default::default();
-        Self { payment, others, price, manner, instead_of, is_record, is_pinned }
+        let (others, price, manner, instead_of, is_record, is_pinned, names_site) = Default::default();
+        Self { payment, others, price, manner, instead_of, is_record, is_pinned, names_site }
     }
 }
 
@@ -211,11 +213,14 @@ impl CheckedLeg {
         std::iter::once(self.payment.from).chain(self.others.iter().copied().filter(|_| !self.is_refund()))
     }
 
-    /// Returns true if the leg has a reference and names a site, which need not be the one that makes it (S10). Payers
-    /// with different homes have no home to prefer, so the named site decides.
+    /// Returns true if the leg has a reference and names a site, which need not be the one that makes it (S10).
     pub(crate) fn is_order_at_site(&self) -> bool {
-        let home = self.payment.from.whole().home();
-        self.payment.is_order_at_site() && !self.manner.is_alone && self.payers().all(|one| one.whole().home() == home)
+        self.payment.details.is_invoice() && !self.manner.is_alone && self.payers().any(|payer| payer.is_remote_part())
+    }
+
+    /// Returns true if [`CheckedLeg::action`] has all by which a retry is compared (R15).
+    pub(super) fn is_told_by_action(&self) -> bool {
+        self.is_simple() && !self.may_pay_less() && !self.is_refund() && self.payment.details.from_hold.is_none()
     }
 
     /// Returns the request of the first payer. It names no site if any site may decide it.

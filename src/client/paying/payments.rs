@@ -62,11 +62,6 @@ impl Payment {
     pub fn out_of(self, hold: TransferId) -> Self {
         Self { details: self.details.out_of(hold), ..self }
     }
-
-    /// Returns true if the payment has a reference and names a site, which need not be the one that makes it (S10).
-    pub(crate) fn is_order_at_site(&self) -> bool {
-        self.details.is_invoice() && self.from.is_remote_part()
-    }
 }
 
 impl Client {

@@ -52,7 +52,8 @@ impl RequestKind {
     /// Returns true if an earlier payment with the reference of `request` pays it.
     fn is_paid_by(self, request: &Payment, earlier: &Referred) -> bool {
         let has_amount = earlier.amount == request.amount || self.may_pay_less && earlier.amount < request.amount;
-        has_amount && (earlier.from.whole(), earlier.to) == (request.from.whole(), request.to)
+        let has_accounts = (earlier.from.whole(), earlier.to) == (request.from.whole(), request.to);
+        has_amount && has_accounts && earlier.details.refund_of == request.details.refund_of
     }
 }
 

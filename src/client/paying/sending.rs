@@ -78,7 +78,7 @@ impl Legs for ManyLegs {
             {
                 leg.add_texts(Details::new(&reference_for(key, &index.to_string()), "", None));
             }
-            is_key_valid = client.claim_key(("batch", key), legs.to_mut(), delivery.left()).await;
+            is_key_valid = client.claim_batch_keys(std::slice::from_ref(key), legs.to_mut(), delivery.left()).await;
         }
         let legs = client.check_legs(&legs, *together, delivery.left()).await;
         let legs: Vec<_> = legs.into_iter().collect::<Result<_, _>>()?;
@@ -319,7 +319,7 @@ impl Client {
         self.describe_earlier(legs, &mut results, together).await;
         self.describe_passed_ends(legs, &mut results).await;
         for (leg, result) in legs.iter().zip(&mut results).filter(|_| delivery.is_enforced) {
-            if (leg.may_pay_less() || !leg.is_simple()) && result.as_ref().is_ok_and(has_expired) {
+            if !leg.is_told_by_action() && result.as_ref().is_ok_and(has_expired) {
                 *result = Box::pin(self.find_in_chain(leg, leg.id(), delivery.left())).await;
             }
         }

@@ -1,13 +1,14 @@
 //! Sends legs that more than one site could decide: those with a reference that name a site, holds, and the ends of holds.
 //! `deciding.rs` has the rule for the site (S10). It is the same for a single leg, in a batch, and in a group.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
 use tokio::time::Instant;
 
-use super::deciding::{Route, SiteRequest, SiteRequestKind};
+use super::deciding::{Route, SiteRequest, SiteRequestKind, has_mark};
 use super::survey::Survey;
 use crate::client::paying::leg::CheckedLeg;
 use crate::client::paying::payments::interrupted;
@@ -15,7 +16,7 @@ use crate::client::paying::sending::Delivery;
 use crate::client::{Client, ClientError, Outcome, Payment, Receipt};
 use crate::ledger::Reason;
 use crate::types::AccountId;
-use crate::wire::client::{Known, Transfer};
+use crate::wire::client::Known;
 
 /// Number of legs of a batch for which the sites are asked further questions at once.
 const INQUIRIES_MAX: usize = 16;
@@ -92,13 +93,16 @@ impl Client {
         iter(routes.into_iter().enumerate()).map(conclude).buffered(INQUIRIES_MAX).collect().await
     }
 
-    /// Makes a group. A site knows all its ids or none, so the first leg stands for all.
+    /// Makes a group. A site knows all its ids or none, so the leg with the first home by name stands for all.
     pub(in crate::client) async fn route_group(
         &self,
         legs: &[CheckedLeg],
         delivery: Delivery,
     ) -> Vec<Result<Receipt, ClientError>> {
-        let requests = self.site_requests(&legs[0], is_group_at_site(legs).then_some(SiteRequestKind::Order), delivery);
+        let first_home = |position: &usize| legs[*position].payers().map(|payer| payer.whole().home()).min();
+        let lead = (0..legs.len()).min_by_key(first_home).unwrap_or_default();
+        let requests =
+            self.site_requests(&legs[lead], is_group_at_site(legs).then_some(SiteRequestKind::Order), delivery);
         if requests.is_empty() {
             return self.deliver(legs, delivery).await;
         }
@@ -110,8 +114,8 @@ impl Client {
                 let routed: Vec<_> = legs.iter().map(|leg| leg.at_site_of(part)).collect();
                 let results = self.deliver(&routed, delivery).await.into_iter().zip(&routed);
                 let results: Vec<_> = results.map(|(result, leg)| Ok(result?.or_by(leg.payment.from))).collect();
-                let first = self.conclude(request, &survey, (part, results[0].clone()), patience).await;
-                if first == results[0] {
+                let first = self.conclude(request, &survey, (part, results[lead].clone()), patience).await;
+                if first == results[lead] {
                     return results;
                 }
                 first
@@ -125,7 +129,7 @@ impl Client {
         results
     }
 
-    /// Returns the result of a leg of a group, given that of the first leg, which did not come from the group's site.
+    /// Returns the result of a leg of a group, given that of the leading leg, which did not come from the group's site.
     async fn like_first(
         &self,
         leg: &CheckedLeg,
@@ -156,7 +160,8 @@ impl Client {
         leg.payers().map(|named| SiteRequest { kind, sent_id, named, action, may_pay_less }).collect()
     }
 
-    /// Returns the request of the payer about which the sites know most, or else of the first one.
+    /// Returns the request of the payer about which the sites know most, or else of the first one. For an order, that
+    /// is the payer with the first home by name: all tries agree on it, whichever site they name.
     fn best_known(&self, requests: &[SiteRequest], survey: &Survey) -> Option<SiteRequest> {
         let has_hold = |request: &SiteRequest| match request.kind {
             SiteRequestKind::EndOfHold(hold) => {
@@ -168,7 +173,16 @@ impl Client {
             return Some(*only);
         }
         let known = |request: &SiteRequest| self.site_with_id(*request, survey).map(|(known, _)| known);
-        requests.iter().copied().rev().max_by_key(|request| (known(request), has_hold(request)))
+        // A retry names the site that stood in, which may be the home of another payer.
+        let names_silent_home = |request: &SiteRequest| {
+            request.named == request.account()
+                && request.sent_id.is_some_and(|id| has_mark(id) && survey.known(id, request.named).is_none())
+        };
+        let precedence = |request: &SiteRequest| {
+            (request.kind == SiteRequestKind::Order)
+                .then(|| (names_silent_home(request), Reverse(request.account().home())))
+        };
+        requests.iter().copied().rev().max_by_key(|request| (known(request), has_hold(request), precedence(request)))
     }
 
     /// Adds the payer to the result of a leg. If the account in the name of its remote part does not exist, sends the
@@ -192,15 +206,16 @@ impl Client {
     }
 }
 
-/// Returns true if a group has a reference and names a site, and the home of its payers could make it as well. A group
+/// Returns true if a group has a reference and names a site, and a home of its payers could make it as well. A group
 /// that pays into a part at that site may spend the money there.
 fn is_group_at_site(legs: &[CheckedLeg]) -> bool {
-    let home = legs[0].payment.from.whole().home();
+    let payers = || legs.iter().flat_map(CheckedLeg::payers);
     let can_move = |leg: &CheckedLeg| {
         let is_payment = !leg.is_refund() && !leg.payment.details.has_terms() && !leg.manner.is_alone;
-        is_payment && leg.transfers().all(|Transfer(_, from, ..)| from.is_remote_part() && from.whole().home() == home)
+        let names_site = leg.names_site || leg.payers().all(|payer| payer.is_remote_part());
+        is_payment && names_site && payers().all(|payer| payer != leg.payment.to)
     };
-    let is_spent =
-        |payee: AccountId| payee.is_remote_part() && legs.iter().flat_map(CheckedLeg::payers).any(|one| one == payee);
-    legs.iter().any(CheckedLeg::is_order_at_site) && legs.iter().all(|leg| can_move(leg) && !is_spent(leg.payment.to))
+    legs.iter().any(|leg| leg.payment.details.is_invoice())
+        && payers().any(|payer| payer.is_remote_part())
+        && legs.iter().all(can_move)
 }

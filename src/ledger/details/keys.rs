@@ -55,6 +55,12 @@ pub struct OrderKey(
     pub u64,
 );
 
+impl OrderKey {
+    /// The value in place of the hash of the legs, if the key is the reference of its only leg. The home then makes
+    /// sure that no other order has recorded the key, and does not record it.
+    pub(crate) const AS_REFERENCE: u64 = 0;
+}
+
 /// The stored form of the details that need format level 6. Missing ones at the end are omitted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 pub(super) struct StoredKeys(

@@ -20,6 +20,7 @@ mod obstacles;
 mod pay_out;
 pub(super) mod pending;
 pub(super) mod rules;
+mod same_payment;
 pub(super) mod tracing;
 mod unanswered;
 mod units;

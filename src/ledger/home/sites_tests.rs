@@ -95,10 +95,9 @@ impl Sites {
         let (bank, mut uses) = (self.homes[&request.from.home()].bank(), Vec::new());
         for block in self.chain.iter().filter(|block| block.height() <= reached) {
             for (Entry { seq, operation, .. }, _, paid) in block.entries() {
-                let (from, to, amount) = operation.parts();
-                let is_same = paid.is_some_and(|paid| paid.reference == details.reference);
-                if is_same && bank.whole_of(from) == bank.whole_of(request.from) {
-                    uses.push(Used { id: operation.id, from, to, amount, seq, height: Some(block.height()) });
+                let is_own = bank.whole_of(operation.account()) == bank.whole_of(request.from);
+                if let Some(paid) = paid.filter(|paid| is_own && paid.reference == details.reference) {
+                    uses.push(Used { height: Some(block.height()), ..Used::new(seq, &operation, paid) });
                 }
             }
         }

@@ -9,11 +9,11 @@ use std::ops::ControlFlow;
 use super::book::ChainIndex;
 use super::references::SearchKey;
 use super::row::{KeyRow, Row};
-use crate::ledger::{Details, Operation, Used};
+use crate::ledger::{Details, Operation, Source, Used};
 use crate::types::{AccountId, Hasher, Height, Seq};
 
 /// Returns the hash of a key, which is the same for all parts of an account.
-fn hash_of(account: AccountId, key: &str) -> u128 {
+pub(super) fn hash_of(account: AccountId, key: &str) -> u128 {
     let hash = Hasher::new("paxbank index key 1").text(&account.whole().to_string()).text(key).finish();
     hash.as_bytes().first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes))
 }
@@ -43,7 +43,9 @@ impl ChainIndex {
             if let Row::Key(row) = self.rows_at(position, 1)?[0]
                 && let (true, Some(from), Some(to)) = (row.hash == hash, name(row.from), name(row.to))
             {
-                uses.push(Used { id: row.id, from, to, amount: row.amount, seq: row.seq, height: Some(row.height) });
+                let KeyRow { id, amount, seq, height, .. } = row;
+                let (height, source) = (Some(height), Source::Balance);
+                uses.push(Used { id, from, to, amount, seq, height, total: amount, refund_of: None, source });
             }
             Ok(ControlFlow::Continue(()))
         })?;

@@ -4,6 +4,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use super::book::ChainIndex;
 use super::key_table::{BloomFilter, KeyHash};
+use super::keys::hash_of;
 use super::references::SearchKey;
 use crate::ledger::{Described, Past};
 use crate::types::Height;
@@ -31,7 +32,7 @@ impl ReferenceFilter {
         let filters = self.0.read().unwrap_or_else(PoisonError::into_inner);
         let Some(Filters { height, all }) = filters.as_ref().filter(|filters| filters.height >= needed) else { return };
         // All hashes come first, so that the processor loads their parts of the filters at once.
-        let hashes: Vec<_> = requests.iter().map(|request| key_of_sale(request)).collect();
+        let hashes: Vec<_> = requests.iter().map(|request| only_key(request)).collect();
         let mut are_new =
             hashes.into_iter().map(|hash| hash.is_some_and(|hash| !all.iter().any(|one| one.may_have(hash))));
         for request in requests.extract_if(.., |_| are_new.next() == Some(true)) {
@@ -40,8 +41,12 @@ impl ReferenceFilter {
     }
 }
 
-/// Returns the key of a payment that needs the index for its reference alone.
-fn key_of_sale(Described { request, details, .. }: &Described) -> Option<KeyHash> {
+/// Returns the key of a request that needs the index for nothing else: a payment's reference, or an order's key.
+fn only_key(Described { request, details, .. }: &Described) -> Option<KeyHash> {
+    if details.reference.is_none() && details.refund_of.is_none() {
+        let (key, _) = details.keys(request.amount).next()?;
+        return Some(SearchKey::Row(hash_of(request.from, &key)).hash());
+    }
     let is_sale = details.refund_of.is_none() && details.reference_kind.is_payment();
     Some(SearchKey::Use(request.from, &details.reference_key().filter(|_| is_sale)?).hash())
 }

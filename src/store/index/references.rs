@@ -122,9 +122,13 @@ impl ChainIndex {
 
     /// Returns the payment for which an account used a reference, or else the first of another of its parts (S10).
     pub(super) fn find_use(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {
-        Ok(self
-            .uses(account, reference)?
-            .min_by_key(|used| (used.from != account, used.height, used.from.is_remote_part())))
+        // All payers of a list must choose the same one of two sites.
+        let uses = self.uses(account, reference)?;
+        let Some(used) = uses.min_by_key(|used| (used.from != account, used.height, used.from.home())) else {
+            return Ok(None);
+        };
+        let entries = self.payers_of(used.to, used.id)?.into_iter().filter(|(part, _)| part.home() == used.from.home());
+        Ok(Some(Used { total: sum(entries.map(|(_, amount)| amount)), ..used }))
     }
 
     /// Records an entry whose keys are not added yet in `paid_twice` if another site has used its reference for the same
@@ -153,7 +157,11 @@ impl ChainIndex {
                 && entry.has_reference(&key)
                 && !exact.contains(&from)
             {
-                by_part.insert(from, Used { id, from, to, amount, seq: row.seq, height: Some(height) });
+                let DetailsRow { seq, refund_of, source, .. } = row;
+                by_part.insert(
+                    from,
+                    Used { id, from, to, amount, seq, height: Some(height), total: amount, refund_of, source },
+                );
                 exact.extend((entry.details.reference.as_deref() == Some(reference)).then_some(from));
             }
             true
@@ -163,23 +171,29 @@ impl ChainIndex {
 
     /// Returns how much all parts of `payer` have paid to an account under this id.
     pub(super) fn amount_paid(&self, payer: AccountId, account: AccountId, id: TransferId) -> io::Result<Amount> {
-        let Some(payee) = self.accounts.number(account) else { return Ok(Amount::ZERO) };
-        let is_of_payer = |(part, _)| self.whole_of(part) == self.whole_of(payer);
+        let own =
+            self.payers_of(account, id)?.into_iter().filter(|(part, _)| self.whole_of(*part) == self.whole_of(payer));
+        Ok(sum(own.map(|(_, amount)| amount)))
+    }
+
+    /// Returns the amount that each account or remote part has paid to an account under this id.
+    fn payers_of(&self, account: AccountId, id: TransferId) -> io::Result<BTreeMap<AccountId, Amount>> {
         let mut by_part = BTreeMap::new();
+        let Some(payee) = self.accounts.number(account) else { return Ok(by_part) };
         let _ = self.keys.search(SearchKey::Payment(payee, id).hash(), u64::MAX, &mut |position| {
             let rows = self.read_entry(position, false)?;
             if let Row::Transfer { id: found, amount, sides: [debit, credit], .. } = rows.entry()
                 && (found, credit.account) == (id, payee)
                 && amount > Amount::ZERO
-                && self.accounts.nth(debit.account as usize).is_some_and(is_of_payer)
+                && let Some((part, _)) = self.accounts.nth(debit.account as usize)
                 // Advances and repayments cannot be refunded (A6).
                 && rows.details().is_none_or(|details| details.debt.is_none())
             {
-                by_part.entry(debit.account).or_insert(amount);
+                by_part.entry(part).or_insert(amount);
             }
             Ok(ControlFlow::Continue(()))
         })?;
-        Ok(sum(by_part.into_values()))
+        Ok(by_part)
     }
 
     /// Returns the sum that an account refunded to `payer` for the payments with this id, and whether the transfer

@@ -4,7 +4,7 @@ use std::io::Write as _;
 
 use super::sums::SumsRow;
 use crate::ledger::details::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
-use crate::ledger::{DebtMark, Details};
+use crate::ledger::{DebtMark, Details, Source};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, PART_NAME_BYTES_MAX, Seq, TransferId};
 
 pub(super) const ROW_BYTES: usize = 72;
@@ -114,6 +114,8 @@ pub(super) struct DetailsRow {
     /// The seq of the entry at its home.
     pub(super) seq: Seq,
     pub(super) refund_of: Option<TransferId>,
+    /// A refund out of a hold has no room for it.
+    pub(super) source: Source,
     pub(super) debt: Option<DebtMark>,
     /// True if the payee takes the place of a frozen account (L18).
     pub(super) replaces: bool,
@@ -150,9 +152,14 @@ pub(super) fn details_rows(details: &Details, seq: Seq, sale: SaleAccounts) -> i
     let mut all = [0; FIRST_TEXT_BYTES + (DETAILS_ROWS_MAX - 1) * TEXT_BYTES];
     let mut rest = &mut all[..];
     let length: usize = [reference, note].iter().map(|text| rest.write(text.as_bytes()).unwrap_or_default()).sum();
-    let Details { refund_of, debt, .. } = *details;
+    let Details { refund_of, from_hold, debt, .. } = *details;
+    let source = match (from_hold, refund_of) {
+        (None, _) => Source::Balance,
+        (Some(hold), None) => Source::Hold(hold),
+        (Some(_), Some(_)) => Source::Unrecorded,
+    };
     let text = std::array::from_fn(|index| all[index]);
-    let head = DetailsRow { seq, refund_of, debt, replaces: details.replaces.is_some(), sale, lengths, text };
+    let head = DetailsRow { seq, refund_of, source, debt, replaces: details.replaces.is_some(), sale, lengths, text };
     let more = 0..length.saturating_sub(FIRST_TEXT_BYTES).div_ceil(TEXT_BYTES);
     std::iter::once(Row::Details(head))
         .chain(more.map(move |row| Row::Text(all[FIRST_TEXT_BYTES..].as_chunks().0[row])))
@@ -195,6 +202,9 @@ const IS_REFUND: u64 = 1;
 const IS_ADVANCE: u64 = 2;
 const IS_REPAYMENT: u64 = 4;
 const REPLACES: u64 = 8;
+// Releases up to 0.6.0 neither write nor read these two.
+const OUT_OF_BALANCE: u64 = 16;
+const OUT_OF_HOLD: u64 = 32;
 
 impl Row {
     /// Returns the height of an entry or a seal. Heights never fall from one row to the next.
@@ -240,7 +250,7 @@ impl Row {
                 bytes[..1].copy_from_slice(&SUPPLY.to_le_bytes()[..1]);
                 return bytes;
             }
-            Self::Details(DetailsRow { seq, refund_of, debt, replaces, sale, lengths, text }) => {
+            Self::Details(DetailsRow { seq, refund_of, source, debt, replaces, sale, lengths, text }) => {
                 to.number::<1>(DETAILS);
                 for account in [sale.payer, sale.payee] {
                     to.number::<5>(account.map_or(0, |number| u64::from(number) + 1));
@@ -248,9 +258,15 @@ impl Row {
                 to.at = 1 + LINK_BYTES;
                 to.number::<8>(seq.0);
                 let mark = debt.map_or(0, |mark| if mark == DebtMark::Advance { IS_ADVANCE } else { IS_REPAYMENT });
-                let flags = [(refund_of.is_some(), IS_REFUND), (*replaces, REPLACES)];
+                let hold = if let Source::Hold(hold) = source { Some(*hold) } else { None };
+                let flags = [
+                    (refund_of.is_some(), IS_REFUND),
+                    (*replaces, REPLACES),
+                    (*source == Source::Balance, OUT_OF_BALANCE),
+                    (hold.is_some(), OUT_OF_HOLD),
+                ];
                 to.number::<1>(flags.iter().filter(|(is_set, _)| *is_set).fold(mark, |all, (_, flag)| all | flag));
-                to.bytes(&refund_of.unwrap_or(0.into()).to_bytes());
+                to.bytes(&refund_of.or(hold).unwrap_or(0.into()).to_bytes());
                 to.bytes(lengths);
                 to.bytes(text);
             }
@@ -322,8 +338,13 @@ impl Row {
                 let mut account = || u32::try_from(from.number::<5>().checked_sub(1).filter(|_| kind == DETAILS)?).ok();
                 let sale = SaleAccounts { payer: account(), payee: account() };
                 from.at = 1 + LINK_BYTES;
-                let (seq, flags, refunded) = (Seq(from.number::<8>()), from.number::<1>(), from.id());
-                let refund_of = (flags & IS_REFUND != 0).then_some(refunded);
+                let (seq, flags, named) = (Seq(from.number::<8>()), from.number::<1>(), from.id());
+                let refund_of = (flags & IS_REFUND != 0).then_some(named);
+                let source = match flags & (OUT_OF_BALANCE | OUT_OF_HOLD) {
+                    OUT_OF_BALANCE => Source::Balance,
+                    OUT_OF_HOLD => Source::Hold(named),
+                    _ => Source::Unrecorded,
+                };
                 let replaces = flags & REPLACES != 0;
                 let debt = match flags & (IS_ADVANCE | IS_REPAYMENT) {
                     IS_ADVANCE => Some(DebtMark::Advance),
@@ -333,6 +354,7 @@ impl Row {
                 Self::Details(DetailsRow {
                     seq,
                     refund_of,
+                    source,
                     debt,
                     replaces,
                     sale,
@@ -476,6 +498,26 @@ mod tests {
             for row in long.into_iter().chain([row]) {
                 assert_eq!(Row::decode(&row.encode(&nodes), &nodes), Some(row));
             }
+        }
+    }
+
+    #[test]
+    fn the_source_of_a_payment_is_stored_and_unrecorded_in_rows_of_earlier_releases() {
+        let source_in = |bytes| match Row::decode(&bytes, &[]) {
+            Some(Row::Details(row)) => (row.source, row.refund_of),
+            other => panic!("{other:?}"),
+        };
+        let refund = Details { refund_of: Some(8.into()), ..Details::default() };
+        for (details, source) in [
+            (Details::default(), Source::Balance),
+            (Details::default().out_of(7.into()), Source::Hold(7.into())),
+            (refund.clone(), Source::Balance),
+            (refund.out_of(7.into()), Source::Unrecorded),
+        ] {
+            let mut bytes = details_rows(&details, Seq(1), SaleAccounts::default()).next().unwrap().encode(&[]);
+            assert_eq!(source_in(bytes), (source, details.refund_of));
+            bytes[1 + LINK_BYTES + 8] &= 0x0f;
+            assert_eq!(source_in(bytes), (Source::Unrecorded, details.refund_of));
         }
     }
 

@@ -4,7 +4,7 @@ use super::*;
 use crate::ledger::effect::{Effect, Record};
 use crate::ledger::home::tests::{approved, node, start, ticket};
 use crate::ledger::home::{HomeAction, HomeLimits, HomeStart, Lack};
-use crate::ledger::past::Used;
+use crate::ledger::past::{Source, Used};
 use crate::ledger::{
     AccountState, Action, Answers, Bank, Block, Candidate, Change, Deadline, Genesis, LEVEL_WITH_UNIT, LogOffer, Logs,
     Manner, Memory, Operation, PayerBalance, Value, Wait,
@@ -273,7 +273,8 @@ fn l14_a_repeated_reference_gets_the_first_amount_from_the_memory_or_the_index()
     till.restart();
     assert_eq!(till.pay(&up_to(3, "card@A", 50).for_order(1)), (Answer::NotReady, None), "the index is behind");
     let (from, to, amount) = (account("card@A"), account("shop@A"), Amount::new(30));
-    let used = Used { id: 1.into(), from, to, amount, seq: Seq(1), height: Some(Height(2)) };
+    let paid = Operation { id: 1.into(), action: Action::Transfer { from, to, amount } };
+    let used = Used { height: Some(Height(2)), ..Used::new(Seq(1), &paid, &Details::default()) };
     let repeated = |id, price| up_to(id, "card@A", price).for_order(2).with(|part| part.past.used = Some(used));
     assert_eq!(till.pay(&repeated(3, 50)), (approved(1, Some(2)), Some(30)));
     assert_eq!(till.pay(&repeated(4, 29)), (Answer::Conflict, None));
@@ -563,4 +564,30 @@ fn the_balance_for_a_receipt_has_all_parts_and_says_if_one_is_out_of_reach() {
     let balance = |amount, is_incomplete| PayerBalance::new(Amount::new(amount), is_incomplete);
     assert_eq!([balance_after(1, true), balance_after(2, false)], [balance(89, false), balance(88, true)]);
     assert_eq!(balance_after(1, true), balance(88, false), "a retry gets the present balance");
+}
+
+#[test]
+fn r15_a_charge_is_compared_by_its_hold_even_if_the_index_has_not_recorded_that() {
+    let mut till = Till::with_terms();
+    for hold in [1, 2] {
+        assert!(is_approved(&till.pay(&fixed(hold, "card@A", 5).held())));
+    }
+    let sale = |id| fixed(id, "card@A", 5).for_order(1);
+    assert!(is_approved(&till.pay(&sale(3).out_of(1))));
+    let answers = |till: &mut Till, used: Option<Used>| {
+        let retries = [sale(4).out_of(1), sale(5).out_of(2), sale(6).out_of(9), sale(7)];
+        retries.map(|leg| till.pay(&leg.with(|part| (part.past.used, part.past.reached) = (used, Height(2)))))
+    };
+    assert_eq!(answers(&mut till, None).each_ref().map(is_approved), [true, false, false, false]);
+
+    let charge = till.home.log().copied().last().unwrap();
+    let used =
+        Used { height: Some(Height(2)), source: Source::Unrecorded, ..Used::new(Seq(3), &charge, &Details::default()) };
+    till.settle(&[]);
+    till.restart();
+    assert_eq!(answers(&mut till, Some(used)).each_ref().map(is_approved), [true, false, false, false]);
+    // Of an id that is forgotten, only an open hold is known to be another one.
+    let forgotten = Used { id: 99.into(), ..used };
+    assert_eq!(answers(&mut till, Some(forgotten)).each_ref().map(is_approved), [true, false, true, true]);
+    assert_eq!(till.home.log().len(), 0);
 }

@@ -1,7 +1,5 @@
 //! Recognizes an order that was sent before, by its ids (R10) or by its references (R15), and repeats its answer.
-//!
-//! Entries are ordinary transfers, so logs and blocks have neither the price of a leg nor its list. A leg with several
-//! payers, or with a price that the home chooses, is recognized by the entries that it has made (L14, L15).
+//! `same_payment.rs` compares a leg with the payment that was found.
 
 use super::Waiter;
 use crate::ledger::answers::Facts;
@@ -30,9 +28,9 @@ pub(in crate::ledger::home) enum Earlier {
 
 /// The fate of a leg, with its entries if the request does not have their amounts.
 #[derive(Clone)]
-struct Recognized {
-    earlier: Earlier,
-    entries: Vec<PaymentPart>,
+pub(super) struct Recognized {
+    pub(super) earlier: Earlier,
+    pub(super) entries: Vec<PaymentPart>,
 }
 
 impl From<Earlier> for Recognized {
@@ -185,31 +183,66 @@ impl Home {
                 if is_same { Earlier::Pending(number, position) } else { Earlier::Undecided(Answer::Conflict) };
             return Some(earlier.into());
         }
-        if leg.is_simple() {
-            return self.recognize_request(&leg.payment).map(Recognized::from);
+        let by_reference = self.recognize_reference(leg);
+        let is_known = |Described { request, .. }: &Described| {
+            self.memory.find_own(self.bank.balances(), (request.id, request.from)).is_some()
+        };
+        // An invoice stays paid after the id of its payment is forgotten.
+        if by_reference.is_some() && !leg.payers().any(is_known) {
+            return by_reference;
         }
-        match if leg.is_split_refund() { self.find_refund_entries(leg) } else { self.find_entries(leg) } {
-            Ok(entries) if entries.is_empty() => self.recognize_unpaid(leg).map(Recognized::from),
-            Ok(entries) => Some(self.recognize_paid(leg, entries)),
-            Err(answer) => Some(Earlier::Undecided(answer).into()),
+        match self.recognize_ids(leg) {
+            Some(by_id) => Some(self.choose_fate(leg, by_id, by_reference)),
+            None => by_reference,
         }
     }
 
-    /// Returns the fate of a leg that has made these entries. With the amount of the first one, it is recognized like
-    /// any other request.
-    fn recognize_paid(&mut self, leg: &Leg, entries: Vec<PaymentPart>) -> Recognized {
-        let part_for = |entry: &PaymentPart| {
-            leg.parts().find(|part| (part.request.from.whole(), part.request.to) == (entry.from.whole(), entry.to))
-        };
-        let first = part_for(&entries[0]).filter(|_| entries.iter().all(|entry| part_for(entry).is_some()));
-        let earlier = first.and_then(|first| self.recognize_request(&as_entry(leg, first, entries[0].amount)));
-        Recognized { earlier: earlier.unwrap_or(Earlier::Undecided(Answer::Conflict)), entries }
+    /// Returns the fate of a leg whose id has one. The id comes first, unless its answer would be untrue of the order.
+    fn choose_fate(&self, leg: &Leg, by_id: Recognized, by_reference: Option<Recognized>) -> Recognized {
+        let Described { request, details, .. } = &leg.payment;
+        let conflict = Earlier::Undecided(Answer::Conflict);
+        let of_reference = by_reference.as_ref().map(|known| &known.earlier);
+        let has_same_id = matches!(of_reference, Some(Earlier::PaidBefore(used)) if used.id == request.id);
+        match &by_id.earlier {
+            Earlier::Approved(_) => {
+                // Holds and releases may have been made without their references (K2, K5).
+                let may_lack_use = leg.payment.reference_key().is_none() || !details.reference_kind.is_payment();
+                match self.check_details(leg) {
+                    Ok(()) if has_same_id || by_reference.is_none() && may_lack_use => by_id,
+                    Ok(()) => by_reference.unwrap_or(conflict.into()),
+                    Err(answer) => by_reference.unwrap_or(Earlier::Undecided(answer).into()),
+                }
+            }
+            // Another site has paid this very request.
+            Earlier::Refused(_) if has_same_id => by_reference.unwrap_or(by_id),
+            // A cancellation keeps an id from being executed. It says nothing about an order that is paid.
+            earlier if earlier.is_cancelled() && of_reference != Some(&conflict) => by_reference.unwrap_or(by_id),
+            Earlier::Undecided(Answer::Expired) => by_reference.unwrap_or(by_id),
+            _ => by_id,
+        }
+    }
+
+    /// Returns the fate of the id of a leg, or `None` if it is new for all its payers.
+    fn recognize_ids(&mut self, leg: &Leg) -> Option<Recognized> {
+        if leg.is_simple() {
+            return self.recognize_request(&leg.payment).map(Recognized::from);
+        }
+        match self.find_entries(leg) {
+            Ok(entries) if entries.is_empty() => self.recognize_unpaid(leg).map(Recognized::from),
+            Ok(entries) => {
+                // With the amount of the first entry, the leg is recognized like any other request.
+                let first = leg.part_for(&entries[0]).map(|part| as_entry(part, entries[0].amount));
+                let earlier = first.and_then(|first| self.recognize_request(&first));
+                Some(Recognized { earlier: earlier.unwrap_or(Earlier::Undecided(Answer::Conflict)), entries })
+            }
+            Err(answer) => Some(Earlier::Undecided(answer).into()),
+        }
     }
 
     /// Returns the fate of a leg without entries. An id that is refused, cancelled or expired for one payer is that for
     /// all. A payer that has forgotten the id comes before all others, because it may have paid.
     fn recognize_unpaid(&mut self, leg: &Leg) -> Option<Earlier> {
-        let requests: Vec<_> = leg.payers().map(|part| as_entry(leg, part, self.refused_amount(leg, part))).collect();
+        let requests: Vec<_> = leg.payers().map(|part| as_entry(part, self.refused_amount(leg, part))).collect();
         let fates: Vec<_> = requests.iter().filter_map(|request| self.recognize_request(request)).collect();
         fates.into_iter().min_by_key(|fate| *fate != Earlier::Undecided(Answer::Expired))
     }
@@ -225,44 +258,16 @@ impl Home {
         }
     }
 
-    /// Returns the fate of the request for one entry, or `None` if both its id and its reference are new.
-    fn recognize_request(&mut self, described: &Described) -> Option<Earlier> {
-        let Described { request, details, .. } = described;
+    /// Returns the fate of the request for one entry, or `None` if its id is new.
+    fn recognize_request(&mut self, Described { request, details, .. }: &Described) -> Option<Earlier> {
         let accounts = self.find_accounts(request.from, request.to);
-        let known = self.look_up(request, Some(details), accounts);
-        match &known {
-            Lookup::Decided(Outcome::Approved(_)) => match self.check_details(described) {
-                Ok(()) => {}
-                Err(Answer::Conflict) => {
-                    return self.recognize_reference(described).or(Some(Earlier::Undecided(Answer::Conflict)));
-                }
-                Err(answer) => return Some(Earlier::Undecided(answer)),
-            },
+        match self.look_up(request, Some(details), accounts) {
             // The payee can also pay out of a hold, and must not learn the payer's balance.
             Lookup::Decided(Outcome::Refused(grounds, _)) if details.from_hold.is_some() => {
-                return Some(Earlier::Refused(grounds.as_ref().clone().without_balance()));
+                Some(Earlier::Refused(grounds.without_balance()))
             }
-            // An invoice stays paid after the id of its payment is forgotten.
-            Lookup::New | Lookup::Expired => {
-                if let Some(earlier) = self.recognize_reference(described) {
-                    return Some(earlier);
-                }
-            }
-            Lookup::Conflict | Lookup::Decided(Outcome::Refused(..)) => {}
+            known => self.recognize_id(request.id, self.owner(request.from, accounts), known),
         }
-        self.recognize_id(request.id, self.owner(request.from, accounts), known)
-    }
-
-    /// Returns the fate of a request whose reference the payer has used, or may have used.
-    fn recognize_reference(&self, described: &Described) -> Option<Earlier> {
-        let Described { request, details, .. } = described;
-        // A payment out of this hold would have ended it. So the reference was used for another one of the same amount.
-        let has_open_hold = || details.from_hold.is_some_and(|id| self.open_hold((request.from, id)).is_some());
-        Some(match self.earlier_use(described).transpose()? {
-            Ok(used) if used.is_for(request) && !has_open_hold() => Earlier::PaidBefore(used),
-            Ok(_) => Earlier::Undecided(Answer::Conflict),
-            Err(answer) => Earlier::Undecided(answer),
-        })
     }
 
     /// Returns the fate of an id that is known, expired or too far in the future, or `None` if it is new.
@@ -300,59 +305,35 @@ impl Home {
         self.with_exemption(known, request.from, request.id)
     }
 
-    /// Returns the entries that were made under the id of a leg, or under its reference if the id is unknown, in the
-    /// order of their log.
+    /// Returns the entries that were made under the id of a leg, in the order of their log.
     ///
     /// # Errors
     /// The answer to the client, if these entries are another payment, or if the home may not know all of them.
     fn find_entries(&self, leg: &Leg) -> Result<Vec<PaymentPart>, Answer> {
-        let (requests, price) = (|| leg.parts().map(|part| &part.request), leg.payment.request.amount);
-        let paid = |entries: &[(Seq, PaymentPart)]| sum(entries.iter().map(|(_, entry)| entry.amount));
-        let mut entries: Vec<_> = requests().filter_map(|one| self.approved_entry(one.id, one.from)).collect();
-        let is_known = |one: &Request| self.memory.find_own(self.bank.balances(), (one.id, one.from)).is_some();
+        let Request { id, from, amount: price, .. } = leg.payment.request;
+        let payers = || leg.payers().map(|part| &part.request);
+        let entries = if leg.is_split_refund() {
+            self.refund_entries(id, from)
+        } else {
+            let mut entries: Vec<_> = payers().filter_map(|one| self.approved_entry(id, one.from)).collect();
+            entries.sort_by_key(|(seq, _)| *seq);
+            entries.into_iter().map(|(_, entry)| entry).collect()
+        };
         let has_forgotten =
             |one: &Request| self.look_up(one, None, self.find_accounts(one.from, one.to)) == Lookup::Expired;
-        // Each account forgets its ids at its own pace.
-        let is_incomplete = paid(&entries) < price && requests().any(has_forgotten);
-        let may_have_more = is_incomplete && !entries.is_empty();
-        if is_incomplete || !requests().any(is_known) {
-            entries = self.entries_with_reference(leg)?;
-        }
-        let least = if leg.may_pay_nothing() { Amount::ZERO } else { Amount::new(1) };
-        match paid(&entries) {
-            _ if entries.is_empty() && may_have_more => return Err(Answer::Expired),
-            paid if entries.is_empty() || paid == price || leg.may_pay_less() && (least..price).contains(&paid) => {}
-            _ => return Err(Answer::Conflict),
-        }
-        entries.sort_by_key(|(seq, _)| *seq);
-        Ok(entries.into_iter().map(|(_, entry)| entry).collect())
-    }
-
-    /// Returns the entries of the first payment for which one of the payers has used the reference.
-    fn entries_with_reference(&self, leg: &Leg) -> Result<Vec<(Seq, PaymentPart)>, Answer> {
-        let uses = leg.parts().filter_map(|part| self.earlier_use(part).transpose());
-        let uses: Vec<_> = uses.collect::<Result<_, _>>()?;
-        let of_first = uses.iter().filter(|used| (used.id, used.from.home()) == (uses[0].id, uses[0].from.home()));
-        Ok(of_first.map(|used| (used.seq, PaymentPart::new(used.from, used.to, used.amount))).collect())
-    }
-
-    /// Returns the entries of the refund to several payers that was made under the id or the reference of this one.
-    ///
-    /// Of a refund that only the index has, the home knows the first entry. The client looks up the others.
-    fn find_refund_entries(&self, leg: &Leg) -> Result<Vec<PaymentPart>, Answer> {
-        let Request { id, from, amount, .. } = leg.payment.request;
-        let is_known = self.memory.find_own(self.bank.balances(), (id, from)).is_some();
-        let used = if is_known { None } else { self.earlier_use(&leg.payment)? };
-        let ids = (0..leg.parts().count()).map(|index| refund_part_id(used.map_or(id, |used| used.id), index));
-        let entries: Vec<_> = ids.map_while(|id| self.approved_entry(id, from)).map(|(_, entry)| entry).collect();
-        let refunded = sum(entries.iter().map(|entry| entry.amount));
-        match used {
-            Some(used) if entries.is_empty() && used.amount <= amount => {
-                Ok(vec![PaymentPart::new(used.from, used.to, used.amount)])
-            }
-            _ if entries.is_empty() || refunded == amount || refunded < amount && leg.may_pay_less() => Ok(entries),
+        match sum(entries.iter().map(|entry| entry.amount)) {
+            _ if entries.is_empty() => Ok(entries),
+            // Each account forgets its ids at its own pace.
+            paid if paid < price && payers().any(has_forgotten) => Err(Answer::Expired),
+            _ if leg.is_paid_by(&entries) => Ok(entries),
             _ => Err(Answer::Conflict),
         }
+    }
+
+    /// Returns the remembered entries of the refund with this id, which may go to several payers (L16).
+    pub(super) fn refund_entries(&self, id: TransferId, from: AccountId) -> Vec<PaymentPart> {
+        let ids = (0..=usize::MAX).map(|index| refund_part_id(id, index));
+        ids.map_while(|id| self.approved_entry(id, from)).map(|(_, entry)| entry).collect()
     }
 
     /// Returns the entry that was approved under this id, if the home remembers one.
@@ -377,13 +358,8 @@ impl Earlier {
 }
 
 /// Returns the request for one entry of a leg.
-fn as_entry(leg: &Leg, part: &Described, amount: Amount) -> Described {
-    let mut entry = Described { request: Request { amount, ..part.request }, ..part.clone() };
-    if leg.is_split_refund() {
-        // The index was asked about the id of the whole refund, and about each payer on its own.
-        (entry.details.refund_of, entry.details.replaces) = (None, None);
-    }
-    entry
+fn as_entry(part: &Described, amount: Amount) -> Described {
+    Described { request: Request { amount, ..part.request }, ..part.clone() }
 }
 
 /// Returns true if `leg` asks for the same as the `pending` one, which has one of its ids.

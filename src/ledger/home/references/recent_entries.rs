@@ -10,13 +10,12 @@ use hashbrown::HashTable;
 use crate::ledger::Details;
 use crate::ledger::ignored_in_eq::IgnoredInEq;
 use crate::ledger::past::Used;
-use crate::types::{AccountId, Amount, TransferId};
+use crate::types::{AccountId, Amount, PAYERS_MAX};
 
 /// An entry with details.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(in crate::ledger::home) struct RecentEntry {
     pub(in crate::ledger::home) used: Used,
-    pub(in crate::ledger::home) refund_of: Option<TransferId>,
     keys: [Option<EntryKey>; 2],
 }
 
@@ -50,7 +49,7 @@ struct KeySlot {
 }
 
 impl RecentEntries {
-    pub(in crate::ledger::home) fn push(&mut self, used: Used, refund_of: Option<TransferId>, details: &Details) {
+    pub(in crate::ledger::home) fn push(&mut self, used: Used, details: &Details) {
         let (mut keys, number) = ([None, None], self.first_number + self.oldest_first.len());
         for (place, (key, amount)) in keys.iter_mut().zip(details.keys(used.amount)) {
             let hash = self.hash_of(&used.from, &key);
@@ -59,7 +58,7 @@ impl RecentEntries {
             self.texts.extend(key.as_bytes());
             *place = Some(EntryKey { bytes: start..start + key.len(), amount, hash: IgnoredInEq(hash) });
         }
-        self.oldest_first.push_back(RecentEntry { used, refund_of, keys });
+        self.oldest_first.push_back(RecentEntry { used, keys });
     }
 
     pub(super) fn pop_oldest(&mut self) -> Option<RecentEntry> {
@@ -87,10 +86,15 @@ impl RecentEntries {
         let text_of =
             |bytes: &Range<usize>| self.texts.range(bytes.start - self.first_byte..bytes.end - self.first_byte);
         let use_in = |slot: &KeySlot| {
-            let RecentEntry { used, keys, .. } = &self.oldest_first[slot.number - self.first_number];
+            let position = slot.number - self.first_number;
+            let RecentEntry { used, keys } = &self.oldest_first[position];
             let own =
                 keys.iter().flatten().find(|own| text_of(&own.bytes).eq(key.as_bytes()) && used.from == account)?;
-            Some(Used { amount: own.amount, ..*used })
+            let around = self.oldest_first.range(position.saturating_sub(PAYERS_MAX)..).take(2 * PAYERS_MAX);
+            Some(Used {
+                amount: own.amount,
+                ..used.among(around.map(|one| (one.used.id, one.used.to, one.used.amount)))
+            })
         };
         self.by_key.0.iter_hash(hash).filter(|slot| slot.hash == hash).filter_map(use_in).max_by_key(|used| used.seq)
     }

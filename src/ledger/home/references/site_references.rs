@@ -12,7 +12,7 @@ use crate::ledger::home::paying::pending::PendingOrder;
 use crate::ledger::home::{Home, Step};
 use crate::ledger::past::{Described, Past, Used};
 use crate::ledger::{Answer, Bank, Block};
-use crate::types::{AccountId, Height, NodeId};
+use crate::types::{AccountId, Height, NodeId, PAYERS_MAX};
 
 /// A whole account, and a canonical reference.
 type AccountReference = (AccountId, Box<str>);
@@ -75,20 +75,27 @@ impl Home {
             let referred = block.extras_of(run.origin).all_details().filter(|(_, details)| details.reference.is_some());
             let mut home_has_paid = false;
             for (seq, details) in referred {
-                let operation = usize::try_from(seq.0 - run.first.0).ok().and_then(|index| run.operations.get(index));
-                let Some((id, (from, to, amount))) = operation.map(|one| (one.id, one.parts())) else { continue };
+                let index = usize::try_from(seq.0 - run.first.0).unwrap_or(usize::MAX);
+                let Some(operation) = run.operations.get(index) else { continue };
+                let (from, _, amount) = operation.parts();
                 if !details.uses_reference(amount) {
                     continue;
                 }
-                let (whole, used) =
-                    (self.bank.whole_of(from), Used { id, from, to, amount, seq, height: Some(height) });
+                let whole = self.bank.whole_of(from);
+                let used = || {
+                    let around = run.operations[index.saturating_sub(PAYERS_MAX)..].iter().take(2 * PAYERS_MAX);
+                    let around = around.map(|one| (one.id, one.parts().1, one.parts().2));
+                    Used { height: Some(height), ..Used::new(seq, operation, details).among(around) }
+                };
                 if whole == from {
                     home_has_paid = true;
-                } else if let Some(reference) = details.reference_key() {
-                    self.references.of_sites.add((whole, reference.into()), used);
+                } else {
+                    for (key, amount) in details.keys(amount) {
+                        self.references.of_sites.add((whole, key.into()), Used { amount, ..used() });
+                    }
                 }
                 if self.pending.reserved().has_reference(from, details) {
-                    awaited.extend(details.reference_key().map(|reference| ((whole, reference.into()), used)));
+                    awaited.extend(details.reference_key().map(|reference| ((whole, reference.into()), used())));
                 }
             }
             if home_has_paid {

@@ -31,7 +31,7 @@ impl SiteRefunds {
 
     /// Adds a refund. A settled one takes the place of its unsettled form.
     pub(super) fn add(&mut self, refund: Used, details: &Details) {
-        let Some(payment) = details.refund_of.filter(|_| !details.is_hold(refund.amount)) else { return };
+        let Some(payment) = refund.refund_of else { return };
         let key = (details.refunded_payee(refund.from), payment);
         let refunds = self.by_sale.entry(key).or_default();
         refunds.retain(|known| (known.from, known.seq, known.height) != (refund.from, refund.seq, None));
@@ -61,8 +61,8 @@ impl Home {
             let refunds = block.extras_of(run.origin).all_details().filter(|(_, one)| one.refund_of.is_some());
             for (seq, details) in refunds.filter(|(_, one)| run.origin != self.me || one.paid_to.is_some()) {
                 let operation = usize::try_from(seq.0 - run.first.0).ok().and_then(|index| run.operations.get(index));
-                let Some((id, (from, to, amount))) = operation.map(|one| (one.id, one.parts())) else { continue };
-                let refund = Used { id, from, to, amount, seq, height: Some(block.height()) };
+                let Some(operation) = operation else { continue };
+                let refund = Used { height: Some(block.height()), ..Used::new(seq, operation, details) };
                 self.references.site_refunds.add(refund, details);
             }
         }

@@ -56,9 +56,8 @@ impl Site {
             let is_match = |(entry, details): &&(Entry, Details)| {
                 parts(entry).0 == from && details.reference.as_ref() == Some(reference)
             };
-            let (entry, _) = payments.iter().find(is_match)?;
-            let (_, to, amount) = parts(entry);
-            Some(Used { id: entry.operation.id, from, to, amount, seq: entry.seq, height: Some(Height(1)) })
+            let (entry, details) = payments.iter().find(is_match)?;
+            Some(Used { height: Some(Height(1)), ..Used::new(entry.seq, &entry.operation, details) })
         });
         let payment = details.refund_of.and_then(|payment| {
             let is_match = |entry: &Entry| entry.operation.id == payment && parts(entry).1 == from;
