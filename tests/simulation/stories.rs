@@ -5,16 +5,19 @@
 //!
 //! - `draw`: random orders, with all options.
 //! - `chain`: the facts about each order, read from the entries alone.
+//! - `changing`: orders that differ from an earlier one in one field.
 //! - `asking`: the questions, whose answers must agree with these facts.
 //! - `lost_cards`, `lost_sales`: campaigns of their own in the same bank.
 
 mod asking;
 mod chain;
+mod changing;
 mod draw;
 mod lost_cards;
 mod lost_sales;
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::rc::Rc;
 use std::time::Duration;
@@ -92,6 +95,27 @@ impl Till {
         world.set(Set::Cut([].into())).await;
     }
 
+    /// Sends a sale with payers of different homes to all sites at once, while all are up. One must decide it (S10).
+    async fn sell_everywhere(mut self, world: &World) {
+        sleep(Duration::from_secs(1)).await;
+        let stories = self.dice.of_two_homes();
+        let till = Rc::new(self);
+        let send = |story: Story| {
+            let till = till.clone();
+            spawn_local(async move { till.send(&story).await })
+        };
+        for sending in stories.clone().map(send) {
+            sending.await.unwrap();
+        }
+        let mut diary = till.diary.borrow_mut();
+        let receipts = diary.answers.iter().filter_map(|(_, result)| result.as_ref().ok());
+        let ids: BTreeSet<_> = receipts.filter_map(|receipt| receipt.id).collect();
+        if ids.len() > stories[0].legs.len() {
+            world.fail(&format!("several sites have paid one order while all were up: {:?}", diary.answers));
+        }
+        diary.stories.push(stories[0].clone());
+    }
+
     async fn send(&self, story: &Story) {
         let results = story.send(&self.bank, Duration::from_secs(3)).await;
         self.diary.borrow_mut().answers.extend(story.legs.iter().cloned().zip(results));
@@ -166,6 +190,7 @@ async fn sell(world: &mut World, plan: &Plan, context: &Rc<ClientContext>) -> Op
     let diary = Rc::<RefCell<Diary>>::default();
     let till =
         |world: &mut World| Till { bank: client(world), dice: Dice(world.entropy.split()), diary: diary.clone() };
+    till(world).sell_everywhere(world).await;
     till(world).sell_twice(world).await;
     let tills: Vec<_> = (0..TILLS).map(|_| spawn_local(till(world).run(context.clone()))).collect();
     survive_faults(world, plan, context, tills).await.then(|| diary.take())

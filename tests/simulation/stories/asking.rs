@@ -9,14 +9,26 @@ use paxos_banking::node::simulated::{feed, outcome};
 use paxos_banking::types::{AccountId, Amount, Height, TransferId};
 
 use super::chain::{Execution, Facts, Row};
+use super::changing::Field;
 use super::draw::{Dice, Form, Kind, Leg, Story};
 use super::{Diary, WITHIN, client, is_approved, settle_all};
 use crate::summary::Counts;
 use crate::world::World;
 
 /// The cases that a campaign must meet.
-pub const COUNTED: [&str; 8] =
-    ["made", "not made", "refunded", "split payments", "split refunds", "charges", "releases", "lists paid twice"];
+pub const COUNTED: [&str; 10] = [
+    "made",
+    "not made",
+    "refunded",
+    "split payments",
+    "split refunds",
+    "charges",
+    "releases",
+    "lists paid twice",
+    "payers of several homes",
+    CHANGED,
+];
+const CHANGED: &str = "conflicts of changed orders";
 
 type Answer = Result<Receipt, ClientError>;
 
@@ -50,6 +62,9 @@ pub async fn ask_about_all(world: &mut World, diary: &Diary) -> Counts {
     }
     for story in &diary.stories {
         inquiry.retry(story).await;
+    }
+    for leg in &legs {
+        inquiry.reuse_reference(leg).await;
     }
     let rows: Vec<_> = legs.iter().flat_map(|leg| inquiry.payments_of(leg)).collect();
     inquiry.list(&rows).await;
@@ -148,6 +163,7 @@ impl Inquiry {
             is_made && leg.kind == Kind::Charge,
             is_made && leg.kind == Kind::Release,
             all.len() > 1 && leg.from.len() > 1,
+            is_made && leg.from.iter().any(|payer| payer.home() != leg.from[0].home()),
         ];
         COUNTED.into_iter().zip(cases).for_each(|(what, is_met)| self.counts.add_many(what, is_met.into()));
     }
@@ -198,6 +214,32 @@ impl Inquiry {
             for (leg, answer) in retry.legs.iter().zip(retry.send(&self.bank, WITHIN).await) {
                 self.check_final_answer(&format!("retry of a {:?}", retry.form), leg, &answer);
             }
+        }
+    }
+
+    /// Sends the reference of a leg that was made once to any site, although its id was cancelled since: with the same
+    /// payment, which must be approved, and with one field changed, which must not.
+    async fn reuse_reference(&mut self, leg: &Leg) {
+        let [made] = &self.facts.of(leg).to_vec()[..] else { return };
+        if leg.reference.is_none() || made.rows.is_empty() {
+            return;
+        }
+        if leg.kind == Kind::Payment {
+            let same = self.dice.for_any_site(leg, made);
+            for answer in Story::of(&same).send(&self.bank, WITHIN).await {
+                self.check_final_answer("retry at any site", &same, &answer);
+            }
+        }
+        let field = self.dice.pick(&Field::of(leg, made));
+        let changed = self.dice.changed(leg, made, field);
+        for answer in Story::of(&changed).send(&self.bank, WITHIN).await {
+            self.counts.add_many(CHANGED, matches!(answer, Err(ClientError::Conflict(_))).into());
+            self.expect(
+                !answer.as_ref().is_ok_and(is_approved),
+                &format!("retry with other {field:?}"),
+                &changed,
+                &answer,
+            );
         }
     }
 

@@ -31,6 +31,30 @@ pub struct Leg {
     pub id: Option<TransferId>,
     /// The leg's own reference, or the one that it gets from the key of its order.
     pub reference: Option<String>,
+    /// The payment that the leg refunds, or the hold that it ends.
+    pub related: Option<TransferId>,
+    pub payee_site: Option<NodeId>,
+}
+
+impl Leg {
+    /// Returns a payment of 10 whose reference is its name.
+    fn sale(name: &str, from: Vec<AccountId>, shop: AccountId) -> Self {
+        Self {
+            order: Order::pay(list(&from), shop, Amount::new(10)).note(name).reference(name),
+            kind: Kind::Payment,
+            from,
+            to: vec![shop],
+            name: name.to_owned(),
+            id: None,
+            reference: Some(name.to_owned()),
+            related: None,
+            payee_site: None,
+        }
+    }
+
+    fn with(self, change: impl FnOnce(Order) -> Order) -> Self {
+        Self { order: change(self.order), ..self }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,19 +89,8 @@ impl Story {
     /// Returns one sale as two sites get it. Different payers come first, so the two share no entry that moves money.
     pub fn at_two_sites([home, other]: [NodeId; 2]) -> [Self; 2] {
         let [promo, bought, shop] = ["promo", "bought", "shop"].map(|name| AccountId::new(name, home).unwrap());
-        [(home, vec![promo, bought]), (other, vec![bought, promo])].map(|(site, from)| {
-            let name = "at two sites".to_owned();
-            let order = Order::pay(list(&from), shop, Amount::new(10)).note(&name).at(site).alone();
-            Self::of(&Leg {
-                order,
-                kind: Kind::Payment,
-                from,
-                to: vec![shop],
-                id: None,
-                reference: Some(name.clone()),
-                name,
-            })
-        })
+        let sale = |site, from| Leg::sale("at two sites", from, shop).with(|order| order.at(site).alone());
+        [sale(home, vec![promo, bought]), sale(other, vec![bought, promo])].map(|leg| Self::of(&leg))
     }
 
     /// Returns the result of each leg, or none if options exclude each other.
@@ -159,6 +172,26 @@ impl Dice {
         Some(Story::of(&Leg { order: leg.order.clone().at(self.pick(&sites())).alone(), ..leg.clone() }))
     }
 
+    /// Returns one sale with payers of different homes, for each site. It is a list, or a group of their legs.
+    pub fn of_two_homes(&mut self) -> [Story; 3] {
+        let mut homes = sites();
+        homes.rotate_left(self.pick(&[0, 1, 2]));
+        let payers = [homes[0], homes[1]].map(|home| AccountId::new("line", home).unwrap());
+        let shop = AccountId::new("shop", self.pick(&homes)).unwrap();
+        let form = self.pick(&[Form::Single, Form::Single, Form::Group]);
+        homes.map(|site| {
+            // A site that has the money of the first payer would wait for no block.
+            let mut payers = payers;
+            payers.sort_by_key(|payer| payer.home() != site);
+            let legs = match form {
+                Form::Group => payers.map(|payer| Leg::sale(&format!("of {payer}"), vec![payer], shop)).to_vec(),
+                _ => vec![Leg::sale("of two homes", payers.to_vec(), shop)],
+            };
+            let legs = legs.into_iter().map(|leg| leg.with(|order| order.at(site))).collect();
+            Story { legs, form, key: String::new(), waits_for_block: false }
+        })
+    }
+
     pub fn change_of_state(&mut self) -> Order<AccountChange> {
         let account = AccountId::new(ACCOUNTS[0], self.pick(&sites())).unwrap();
         let state = self.pick(&[AccountState::Frozen, AccountState::Closed, AccountState::Open]);
@@ -196,21 +229,27 @@ impl Dice {
     }
 
     fn leg(&mut self, name: String, mut visit: Visit, diary: &Diary) -> Leg {
-        let wallet: Vec<_> = ACCOUNTS[..3].iter().map(|name| AccountId::new(name, visit.home).unwrap()).collect();
+        // Payers of different homes must name a site.
+        let homes = if visit.site.is_some() && self.one_in(3) { sites() } else { [visit.home; 3] };
+        let wallet: Vec<_> =
+            ACCOUNTS[..3].iter().map(|name| AccountId::new(name, self.pick(&homes)).unwrap()).collect();
         let mut from = if self.one_in(2) { vec![self.pick(&wallet)] } else { wallet };
         let mut to = vec![AccountId::new("shop", visit.site.unwrap_or(visit.home)).unwrap()];
         let most = self.pick(&[15, 15, 40, 200]);
         let amount = Amount::new(1 + self.below(most));
         let (sale, hold) = (self.earlier(diary, &[Kind::Payment, Kind::Charge]), self.earlier(diary, &[Kind::Hold]));
+        let mut related = None;
         let (kind, order) = match (self.below(20), sale, hold) {
             (0..4, Some(sale), _) => {
                 (from, to) = (sale.leg.to.clone(), sale.leg.from.clone());
                 visit.site = visit.site.map(|site| self.pick(&[site, from[0].home(), from[0].home()]));
+                related = Some(sale.id);
                 let amounts = [sale.amount, self.below(sale.amount + 1)];
                 (Kind::Refund, Order::refund(sale.id, from[0], list(&to), Amount::new(self.pick(&amounts).max(1))))
             }
             (choice @ 4..8, _, Some(hold)) => {
                 (from, to, visit.site) = (hold.leg.from.clone(), hold.leg.to.clone(), visit.site.and(Some(hold.site)));
+                related = Some(hold.id);
                 let used = Amount::new(1 + self.below(hold.amount + 1));
                 match choice {
                     4 => (Kind::Release, Order::release(hold.id, list(&from), to[0])),
@@ -231,12 +270,14 @@ impl Dice {
                 if self.one_in(7) { (Kind::Hold, order.until(now_ms() + 3_600_000)) } else { (Kind::Payment, order) }
             }
         };
-        Leg { order: self.with_options(order, visit), kind, from, to, name, id: None, reference: None }
+        let payee_site = visit.site.filter(|_| self.one_in(4));
+        let order = self.with_options(payee_site.into_iter().fold(order, Order::to_at), visit);
+        Leg { order, kind, from, to, name, id: None, reference: None, related, payee_site }
     }
 
     fn with_options(&mut self, mut order: Order, visit: Visit) -> Order {
         if let Some(site) = visit.site {
-            order = if self.one_in(4) { order.at(site).to_at(site) } else { order.at(site) };
+            order = order.at(site);
         }
         if visit.is_alone {
             order = order.alone();
@@ -245,7 +286,7 @@ impl Dice {
     }
 }
 
-fn list(accounts: &[AccountId]) -> AccountList {
+pub fn list(accounts: &[AccountId]) -> AccountList {
     AccountList::new(accounts.iter().copied()).unwrap()
 }
 
@@ -255,7 +296,8 @@ fn every_function_of_the_builder_is_drawn() {
     let names = builder.split("pub fn ").skip(1).filter_map(|rest| rest.split('(').next());
     // The campaign `tills` opens accounts, and `lost_cards` replaces them.
     for name in names.filter(|name| !["open", "replace"].contains(name)) {
-        let is_drawn = [".", "Order::"].iter().any(|before| drawn.contains(&format!("{before}{name}(")));
+        let uses = [format!(".{name}("), format!("Order::{name}("), format!("Order::{name})")];
+        let is_drawn = uses.iter().any(|text| drawn.contains(text));
         assert!(is_drawn, "add Order::{name} to the orders that this file draws");
     }
 }
