@@ -42,8 +42,8 @@ pub enum Why {
     /// The id is so old that the home of the account has forgotten it (R10). No retry executes the transfer. If a
     /// lost store has approved it, an operator can still make it again.
     #[error(
-        "the id is older than what its home remembers, so no retry executes it; look it up in the chain, and if a store \
-         was lost, among its approvals, which may still be repeated"
+        "the id is older than what its home remembers, so no retry executes it; look it up in the chain, and if a \
+         store was lost, among its approvals, which may still be repeated"
     )]
     Expired,
     /// The caller stopped waiting. No call of this library returns this value; it is for callers that drop a call.

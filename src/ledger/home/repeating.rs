@@ -1,7 +1,7 @@
 //! Makes the approvals of a lost store again, under their first ids and with their first times (R19).
 //!
-//! A repeated order is decided like a new one, except that the horizon of the lost store does not count for it, and that
-//! its refusal is not remembered.
+//! A repeated order is decided like a new one, except that the horizon of the lost store does not count for it,
+//! and that its refusal is not remembered.
 
 use std::collections::BTreeMap;
 

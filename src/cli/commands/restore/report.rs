@@ -126,7 +126,8 @@ fn next_steps(file: &Path, ending: &Ending, voters: &BTreeSet<NodeId>) -> Vec<St
         let start = paxbank("node").option("bank", ending.bank.tip());
         steps.push(format!("Then start {} with empty stores, and their usual settings: {start}", nodes_text(&others)));
         steps.push(
-            "Let each of these in with paxbank members replace, or remove it. Keep the old stores for paxbank members lost."
+            "Let each of these in with paxbank members replace, or remove it. Keep the old stores for \
+             paxbank members lost."
                 .to_owned(),
         );
     }

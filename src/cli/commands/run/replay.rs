@@ -1,7 +1,7 @@
 //! Makes the rows of a table of lost approvals again, one after the other.
 //!
-//! Each row keeps its id and its time (R19), so a later run finds it in the chain. A *step* is one row, or the rows of a
-//! group.
+//! Each row keeps its id and its time (R19), so a later run finds it in the chain. A *step* is one row, or the rows
+//! of a group.
 
 mod earlier;
 mod report;
@@ -39,8 +39,8 @@ struct TableReplay<'a> {
     within: Duration,
     rows: &'a [LostApproval],
     earlier: SinceLoss,
-    /// The ids under which clients have paid the references of rows again since the loss, by the id and the payee of the
-    /// row. Its refunds and charges concern that payment.
+    /// The ids under which clients have paid the references of rows again since the loss, by the id and the payee of
+    /// the row. Its refunds and charges concern that payment.
     paid_again: BTreeMap<(TransferId, AccountId), TransferId>,
     /// The holds that a row charges or releases.
     ending_holds: BTreeSet<TransferId>,

@@ -1,5 +1,5 @@
-//! Makes the approvals of a shop's old store again (R19), as a client of its own node. So all rules for new sales hold, and
-//! the shop needs no right at any other node.
+//! Makes the approvals of a shop's old store again (R19), as a client of its own node. So all rules for new sales
+//! hold, and the shop needs no right at any other node.
 
 use std::sync::Arc;
 use std::time::Duration;

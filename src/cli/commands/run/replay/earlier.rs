@@ -92,7 +92,7 @@ impl SinceLoss {
         }
     }
 
-    /// Returns the first entry of a row that was made. A payment whose amount was corrected since is none, and conflicts.
+    /// Returns the first entry of a row that was made. A payment with a corrected amount has none, and conflicts.
     fn approval_of(&self, row: &LostApproval) -> Option<Approval> {
         let entries = || identities(row).filter_map(|identity| self.made.get(&identity));
         // The further entries of a refund have other ids.
