@@ -16,7 +16,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{CACHE_CONTROL, HeaderName};
 use actix_web::web::Bytes;
 use actix_web::{HttpRequest, HttpResponse, get, web};
-use futures_util::stream::{Stream, unfold};
+use futures_util::stream::{Stream, StreamExt as _, unfold};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -28,6 +28,7 @@ use super::Watched;
 use super::answer::{Failed, NumberParam, Problem, Problems};
 use super::clients::{HttpCaller, wait_for_slot};
 use super::feed::{BlockFeed, Numbered, POLL_INTERVAL, READ_TIMEOUT};
+use super::half_closed::SocketWatch;
 use super::place::BankMark;
 use crate::client::json::StatementEntryJson;
 use crate::types::{AccountId, Height};
@@ -146,7 +147,7 @@ pub(super) async fn follow_blocks(
     };
     // A caller without the right to read the chain gets an error instead of a stream.
     source.caller.check(&StreamSubject::Blocks.ask())?;
-    source.stream(last, StreamSubject::Blocks).await
+    source.stream(&request, last, StreamSubject::Blocks).await
 }
 
 /// Streams the entries of one account as they are settled.
@@ -180,7 +181,7 @@ pub(super) async fn follow_account(
         Some(position) => source.number_at(position, StreamSubject::Account(*account)).await?,
         None => newest,
     };
-    source.stream(last, StreamSubject::Account(*account)).await
+    source.stream(&request, last, StreamSubject::Account(*account)).await
 }
 
 /// The subject of a stream.
@@ -282,7 +283,7 @@ impl Source {
         }
     }
 
-    async fn stream(self, last: u64, of: StreamSubject) -> Result<HttpResponse, Problem> {
+    async fn stream(self, request: &HttpRequest, last: u64, of: StreamSubject) -> Result<HttpResponse, Problem> {
         let is_known = self.has_event(last, of).await?;
         let mut open = OpenStream {
             source: self,
@@ -298,7 +299,7 @@ impl Source {
         let mut response = HttpResponse::Ok();
         response.content_type("text/event-stream").insert_header((CACHE_CONTROL, "no-store"));
         // The next events are read only after the client has received the previous ones.
-        Ok(response.streaming(open.events()))
+        Ok(response.streaming(open.events().take_until(SocketWatch::of(request).closed())))
     }
 }
 

@@ -12,10 +12,12 @@ use actix_web::http::uri::Authority;
 use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
 use actix_web::{Error, ResponseError as _, web};
+use tokio::sync::Semaphore;
 use tracing::info;
 
 use super::answer::Problem;
 use super::clients::token;
+use super::half_closed::{HALF_CLOSED_MAX, SocketWatch};
 use crate::actors::client_connection::audit::TARGET as AUDIT;
 use crate::types::text::printable;
 use crate::wire::access::Access;
@@ -24,11 +26,13 @@ use crate::wire::access::identity::Fingerprint;
 /// The names of this server, which each request must use.
 pub(super) struct Guard {
     access: Option<Access>,
+    /// A permit for each request that may still wait although its client has closed its side.
+    half_closed: Semaphore,
 }
 
 impl Guard {
     pub(super) fn new(access: Option<Access>) -> Self {
-        Self { access }
+        Self { access, half_closed: Semaphore::new(HALF_CLOSED_MAX) }
     }
 
     /// Returns true if this is a name of the server: one in its certificate, or without TLS a name of this machine.
@@ -101,10 +105,10 @@ pub(super) async fn check(
     mut request: ServiceRequest,
     next: Next<impl MessageBody + 'static>,
 ) -> Result<ServiceResponse<impl MessageBody>, Error> {
-    let guard = request.app_data::<web::Data<Guard>>().expect("the server has it");
+    let guard = request.app_data::<web::Data<Guard>>().expect("the server has it").clone();
     let mut audited = None;
     // Monitors request these by any address, and get only one word.
-    if !matches!(request.path(), "/livez" | "/readyz" | "/readyz/caught-up") {
+    if !matches!(request.path(), "/livez" | "/readyz" | "/readyz/caught-up" | "/readyz/caught-up-or-alone") {
         audited = guard.access.is_some().then(|| AuditedRequest::of(&request));
         if let Err(problem) = guard.check(request.path(), request.headers().get(HOST), request.headers().get(ORIGIN)) {
             audited.iter_mut().for_each(|audited| audited.status = Some(problem.status_code()));
@@ -116,7 +120,12 @@ pub(super) async fn check(
     if asks_for_head {
         request.head_mut().method = Method::GET;
     }
-    let mut response = next.call(request).await?;
+    let socket = SocketWatch::of(request.request());
+    let mut response = tokio::select! {
+        biased;
+        response = next.call(request) => response?,
+        problem = socket.crowded_out(&guard.half_closed) => return Err(problem.into()),
+    };
     if let Some(audited) = &mut audited {
         audited.status = Some(response.status());
         audited.has_account_data = response.response().extensions().contains::<HasAccountData>();

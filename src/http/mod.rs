@@ -19,6 +19,7 @@ mod demo;
 mod events;
 mod feed;
 mod guard;
+mod half_closed;
 mod holds;
 mod key;
 mod lists;
@@ -139,8 +140,8 @@ impl Http {
         .client_request_timeout(HEAD_WITHIN)
         .keep_alive(QUIET_MAX)
         .shutdown_timeout(SHUTDOWN_TIMEOUT_S)
-        // A client that closes its side of the connection does not wait for a response, and others need its slot.
-        .h1_allow_half_closed(false)
+        .h1_allow_half_closed(true)
+        .on_connect(half_closed::SocketWatch::attach)
         .disable_signals();
         for listener in listeners {
             server = match &access {
@@ -165,11 +166,12 @@ impl Http {
     }
 }
 
-/// Returns the maximum number of connections: [`CONNECTIONS_MAX`], or a quarter of the files that the process may open,
+/// Returns the maximum number of connections: [`CONNECTIONS_MAX`], or an eighth of the files that the process may open,
 /// if that is less. Peers, clients and the store need files too.
 fn connections(files: Option<u64>) -> usize {
-    let quarter = files.and_then(|files| usize::try_from(files / 4).ok());
-    quarter.map_or(CONNECTIONS_MAX, |quarter| quarter.clamp(1, CONNECTIONS_MAX))
+    // Each connection has two files: its socket, and the watch of it.
+    let eighth = files.and_then(|files| usize::try_from(files / 8).ok());
+    eighth.map_or(CONNECTIONS_MAX, |eighth| eighth.clamp(1, CONNECTIONS_MAX))
 }
 
 /// State that all handlers share.
@@ -189,6 +191,7 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
         .service(probes::get_livez)
         .service(probes::get_readyz)
         .service(probes::get_caught_up)
+        .service(probes::get_caught_up_or_alone)
         .service(metrics::get_metrics)
         .service(
             utoipa_actix_web::scope("/v1")

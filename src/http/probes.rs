@@ -10,6 +10,9 @@ use super::ServerState;
 use crate::node::monitor::Monitor;
 use crate::wire::client::{State, Status};
 
+/// Time without a link after which a node stops counting on a peer to catch up with, in milliseconds.
+const ALONE_AFTER_MS: u64 = 5_000;
+
 /// Checks that the process responds.
 #[utoipa::path(
     tag = "monitoring",
@@ -52,6 +55,27 @@ pub(super) async fn get_readyz(server_state: web::Data<ServerState>) -> HttpResp
 pub(super) async fn get_caught_up(server_state: web::Data<ServerState>) -> HttpResponse {
     let status = ready_status(&(server_state.metrics.monitor)()).await;
     readiness(status.and_then(|status| server_state.catching_up.is_over(&status).then_some(()).ok_or("catching_up")))
+}
+
+/// Checks that the node is ready, and has caught up unless a majority is down.
+#[utoipa::path(
+    tag = "monitoring",
+    responses(
+        (status = 200, description = "The node is ready, and has caught up, or has had no majority for 5 seconds.", body = String),
+        (status = 503, description = "The body is that of `/readyz`, or `catching_up`.", body = String),
+    )
+)]
+#[get("/readyz/caught-up-or-alone")]
+pub(super) async fn get_caught_up_or_alone(server_state: web::Data<ServerState>) -> HttpResponse {
+    let status = ready_status(&(server_state.metrics.monitor)()).await;
+    let can_serve = |status| server_state.catching_up.is_over(&status) || is_alone(&status);
+    readiness(status.and_then(|status| can_serve(status).then_some(()).ok_or("catching_up")))
+}
+
+/// Returns true if the node has had no majority for a while. It may be the only one that still approves payments.
+fn is_alone(status: &Status) -> bool {
+    let recent = status.peers.iter().filter(|(_, peer)| peer.away_ms.is_none_or(|away_ms| away_ms < ALONE_AFTER_MS));
+    !status.are_a_majority(recent.map(|(peer, _)| peer).chain([&status.node]))
 }
 
 /// The time after a start in which a node cannot stand in for another one, although it may serve its customers.

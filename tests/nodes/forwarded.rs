@@ -1,13 +1,16 @@
 //! Tests of a node that forwards connections. `tests/kubernetes` runs the command in a network that needs this.
 
-use paxos_banking::wire::client::{FailureCode, ReplyBody, ReplyFrame, Status};
+use paxos_banking::ledger::{Answer, Wait};
+use paxos_banking::types::Amount;
+use paxos_banking::wire::client::{CallBody, CallFrame, FailureCode, ReplyBody, ReplyFrame, Status, Transfer};
 use paxos_banking::wire::frame::{FrameLimits, read_value, write_frame};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
 use crate::access::SecuredBank;
-use crate::bank::{Bank, NAMES, Stores, node};
+use crate::bank::{Bank, NAMES, Stores, account, node};
 use crate::process::PATIENCE;
 
 async fn hello<T: DeserializeOwned>(stream: &mut TcpStream, forward_to: Option<&str>) -> T {
@@ -37,6 +40,29 @@ async fn a_node_forwards_a_connection_only_to_a_peer_with_a_link() {
     assert_eq!(welcomed_by(&mut stream, None).await, "B");
     for other in ["A", "C", "stranger"] {
         assert_eq!(welcomed_by(&mut connect().await, Some(other)).await, "A", "{other}");
+    }
+}
+
+#[tokio::test]
+async fn a_client_that_has_closed_its_sending_side_gets_its_outcome_also_through_another_node() {
+    let bank = Bank::start(Stores::Redb, 100).await;
+    bank.until("A", |status| status.peers_up.len() == 2).await;
+    for home in ["A", "B"] {
+        let mut stream = TcpStream::connect(bank.client_address("A")).await.unwrap();
+        if home != "A" {
+            hello::<Value>(&mut stream, Some(home)).await;
+        }
+        assert_eq!(welcomed_by(&mut stream, None).await, home);
+        let transfers = vec![Transfer(bank.client().new_id(), account(home), account("C"), Amount::new(1))];
+        let ask = CallBody::Transfers { wait: Wait::Local, within_ms: 30_000, transfers };
+        write_frame(&mut stream, &CallFrame::new(8, ask, None)).await.unwrap();
+        stream.shutdown().await.unwrap();
+        let limits = FrameLimits { bytes_max: 1 << 20, idle: PATIENCE, finish: PATIENCE };
+        let reply = read_value::<ReplyFrame>(&mut stream, &limits).await.unwrap().told;
+        assert!(
+            matches!(&reply, ReplyBody::Outcomes(all) if matches!(all[0].clone().answer(node(home)), Some(Answer::Approved(_)))),
+            "{reply:?}"
+        );
     }
 }
 

@@ -110,6 +110,38 @@ async fn a_client_that_disconnects_frees_its_slot() {
 }
 
 #[tokio::test]
+async fn a_client_that_has_closed_its_sending_side_gets_its_response() {
+    let mut bank = bank(100, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let pay = async |from: &str, query: &str| {
+        let mut call = http.send("POST", &format!("/v1/transfers{query}"), &transfer(from, "C", 1).to_string()).await;
+        call.shutdown().await.unwrap();
+        call
+    };
+    for (from, query) in [("A", ""), ("A", "?wait=settled"), ("B", "")] {
+        assert_eq!(status_of(pay(from, query).await).await, 200, "{from} {query}");
+    }
+
+    // Without a majority, all of these wait. Some keep their places, and the others are told to ask again.
+    for name in ["B", "C"] {
+        bank.kill(name).await;
+    }
+    let mut calls = Vec::new();
+    for _ in 0..40 {
+        calls.push(pay("A", "?wait=settled&within_ms=5000").await);
+    }
+    let mut crowded_out = 0;
+    for mut call in calls {
+        let mut response = String::new();
+        call.read_to_string(&mut response).await.unwrap();
+        let is_crowded_out = response.starts_with("HTTP/1.1 504") && response.contains("keep the connection open");
+        assert!(is_crowded_out || response.contains(r#""outcome":"#), "{response}");
+        crowded_out += usize::from(is_crowded_out);
+    }
+    assert!((1..=8).contains(&crowded_out), "{crowded_out}");
+}
+
+#[tokio::test]
 async fn a_thousand_callers_at_once_are_served_at_the_home_and_through_another_site() {
     let bank = bank(10_000, &["A"]).await;
     let http = Http::of(&bank, "A").await;

@@ -106,6 +106,12 @@ async fn a_restarted_node_has_caught_up_only_with_a_majority_and_stays_so_withou
     let http = Http::of(&bank, "A").await;
     http.until_state("ready").await;
     assert_eq!(http.get("/readyz/caught-up").await, (503, json!("catching_up\n")));
+    let began = Instant::now();
+    while let (503, word) = http.get("/readyz/caught-up-or-alone").await {
+        assert!(word == "catching_up\n" && began.elapsed() < PATIENCE, "{word}");
+    }
+    assert_eq!(http.get("/readyz/caught-up-or-alone").await, (200, json!("ready\n")), "it approves payments");
+    assert_eq!(http.get("/readyz/caught-up").await.0, 503);
 
     bank.set_around("A", Way::Open);
     let began = Instant::now();

@@ -117,6 +117,7 @@ pub const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("get /livez", Nothing, "/livez", ""),
     ("get /readyz", Nothing, "/readyz", ""),
     ("get /readyz/caught-up", Nothing, "/readyz/caught-up", ""),
+    ("get /readyz/caught-up-or-alone", Nothing, "/readyz/caught-up-or-alone", ""),
     ("get /metrics", Nothing, "/metrics", ""),
     ("post /v1/transfers", Debit, "/v1/transfers", r#"{"from": "A", "to": "B", "amount": 1}"#),
     ("post /v1/batches", Debit, "/v1/batches", r#"{"transfers": [{"from": "A", "to": "B", "amount": 1}]}"#),
