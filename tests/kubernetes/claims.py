@@ -189,6 +189,12 @@ def main():
     paxbank(pods[0], "transfer ann@paxbank-2 treasury@paxbank-0 20.00 --wait settled")
     assert paxbank(pods[2], "balance ann@paxbank-2")["total"] == 3000
 
+    assert [pod.stop() for pod in pods] == [0, 0, 0]
+    pods[0] = cluster.start(0)
+    until("a pod that restarts alone is ready", lambda: pods[0].probe("readiness")[0] == 200)
+    pods[1:] = [cluster.start(1), cluster.start(2)]
+    until("all are ready again", lambda: all(pod.probe("readiness")[0] == 200 for pod in pods))
+
     for pod in pods:
         check_keys(pod, pod.name)
     outside = Outside(MANIFESTS / "outside.yaml")

@@ -14,13 +14,14 @@ spec:
     - { name: clients, port: 8001, targetPort: clients }
     - { name: https, port: 8080, targetPort: https }
 ---
-# For shops with a node of their own, which needs a link to each pod.
+# For shops with a node of their own, which needs a link to each pod, also while that is not ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: paxbank-0
 spec:
   type: LoadBalancer
+  publishNotReadyAddresses: true
   selector:
     statefulset.kubernetes.io/pod-name: paxbank-0
   ports:
@@ -33,6 +34,7 @@ metadata:
   name: paxbank-1
 spec:
   type: LoadBalancer
+  publishNotReadyAddresses: true
   selector:
     statefulset.kubernetes.io/pod-name: paxbank-1
   ports:
@@ -45,6 +47,7 @@ metadata:
   name: paxbank-2
 spec:
   type: LoadBalancer
+  publishNotReadyAddresses: true
   selector:
     statefulset.kubernetes.io/pod-name: paxbank-2
   ports:

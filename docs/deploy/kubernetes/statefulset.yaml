@@ -8,7 +8,8 @@ spec:
   serviceName: paxbank-nodes
   # New nodes become ready only after all have met. Started in order, the first one would wait for ever.
   podManagementPolicy: Parallel
-  minReadySeconds: 10
+  # A pod that reaches nobody is ready. This gives its peers time to find it before an update stops the next one.
+  minReadySeconds: 60
   selector:
     matchLabels:
       app.kubernetes.io/name: paxbank
@@ -72,8 +73,9 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           # An update or a drain stops the next pod when this one is ready, so it must have caught up by then.
+          # Without a majority it cannot catch up. It still approves payments, so the services must lead to it.
           readinessProbe:
-            httpGet: { scheme: HTTPS, port: https, path: /readyz/caught-up }
+            httpGet: { scheme: HTTPS, port: https, path: /readyz/caught-up-or-alone }
             periodSeconds: 5
             timeoutSeconds: 5
           # Enough for a million accounts. See docs/performance.md.
