@@ -34,6 +34,7 @@ mod demo;
 mod disasters;
 mod feed;
 mod first_uses;
+mod followed_commands;
 mod followers;
 mod forwarded;
 mod growing;

@@ -6,6 +6,7 @@ mod headers;
 mod lines;
 mod outlet;
 mod position;
+mod process;
 mod secrets;
 mod stdout;
 mod webhook;
@@ -53,7 +54,8 @@ If the output is a file, it is synced before the position moves.
 
 With --exec, a command gets up to 1,000 lines at a time, and the position moves when it has ended with status 0. After a
 failure it gets the same lines again. With --after, the failure ends this command instead, so that a script can ask the
-reader for its position. PAXBANK_AFTER has the position of the line before the batch, if that is known.
+reader for its position. PAXBANK_AFTER has the position of the line before the batch, if that is known. A command
+that runs for 10 s is reported. When follow ends, it kills a running command with all its children.
 
 With --post, each payment is one request, in the order of the chain. It is repeated until the receiver answers 2xx, also
 after a restart of either side, so it can arrive twice: with the same header webhook-id. docs/webhooks.md has a receiver.

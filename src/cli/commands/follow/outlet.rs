@@ -2,14 +2,14 @@
 //!
 //! The position moves only after [`Outlet::deliver`] has returned, so a failure repeats lines, and never skips one.
 
-use std::fs::File;
-use std::io::{self, Seek as _, Write as _};
+use std::io;
 use std::process::ExitStatus;
 use std::time::Duration;
 
 use tokio::process::Command;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout_at};
 
+use super::process::{CommandRun, input_file};
 use super::stdout::OutputFile;
 use crate::cli::{Failure, remark, say};
 
@@ -18,6 +18,8 @@ const BATCH_LINES_MAX: usize = 1_000;
 /// The pause after a failed command. It doubles with each failure in a row.
 const RETRY_MIN: Duration = Duration::from_millis(500);
 const RETRY_MAX: Duration = Duration::from_secs(60);
+/// The time after which a running command is reported. It doubles with each report.
+const SLOW_AFTER: Duration = Duration::from_secs(10);
 /// The variable in which a command gets the position of the line before its batch.
 const AFTER_VARIABLE: &str = "PAXBANK_AFTER";
 
@@ -88,14 +90,27 @@ impl BatchCommand {
         let [shell, flag] = if cfg!(windows) { ["cmd", "/C"] } else { ["sh", "-c"] };
         let mut command = Command::new(shell);
         command.args([flag, &self.script]).env(AFTER_VARIABLE, after.unwrap_or_default());
-        command.stdin(input_file(text)?).kill_on_drop(true).status().await
+        command.stdin(input_file(text)?);
+        wait_and_report(CommandRun::start(command)?).await
     }
 }
 
-/// Returns a temporary file with these lines. A pipe would give the command half a line if this process is killed.
-fn input_file(text: &str) -> io::Result<File> {
-    let mut file = tempfile::tempfile()?;
-    writeln!(file, "{text}")?;
-    file.rewind()?;
-    Ok(file)
+/// Waits for the end of a command, and reports it if that takes long.
+async fn wait_and_report(mut run: CommandRun) -> io::Result<ExitStatus> {
+    let began = Instant::now();
+    let mut limit = SLOW_AFTER;
+    loop {
+        if let Ok(status) = timeout_at(began + limit, run.wait()).await {
+            if limit > SLOW_AFTER {
+                remark(format_args!("the command of --exec has ended after {} s", began.elapsed().as_secs()));
+            }
+            return status;
+        }
+        remark(format_args!(
+            "the command of --exec is still running after {} s; later payments wait; if it hangs, kill process {}",
+            limit.as_secs(),
+            run.id()
+        ));
+        limit *= 2;
+    }
 }
