@@ -97,16 +97,26 @@ fn with_defaults(command: clap::Command, file: &ConfigFile, flags: &BTreeMap<Str
 /// # Errors
 /// A message for the user with file, line, key and advice.
 pub fn settings(path: &Path, text: &str) -> Result<BTreeMap<String, Vec<String>>, String> {
-    let flags = flags();
-    let file = ConfigFile::parse(&TomlText::new(path, text), &flags).map_err(|error| error.to_string())?;
+    let file = ConfigFile::parse(&TomlText::new(path, text), &flags()).map_err(|error| error.to_string())?;
+    parse_values(&file)?;
+    Ok(file.settings.into_iter().map(|(key, setting)| (key, setting.values)).collect())
+}
+
+/// Does those checks of a starting node on the text of its configuration file that hold on any machine.
+pub(super) fn check_node(path: &Path, text: &str) -> Result<(), String> {
+    let file = ConfigFile::parse(&TomlText::new(path, text), &flags()).map_err(|error| error.to_string())?;
+    let node = NodeFlags::from_arg_matches(&parse_values(&file)?).map_err(|error| error.to_string())?;
+    node.check_addresses().and_then(|()| node.peers()).map(drop).map_err(|failure| failure.message)
+}
+
+/// Parses the values of a file as the flags of a node. Ignores the environment.
+fn parse_values(file: &ConfigFile) -> Result<ArgMatches, String> {
     let command = NodeFlags::augment_args(clap::Command::new("node")).mut_args(|arg| arg.required(false).env(None));
-    match with_defaults(command, &file, &flags).try_get_matches_from(["node"]) {
-        Ok(_) => Ok(file.settings.into_iter().map(|(key, setting)| (key, setting.values)).collect()),
-        Err(error) => match locate_in_file(error, &file) {
-            ArgumentsError::File(failure) => Err(failure.message),
-            ArgumentsError::Arguments(error) => Err(error.to_string()),
-        },
-    }
+    let parsed = with_defaults(command, file, &flags()).try_get_matches_from(["node"]);
+    parsed.map_err(|error| match locate_in_file(error, file) {
+        ArgumentsError::File(failure) => failure.message,
+        ArgumentsError::Arguments(error) => error.to_string(),
+    })
 }
 
 /// Checks that a genesis file and an opening balance are not both set, in any of the sources.

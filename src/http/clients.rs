@@ -208,6 +208,7 @@ pub(super) async fn wait_for_slot<T>(take: impl Fn() -> Option<T>) -> Option<T> 
 
 /// Returns the bearer token of a request.
 pub(super) fn token(request: &HttpRequest) -> Option<&str> {
-    let (scheme, token) = request.headers().get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-    scheme.eq_ignore_ascii_case("bearer").then_some(token.trim())
+    let (scheme, token) = str::from_utf8(request.headers().get(AUTHORIZATION)?.as_bytes()).ok()?.split_once(' ')?;
+    // A token that a program has read from a file may begin with a byte order mark.
+    scheme.eq_ignore_ascii_case("bearer").then_some(token.trim().trim_start_matches('\u{feff}'))
 }

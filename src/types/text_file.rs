@@ -3,11 +3,17 @@
 //! A text is UTF-8, or UTF-16 as Windows saves it, with or without a byte order mark. A line ends with a line feed, a
 //! carriage return, or both; the last line needs no end. For other kinds of files, the error names the kind.
 
+#[cfg(feature = "cli")]
+mod saved;
+
 use std::borrow::Cow;
 use std::io::{ErrorKind, Read};
 use std::ops::Range;
 
 use memchr::memchr2;
+
+#[cfg(feature = "cli")]
+pub(crate) use self::saved::SavedText;
 
 /// Maximum number of bytes in one read.
 const READ_BYTES: usize = 64 << 10;

@@ -8,6 +8,23 @@ fn read(bytes: &[u8]) -> Result<Vec<String>, String> {
     Ok(lines)
 }
 
+#[cfg(feature = "cli")]
+#[test]
+fn a_whole_text_is_written_back_as_it_was_saved() {
+    let utf16 = |text: &str, bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
+    for bytes in [
+        "a = 1\n# zwölf\n".as_bytes().to_vec(),
+        "\u{feff}a = 1\r\n# zwölf\r\n".as_bytes().to_vec(),
+        b"a = 1\r\n# zw\xf6lf \x81 \xc3\xb6\r\n".to_vec(),
+        utf16("\u{feff}a = 1\r\n# \u{1f4b6}\r\n", u16::to_le_bytes),
+        utf16("a = 1\n", u16::to_be_bytes),
+    ] {
+        let saved = SavedText::read(&bytes[..]).unwrap();
+        assert!(saved.text.starts_with("a = 1\n"), "{saved:?}");
+        assert_eq!(saved.encode(&saved.text), bytes);
+    }
+}
+
 #[test]
 fn a_text_has_the_same_lines_however_it_is_saved() {
     let text = "one \u{1f4b6}\n\nzwölf";

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use super::authority::{Authority, blocks, is_certificate};
+use super::storage::{read, rewrite, write};
 use crate::cli::files::access_file;
-use crate::store::durable::{create_parents, sync_name};
+use crate::store::durable::create_parents;
 use crate::types::shell::paxbank;
+use crate::types::text_file::SavedText;
 use crate::types::{ClientName, NodeId};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::PLAIN;
@@ -68,7 +69,7 @@ impl Folder {
     pub(super) fn open(path: &Path) -> Result<Self, String> {
         let file = path.join(AUTHORITY);
         let wrong = |why: String| format!("{}: {why}", file.display());
-        let text = fs::read_to_string(&file).map_err(|error| {
+        let SavedText { text, .. } = fs::File::open(&file).and_then(SavedText::read).map_err(|error| {
             wrong(format!(
                 "{error}; give the folder that paxbank certs new has made, with the key of the authority in it"
             ))
@@ -115,7 +116,7 @@ impl Folder {
         let former = if self.next.is_none() { self.trusted[1..].concat() } else { String::new() };
         let text = format!("{}{next}{former}", self.signer.pem());
         write(&self.path.join(AUTHORITY), &text, 0o600)?;
-        write(&self.path.join(TRUSTED), &self.trusted.concat(), 0o644)
+        write(&self.path.join(TRUSTED), self.trusted.concat(), 0o644)
     }
 
     pub(super) fn access(&self) -> PathBuf {
@@ -130,7 +131,7 @@ impl Folder {
     pub(super) fn check_new<'a>(&self, parties: impl Iterator<Item = &'a Party>) -> Result<(), String> {
         let access = self.access();
         match read(&access)? {
-            Some(text) => drop(access_file::parse(&access, &text).map_err(|error| error.to_string())?),
+            Some(saved) => drop(access_file::parse(&access, &saved.text).map_err(|error| error.to_string())?),
             None if self.is_new => {}
             None => {
                 let access = access.display();
@@ -181,9 +182,8 @@ impl Folder {
         );
         // Add the certificate to the list first, so that it can be withdrawn even if the next write fails.
         let line = format!("{party} {} {}\n", Fingerprint::of(&signed.der), signed.ends);
-        let mut issued = read(&self.path.join(ISSUED))?.unwrap_or_default();
-        issued.push_str(&line);
-        write(&self.path.join(ISSUED), &issued, 0o600)?;
+        let issued = read(&self.path.join(ISSUED))?.unwrap_or_default();
+        rewrite(&self.path.join(ISSUED), &issued, &format!("{}{line}", issued.text), 0o600)?;
         write(&file, &text, 0o600)?;
         Ok(Made { party, file, ends: signed.ends })
     }
@@ -205,7 +205,12 @@ impl Folder {
         if known.as_ref() != Some(&all) || self.is_limited(party) != is_limited {
             self.issue_as(party, is_limited, &all)?;
         }
-        read(&file).map(Option::unwrap_or_default)
+        let fingerprint = Identity::read(&file).map_err(|error| error.to_string())?.fingerprint();
+        if fingerprint.is_some_and(|own| access_file::withdrawn(&self.access()).contains(&own)) {
+            let renew = paxbank("certs renew").arg(self.path.display()).arg(node);
+            return Err(format!("the certificate of {node} is withdrawn; for a new one, run {renew}"));
+        }
+        Ok(read(&file)?.unwrap_or_default().text)
     }
 
     /// Returns the parties with these names and their hosts, or all parties with a file in the folder.
@@ -225,9 +230,9 @@ impl Folder {
         for file in wanted {
             let identity = Identity::read(&file).map_err(|error| error.to_string())?;
             let party = identity.party().ok_or_else(|| format!("{} is no identity file", file.display()))?;
-            let text = read(&file)?.unwrap_or_default();
+            let text = read(&file)?.unwrap_or_default().text;
             let hosts = text.lines().find_map(|line| line.strip_prefix(HOSTS)).unwrap_or_default();
-            let hosts = hosts.split(", ").filter(|host| !host.is_empty()).map(str::to_owned).collect();
+            let hosts = hosts.split(',').map(str::trim).filter(|host| !host.is_empty()).map(str::to_owned).collect();
             parties.insert(party, hosts);
         }
         Ok(parties)
@@ -236,10 +241,10 @@ impl Folder {
     /// Adds new clients to the access file.
     pub(super) fn grant<'a>(&self, parties: impl Iterator<Item = &'a Party>) -> Result<(), String> {
         let file = self.access();
-        let before = read(&file)?;
-        let rights =
-            access_file::parse(&file, before.as_deref().unwrap_or_default()).map_err(|error| error.to_string())?;
-        let mut text = before.unwrap_or_else(|| format!("{ACCESS_FILE_HEADER}\nwithdrawn = []\n"));
+        let saved = read(&file)?;
+        let header = || format!("{ACCESS_FILE_HEADER}\nwithdrawn = []\n");
+        let mut text = saved.as_ref().map_or_else(header, |saved| saved.text.clone());
+        let rights = access_file::parse(&file, &text).map_err(|error| error.to_string())?;
         for party in parties {
             let Party::Client(name) = party else { continue };
             if rights.clients.contains_key(name) {
@@ -257,7 +262,7 @@ impl Folder {
                 ),
             });
         }
-        write(&file, &text, 0o644)
+        rewrite(&file, &saved.unwrap_or_default(), &text, 0o644)
     }
 
     /// Writes an access file in which one client has all rights.
@@ -272,16 +277,16 @@ impl Folder {
     /// Withdraws all certificates with these names in the access file. Returns their number, and the names that also
     /// have tokens.
     pub(super) fn withdraw(&mut self, names: &[String]) -> Result<(usize, Vec<String>), String> {
-        let issued = read(&self.path.join(ISSUED))?.unwrap_or_default();
+        let issued = read(&self.path.join(ISSUED))?.unwrap_or_default().text;
         let file = self.access();
-        let text = read(&file)?.ok_or_else(|| format!("{} is missing", file.display()))?;
-        let rights = access_file::parse(&file, &text).map_err(|error| error.to_string())?;
+        let saved = read(&file)?.ok_or_else(|| format!("{} is missing", file.display()))?;
+        let rights = access_file::parse(&file, &saved.text).map_err(|error| error.to_string())?;
         let mut lines = Vec::new();
         for name in names {
             let name = party_name(name);
             let is_its = |party: &str| party.split_once('/').is_some_and(|(_, of)| of == name);
             let fingerprints = issued.lines().filter_map(|line| {
-                let mut words = line.split(' ');
+                let mut words = line.split_whitespace();
                 let (party, fingerprint) = (words.next()?, words.next()?.parse::<Fingerprint>().ok()?);
                 is_its(party).then_some(fingerprint)
             });
@@ -292,8 +297,8 @@ impl Folder {
             let new = found.into_iter().filter(|fingerprint| !rights.withdrawn.contains(fingerprint));
             lines.extend(new.map(|fingerprint| format!("{name} {fingerprint}")));
         }
-        let text = access_file::with_withdrawn(&file, &text, &lines).map_err(|error| error.to_string())?;
-        write(&file, &text, 0o644)?;
+        let text = access_file::with_withdrawn(&file, &saved.text, &lines).map_err(|error| error.to_string())?;
+        rewrite(&file, &saved, &text, 0o644)?;
         let has_tokens = |name: &&str| {
             let grants = name.parse().ok().and_then(|name: ClientName| rights.clients.get(&name));
             grants.is_some_and(|grants| !grants.tokens.is_empty())
@@ -304,7 +309,7 @@ impl Folder {
 }
 
 /// Returns an address without its port. An IPv6 address with a port is in brackets.
-pub(super) fn bare_host(address: &str) -> &str {
+pub(in crate::cli) fn bare_host(address: &str) -> &str {
     match (address.strip_prefix('[').and_then(|rest| rest.split_once(']')), address.split_once(':')) {
         (Some((host, _)), _) => host,
         (None, Some((host, port))) if !port.contains(':') => host,
@@ -322,37 +327,6 @@ fn name(party: Party) -> String {
 /// Returns the name of a party. Also accepts the name of its file.
 fn party_name(name: &str) -> &str {
     name.strip_suffix(".pem").unwrap_or(name)
-}
-
-fn read(file: &Path) -> Result<Option<String>, String> {
-    match fs::read_to_string(file) {
-        Ok(text) => Ok(Some(text)),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(format!("{} cannot be read: {error}", file.display())),
-    }
-}
-
-/// Writes a file atomically and durably.
-pub(in crate::cli) fn write(file: &Path, text: &str, mode: u32) -> Result<(), String> {
-    let wrong = |error: std::io::Error| format!("{} cannot be written: {error}", file.display());
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let mut new = tempfile::NamedTempFile::new_in(folder).map_err(wrong)?;
-    new.write_all(text.as_bytes()).map_err(wrong)?;
-    set_mode(new.as_file(), mode).map_err(wrong)?;
-    new.as_file().sync_all().map_err(wrong)?;
-    new.persist(file).map_err(|error| wrong(error.error))?;
-    sync_name(file).map_err(wrong)
-}
-
-#[cfg(unix)]
-fn set_mode(file: &fs::File, mode: u32) -> std::io::Result<()> {
-    use std::os::unix::fs::PermissionsExt as _;
-    file.set_permissions(fs::Permissions::from_mode(mode))
-}
-
-#[cfg(not(unix))]
-fn set_mode(_: &fs::File, _: u32) -> std::io::Result<()> {
-    Ok(())
 }
 
 #[cfg(test)]
@@ -374,7 +348,7 @@ mod tests {
         let clients = ["admin", "shop"].map(|name| Party::Client(name.parse().unwrap()));
         folder.grant(clients.iter()).unwrap();
         let file = folder.access();
-        let made = read(&file).unwrap().unwrap();
+        let made = read(&file).unwrap().unwrap().text;
         let [top, end] = examples("Move a running bank to TLS").try_into().unwrap();
         let rights = access_file::parse(&file, &format!("{top}\n{made}\n{end}")).unwrap();
         assert!(rights.plain_nodes && rights.clients.len() == 3, "{rights:?}");

@@ -6,6 +6,7 @@
 mod authority;
 mod folder;
 mod show;
+mod storage;
 pub(super) mod token;
 
 use std::collections::BTreeMap;
@@ -14,8 +15,9 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-pub(super) use self::folder::{ACCESS, AUTHORITY, write as write_file};
-use self::folder::{Folder, Made, bare_host};
+pub(super) use self::folder::{ACCESS, AUTHORITY, bare_host};
+use self::folder::{Folder, Made};
+pub(super) use self::storage::{read as read_file, rewrite as rewrite_file, write as write_file};
 use super::{Failure, Report, remark};
 use crate::types::shell::{ShellCommand, paxbank};
 use crate::types::{ClientName, NodeId};

@@ -1,5 +1,6 @@
 //! `paxbank invite`: writes the one file with which a shop joins the bank (D4).
 
+mod file;
 mod limits;
 
 use std::collections::BTreeMap;
@@ -7,8 +8,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::Args;
-use serde_json::json;
+use rustls::pki_types::ServerName;
+use serde_json::{Value, json};
 
+use self::file::Invitation;
 use self::limits::{LimitFlags, NewSections};
 use super::NodesArgs;
 use crate::cli::node::flags::{address, peer};
@@ -17,7 +20,7 @@ use crate::cli::{Failure, Finished, Report, certs};
 use crate::client::{STATUS_WITHIN, StatusReport};
 use crate::ledger::Float;
 use crate::types::shell::paxbank;
-use crate::types::{Hash, NodeId, nodes_text};
+use crate::types::{Hash, NodeId, UnitTable, nodes_text};
 use crate::wire::members::name_is_used_up;
 
 const EXAMPLES: &str = "Examples:
@@ -30,9 +33,6 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str =
     "Exit status: 0 written, 2 wrong use, or a file that cannot be read or written, 3 no node reachable.";
-
-/// The first line of the file. A file without it is not overwritten.
-const HEADER: &str = "# Written by paxbank invite. This file has the key of a node: only its user may read it.";
 
 /// Writes NAME.toml, with the identity and all settings of a shop that only dials out.
 ///
@@ -77,19 +77,15 @@ impl Invite {
         let voters = self.voter_addresses(&client.direct_status().await?).map_err(Failure::usage)?;
         let bank = client.cluster().ok_or_else(|| Failure::usage("no node has named its bank; try again"))?;
         let file = PathBuf::from(format!("{name}.toml"));
-        if file.exists() && !std::fs::read_to_string(&file).is_ok_and(|text| text.starts_with(HEADER)) {
-            return Err(Failure::usage(format!("{name}.toml exists, and is no invitation; move it away")));
-        }
         let units = client.units(STATUS_WITHIN).await?;
-        if let Some(float) = self.float() {
-            let float = float.parse::<Float>().map_err(|error| Failure::usage(format!("--advance: {error}")))?;
-            float.limit(&units).map_err(|error| Failure::usage(format!("--advance: {error}")))?;
-        }
+        let float = self.float(&units).map_err(|why| Failure::usage(format!("--advance: {why}")))?;
+        self.check_hosts().map_err(Failure::usage)?;
+        let invitation = Invitation::new(file.clone(), &self.settings(bank, &voters, float)).map_err(Failure::usage)?;
         let (access, is_limited) = (self.folder.join(certs::ACCESS), !self.limits.unlimited);
         let sections = is_limited.then(|| self.limits.sections(&access, name, &units));
         let sections = sections.transpose().map_err(Failure::usage)?;
         let identity = certs::node_identity(&self.folder, name, is_limited, &self.hosts()).map_err(Failure::usage)?;
-        certs::write_file(&file, &self.text(bank, &voters, &identity), 0o600).map_err(Failure::usage)?;
+        invitation.write(&identity).map_err(Failure::usage)?;
         let token = sections.map_or(Ok(None), NewSections::write).map_err(Failure::usage)?;
         let till = token.as_ref().map(|token| format!(", and {} the token of its till", token.display()));
         let mut lines = vec![format!("{name}.toml has the key of {name}{}.", till.unwrap_or_default())];
@@ -130,8 +126,26 @@ impl Invite {
         }
     }
 
-    fn float(&self) -> Option<String> {
-        self.advance.as_ref().map(|limit| format!("float@{}={limit}", self.shop.0))
+    /// Returns the float as a setting of the shop.
+    fn float(&self, units: &UnitTable) -> Result<Option<String>, String> {
+        let Some(limit) = &self.advance else { return Ok(None) };
+        let setting = |limit: &str| format!("float@{}={limit}", self.shop.0);
+        let float = setting(limit).parse::<Float>().map_err(|error| error.to_string())?;
+        let amount = float.limit(units).map_err(|error| error.to_string())?;
+        // In the settings of a node, a comma separates floats.
+        Ok(Some(if limit.contains(',') { setting(&units.of(float.account()).typed(amount)) } else { setting(limit) }))
+    }
+
+    /// Rejects hosts that no machine can have. The shop would fail only when it listens or dials.
+    fn check_hosts(&self) -> Result<(), String> {
+        let mut addresses =
+            self.http_listen.iter().chain([&self.client_listen]).chain(self.peers.iter().map(|(_, at)| at));
+        let has_host =
+            |at: &str| at.parse::<SocketAddr>().is_ok() || ServerName::try_from(certs::bare_host(at)).is_ok();
+        match addresses.find(|at| !has_host(at)) {
+            Some(at) => Err(format!("{at} has no valid host; give HOST:PORT, such as 192.168.1.10:8080")),
+            None => Ok(()),
+        }
     }
 
     /// Returns the hosts for the certificate, which browsers and tills check.
@@ -141,10 +155,10 @@ impl Invite {
         self.shop.1.iter().chain(listens).cloned().chain(["localhost", "127.0.0.1"].map(str::to_owned)).collect()
     }
 
-    fn text(&self, bank: Hash, voters: &BTreeMap<NodeId, String>, identity: &str) -> String {
+    /// Returns the keys of the shop's file with their values, which are null if a flag is not given.
+    fn settings(&self, bank: Hash, voters: &BTreeMap<NodeId, String>, float: Option<String>) -> [(&str, Value); 8] {
         let peers: Vec<_> = voters.iter().map(|(voter, at)| format!("{voter}={at}")).collect();
-        // These values are the same in JSON and in TOML.
-        let settings = [
+        [
             ("id", json!(self.shop.0)),
             ("bank", json!(bank.to_string())),
             ("dial-out", json!(true)),
@@ -152,10 +166,7 @@ impl Invite {
             ("client-listen", json!(self.client_listen)),
             ("http-listen", json!(self.http_listen)),
             ("access", json!(FROM_VOTERS)),
-            ("advance", json!(self.float().map(|float| [float]))),
-        ];
-        let given = settings.iter().filter(|(_, value)| !value.is_null());
-        let lines: String = given.map(|(key, value)| format!("{key} = {value}\n")).collect();
-        format!("{HEADER}\n{lines}identity = '''\n{identity}'''\n")
+            ("advance", json!(float.map(|float| [float]))),
+        ]
     }
 }

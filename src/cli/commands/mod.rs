@@ -202,7 +202,8 @@ pub(super) struct NodesArgs {
 #[derive(Args)]
 pub(super) struct KnownBy {
     /// File with the client's key, its certificate and the authorities that it trusts, as paxbank certs writes it, for
-    /// a bank that authenticates its clients. With a token in PAXBANK_TOKEN, the authorities are enough.
+    /// a bank that authenticates its clients. With a token in PAXBANK_TOKEN or PAXBANK_TOKEN_FILE, the authorities are
+    /// enough.
     #[arg(long, value_name = "FILE", env = "PAXBANK_IDENTITY")]
     identity: Option<PathBuf>,
 }
@@ -218,17 +219,17 @@ impl KnownBy {
         if let Some(reminder) = identity.reminder() {
             remark(reminder);
         }
-        match std::env::var("PAXBANK_TOKEN") {
-            Ok(_) if identity.party().is_some() => {
+        match super::certs::token::given_token().map_err(Failure::usage)? {
+            Some(_) if identity.party().is_some() => {
                 remark(format_args!("PAXBANK_TOKEN is not used: {} shows a certificate", file.display()));
                 Ok(Some(identity))
             }
-            Ok(token) if identity.party().is_none() => Ok(Some(identity.with_token(token.trim()))),
-            _ if identity.party().is_none() => Err(Failure::usage(format!(
+            Some(token) => Ok(Some(identity.with_token(&token))),
+            None if identity.party().is_none() => Err(Failure::usage(format!(
                 "{} holds no certificate to show; give the file of a client, or its token in PAXBANK_TOKEN",
                 file.display()
             ))),
-            _ => Ok(Some(identity)),
+            None => Ok(Some(identity)),
         }
     }
 }

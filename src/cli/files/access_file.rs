@@ -22,6 +22,7 @@ use toml::de::{DeTable, DeValue};
 
 use crate::cli::files::toml_file::{Place, TomlFileError, TomlText, nearest, number};
 use crate::types::shell::quoted_path;
+use crate::types::text_file::SavedText;
 use crate::types::{Amount, AmountError, ClientName, Unit};
 use crate::wire::access::Rights;
 use crate::wire::access::identity::Fingerprint;
@@ -117,14 +118,11 @@ pub(crate) fn read_even_if_empty(path: &Path) -> Result<AccessFile, AccessFileEr
 
 /// Returns the withdrawn certificates of an invalid file. Searches its lines, because it may not be valid TOML.
 pub(crate) fn withdrawn(path: &Path) -> BTreeSet<Fingerprint> {
-    let text = TomlText::read(path).map(|file| file.text().to_owned()).unwrap_or_else(|_| {
-        let bytes = std::fs::read(path).unwrap_or_default();
-        String::from_utf8_lossy(&bytes).into_owned()
-    });
+    let text = File::open(path).and_then(SavedText::read).unwrap_or_default().text;
     // All fingerprints above the first client are those of withdrawn certificates, even if the key is misspelt.
     let mut withdraws = true;
     let mut found = BTreeSet::new();
-    for line in text.split(['\n', '\r']).map(str::trim_start).filter(|line| !line.starts_with('#')) {
+    for line in text.lines().map(str::trim_start).filter(|line| !line.starts_with('#')) {
         let key = line.split_once('=').map(|(key, _)| key.trim().trim_matches(['"', '\'']));
         withdraws = match key {
             _ if line.contains("withdrawn") => true,
@@ -154,13 +152,15 @@ pub fn parse(path: &Path, text: &str) -> Result<Rights, AccessFileError> {
 pub(crate) fn with_withdrawn(path: &Path, text: &str, more: &[String]) -> Result<String, AccessFileError> {
     let file = TomlText::new(path, text);
     let table = file.parse()?;
-    let found = table.get("withdrawn");
-    let before = found.and_then(|list| list.get_ref().as_array()).into_iter().flat_map(|list| list.iter());
-    let entries = before.filter_map(|entry| entry.get_ref().as_str()).chain(more.iter().map(String::as_str));
-    let list = format!("[\n{}]", entries.map(|entry| format!("    {entry:?},\n")).collect::<String>());
-    let changed = match found {
-        Some(old) => format!("{}{list}{}", &text[..old.span().start], &text[old.span().end..]),
-        None => format!("withdrawn = {list}\n{text}"),
+    let entries: String = more.iter().map(|entry| format!("\n    {entry:?},")).collect();
+    // New entries come first, so that all others stay as they are, with their comments.
+    let changed = match table.get("withdrawn").filter(|list| list.get_ref().is_array()) {
+        Some(list) => {
+            let (before, after) = text.split_at(list.span().start + "[".len());
+            let line_end = if entries.is_empty() || after.starts_with('\n') { "" } else { "\n" };
+            format!("{before}{entries}{line_end}{after}")
+        }
+        None => format!("withdrawn = [{entries}\n]\n{text}"),
     };
     // Checks that the changed file is still valid.
     parse(path, &changed)?;

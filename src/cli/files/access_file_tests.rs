@@ -171,7 +171,9 @@ fn certificates_are_withdrawn_in_whatever_way_the_list_was_written() {
         [EXAMPLE.to_owned(), EXAMPLE.replace("\"]\n[client.admin", "\", # old\n ]\n[client.admin"), String::new()]
     {
         let before = parse(&text).unwrap();
-        let after = parse(&with_withdrawn(Path::new("access.toml"), &text, &more).unwrap()).unwrap();
+        let changed = with_withdrawn(Path::new("access.toml"), &text, &more).unwrap();
+        assert_eq!(changed.matches('#').count(), text.matches('#').count(), "comments stay");
+        let after = parse(&changed).unwrap();
         assert_eq!(after.withdrawn.len(), before.withdrawn.len() + 1);
         assert_eq!(after.clients, before.clients);
     }

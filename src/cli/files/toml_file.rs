@@ -116,6 +116,15 @@ impl<'a> TomlText<'a> {
         })
     }
 
+    /// Returns the text without these keys and their values.
+    pub(crate) fn without(&self, keys: &[&str]) -> Result<String, TomlFileError> {
+        let table = self.parse()?;
+        let named = table.iter().filter(|(key, _)| keys.contains(&key.get_ref().as_ref()));
+        let spans: Vec<_> = named.map(|(key, value)| key.span().start..value.span().end).collect();
+        let kept = self.text.char_indices().filter(|(at, _)| !spans.iter().any(|span| span.contains(at)));
+        Ok(kept.map(|(_, character)| character).collect())
+    }
+
     /// Returns the line with the byte `at`.
     pub(crate) fn place(&self, at: usize) -> Place {
         let before = self.text.bytes().take(at);

@@ -11,7 +11,7 @@ use tracing::warn;
 use super::flags::NodeFlags;
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
 use crate::cli::Failure;
-use crate::cli::certs::write_file;
+use crate::cli::certs::{read_file, write_file};
 use crate::store::durable::create_parents;
 use crate::wire::access::identity::Fingerprint;
 
@@ -52,7 +52,11 @@ impl NodeFlags {
 impl KeptSettings {
     /// Reads the file about the voters. If it is missing or damaged, they tell its content again.
     fn read(&self) -> KeptVoters {
-        std::fs::read(&self.voters).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+        read_file(&self.voters)
+            .ok()
+            .flatten()
+            .and_then(|saved| serde_json::from_str(&saved.text).ok())
+            .unwrap_or_default()
     }
 
     pub(super) fn addresses(&self) -> VoterAddresses {

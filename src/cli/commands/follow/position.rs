@@ -18,10 +18,13 @@ use crate::ledger::{Block, Lineage};
 use crate::store::durable;
 use crate::types::shell::{ShellCommand, paxbank};
 use crate::types::text::printable;
+use crate::types::text_file::SavedText;
 use crate::types::{Hash, Height};
 
 /// Length of the file, which is padded with blanks.
 const FILE_BYTES: usize = 384;
+/// Maximum length of a file that an editor has saved.
+const SAVED_BYTES_MAX: u64 = 4 << 10;
 
 /// The first entry of the chain that may not be delivered yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -140,6 +143,8 @@ fn another_bank(evidence: &str) -> Failure {
 pub(super) struct PositionFile {
     path: PathBuf,
     file: File,
+    /// The length of the line. It covers all of a file that an editor has made longer.
+    length: usize,
 }
 
 impl PositionFile {
@@ -151,11 +156,12 @@ impl PositionFile {
             return Err(Failure::usage(format!("{shown} is in use by another process; each receiver needs its own")));
         }
         let position = read(&file, path)?;
-        Ok((Self { path: path.to_owned(), file }, position))
+        let length = usize::try_from(file.metadata().map_err(cannot)?.len()).unwrap_or_default().max(FILE_BYTES);
+        Ok((Self { path: path.to_owned(), file, length }, position))
     }
 
     pub(super) fn write(&mut self, position: &ChainPosition) -> Result<(), Failure> {
-        let line = format!("{:1$}\n", crate::client::json::value(position).to_string(), FILE_BYTES - 1);
+        let line = format!("{:1$}\n", crate::client::json::value(position).to_string(), self.length - 1);
         let written = self.file.rewind().and_then(|()| self.file.write_all(line.as_bytes()));
         written.map_err(|error| file_error(&self.path, &error))
     }
@@ -172,7 +178,7 @@ impl PositionFile {
 
     /// Returns true if [`request_skip`] was called for this payment.
     pub(super) fn is_skipped(&self, id: &str) -> bool {
-        std::fs::read_to_string(skip_path(&self.path)).is_ok_and(|skipped| skipped.trim() == id)
+        File::open(skip_path(&self.path)).and_then(SavedText::read).is_ok_and(|skipped| skipped.text.trim() == id)
     }
 
     /// Removes the request to skip a payment. If that fails, the request stays, and concerns no other payment.
@@ -204,15 +210,17 @@ fn skip_path(position: &Path) -> PathBuf {
 
 /// Returns the position in a file, or `None` if the file is empty.
 fn read(file: &File, path: &Path) -> Result<Option<ChainPosition>, Failure> {
-    let mut bytes = Vec::new();
-    file.take(FILE_BYTES as u64 + 1).read_to_end(&mut bytes).map_err(|error| file_error(path, &error))?;
-    let is_valid = |position: &ChainPosition| bytes.len() <= FILE_BYTES && position.height > Height(0);
-    let position = serde_json::from_slice(&bytes).ok().filter(is_valid);
-    if position.is_none() && !bytes.is_empty() {
-        let shown = path.display();
-        return Err(Failure::usage(format!("{shown} is not a position of paxbank follow; give another name")));
+    let foreign =
+        || Failure::usage(format!("{} is not a position of paxbank follow; give another name", path.display()));
+    if file.metadata().map_err(|error| file_error(path, &error))?.len() > SAVED_BYTES_MAX {
+        return Err(foreign());
     }
-    Ok(position)
+    let saved = SavedText::read(file.take(SAVED_BYTES_MAX)).map_err(|error| file_error(path, &error))?;
+    if saved.text.is_empty() {
+        return Ok(None);
+    }
+    let position = serde_json::from_str::<ChainPosition>(&saved.text).ok();
+    position.filter(|position| position.height > Height(0)).map(Some).ok_or_else(foreign)
 }
 
 fn file_error(path: &Path, error: &io::Error) -> Failure {
@@ -258,6 +266,22 @@ mod tests {
         std::fs::write(&path, "orders").unwrap();
         assert!(PositionFile::open(&path).err().unwrap().message.contains("give another name"));
         assert_eq!(std::fs::read(&path).unwrap(), b"orders");
+    }
+
+    #[test]
+    fn a_position_that_an_editor_has_saved_is_read_and_overwritten() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("position");
+        PositionFile::open(&path).unwrap().0.write(&at(7, 0)).unwrap();
+        let text = format!("\u{feff}{}", std::fs::read_to_string(&path).unwrap().replace('\n', "\r\n"));
+        for saved in [text.encode_utf16().flat_map(u16::to_le_bytes).collect(), text.into_bytes()] {
+            std::fs::write(&path, saved).unwrap();
+            let (mut file, found) = PositionFile::open(&path).unwrap();
+            assert_eq!(found, Some(at(7, 0)));
+            file.write(&at(8, 0)).unwrap();
+            drop(file);
+            assert_eq!(PositionFile::open(&path).unwrap().1, Some(at(8, 0)));
+        }
     }
 
     #[test]

@@ -6,8 +6,9 @@ use clap::Args;
 use serde_json::json;
 
 use crate::cli::certs::token::new_token;
-use crate::cli::certs::write_file;
+use crate::cli::certs::{read_file, rewrite_file, write_file};
 use crate::cli::files::access_file;
+use crate::types::text_file::SavedText;
 use crate::types::{AccountPattern, ClientName, NodeId, Unit, UnitTable};
 use crate::wire::access::identity::Fingerprint;
 
@@ -34,6 +35,7 @@ pub(super) struct LimitFlags {
 /// A change of the access file that is checked, and not written yet.
 pub(super) struct NewSections {
     file: PathBuf,
+    saved: SavedText,
     text: String,
     /// The token of a new till, and its file.
     token: Option<(String, PathBuf)>,
@@ -43,7 +45,9 @@ impl LimitFlags {
     /// Returns the access file with the sections of a shop that it lacks.
     pub(super) fn sections(&self, file: &Path, shop: NodeId, units: &UnitTable) -> Result<NewSections, String> {
         let before = access_file::read_even_if_empty(file).map_err(|error| error.to_string())?;
-        let (mut text, mut token) = (before.text.to_string(), None);
+        let saved = read_file(file)?.unwrap_or_default();
+        let mut text = saved.text.clone();
+        let mut token = None;
         let known = before.restrictions.sites.get(&shop);
         let mut parts: Vec<_> = known.map_or(&self.parts, |site| &site.parts).iter().map(ToString::to_string).collect();
         if known.is_none() {
@@ -60,7 +64,7 @@ impl LimitFlags {
             text += &till_section(till, shop, &parts, Fingerprint::of(secret.as_bytes()));
         }
         access_file::parse(file, &text).map_err(|error| error.to_string())?;
-        Ok(NewSections { file: file.to_owned(), text, token })
+        Ok(NewSections { file: file.to_owned(), saved, text, token })
     }
 
     /// Returns the limits with the names of their units, because a whole number in the file counts smallest parts.
@@ -83,8 +87,8 @@ impl NewSections {
     /// Writes the files. Returns that of the token, if the till is new.
     pub(super) fn write(self) -> Result<Option<PathBuf>, String> {
         // The token comes first, because its section could not bring it back.
-        self.token.iter().try_for_each(|(token, file)| write_file(file, &format!("{token}\n"), 0o600))?;
-        write_file(&self.file, &self.text, 0o644)?;
+        self.token.iter().try_for_each(|(token, file)| write_file(file, format!("{token}\n"), 0o600))?;
+        rewrite_file(&self.file, &self.saved, &self.text, 0o644)?;
         Ok(self.token.map(|(_, file)| file))
     }
 }

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use tracing::info;
 
@@ -29,8 +30,16 @@ pub(in crate::cli) struct RestoredFile {
 impl RestoredFile {
     pub(in crate::cli) fn open(path: &Path) -> Result<Self, Failure> {
         let (mut reader, name) = (ArchiveReader::of_file(path)?, path.display());
-        let last = last_block(path).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
-        if let Some(block) = last.filter(|block| Some(block.height()) == reader.announced())
+        let mut last = last_block(path).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
+        let announced = reader.announced();
+        let is_whole = |last: &Arc<Block>| Some(last.height()) == announced;
+        // The file may have another encoding. If it is damaged or cut, this names the line.
+        if !last.as_ref().is_some_and(is_whole) {
+            while let Some(block) = reader.next_block()? {
+                last = Some(block);
+            }
+        }
+        if let Some(block) = last.filter(is_whole)
             && let Some(Change::Restore(restoration)) = block.change()
         {
             let genesis = reader.genesis().restored_as(block.hash());
@@ -41,8 +50,6 @@ impl RestoredFile {
                 restoration: restoration.clone(),
             });
         }
-        // If the file is damaged or cut, this names the line.
-        while reader.next_block()?.is_some() {}
         Err(Failure::usage(format!(
             "{name} is an export that does not end with a restore block; give the file that paxbank restore --continue \
              wrote"
@@ -71,10 +78,10 @@ impl RestoredFile {
 }
 
 /// Returns the block in the last line of a file, if that line is short and intact.
-fn last_block(path: &Path) -> io::Result<Option<Block>> {
+fn last_block(path: &Path) -> io::Result<Option<Arc<Block>>> {
     let (mut file, mut end) = (File::open(path)?, Vec::new());
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(LAST_LINE_BYTES)))?;
     file.take(LAST_LINE_BYTES).read_to_end(&mut end)?;
     let line = end.trim_ascii_end().rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
-    Ok(serde_json::from_slice::<BlockLine>(line).ok().and_then(|line| line.block().ok()))
+    Ok(serde_json::from_slice::<BlockLine>(line).ok().and_then(|line| line.block().ok()).map(Arc::new))
 }

@@ -2,12 +2,14 @@
 //!
 //! A user who begins the same file anew before that gets an error with the id, and pays nothing twice.
 
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::cli::{Failure, remark};
 use crate::store::durable::{create_new, sync};
 use crate::types::TransferId;
+use crate::types::text_file::SavedText;
 
 pub(super) struct KeptId {
     /// Name of the transfer file in messages.
@@ -26,8 +28,8 @@ impl KeptId {
 
     /// Fails if a run of the file has not ended, unless `given` is the id of that run.
     pub(super) fn check_can_begin(&self, given: Option<TransferId>) -> Result<(), Failure> {
-        let text = match std::fs::read_to_string(&self.path) {
-            Ok(text) => text,
+        let text = match File::open(&self.path).and_then(SavedText::read) {
+            Ok(saved) => saved.text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             Err(error) => return Err(Failure::usage(format!("cannot read {}: {error}", self.path.display()))),
         };

@@ -1,0 +1,45 @@
+//! Reads and replaces small files with keys, rights and settings.
+
+use std::fs;
+use std::io::Write as _;
+use std::path::Path;
+
+use crate::store::durable::sync_name;
+use crate::types::text_file::SavedText;
+
+/// Returns the text of a file, or `None` if the file is missing.
+pub(in crate::cli) fn read(file: &Path) -> Result<Option<SavedText>, String> {
+    match fs::File::open(file).and_then(SavedText::read) {
+        Ok(saved) => Ok(Some(saved)),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(format!("{} cannot be read: {error}", file.display())),
+    }
+}
+
+/// Gives a file that people edit a new text. Keeps the form in which it was `saved`, and a link that leads to it.
+pub(in crate::cli) fn rewrite(file: &Path, saved: &SavedText, text: &str, mode: u32) -> Result<(), String> {
+    write(file.canonicalize().as_deref().unwrap_or(file), saved.encode(text), mode)
+}
+
+/// Writes a file atomically and durably.
+pub(in crate::cli) fn write(file: &Path, bytes: impl AsRef<[u8]>, mode: u32) -> Result<(), String> {
+    let wrong = |error: std::io::Error| format!("{} cannot be written: {error}", file.display());
+    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let mut new = tempfile::NamedTempFile::new_in(folder).map_err(wrong)?;
+    new.write_all(bytes.as_ref()).map_err(wrong)?;
+    set_mode(new.as_file(), mode).map_err(wrong)?;
+    new.as_file().sync_all().map_err(wrong)?;
+    new.persist(file).map_err(|error| wrong(error.error))?;
+    sync_name(file).map_err(wrong)
+}
+
+#[cfg(unix)]
+fn set_mode(file: &fs::File, mode: u32) -> std::io::Result<()> {
+    use std::os::unix::fs::PermissionsExt as _;
+    file.set_permissions(fs::Permissions::from_mode(mode))
+}
+
+#[cfg(not(unix))]
+fn set_mode(_: &fs::File, _: u32) -> std::io::Result<()> {
+    Ok(())
+}
