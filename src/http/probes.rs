@@ -57,11 +57,11 @@ pub(super) async fn get_caught_up(server_state: web::Data<ServerState>) -> HttpR
     readiness(status.and_then(|status| server_state.catching_up.is_over(&status).then_some(()).ok_or("catching_up")))
 }
 
-/// Checks that the node is ready, and has caught up unless a majority is down.
+/// Checks that the node is ready, and has caught up unless it lacks a majority for 5 seconds.
 #[utoipa::path(
     tag = "monitoring",
     responses(
-        (status = 200, description = "The node is ready, and has caught up, or has had no majority for 5 seconds.", body = String),
+        (status = 200, description = "The node is ready, and has caught up or is alone.", body = String),
         (status = 503, description = "The body is that of `/readyz`, or `catching_up`.", body = String),
     )
 )]

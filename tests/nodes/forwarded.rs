@@ -59,10 +59,9 @@ async fn a_client_that_has_closed_its_sending_side_gets_its_outcome_also_through
         stream.shutdown().await.unwrap();
         let limits = FrameLimits { bytes_max: 1 << 20, idle: PATIENCE, finish: PATIENCE };
         let reply = read_value::<ReplyFrame>(&mut stream, &limits).await.unwrap().told;
-        assert!(
-            matches!(&reply, ReplyBody::Outcomes(all) if matches!(all[0].clone().answer(node(home)), Some(Answer::Approved(_)))),
-            "{reply:?}"
-        );
+        let ReplyBody::Outcomes(mut outcomes) = reply else { panic!("{reply:?}") };
+        let answer = outcomes.remove(0).answer(node(home));
+        assert!(matches!(answer, Some(Answer::Approved(_))), "{answer:?}");
     }
 }
 
