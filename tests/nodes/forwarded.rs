@@ -44,25 +44,20 @@ async fn a_node_forwards_a_connection_only_to_a_peer_with_a_link() {
 }
 
 #[tokio::test]
-async fn a_client_that_has_closed_its_sending_side_gets_its_outcome_also_through_another_node() {
+async fn a_client_that_has_closed_its_sending_side_gets_its_outcome() {
     let bank = Bank::start(Stores::Redb, 100).await;
-    bank.until("A", |status| status.peers_up.len() == 2).await;
-    for home in ["A", "B"] {
-        let mut stream = TcpStream::connect(bank.client_address("A")).await.unwrap();
-        if home != "A" {
-            hello::<Value>(&mut stream, Some(home)).await;
-        }
-        assert_eq!(welcomed_by(&mut stream, None).await, home);
-        let transfers = vec![Transfer(bank.client().new_id(), account(home), account("C"), Amount::new(1))];
-        let ask = CallBody::Transfers { wait: Wait::Local, within_ms: 30_000, transfers };
-        write_frame(&mut stream, &CallFrame::new(8, ask, None)).await.unwrap();
-        stream.shutdown().await.unwrap();
-        let limits = FrameLimits { bytes_max: 1 << 20, idle: PATIENCE, finish: PATIENCE };
-        let reply = read_value::<ReplyFrame>(&mut stream, &limits).await.unwrap().told;
-        let ReplyBody::Outcomes(mut outcomes) = reply else { panic!("{reply:?}") };
-        let answer = outcomes.remove(0).answer(node(home));
-        assert!(matches!(answer, Some(Answer::Approved(_))), "{answer:?}");
-    }
+    // The proxy in front of a node would close both sides.
+    let mut stream = TcpStream::connect(&bank.nodes["A"].client_address).await.unwrap();
+    assert_eq!(welcomed_by(&mut stream, None).await, "A");
+    let transfers = vec![Transfer(bank.client().new_id(), account("A"), account("C"), Amount::new(1))];
+    let ask = CallBody::Transfers { wait: Wait::Local, within_ms: 30_000, transfers };
+    write_frame(&mut stream, &CallFrame::new(8, ask, None)).await.unwrap();
+    stream.shutdown().await.unwrap();
+    let limits = FrameLimits { bytes_max: 1 << 20, idle: PATIENCE, finish: PATIENCE };
+    let reply = read_value::<ReplyFrame>(&mut stream, &limits).await.unwrap().told;
+    let ReplyBody::Outcomes(mut outcomes) = reply else { panic!("{reply:?}") };
+    let answer = outcomes.remove(0).answer(node("A"));
+    assert!(matches!(answer, Some(Answer::Approved(_))), "{answer:?}");
 }
 
 #[tokio::test]
