@@ -11,7 +11,7 @@ use actix::{Actor, Context, Handler, Message as ActixMessage, Recipient};
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-pub(crate) use absences::{Absences, FloatsHeard, ReadPeerFloats, SiteClosed};
+pub(crate) use absences::{Absences, BacklogsKnown, FloatsHeard, ReadPeerFloats, SiteClosed};
 use room::Room;
 pub(crate) use shops::{BankGrown, Relayed, WhenGrown};
 pub(crate) use status::Remark;
@@ -146,6 +146,8 @@ pub struct Board {
     dials: BTreeSet<NodeId>,
     stores: Stores,
     absences: Option<Absences>,
+    /// The sites whose entries wait for their limits (T7).
+    waiting_sites: BTreeSet<NodeId>,
     halted: Option<HaltReason>,
     remark: Option<String>,
     /// Senders of `WhenHalted` that wait for the halt.
@@ -220,6 +222,7 @@ impl Board {
             dials,
             stores: Stores::default(),
             absences: None,
+            waiting_sites: BTreeSet::new(),
             halted: None,
             remark: None,
             waiting: Vec::new(),

@@ -174,7 +174,7 @@ pub(super) struct AccountStatement {
     height: Height,
     /// The node that answered.
     node: NodeId,
-    /// Present if that node lacks links or blocks.
+    /// Present if that node lacks links or blocks, or entries of a site wait for its limits.
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<GapsJson>,
     /// Settled balance at the end of the period. Only the first page has it.

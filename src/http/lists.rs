@@ -71,7 +71,7 @@ pub(super) struct AccountListJson {
     height: Height,
     /// The node that answered.
     node: NodeId,
-    /// Present if that node lacks links or blocks.
+    /// Present if that node lacks links or blocks, or entries of a site wait for its limits.
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<GapsJson>,
     /// The accounts, ordered by home, and then by name. With `contains` or `state`, a page may be short or empty, and
@@ -206,7 +206,7 @@ pub(super) struct PaymentList {
     height: Height,
     /// The node that answered.
     node: NodeId,
-    /// Present if that node lacks links or blocks.
+    /// Present if that node lacks links or blocks, or entries of a site wait for its limits.
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<GapsJson>,
     /// The payments in the order of the chain, the newest first. A page may be short or empty, and still have `next`.

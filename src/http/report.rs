@@ -116,7 +116,7 @@ pub(super) async fn get_report(
 
 /// Returns the lines of a report as CSV.
 ///
-/// The header `Paxbank-Incomplete` is present if the node lacks links or blocks.
+/// The header `Paxbank-Incomplete` is present if entries of some site may be missing.
 #[utoipa::path(
     tag = "accounts",
     params(ReportParams, TableParams),

@@ -71,7 +71,7 @@ pub(super) fn time_zone(name: Option<&str>) -> Result<TimeZone, Problem> {
 /// Returns all settled accounts that the caller may read and that meet the conditions, as CSV.
 ///
 /// If a later part cannot be read, the connection is closed before the end of the body. The header `Paxbank-Incomplete`
-/// is present if the node lacks links or blocks.
+/// is present if entries of some site may be missing.
 #[utoipa::path(
     tag = "accounts",
     params(AccountConditions, TableParams),
@@ -100,7 +100,7 @@ pub(super) async fn download_accounts(
 /// Returns all payments that the caller may read and that meet the conditions, as CSV, the newest first.
 ///
 /// If a later part cannot be read, the connection is closed before the end of the body. The header `Paxbank-Incomplete`
-/// is present if the node lacks links or blocks.
+/// is present if entries of some site may be missing.
 #[utoipa::path(
     tag = "payments",
     params(PaymentConditions, TableParams),

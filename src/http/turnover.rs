@@ -67,7 +67,7 @@ pub(super) struct TurnoverResponse {
     height: Height,
     /// The node that answered.
     node: NodeId,
-    /// Present if that node lacks links or blocks.
+    /// Present if that node lacks links or blocks, or entries of a site wait for its limits.
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<GapsJson>,
     /// The lines that have a payment or a refund, ordered by time or site. Each unit has its own.

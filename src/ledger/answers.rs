@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 
 use super::cause::{Cause, Grounds};
 use super::ignored_in_eq::IgnoredInEq;
-use super::obstacle::Obstacle;
 use super::request::{Answer, Approval, Ticket};
 use super::split::{PaymentPart, Split};
 use crate::types::{Amount, Seq, TransferId};
@@ -42,10 +41,6 @@ pub(crate) struct RepeatedEntry {
 }
 
 impl Facts {
-    pub(super) fn of_obstacle(obstacle: Option<Obstacle>) -> Option<Self> {
-        Self::new(None, Split { obstacle, ..Split::default() })
-    }
-
     /// Returns these facts, or `None` if they say nothing.
     pub(super) fn new(paid: Option<Amount>, split: Split) -> Option<Self> {
         let split = (split != Split::default()).then(|| split.into());

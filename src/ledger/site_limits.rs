@@ -1,10 +1,11 @@
 //! The limits of a *limited site*, a shop whose key may be stolen, and how much of them it has used (T3).
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{AccountId, AccountPattern, Amount, Seq, Unit, UnitTable, text};
+use crate::types::{AccountId, AccountPattern, Amount, Height, NodeId, Seq, Unit, UnitTable, text};
 
 /// The section of a site in the access file. The default allows nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -59,7 +60,7 @@ pub struct SiteAllowance {
     pub daily: Vec<(Unit, LimitUse)>,
     /// The number of entries that the site has offered, and that its limits have kept out of the chain.
     pub waiting: u64,
-    /// The reason why the first of them has had to wait.
+    /// The reason why the first of them has had to wait. Only the voter that has proposed knows it.
     #[serde(default, deserialize_with = "text::deserialize_option")]
     pub reason: Option<String>,
     /// Up to ten accounts that the site has replaced, and whose money waits at this voter (T6). Empty unless the client
@@ -83,12 +84,27 @@ impl fmt::Display for SiteAllowance {
             write!(f, "{} of {}, ", unit.show(Amount::new(*used)), unit.show(Amount::new(*limit)))?;
         }
         write!(f, "{} of {} entries", self.entries.used, self.entries.limit)?;
-        self.reason.iter().try_for_each(|reason| write!(f, "; {} waiting, because {reason}", self.waiting))
+        if self.waiting > 0 {
+            write!(f, "; {} waiting", self.waiting)?;
+        }
+        self.reason.iter().try_for_each(|reason| write!(f, ", because {reason}"))
     }
 }
 
-/// ALLOWANCE: the message of a voter to a limited site about its limits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+/// The entries of a site that its limits have kept out of the chain (T7). The greater of two is the newer one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Backlog {
+    /// The height of the block that has introduced the store with these entries.
+    pub store_since: Height,
+    /// The last of these entries.
+    pub last_seq: Seq,
+}
+
+/// The sites whose entries wait.
+pub type Backlogs = BTreeMap<NodeId, Backlog>;
+
+/// ALLOWANCE: the message of a voter about the limits of the receiver, and about all sites whose entries wait.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct AllowanceNotice {
     /// True while the next entry of the site has to wait.
     pub is_held: bool,
@@ -97,4 +113,7 @@ pub struct AllowanceNotice {
     /// The largest use of `daily` in any unit, in percent. Programs up to 0.6.0 do not send it.
     #[serde(default)]
     pub daily_percent: u8,
+    /// All backlogs that the voter knows.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub backlogs: Backlogs,
 }

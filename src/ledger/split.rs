@@ -99,6 +99,9 @@ pub struct Split {
     /// The circumstance of a refusal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub obstacle: Option<Obstacle>,
+    /// The sites whose waiting entries may have caused a refusal (T7).
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub waiting: BTreeSet<NodeId>,
 }
 
 /// Returns the id of an entry of a refund to several payers. The first entry has the id of the request.

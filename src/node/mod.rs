@@ -31,9 +31,11 @@ use actix::{Actor, Addr, Context, Handler, Recipient};
 use tokio::sync::oneshot;
 use tracing::info;
 
-use crate::actors::board::{BankSummary, ReadStatus};
+use crate::actors::board::{BankSummary, Board, ReadStatus};
 use crate::actors::client_connection::ClientPorts;
-use crate::actors::ledger::{ProposeChange, ReadAllowances, UseClock, UseFloats, UseSiteLimits, UseSteadyClock};
+use crate::actors::ledger::{
+    ProposeChange, ReadAllowances, ShareBacklogs, UseClock, UseFloats, UseSiteLimits, UseSteadyClock,
+};
 use crate::actors::liaison::{IncomingShop, ToShopNetwork};
 pub use crate::actors::links::LinkPort;
 use crate::actors::message::{
@@ -47,7 +49,7 @@ use crate::actors::reconcile::ReconcileTiming;
 use crate::actors::steady::SteadyClock;
 use crate::actors::{LedgerActor, PersistenceActor, ProposerActor};
 use crate::ledger::{
-    Answer, Answers, Change, Deadline, Described, Float, Fork, Genesis, HomeLimits, Opening, Order, Request,
+    Answer, Answers, Backlogs, Change, Deadline, Described, Float, Fork, Genesis, HomeLimits, Opening, Order, Request,
     SiteAllowance, SiteLimits,
 };
 use crate::paxos::BlocksRequest;
@@ -414,6 +416,12 @@ impl Node {
     #[doc(hidden)]
     pub fn use_site_limits(&self, limits: BTreeMap<NodeId, SiteLimits>) {
         self.ledger.do_send(UseSiteLimits(limits));
+    }
+
+    /// Lets a Board show whose entries wait (T7). `saved` is what an earlier process has known.
+    #[doc(hidden)]
+    pub fn share_backlogs(&self, board: &Addr<Board>, saved: Backlogs) {
+        self.ledger.do_send(ShareBacklogs { saved, board: board.clone().recipient() });
     }
 
     /// Returns the allowances of the limited sites, as this voter counts them.

@@ -140,6 +140,7 @@ impl Server {
             .with_settings(Some(peers_at.clone()), peers.is_empty() && !more.others.no_new_bank);
         let absences =
             store.index_place().map(|index| Absences::in_file(index.with_extension("sites"), genesis.cluster()));
+        let backlogs = absences.as_ref().map(Absences::backlogs).unwrap_or_default();
         let board = board.with_absences(absences.unwrap_or_default());
         let board =
             board.indexed_by(index.as_ref().ok().map(|index| index.clone().recipient()), index_health.clone()).start();
@@ -159,6 +160,7 @@ impl Server {
         prepare_for_clients(&mut node, &ordinary, more.kept_names).await;
         let following_limits = more.access.clone().map(|access| follow_site_limits(node.clone(), access));
         board.do_send(node.summary().clone());
+        node.share_backlogs(&board, backlogs);
         network.do_send(attachment(&node, genesis.clone(), peers_at, &board));
 
         let mut ports = node.client_ports(board.clone().recipient());
@@ -295,10 +297,11 @@ impl Server {
         if !status.is_site(status.node) || !has_ledger || status.heirs.contains_key(&status.node) {
             return;
         }
-        let drained = match status.are_a_majority(&status.peers_up) {
+        let drained = match status.can_settle() {
             true => {
                 self.service.answer(CallBody::Drain { within_ms: DRAINED_WITHIN_MS }).await.map_err(|why| why.message)
             }
+            false if status.has_backlog() => Err("its entries wait for its limits".to_owned()),
             false => Err("no majority can be reached".to_owned()),
         };
         let Ok(left) = self.node.ledger.send(ReadUndrained).await else { return };

@@ -1,6 +1,6 @@
 //! The access settings of a node, as its status reports them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +38,9 @@ pub struct AccessStatus {
     /// At a voter: the allowances of the limited sites. Version 8.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub allowances: BTreeMap<NodeId, SiteAllowance>,
+    /// The limited sites whose entries wait for their limits, this node included.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub waiting: BTreeSet<NodeId>,
     /// Advice about what has to be fixed.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub trouble: Option<String>,

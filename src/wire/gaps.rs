@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::remarks::waiting_text;
 use super::status::{State, Status};
 use crate::types::{NodeId, nodes_text};
 
@@ -12,8 +13,11 @@ use crate::types::{NodeId, nodes_text};
 #[serde(default)]
 #[non_exhaustive]
 pub struct Gaps {
-    /// Sites to which the answering node has no link. Their entries may be missing.
+    /// Sites whose entries may be missing: those to which the answering node has no link, and those in `waiting`.
     pub not_heard: BTreeSet<NodeId>,
+    /// Limited sites whose entries wait for their limits. The answering node may be one of them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub waiting: BTreeSet<NodeId>,
     /// The node reaches no majority, so no block settles its own entries either.
     pub is_cut_off: bool,
     /// The node knows that it lacks blocks, or has not caught up since its start.
@@ -21,13 +25,14 @@ pub struct Gaps {
 }
 
 impl Gaps {
-    /// Returns the gaps in the answers of a node, or `None` if it has all its links and all blocks that it knows of.
+    /// Returns the gaps in the answers of a node, or `None` if it hears all sites, and has all blocks that it knows of.
     pub fn of(status: &Status) -> Option<Self> {
-        let Status { node, state, peers_up, homes, heirs, behind, .. } = status;
-        let is_missing = |site: &NodeId| site != node && !peers_up.contains(site) && !heirs.contains_key(site);
-        let not_heard: BTreeSet<_> = homes.keys().copied().filter(is_missing).collect();
-        let is_cut_off = !not_heard.is_empty() && !status.are_a_majority(peers_up.iter().chain([node]));
-        let gaps = Self { not_heard, is_cut_off, is_behind: *behind > 0 || *state != State::Ready };
+        let Status { node, state, peers_up, behind, .. } = status;
+        let unlinked = status.unlinked_sites();
+        let waiting = status.waiting_sites();
+        let is_cut_off = !unlinked.is_empty() && !status.are_a_majority(peers_up.iter().chain([node]));
+        let is_behind = *behind > 0 || *state != State::Ready;
+        let gaps = Self { not_heard: &unlinked | &waiting, waiting, is_cut_off, is_behind };
         (gaps != Self::default()).then_some(gaps)
     }
 
@@ -35,14 +40,26 @@ impl Gaps {
     /// settled is no gap. One that stopped before may have started without a line (V10).
     pub fn since(status: &Status, from_ms: u64) -> Option<Self> {
         let mut gaps = Self::of(status)?;
-        gaps.not_heard
-            .retain(|site| !status.last_heard(*site).is_some_and(|last| last.is_closed && last.at_ms >= from_ms));
+        let has_closed = |site| status.last_heard(site).is_some_and(|last| last.is_closed && last.at_ms >= from_ms);
+        gaps.not_heard.retain(|site| gaps.waiting.contains(site) || !has_closed(*site));
         (gaps != Self::default()).then_some(gaps)
     }
 
     /// Returns a sentence for people about the answer of this node.
     pub fn text(&self, node: NodeId) -> String {
-        let sites = nodes_text(&self.not_heard);
+        let unlinked = &self.not_heard - &self.waiting;
+        if self.waiting.is_empty() {
+            return self.text_about_links(node, &unlinked);
+        }
+        let waiting = format!("{}, and no block has them", waiting_text(&self.waiting));
+        match unlinked.is_empty() && !self.is_behind {
+            true => waiting,
+            false => format!("{}; {waiting}", self.text_about_links(node, &unlinked)),
+        }
+    }
+
+    fn text_about_links(&self, node: NodeId, unlinked: &BTreeSet<NodeId>) -> String {
+        let sites = nodes_text(unlinked);
         match self {
             Self { is_cut_off: true, .. } => {
                 format!("node {node} is cut off: entries of {sites} may be missing, and its own are not settled")

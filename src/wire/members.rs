@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::last_heard::LastHeard;
+use super::remarks::waiting_text;
 use crate::types::{Height, Incarnation, NodeId, Seq};
 
 /// State of a peer, as seen by a node.
@@ -75,9 +76,7 @@ pub(crate) fn name_is_used_up(node: NodeId) -> String {
 
 /// Returns the message for an attempt to remove a limited site whose entries wait (T3).
 pub(crate) fn entries_wait(site: NodeId) -> String {
-    format!(
-        "entries of {site} wait for its limits: raise these and let it settle, or give the entries up with --stolen"
-    )
+    format!("{}: raise these and let it settle, or give the entries up with --stolen", waiting_text(&[site].into()))
 }
 
 /// State of each peer, as seen by a node.

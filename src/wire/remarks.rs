@@ -1,6 +1,9 @@
-//! The beginnings of those reasons in a node's status or failures that commands pass on.
+//! The beginnings of those reasons in a node's status or failures that commands pass on, and a shared clause.
+
+use std::collections::BTreeSet;
 
 use super::client::Status;
+use crate::types::{NodeId, nodes_text};
 
 /// A drain has ended, and has left money at the site (V8).
 pub(crate) const UNDRAINED: &str = "accounts that keep money here, because it is held or no other site can take it";
@@ -17,6 +20,11 @@ pub(crate) const NOT_REPEATED: &str = "approvals of the lost bank are missing";
 /// The failure of a search for an id that the node has not found, and that may still be repeated (R19).
 pub(crate) const MAY_BE_LOST: &str =
     "a store that was lost may have approved this id, and that approval may still be repeated";
+
+/// Returns the clause that names the sites whose entries wait (T7).
+pub(crate) fn waiting_text(sites: &BTreeSet<NodeId>) -> String {
+    format!("entries of {} wait for {} limits", nodes_text(sites), if sites.len() == 1 { "its" } else { "their" })
+}
 
 impl Status {
     /// Returns the one of the node's reasons that begins like this.

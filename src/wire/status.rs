@@ -124,6 +124,27 @@ impl Status {
         self.access.as_ref()?.allowances.get(&site)
     }
 
+    /// Returns the other nodes of the bank to which the node has no link.
+    pub(crate) fn unlinked_sites(&self) -> BTreeSet<NodeId> {
+        let is_other = |site: &NodeId| *site != self.node && !self.heirs.contains_key(site);
+        self.homes.keys().copied().filter(|site| is_other(site) && !self.peers_up.contains(site)).collect()
+    }
+
+    /// Returns the limited sites whose entries wait for their limits. They are not heard, even with a link.
+    pub fn waiting_sites(&self) -> BTreeSet<NodeId> {
+        self.access.as_ref().map(|access| access.waiting.clone()).unwrap_or_default()
+    }
+
+    /// Returns true if the node's own entries wait for its limits.
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.access.as_ref().is_some_and(|access| access.waiting.contains(&self.node))
+    }
+
+    /// Returns true if the node reaches a majority, and its limits do not hold its entries back.
+    pub(crate) fn can_settle(&self) -> bool {
+        !self.has_backlog() && self.are_a_majority(self.peers_up.iter().chain([&self.node]))
+    }
+
     /// Returns the last contact with a peer to which the node has no link, if it remembers any.
     pub fn last_heard(&self, peer: NodeId) -> Option<LastHeard> {
         self.peers.get(&peer)?.last_heard

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::effect::Slot;
 use paxos_banking::ledger::{
-    AccountState, Action, AllowanceNotice, Bank, Block, Change, DebtMark, Details, Election, EntryFault, Lack,
+    AccountState, Action, AllowanceNotice, Backlog, Bank, Block, Change, DebtMark, Details, Election, EntryFault, Lack,
     LogOffer, Operation, Supply,
 };
 use paxos_banking::paxos::handshake::ROUND_MAX;
@@ -101,13 +101,22 @@ impl Liar {
         let (number, from) = (Serial { epoch: EPOCH, count: self.settles }, self.any_account(bank));
         let to = from.whole().at(self.site).unwrap();
         let lack = Lack { to, from, has: Amount::ZERO, lacks: Amount::new(u64::MAX), id: 1.into() };
+        let backlogs = bank
+            .nodes()
+            .map(|node| (node, Backlog { store_since: Height(u64::MAX), last_seq: Seq(u64::MAX) }))
+            .collect();
         vec![
             ShopMessage::Pull(Pull { by: self.any(bank.nodes()), giver: from.home(), lacks: vec![lack] }),
             ShopMessage::Settle(Settle { number, only: self.any([None, Some(bank.nodes().collect())]) }),
             ShopMessage::Settled(Settled { number, height: Height(u64::MAX), not_heard: None }),
             ShopMessage::RosterRequest { has: Some(number) },
             ShopMessage::Roster(Roster { version: number, since: 0, has_majority: false, sites: [].into() }),
-            ShopMessage::Allowance(AllowanceNotice { is_held: true, last_seq: Seq(0), daily_percent: u8::MAX }),
+            ShopMessage::Allowance(AllowanceNotice {
+                is_held: true,
+                last_seq: Seq(0),
+                daily_percent: u8::MAX,
+                backlogs,
+            }),
         ]
     }
 

@@ -4,6 +4,7 @@ mod files;
 #[path = "../common/liar.rs"]
 mod liar;
 mod thief;
+mod waiting;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

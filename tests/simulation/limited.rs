@@ -44,7 +44,7 @@ pub async fn sells(bank: &Shops, shop: NodeId, payer: AccountId, amount: u64) ->
     matches!(timeout(PATIENCE, sale).await.expect("the sale is decided").unwrap(), Answer::Approved(_))
 }
 
-async fn sell_to_all(bank: &Shops, shop: NodeId, cards: Range<u64>, amount: u64) {
+pub async fn sell_to_all(bank: &Shops, shop: NodeId, cards: Range<u64>, amount: u64) {
     let sold = join_all(cards.map(|number| sells(bank, shop, card(number), amount))).await;
     assert!(!sold.contains(&false), "{shop} has refused a sale");
 }
@@ -96,6 +96,7 @@ async fn a_thief_has_the_key(seed: u64) {
     assert!(balance(&bank, forbidden) <= DAILY && after.balance(till(a).at(north).unwrap()).is_none(), "T3: parts");
     assert_eq!((after.total(), after.members()), (before.total(), before.members()), "T2");
     assert!(bank.0.alive().len() == 4 && bank.0.outdated.is_empty(), "T2: a node has stopped, or restarts");
+    assert_eq!(allowance(&bank, south).await.waiting, 0, "T7: the thief is believed about another site");
 
     // The heir starts with the thief's holds and debts, while he goes on.
     bank.change(a, Change::Remove(Removal::new(north, a, 0.into(), [].into()))).await;

@@ -21,6 +21,7 @@
 
 mod advances;
 mod answers;
+mod backlogs;
 mod cards;
 mod chaos;
 mod clients;

@@ -344,6 +344,7 @@ impl World {
         let listen =
             |node: &Node| served.map(|(bank, board)| SimulatedListener::start_for(node, bank, &board).unwrap());
         let (node, listener) = RunningNode::start_with(start, listen).await?;
+        node.node().share_backlogs(&board, [].into());
         self.clocks.get(&id).into_iter().for_each(|clock| node.node().use_clock(*clock));
         self.floats.get(&id).into_iter().for_each(|floats| node.node().use_floats(floats.clone()));
         let (own, outdated_sender) = (node.node().clone(), self.outdated_sender.clone());

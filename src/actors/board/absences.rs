@@ -1,10 +1,11 @@
-//! Remembers when each peer was last heard, whether it stopped with everything settled (V10), and its floats (A9).
+//! Remembers when each peer was last heard, whether it stopped with everything settled (V10), its floats (A9), and
+//! whether its entries wait (T7).
 //!
 //! A bank with named voters keeps this in a small file, because voters may restart while shops are off. The file is
-//! never synced. Without it, a site counts as not heard.
+//! synced only while entries wait. Without it, a site counts as not heard.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::time::Duration;
 
@@ -14,7 +15,8 @@ use tracing::debug;
 
 use super::Board;
 use crate::actors::message::{Happened, HelloHeard, LinkChanged};
-use crate::ledger::Float;
+use crate::ledger::{Backlog, Backlogs, Float};
+use crate::store::durable;
 use crate::types::{Hash, Height, NodeId, codec};
 use crate::wire::client::LastHeard;
 use crate::wire::wall_clock_ms;
@@ -32,6 +34,11 @@ pub(crate) struct SiteClosed(pub(crate) NodeId, pub(crate) Height);
 #[rtype(result = "()")]
 pub(crate) struct FloatsHeard(pub(crate) NodeId, pub(crate) Vec<String>);
 
+/// All backlogs that the Ledger knows now.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct BacklogsKnown(pub(crate) Backlogs);
+
 /// Asks for the floats that each peer has announced last.
 #[derive(ActixMessage)]
 #[rtype(result = "Vec<(NodeId, Float)>")]
@@ -39,10 +46,13 @@ pub(crate) struct ReadPeerFloats;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Contact {
+    /// 0 for a site that this node only knows from voters.
     heard_ms: u64,
     closed_at: Option<Height>,
     #[serde(default)]
     floats: Vec<String>,
+    #[serde(default)]
+    backlog: Option<Backlog>,
 }
 
 type Contacts = BTreeMap<NodeId, Contact>;
@@ -56,6 +66,20 @@ pub(crate) struct Absences {
     saved_ms: u64,
 }
 
+fn save(path: &Path, cluster: Hash, contacts: &Contacts) -> std::io::Result<()> {
+    let new = path.with_extension("sites-new");
+    let mut bytes = Vec::new();
+    codec::encode_into(&mut bytes, &(cluster, contacts));
+    std::fs::write(&new, bytes)?;
+    // Without its backlog, a site could be removed together with its sales (T5).
+    if contacts.values().all(|contact| contact.backlog.is_none()) {
+        return std::fs::rename(&new, path);
+    }
+    durable::sync(&new)?;
+    std::fs::rename(&new, path)?;
+    durable::sync_name(path)
+}
+
 impl Absences {
     /// Reads the file, unless it is damaged or of another bank, and keeps it up to date from now on.
     pub(crate) fn in_file(path: PathBuf, cluster: Hash) -> Self {
@@ -65,11 +89,7 @@ impl Absences {
         let write = move || {
             while let Ok(first) = versions.recv() {
                 let newest = versions.try_iter().last().unwrap_or(first);
-                let new = path.with_extension("sites-new");
-                let mut bytes = Vec::new();
-                codec::encode_into(&mut bytes, &(cluster, newest));
-                let written = std::fs::write(&new, bytes);
-                if let Err(error) = written.and_then(|()| std::fs::rename(&new, &path)) {
+                if let Err(error) = save(&path, cluster, &newest) {
                     debug!(%error, "the times at which sites were heard are not saved");
                     // An outdated farewell must not outlast a restart.
                     drop(std::fs::remove_file(&path));
@@ -80,9 +100,24 @@ impl Absences {
         Self { contacts, writer: thread.ok().map(|_| writer), saved_ms: 0 }
     }
 
+    pub(crate) fn backlogs(&self) -> Backlogs {
+        self.contacts.iter().filter_map(|(site, contact)| Some((*site, contact.backlog?))).collect()
+    }
+
+    fn set_backlogs(&mut self, backlogs: &Backlogs) {
+        if *backlogs == self.backlogs() {
+            return;
+        }
+        self.contacts.values_mut().for_each(|contact| contact.backlog = None);
+        for (site, backlog) in backlogs {
+            self.contacts.entry(*site).or_default().backlog = Some(*backlog);
+        }
+        self.saved_ms = 0;
+    }
+
     /// Returns what a node at this height knows of a peer to which it has no link.
     pub(super) fn last_heard(&self, peer: NodeId, height: Height) -> Option<LastHeard> {
-        let Contact { heard_ms, closed_at, .. } = *self.contacts.get(&peer)?;
+        let Contact { heard_ms, closed_at, .. } = *self.contacts.get(&peer).filter(|contact| contact.heard_ms > 0)?;
         Some(LastHeard { at_ms: heard_ms, is_closed: closed_at.is_some_and(|closed_at| closed_at <= height) })
     }
 
@@ -161,6 +196,15 @@ impl Handler<FloatsHeard> for Board {
                 absences.saved_ms = 0;
             }
         });
+    }
+}
+
+impl Handler<BacklogsKnown> for Board {
+    type Result = ();
+
+    fn handle(&mut self, BacklogsKnown(backlogs): BacklogsKnown, _: &mut Context<Self>) {
+        self.waiting_sites = backlogs.keys().copied().collect();
+        self.change_absences(|absences| absences.set_backlogs(&backlogs));
     }
 }
 

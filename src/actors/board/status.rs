@@ -68,6 +68,7 @@ impl Board {
             None => status.open = self.is_reachable,
         }
         status.peers_at = self.peers_at.clone().filter(|_| !self.is_founder || self.voters.contains(&self.status.node));
+        status.waiting.clone_from(&self.waiting_sites);
         status.may_begin_anew = self.founds_alone && !self.no_new_bank;
         let troubles = status.trouble.into_iter().chain(self.room.low_space_warning());
         status.trouble = troubles.reduce(|one, other| format!("{one}; {other}"));
@@ -125,6 +126,11 @@ impl Board {
                 };
                 Some(format!("{rule}{}", self.missing("; not reached: ", peers_up)))
             }
+            State::Ready if self.waiting_sites.contains(&self.status.node) => Some(
+                "its entries wait for its limits: it sells on, but gets no money from other sites until these are \
+                 raised or have refilled"
+                    .to_owned(),
+            ),
             State::Ready if self.begins_alone && self.status.homes.len() > 1 && self.voters.is_empty() => {
                 let Status { node, homes, .. } = &self.status;
                 let others = homes

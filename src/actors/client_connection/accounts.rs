@@ -16,6 +16,7 @@ use crate::types::{AccountId, Amount, Height, NodeId};
 use crate::wire::client::{
     Balance, Failure, FailureCode, HOLDS_TOLD_MAX, Hold, HoldPage, ReadLevel, ReplyBody, Status,
 };
+use crate::wire::remarks::waiting_text;
 
 impl AccountView {
     /// Returns true if only the log of this node has the account.
@@ -150,7 +151,9 @@ impl Service {
         }
         let (home, mut message) = (account.whole().home(), format!("there is no account {account} at height {height}"));
         let status = self.board_status().await.ok().filter(|_| home != self.node);
-        if status.is_some_and(|status| status.homes.contains_key(&home) && !status.peers_up.contains(&home)) {
+        if status.as_ref().is_some_and(|status| status.waiting_sites().contains(&home)) {
+            message = format!("{message}; {}, and may open it", waiting_text(&[home].into()));
+        } else if status.is_some_and(|status| status.homes.contains_key(&home) && !status.peers_up.contains(&home)) {
             message = format!("{message}; {}", obstacle_text(Obstacle::MayBeNew));
         }
         failure(FailureCode::UnknownAccount, message)

@@ -34,6 +34,7 @@ use crate::wire::client::{
     LOG_PAGE_MAX, Levels, LogEntry, ORDERS, ReplyBody, State, StatementQuery, Status, TELLS_WALL_CLOCK, Welcome,
     client_protocol_for,
 };
+use crate::wire::remarks::waiting_text;
 use crate::wire::wall_clock_ms;
 
 /// A question of a client.
@@ -372,14 +373,14 @@ impl Service {
 
     /// Returns the failure for a settlement that took too long. It names the missing nodes if they are the reason.
     pub(super) async fn settlement_timeout(&self) -> Result<Failure, Failure> {
-        let peers_up = self.board_status().await?.peers_up;
+        let status = self.board_status().await?;
         let members = self.read_members().await?;
         let nodes = self.nodes(&members);
         let voters = members.voters_among(nodes.len());
         let (reachable, unreachable): (Vec<_>, Vec<_>) = nodes
             .iter()
             .filter(|node| voters.include(**node))
-            .partition(|node| **node == self.node || peers_up.contains(node));
+            .partition(|node| **node == self.node || status.peers_up.contains(node));
         let mut explanation = String::new();
         if !voters.are_enough(reachable.iter().copied()) {
             let (count, unreachable) = (
@@ -390,6 +391,8 @@ impl Service {
                 ": {} of {count} nodes must take part, and this node cannot reach {unreachable}",
                 voters.majority()
             );
+        } else if status.has_backlog() {
+            explanation = format!(": {}", waiting_text(&[self.node].into()));
         }
         Ok(failure(FailureCode::TimedOut, format!("no settlement finished in time{explanation}; ask again")))
     }

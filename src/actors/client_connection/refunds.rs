@@ -100,10 +100,9 @@ impl Service {
         Ok(missing.into_iter().filter(is_unknown).map(|leg| leg.payment.until).min())
     }
 
-    /// Returns true if this node and the peers that it has a link with are no majority.
+    /// Returns true if no settlement can hear this node now.
     pub(super) async fn is_cut_off(&self) -> Result<bool, Failure> {
-        let status = self.status().await?;
-        Ok(!status.are_a_majority(status.peers_up.iter().chain([&status.node])))
+        Ok(!self.status().await?.can_settle())
     }
 }
 

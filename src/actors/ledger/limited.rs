@@ -1,19 +1,21 @@
-//! The Ledger's messages about limited sites: their limits, their allowances, and their requests for money (T3, T5).
+//! The Ledger's messages about limited sites: their limits, their allowances, and their requests for money (T3, T5),
+//! and the news that their entries wait (T7).
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use actix::{Context, Handler, Message as ActixMessage, MessageResult};
+use actix::{Context, Handler, Message as ActixMessage, MessageResult, Recipient};
 use tracing::warn;
 
 use super::LedgerActor;
 use crate::actors::accept::LogLimiter;
-use crate::ledger::{SiteAllowance, SiteLimits};
+use crate::actors::board::BacklogsKnown;
+use crate::ledger::{Backlogs, SiteAllowance, SiteLimits};
 use crate::paxos::liaison::{Pull, ShopMessage};
 use crate::paxos::roles::RoleMessage;
 use crate::types::NodeId;
 use crate::wire::client::SiteRemains;
 
-/// The number of ticks after which all limited sites get ALLOWANCE again.
+/// The number of ticks after which ALLOWANCE is repeated.
 const TICKS_PER_NOTICE: u64 = 10;
 
 /// Gives the Ledger the limits in the access file.
@@ -25,6 +27,14 @@ pub(crate) struct UseSiteLimits(pub(crate) BTreeMap<NodeId, SiteLimits>);
 #[rtype(result = "BTreeMap<NodeId, SiteAllowance>")]
 pub(crate) struct ReadAllowances;
 
+/// Gives the Ledger the backlogs that an earlier process has saved, and the Board that shows and saves them.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct ShareBacklogs {
+    pub(crate) saved: Backlogs,
+    pub(crate) board: Recipient<BacklogsKnown>,
+}
+
 /// Reads the freezes, holds and debts of a site.
 #[derive(ActixMessage)]
 #[rtype(result = "SiteRemains")]
@@ -35,8 +45,11 @@ pub(crate) struct ReadLeftBehind(pub(crate) NodeId);
 pub(super) struct Notices {
     /// The sites that were told last that their entries wait.
     held: BTreeSet<NodeId>,
-    /// The sites that have had a recent ALLOWANCE on their present link.
+    /// The peers that have had a recent ALLOWANCE on their present link.
     told: BTreeSet<NodeId>,
+    /// The backlogs that the Board and the peers were told last.
+    backlogs: Backlogs,
+    board: Option<Recipient<BacklogsKnown>>,
     ticks: u64,
     lines: LogLimiter,
 }
@@ -50,9 +63,22 @@ impl LedgerActor {
         if self.notices.ticks.is_multiple_of(TICKS_PER_NOTICE) {
             self.notices.told.clear();
         }
-        let linked: BTreeSet<_> = self.core.linked_limited_sites().collect();
+        let linked = self.core.peers_to_notify();
         linked.difference(&self.notices.told).for_each(|site| self.tell_allowance(*site));
         self.notices.told = linked;
+    }
+
+    /// Tells the Board if the backlogs have changed. A voter also tells its peers of each that is new or has grown.
+    pub(super) fn tell_backlogs(&mut self) {
+        let (known, told) = (self.core.backlogs(), &self.notices.backlogs);
+        if known == told {
+            return;
+        }
+        if known.iter().any(|(site, backlog)| Some(backlog) > told.get(site)) {
+            self.core.peers_to_notify().into_iter().for_each(|peer| self.tell_allowance(peer));
+        }
+        self.notices.board.iter().for_each(|board| board.do_send(BacklogsKnown(known.clone())));
+        self.notices.backlogs = known.clone();
     }
 
     /// Informs the sites whose entries wait, or wait no longer.
@@ -67,9 +93,9 @@ impl LedgerActor {
         self.notices.held = held;
     }
 
-    fn tell_allowance(&self, site: NodeId) {
-        let notice = ShopMessage::Allowance(self.core.allowance_notice(site));
-        self.neighbours.send(RoleMessage::TransmitShop(site, notice));
+    fn tell_allowance(&self, peer: NodeId) {
+        let notice = ShopMessage::Allowance(self.core.allowance_notice(peer));
+        self.neighbours.send(RoleMessage::TransmitShop(peer, notice));
     }
 
     /// Decides or passes on the requests for money that the limits of their site allow.
@@ -89,6 +115,17 @@ impl Handler<UseSiteLimits> for LedgerActor {
 
     fn handle(&mut self, UseSiteLimits(limits): UseSiteLimits, _: &mut Context<Self>) {
         self.core.set_site_limits(&limits);
+    }
+}
+
+impl Handler<ShareBacklogs> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, ShareBacklogs { saved, board }: ShareBacklogs, _: &mut Context<Self>) {
+        self.core.add_backlogs(&saved);
+        self.tell_backlogs();
+        board.do_send(BacklogsKnown(self.core.backlogs().clone()));
+        self.notices.board = Some(board);
     }
 }
 

@@ -52,7 +52,10 @@ impl Handler<ToLedger> for LedgerActor {
             ToLedger::StopCollectingFor(ticket) => self.core.stop_collecting(ticket),
             ToLedger::Limited(site) => self.core.limit_site(site),
             ToLedger::LimitedPull(pull) => self.on_limited_pull(pull, ctx),
-            ToLedger::Allowance(notice) => self.core.hear_allowance(notice),
+            ToLedger::Allowance(notice) => {
+                self.core.hear_allowance(&notice);
+                self.tell_backlogs();
+            }
             ToLedger::Pull(by, lacks) => {
                 self.keep_time();
                 self.give(by, &lacks, Vec::new(), ctx);
@@ -73,6 +76,7 @@ impl LedgerActor {
         self.keep_time();
         let composition = self.core.compose(logs);
         self.tell_held_sites();
+        self.tell_backlogs();
         // The block depends only on chosen blocks, and on logs that were durable when they were offered (R3).
         if self.outbox.speaks() {
             self.neighbours.send(RoleMessage::Composed { collection, composition });
@@ -107,6 +111,8 @@ impl LedgerActor {
         }
         let before = self.core.bank().height();
         let effects = self.core.apply(block);
+        self.core.drop_ended_backlogs();
+        self.tell_backlogs();
         if let Some(site) = self.core.grows_by(block).filter(|_| self.core.bank().height() > before) {
             self.neighbours.send(RoleMessage::SiteAdded(site));
         }

@@ -22,7 +22,7 @@ const NOTES: &str = "\
 The accounts are ordered by home, and then by name. The list has the settled state: each total is the money at all
 sites, including what is held. It has only accounts that the client may read.
 
-If the node lacks links or blocks, stderr says so and names the missing sites; JSON has that as incomplete.
+If entries may be missing, stderr says why and names their sites; JSON has that as incomplete.
 
 Exit status: 0 answered, also without any account, 2 wrong use, or no node keeps an index, 3 no node could answer.";
 

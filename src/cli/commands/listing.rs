@@ -69,7 +69,8 @@ pub(super) fn report_gaps(
 ) -> Option<(&'static str, Value)> {
     let gaps = gaps?;
     if layout == ListFormat::Text {
-        let lacks_own = gaps.is_cut_off && unsettled.is_some_and(|unsettled| !unsettled.is_wanted);
+        let lacks_own = (gaps.is_cut_off || gaps.waiting.contains(&node))
+            && unsettled.is_some_and(|unsettled| !unsettled.is_wanted);
         remark(format_args!("{}{}", gaps.text(node), if lacks_own { "; --unsettled includes its own" } else { "" }));
     }
     Some(("incomplete", json!(GapsJson::of(node, Some(gaps)))))

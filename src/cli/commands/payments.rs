@@ -33,7 +33,7 @@ Amounts are in the unit of the account that a condition names, and otherwise in 
 A payment is listed once a block has settled it. With --unsettled, the list begins with those that the first node of
 --nodes has approved since. paxbank find finds an unsettled payment of any site by its reference.
 
-If the node lacks links or blocks, stderr says so and names the missing sites; JSON has that as incomplete.
+If entries may be missing, stderr says why and names their sites; JSON has that as incomplete.
 
 Exit status: 0 answered, also without any payment, 2 wrong use, or no node keeps an index, or the position is beyond the
 chain, 3 no node could answer.";

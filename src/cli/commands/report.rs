@@ -29,7 +29,7 @@ In a bank that makes advances, they and their repayments are neither credits nor
 came in that way, minus what went out.
 
 With --unsettled, two more columns have the parts of the credits and debits that no block has yet.
-If the node lacks links or blocks, stderr says so and names the missing sites; JSON has that as incomplete. A site
+If entries may be missing, stderr says why and names their sites; JSON has that as incomplete. A site
 that has stopped with everything settled since the period began is not missing. Stderr and sites_off say when each site
 was last heard.
 

@@ -32,7 +32,7 @@ give the name that its entries have in the chain: alice..A@B.
 The time of an entry is when its home approved it, by the clock of that home; from before format level 2, that of its
 id. Days are in UTC, or in --zone. A home that was cut off can still add to a past month: so a statement names the
 height of the chain that it is based on.
-If the node lacks links or blocks, stderr says so and names the missing sites; JSON has that as incomplete.
+If entries may be missing, stderr says why and names their sites; JSON has that as incomplete.
 
 Exit status: 0 answered, 1 there is no such account, 2 wrong use, or no node keeps an index, 3 no node could answer.";
 

@@ -67,7 +67,9 @@ impl StatusReport {
     /// Returns the allowances of a limited site, from the voter at which most waits or is used.
     pub fn allowance_of(&self, site: NodeId) -> Option<&SiteAllowance> {
         let allowances = self.nodes.values().flatten().filter_map(|status| status.allowance_of(site));
-        allowances.max_by_key(|allowance| (allowance.waiting, allowance.percent(), allowance.entries.used))
+        allowances.max_by_key(|allowance| {
+            (allowance.waiting, allowance.reason.is_some(), allowance.percent(), allowance.entries.used)
+        })
     }
 
     /// Returns true if the voters are named, and this node is none of them.

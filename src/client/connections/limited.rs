@@ -22,6 +22,7 @@ pub(super) fn about_itself(site: NodeId, mut reply: ReplyBody) -> ReplyBody {
             let access = status.access.get_or_insert_default();
             (status.node, access.limited) = (site, true);
             access.allowances.clear();
+            access.waiting.retain(|waiting| *waiting == site);
         }
         ReplyBody::Traces { traces, .. } => traces.retain(|found| found.from.home() == site),
         ReplyBody::Referred(payments) => payments.retain(|payment| payment.from.home() == site),

@@ -59,6 +59,8 @@ pub struct Receipt {
     pub left_behind: Option<LeftBehind>,
     /// Explains the refusal by a site that lacks a line, such as why it made no advance.
     pub obstacle: Option<Obstacle>,
+    /// Limited sites whose entries wait for their limits, if that may have caused a refusal.
+    pub waiting: BTreeSet<NodeId>,
     /// False if the earlier request with the same reference is no payment.
     pub(crate) is_payment: bool,
 }
@@ -92,6 +94,7 @@ impl Receipt {
             state: None,
             left_behind: None,
             obstacle: None,
+            waiting: BTreeSet::new(),
             is_payment: true,
         }
     }

@@ -272,12 +272,22 @@ impl Client {
     async fn unaware_sites(&self, account: AccountId, approval: Approval, wait: Wait) -> BTreeSet<NodeId> {
         let mut sites = self.deciders(Payer::Account(account)).unwrap_or_default();
         sites.remove(&approval.origin);
-        if wait == Wait::Settled && approval.height.is_none() {
+        if approval.height.is_none() && (wait == Wait::Settled || self.has_backlog(approval.origin).await) {
             return sites;
         }
         let (height, until) = (approval.height.unwrap_or_default(), Instant::now() + SITE_WITHIN);
         let check = |site| self.check_height(site, height, until);
         self.ask_each(sites.into_iter(), until, check, |_, ()| Ok(MoreAnswers::Needed)).await.into_keys().collect()
+    }
+
+    /// Returns true if a site says that its entries wait for its limits. No other site learns of a new one (T7).
+    async fn has_backlog(&self, site: NodeId) -> bool {
+        let voters = self.directory.voters();
+        if voters.is_empty() || voters.contains(&site) {
+            return false;
+        }
+        let answer = self.try_once(site, Instant::now() + SITE_WITHIN, CallBody::Status).await;
+        matches!(answer, Ok(ReplyBody::Status(status)) if status.has_backlog())
     }
 
     /// Returns the settled money of an account at these sites, as `node` knows it, and what they may advance to it. `None` if

@@ -328,7 +328,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     /// Processes one answer. Returns an error with the reason if the answer is not a decision.
     fn decide(&mut self, index: usize, home_answer: HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
         let HomeAnswer { answer, cause, paid, split } = home_answer;
-        let Split { parts, out_of_reach, balance, refunded, used_by: payer, left_behind, not_heard, obstacle } =
+        let Split { parts, out_of_reach, balance, refunded, used_by: payer, left_behind, not_heard, obstacle, waiting } =
             split.map(|split| *split).unwrap_or_default();
         let id = self.orders[index].id();
         // An heir may not know yet that it has taken over the accounts, and then it decides nothing (R18). If the home
@@ -394,6 +394,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 left_behind,
                 not_heard,
                 obstacle,
+                waiting,
                 ..Receipt::new(outcome, cause)
             },
         });

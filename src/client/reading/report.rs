@@ -105,8 +105,7 @@ impl Client {
                 .map_err(|other| if other.code() == "bad_call" { error } else { other })?,
         };
         let gaps = Gaps::since(&status, query.period_ms.start);
-        let not_heard = Gaps::of(&status).unwrap_or_default().not_heard;
-        let sites_off = not_heard.into_iter().map(|site| (site, status.last_heard(site))).collect();
+        let sites_off = status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect();
         let units = self.directory.units.table();
         let lines = units.iter().flat_map(|unit| tally.lines(query, &units, unit)).collect();
         let (query, height, has_advances) = (query.clone(), tally.height, tally.has_advances);

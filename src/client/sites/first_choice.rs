@@ -51,6 +51,7 @@ impl Client {
         if request.sent_id.is_some_and(|id| survey.known(id, account).is_none()) && survey.has_stopped(home) {
             return Route::ended(Err(survey.error(home)));
         }
+        // A home whose entries wait still decides, because no other site could see its payments (T7).
         // A home that rejects this client decides the payments of others.
         if survey.can_decide(home, Ability::Money)
             || survey.is_out_of_reach(home)

@@ -42,6 +42,7 @@ interface Reason {
     spendable_text?: string;
     total_text?: string;
     obstacle?: string;
+    waiting?: string[];
     not_heard?: string[];
 }
 

@@ -1,11 +1,13 @@
 //! Limited sites: shops whose keys may be stolen. Voters settle only what their limits allow (T3).
 //!
 //! - `budget.rs` counts the allowances of a site, and `screen.rs` cuts its log. The rest of the log *waits*.
+//! - `backlogs.rs` knows at every node whose entries wait.
 //! - `own.rs` keeps an honest site within its limits.
 //! - `replacements.rs` counts the money that follows the cards which a limited site has replaced.
 //!
 //! Each voter counts in its memory. No block depends on that, so voters with different limits still have one chain.
 
+mod backlogs;
 mod budget;
 mod own;
 mod replacements;
@@ -18,7 +20,7 @@ use self::budget::Budget;
 use self::screen::{WaitReason, screen};
 use super::{Home, LACKS_MAX, Lack};
 use crate::ledger::{
-    AllowanceNotice, Block, BlockFault, Candidate, Composition, LogOffer, Logs, SiteAllowance, SiteLimits,
+    AllowanceNotice, Backlogs, Block, BlockFault, Candidate, Composition, LogOffer, Logs, SiteAllowance, SiteLimits,
 };
 use crate::types::{NodeId, Seq};
 
@@ -30,7 +32,8 @@ pub(super) struct LimitedSites {
     listed: Arc<BTreeSet<NodeId>>,
     /// The allowances of the sites with a section. Only voters have them.
     budgets: BTreeMap<NodeId, Budget>,
-    backlogs: BTreeMap<NodeId, WaitingLog>,
+    backlogs: Backlogs,
+    cut_logs: BTreeMap<NodeId, CutLog>,
     /// The time of the steady clock up to which the budgets are refilled.
     refilled_ms: Option<u64>,
     /// False from a start or an outage until a block arrives that was not fetched.
@@ -52,7 +55,7 @@ impl LimitedSites {
 
 /// The last log of a site, of which this proposer has not taken all.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct WaitingLog {
+struct CutLog {
     log: LogOffer,
     obstacle: WaitReason,
     /// False once a further entry fits.
@@ -124,13 +127,13 @@ impl Home {
     pub(crate) fn refill_allowances(&mut self) {
         let now_ms = self.clock.now().0;
         self.limited.has_caught_up &= self.limited.budgets.is_empty() || !self.is_cut_off();
-        let LimitedSites { budgets, own, backlogs, refilled_ms, .. } = &mut self.limited;
+        let LimitedSites { budgets, own, cut_logs, refilled_ms, .. } = &mut self.limited;
         let elapsed_ms = now_ms - refilled_ms.replace(now_ms).unwrap_or(now_ms);
         budgets.values_mut().chain(own).for_each(|budget| budget.refill(elapsed_ms));
-        backlogs.retain(|site, backlog| backlog.log.last() > Some(self.bank.watermark(*site)));
-        for (site, backlog) in backlogs.iter_mut().filter(|(_, backlog)| backlog.is_held) {
+        cut_logs.retain(|site, cut| cut.log.last() > Some(self.bank.watermark(*site)));
+        for (site, cut) in cut_logs.iter_mut().filter(|(_, cut)| cut.is_held) {
             let budget = budgets.get(site).cloned().unwrap_or_default();
-            backlog.is_held = screen(&self.bank, *site, budget, &backlog.log).0.operations.is_empty();
+            cut.is_held = screen(&self.bank, *site, budget, &cut.log).0.operations.is_empty();
         }
     }
 
@@ -168,16 +171,17 @@ impl Home {
         cut.extend((obstacle.is_some() || log.truncated).then_some(site));
         match obstacle.filter(|_| self.bank.has_node(site) && !self.voters.is_site(self.me)) {
             Some(obstacle) => {
-                self.limited.backlogs.insert(site, WaitingLog { log: log.clone(), obstacle, is_held: true })
+                self.limited.cut_logs.insert(site, CutLog { log: log.clone(), obstacle, is_held: true });
+                self.record_backlog(site, log.last().unwrap_or_default());
             }
-            None => self.limited.backlogs.remove(&site),
-        };
+            None => drop(self.limited.cut_logs.remove(&site)),
+        }
         Some(allowed)
     }
 
     /// Returns the requests for money that a limited site may make.
     pub(crate) fn allowed_lacks(&mut self, site: NodeId, mut lacks: Vec<Lack>) -> Vec<Lack> {
-        let is_held = self.allowance_notice(site).is_held;
+        let is_held = self.is_held(site);
         let Some(budget) = self.limited.budgets.get_mut(&site).filter(|_| !is_held) else { return Vec::new() };
         lacks.truncate(LACKS_MAX);
         lacks.retain(|lack| self.bank.home_of(lack.to) == site && budget.allows(&self.bank, site, lack.from));
@@ -187,26 +191,37 @@ impl Home {
         lacks
     }
 
-    /// Returns the limited sites to which this voter has a link.
-    pub(crate) fn linked_limited_sites(&self) -> impl Iterator<Item = NodeId> {
-        self.limited.shown.difference(self.sites.unlinked()).copied().filter(|_| !self.voters.is_site(self.me))
+    /// Returns the linked peers that get ALLOWANCE from this voter: limited sites, and all while any entries wait (T7).
+    pub(crate) fn peers_to_notify(&self) -> BTreeSet<NodeId> {
+        let has_news = |peer: &NodeId| self.limited.shown.contains(peer) || !self.limited.backlogs.is_empty();
+        let linked = self.bank.nodes().filter(|peer| *peer != self.me && self.sites.has_link(*peer));
+        linked.filter(|peer| has_news(peer) && !self.voters.is_site(self.me)).collect()
+    }
+
+    fn is_held(&self, site: NodeId) -> bool {
+        self.limited.cut_logs.get(&site).is_some_and(|cut| cut.is_held)
     }
 
     /// Returns the sites whose next entry has to wait.
     pub(crate) fn held_sites(&self) -> BTreeSet<NodeId> {
-        self.limited.backlogs.iter().filter(|(_, backlog)| backlog.is_held).map(|(site, _)| *site).collect()
+        self.limited.cut_logs.keys().copied().filter(|site| self.is_held(*site)).collect()
     }
 
     pub(crate) fn allowance_notice(&self, site: NodeId) -> AllowanceNotice {
         let left = self.limited.budgets.get(&site).map_or(0, |budget| budget.entries.left());
-        let is_held = self.limited.backlogs.get(&site).is_some_and(|backlog| backlog.is_held);
         let daily_percent = self.limited.budgets.get(&site).map_or(0, Budget::daily_percent);
-        AllowanceNotice { is_held, last_seq: Seq(self.bank.watermark(site).0.saturating_add(left)), daily_percent }
+        let last_seq = Seq(self.bank.watermark(site).0.saturating_add(left));
+        AllowanceNotice {
+            is_held: self.is_held(site),
+            last_seq,
+            daily_percent,
+            backlogs: self.limited.backlogs.clone(),
+        }
     }
 
     /// Returns the allowances of all limited sites of the bank, and of former ones for which money waits.
     pub(crate) fn site_allowances(&self) -> BTreeMap<NodeId, SiteAllowance> {
-        let sites = self.bank.nodes().filter(|site| self.may_be_limited(*site));
+        let sites = self.bank.nodes().filter(|site| self.may_be_limited(*site) || self.has_backlog(*site));
         let mut by_site: BTreeMap<_, _> = sites.map(|site| (site, self.site_allowance(site))).collect();
         for (site, accounts) in self.unforwarded() {
             by_site.entry(site).or_default().unforwarded = accounts;
@@ -215,10 +230,10 @@ impl Home {
     }
 
     pub(crate) fn site_allowance(&self, site: NodeId) -> SiteAllowance {
-        let (budget, backlog) = (self.limited.budgets.get(&site), self.limited.backlogs.get(&site));
-        let last = backlog.and_then(|backlog| backlog.log.last()).unwrap_or_default();
+        let budget = self.limited.budgets.get(&site);
+        let last = self.limited.backlogs.get(&site).map(|backlog| backlog.last_seq).unwrap_or_default();
         let waiting = last.0.saturating_sub(self.bank.watermark(site).0);
-        let reason = backlog.filter(|_| waiting > 0).map(|backlog| backlog.obstacle.to_string());
+        let reason = self.limited.cut_logs.get(&site).map(|cut| cut.obstacle.to_string());
         SiteAllowance {
             waiting,
             reason,

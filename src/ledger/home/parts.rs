@@ -50,19 +50,37 @@ pub struct Lack {
 pub(super) struct OtherSites {
     /// The peers with which this node has no link. At a shop, those that it does not reach through a voter either.
     unlinked: BTreeSet<NodeId>,
+    /// The peers whose entries wait for their limits (T7).
+    waiting: BTreeSet<NodeId>,
+    /// The union of `unlinked` and `waiting`.
+    unheard: BTreeSet<NodeId>,
     /// Requests of other homes for remote parts that do not exist here. They wait for the next block.
     early_lacks: Vec<(NodeId, Lack)>,
     drain: drain::DrainState,
 }
 
 impl OtherSites {
-    pub(super) fn unlinked(&self) -> &BTreeSet<NodeId> {
-        &self.unlinked
+    pub(super) fn has_link(&self, peer: NodeId) -> bool {
+        !self.unlinked.contains(&peer)
+    }
+
+    /// Returns the peers that no collection of this node can hear now.
+    pub(super) fn unheard(&self) -> &BTreeSet<NodeId> {
+        &self.unheard
+    }
+
+    pub(super) fn set_waiting(&mut self, waiting: BTreeSet<NodeId>) {
+        self.unheard = &self.unlinked | &waiting;
+        self.waiting = waiting;
     }
 
     /// Records the state of a link. Returns true if it has changed.
     pub(super) fn set_link(&mut self, peer: NodeId, is_up: bool) -> bool {
-        if is_up { self.unlinked.remove(&peer) } else { self.unlinked.insert(peer) }
+        let has_changed = if is_up { self.unlinked.remove(&peer) } else { self.unlinked.insert(peer) };
+        if has_changed {
+            self.unheard = &self.unlinked | &self.waiting;
+        }
+        has_changed
     }
 }
 

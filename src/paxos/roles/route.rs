@@ -90,8 +90,8 @@ fn route_from_shop_link(me: NodeId, from: NodeId, message: ShopMessage, mut post
     match message {
         // PULL takes the shortest way, so that the gift is in the log before the PREPARE that follows it.
         ShopMessage::Pull(Pull { by, giver, lacks }) if giver == me => post(Ledger(ToLedger::Pull(by, lacks))),
-        ShopMessage::Allowance(notice) => {
-            post(Ledger(ToLedger::Allowance(notice)));
+        ShopMessage::Allowance(ref notice) => {
+            post(Ledger(ToLedger::Allowance(notice.clone())));
             post(Liaison(ToLiaison::Delivered(from, message)));
         }
         message => post(Liaison(ToLiaison::Delivered(from, message))),

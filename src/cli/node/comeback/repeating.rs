@@ -81,11 +81,14 @@ impl Repeater {
 
     async fn run(mut self, client: &Client, status: &Recipient<Remark>) {
         let (old_store, mut pause) = (self.comeback.old_store(), PAUSE_MIN);
-        // The new store fetches the whole chain first.
-        while client.settle(Some(self.comeback.node), WITHIN).await.is_err() {
-            // A shop sells while it is cut off.
-            if self.is_cut_off(client).await {
+        loop {
+            // A shop sells while it is cut off, and while its entries wait.
+            if self.cannot_settle(client).await {
                 self.own_client.let_others_in();
+            }
+            // The new store fetches the whole chain first.
+            if client.settle(Some(self.comeback.node), WITHIN).await.is_ok() {
+                break;
             }
             sleep(PAUSE_MIN).await;
         }
@@ -117,10 +120,10 @@ impl Repeater {
         }
     }
 
-    async fn is_cut_off(&self, client: &Client) -> bool {
+    async fn cannot_settle(&self, client: &Client) -> bool {
         let status =
             client.direct_status().await.ok().and_then(|mut report| report.nodes.remove(&self.comeback.node)?);
-        status.is_some_and(|status| status.state == State::Ready && !status.are_a_majority(&status.peers_up))
+        status.is_some_and(|status| status.has_backlog() || status.state == State::Ready && !status.can_settle())
     }
 
     /// Returns the number of approvals that the bank still lacks.

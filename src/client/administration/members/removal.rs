@@ -164,7 +164,7 @@ const GIVE_UP: &str = "To give up its unsettled approvals, end its process, and 
 
 /// Fails if entries of the node wait, or if it has stopped for good. It settles nothing then, but its store may be intact.
 fn check_can_leave(node: NodeId, report: &StatusReport) -> Result<(), ClientError> {
-    // Only the voter that has proposed last knows of these entries.
+    // A site that runs would only ask to be stopped. Among voters of 0.6.0, only the proposer knows of these entries.
     if report.allowance_of(node).is_some_and(|allowance| allowance.waiting > 0) {
         return Err(failed(node, FailureCode::BadCall, entries_wait(node)));
     }

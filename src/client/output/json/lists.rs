@@ -14,8 +14,12 @@ use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Incomplete))]
 pub(crate) struct GapsJson {
-    /// Sites to which the answering node has no link. Their entries may be missing.
+    /// Sites whose entries may be missing: those to which the answering node has no link, and those in `waiting`.
     not_heard: BTreeSet<NodeId>,
+    /// Limited sites whose entries wait for their limits.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    waiting: BTreeSet<NodeId>,
     /// True if the node reaches no majority. No block settles its own entries then: ask with `unsettled` for them.
     cut_off: bool,
     /// True if the node knows that it lacks blocks, or has not caught up since its start.
@@ -29,6 +33,7 @@ impl GapsJson {
     pub(crate) fn of(node: NodeId, gaps: Option<&Gaps>) -> Option<Self> {
         gaps.map(|gaps| Self {
             not_heard: gaps.not_heard.clone(),
+            waiting: gaps.waiting.clone(),
             cut_off: gaps.is_cut_off,
             behind: gaps.is_behind,
             message: gaps.text(node),

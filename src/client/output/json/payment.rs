@@ -207,7 +207,7 @@ impl OutcomeJson {
             },
             Outcome::Refused(reason) => {
                 let reason = ReasonJson::because(reason, receipt.cause.as_ref(), unit).ended_by(receipt.site_clock_ms);
-                let reason = reason.with_obstacle(receipt.obstacle, &receipt.not_heard);
+                let reason = reason.with_obstacle(receipt).with_waiting(&receipt.waiting);
                 Self::without_entry(id, OutcomeCode::Refused, reason.accepting_ids_from(receipt.ids_from_ms))
             }
             Outcome::Unknown(_) if !receipt.not_heard.is_empty() => {

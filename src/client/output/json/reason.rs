@@ -7,9 +7,11 @@ use humantime::format_rfc3339_seconds;
 use serde::Serialize;
 
 use super::Digits;
+use crate::client::Receipt;
 use crate::client::render::{cause_text, obstacle_text, reason_text_in};
 use crate::ledger::{Cause, Obstacle, Reason};
 use crate::types::{AccountId, Amount, Height, NodeId, Unit, nodes_text};
+use crate::wire::remarks::waiting_text;
 
 /// The last second of the year 9999. Later times cannot be formatted.
 const LAST_SECOND: u64 = 253_402_300_799;
@@ -57,6 +59,9 @@ pub(crate) struct ReasonJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "http", schema(value_type = Option<String>))]
     pub(crate) obstacle: Option<Obstacle>,
+    /// Limited sites that are not heard because their entries wait for their limits, and not for lack of a line.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) waiting: Option<BTreeSet<NodeId>>,
 }
 
 impl ReasonJson {
@@ -77,17 +82,33 @@ impl ReasonJson {
             not_heard,
             ids_from_ms,
             obstacle: None,
+            waiting: None,
         }
     }
 
     /// Adds the circumstance of a refusal, and the sites that it concerns.
-    pub(super) fn with_obstacle(mut self, obstacle: Option<Obstacle>, sites: &BTreeSet<NodeId>) -> Self {
-        let Some(text) = obstacle.map(obstacle_text) else { return self };
+    pub(super) fn with_obstacle(mut self, receipt: &Receipt) -> Self {
+        let Some(obstacle) = receipt.obstacle else { return self };
+        let text = match obstacle {
+            Obstacle::MayBeNew if !receipt.waiting.is_empty() => "its opening may not be settled yet",
+            obstacle => obstacle_text(obstacle),
+        };
+        let sites = &receipt.not_heard;
         if !sites.is_empty() {
             self.message = self.message.map(|message| format!("{message}; not heard: {}", nodes_text(sites)));
             self.not_heard = Some(sites.clone());
         }
-        Self { message: self.message.map(|message| format!("{message}; {text}")), obstacle, ..self }
+        Self { message: self.message.map(|message| format!("{message}; {text}")), obstacle: Some(obstacle), ..self }
+    }
+
+    /// Adds the sites whose waiting entries may have caused a refusal.
+    pub(super) fn with_waiting(self, sites: &BTreeSet<NodeId>) -> Self {
+        if sites.is_empty() {
+            return self;
+        }
+        let message =
+            self.message.map(|message| format!("{message}; {}: raise these, or try later", waiting_text(sites)));
+        Self { message, waiting: Some(sites.clone()), ..self }
     }
 
     /// Adds the time from which the home accepts new ids again.

@@ -58,7 +58,7 @@ Cause::SiteLimit => "the limits of this site do not allow it ([site.NAME] in the
         }
         Cause::NotOpen => format!("{} is frozen or closed; reopen it, or choose another account", named_in(reason)),
         Cause::RefundElsewhere => format!(
-            "only {} can refund this payment now; other shops need a line to it, and format level 6",
+            "only {} can refund this payment now; other shops must hear it, and need format level 6",
             named_in(reason)
         ),
         Cause::CutOff(total) => format!(
@@ -96,7 +96,7 @@ pub(crate) fn obstacle_text(obstacle: Obstacle) -> &'static str {
             "this site is cut off from its home, where it may have been opened or sold during the cut: try again when the line is back"
         }
         Obstacle::MayBeElsewhere => {
-            "a sale that was made there during the cut can be refunded there; if the card was replaced there, refund to the old one"
+            "a sale that is not settled can be refunded there; if the card was replaced there, refund to the old one"
         }
         Obstacle::PayeeSite => {
             "only its site can open that part, and has not: try again later, or leave out to_at (--to-at)"

@@ -26,10 +26,11 @@ impl Home {
         self.own_budget().is_some_and(|budget| budget.entries.limit == 0)
     }
 
-    /// Records what a voter has said about the allowances of this site.
-    pub(crate) fn hear_allowance(&mut self, notice: AllowanceNotice) {
+    /// Records what a voter has said about the allowances of this site, and about entries that wait.
+    pub(crate) fn hear_allowance(&mut self, notice: &AllowanceNotice) {
         self.limited.last_seq = Some(notice.last_seq);
         self.limited.own.iter_mut().for_each(|budget| budget.use_at_least(notice.daily_percent));
+        self.add_backlogs(&notice.backlogs);
     }
 
     /// Returns false for a part at this site that `parts` does not allow.
@@ -87,7 +88,10 @@ impl Home {
     }
 
     /// Returns false if the rest of the entries is kept for sales. Otherwise a thief's PULLs could use them up.
+    /// Also returns false while entries wait, because no site could spend a gift behind them.
     pub(in crate::ledger::home) fn has_entries_to_spare(&self) -> bool {
-        self.own_budget().is_none_or(|budget| self.entries_left() > Some(budget.entries.limit / RESERVE_ONE_IN))
+        self.own_budget().is_none_or(|budget| {
+            !self.has_backlog(self.me) && self.entries_left() > Some(budget.entries.limit / RESERVE_ONE_IN)
+        })
     }
 }

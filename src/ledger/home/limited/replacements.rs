@@ -120,8 +120,7 @@ impl Home {
         let money = budget.money_for(&self.bank, old);
         let portion = portion_of(money, amount);
         // An entry that waits gets the refill first. It may need more than half of the allowance.
-        if portion == 0 || !self.bank.has_node(namer) || self.is_cut_off() || self.limited.backlogs.contains_key(&namer)
-        {
+        if portion == 0 || !self.bank.has_node(namer) || self.is_cut_off() || self.has_backlog(namer) {
             return 0;
         }
         // Voters learn of each other's portions with their blocks. So each takes its share, and waits for that block.

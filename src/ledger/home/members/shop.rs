@@ -40,7 +40,7 @@ impl Home {
         let Some(last) = last else { return Some(Demand::OwnLog) };
         let is_within_reach = |need: &Need| {
             self.spendable(need.account).unwrap_or_default() < need.amount
-                && need.amount <= self.whole_spendable(need.account, self.sites.unlinked())
+                && need.amount <= self.whole_spendable(need.account, self.sites.unheard())
         };
         let oldest = self.pending.oldest_if_all_need(is_within_reach);
         Some(oldest.map_or(Demand::AllLogs(last), |oldest| Demand::Money { oldest, last }))
@@ -60,7 +60,7 @@ impl Home {
 
     /// Returns true if a shop's own collection, for a change, has missed shops that a voter would have heard.
     pub(in crate::ledger::home) fn has_missed_shops(&self, not_heard: &BTreeSet<NodeId>) -> bool {
-        let is_shop_on = |node: &NodeId| self.voters.is_site(*node) && !self.sites.unlinked().contains(node);
+        let is_shop_on = |node: &NodeId| self.voters.is_site(*node) && !self.sites.unheard().contains(node);
         self.voters.is_site(self.me) && self.has_change_to_propose() && not_heard.iter().any(is_shop_on)
     }
 

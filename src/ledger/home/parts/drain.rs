@@ -122,7 +122,7 @@ impl Home {
         if !self.voters.is_site(self.me) || self.is_cut_off() || !self.has_entries_to_spare() {
             return;
         }
-        if let Some(to) = self.taker_of(from, 0, self.sites.unlinked()).filter(|to| self.is_at_voter(*to)) {
+        if let Some(to) = self.taker_of(from, 0, self.sites.unheard()).filter(|to| self.is_at_voter(*to)) {
             return self.append_own_transfer(step, self.id_of_now(), (from, to, amount), None);
         }
         let voters = self.bank.members().voters().into_iter().flatten().filter(|voter| !self.is_out_of_reach(**voter));

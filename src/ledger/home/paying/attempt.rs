@@ -116,7 +116,7 @@ impl Home {
         if waited.last_not_heard.is_none() && order.legs.iter().any(|leg| leg.price == Price::FillTo) {
             return Attempt::Waits(Vec::new());
         }
-        let silent = waited.last_not_heard.unwrap_or(self.sites.unlinked());
+        let silent = waited.last_not_heard.unwrap_or(self.sites.unheard());
         let here = |payer| self.debts_first(&bills, (payer, self.spendable(payer).unwrap_or_default()), silent);
         let divided = Divided {
             here: self.divide(&bills, here),

@@ -175,7 +175,6 @@ impl Home {
                 }
             }
             Attempt::Refused { leg, grounds, facts } => {
-                let facts = self.with_possible_sellers(&grounds, *facts);
                 self.refuse_order(step, (&order.legs, waiters), (leg, grounds), &facts);
             }
             Attempt::NotNow(answer) => {
@@ -237,9 +236,10 @@ impl Home {
                 self.refuse(step, Refusal { id, action, from_hold, grounds });
             }
         }
+        let facts = self.facts_of_refusal(&grounds, facts.clone());
         for waiter in waiters {
             step.actions.reply_refused(waiter.ticket, all_grounds[waiter.leg].clone());
-            step.actions.describe(waiter.ticket, Facts::new(None, facts.clone()).filter(|_| waiter.leg == position));
+            step.actions.describe(waiter.ticket, facts.clone().filter(|_| waiter.leg == position));
         }
     }
 
@@ -269,6 +269,6 @@ impl Home {
         let balances: Vec<_> = leg.payers().map(|part| self.whole_balance(part.request.from)).collect();
         let left = balances.iter().map(|balance| balance.total.checked_sub(balance.owed).unwrap_or_default());
         let mut parts = balances.iter().flat_map(|balance| &balance.parts);
-        PayerBalance::new(sum(left), parts.any(|part| self.sites.unlinked().contains(&part.site)))
+        PayerBalance::new(sum(left), parts.any(|part| self.sites.unheard().contains(&part.site)))
     }
 }

@@ -42,13 +42,13 @@ impl Home {
     /// Returns true if this node and the peers that it has a link with are no majority, so that no settlement can end.
     pub(in crate::ledger::home) fn is_cut_off(&self) -> bool {
         let linked =
-            self.bank.nodes().filter(|node| !self.sites.unlinked().contains(node) && self.voters.include(*node));
+            self.bank.nodes().filter(|node| !self.sites.unheard().contains(node) && self.voters.include(*node));
         linked.count() < self.voters.majority()
     }
 
     /// Returns true if no settlement of this node can include another site now.
     pub(in crate::ledger::home) fn is_out_of_reach(&self, site: NodeId) -> bool {
-        site != self.me && (self.sites.unlinked().contains(&site) || self.is_cut_off())
+        site != self.me && (self.sites.unheard().contains(&site) || self.is_cut_off())
     }
 
     /// Applies the deadline of a copy that this node does not accept otherwise.

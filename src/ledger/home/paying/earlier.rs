@@ -111,8 +111,8 @@ impl Home {
                 let is_short = sum(entries.iter().map(|entry| entry.amount)) < leg.payment.request.amount;
                 let payers = leg.parts().map(|part| part.request.from).filter(|_| is_short && leg.may_pay_less());
                 let payers = payers.filter(|_| leg.price != Price::FillTo);
-                let out_of_reach = self.out_of_reach(leg, payers, [Some(self.sites.unlinked()); 2]);
-                let not_heard = self.missed_by(leg, Some(self.sites.unlinked()));
+                let out_of_reach = self.out_of_reach(leg, payers, [Some(self.sites.unheard()); 2]);
+                let not_heard = self.missed_by(leg, Some(self.sites.unheard()));
                 let missed = Split { out_of_reach, not_heard, ..Split::default() };
                 let facts = self.facts_of_approval(leg, waiter, &entries, missed);
                 // Clients look up a payment under another id by its reference.
@@ -122,7 +122,7 @@ impl Home {
             }
             Earlier::Refused(ref grounds) => {
                 let obstacle = self.obstacle_to(leg, waiter.leg > 0, grounds);
-                Facts::new(None, self.with_possible_sellers(grounds, Split { obstacle, ..Split::default() }))
+                self.facts_of_refusal(grounds, Split { obstacle, ..Split::default() })
             }
             Earlier::Undecided(_) => None,
         };

@@ -1,13 +1,44 @@
-//! Explains the refusals that a missing line has caused (A8).
+//! Explains the refusals that a missing line or waiting entries have caused (A8, T7).
 
 use std::collections::BTreeSet;
 
+use crate::ledger::answers::Facts;
 use crate::ledger::home::Home;
 use crate::ledger::{Cause, Grounds, Leg, Obstacle, Reason, Split};
+use crate::types::NodeId;
 
 impl Home {
+    /// Completes the facts of a refusal with the sites that this one does not hear now.
+    pub(in crate::ledger::home) fn facts_of_refusal(&self, grounds: &Grounds, facts: Split) -> Option<Facts> {
+        let facts = self.with_possible_sellers(grounds, facts);
+        Facts::new(None, Split { waiting: self.waiting_sites_behind(grounds, &facts), ..facts })
+    }
+
+    /// Returns the sites whose waiting entries may have caused a refusal. While its own wait, a site hears nobody.
+    fn waiting_sites_behind(&self, grounds: &Grounds, facts: &Split) -> BTreeSet<NodeId> {
+        if self.backlogs().is_empty() {
+            return BTreeSet::new();
+        }
+        let mut missed = match (&grounds.cause, &grounds.reason) {
+            (Some(Cause::TooLate), _) => [self.me].into(),
+            (Some(Cause::UnknownPayment), _) => facts.not_heard.clone(),
+            (None | Some(Cause::CutOff(_) | Cause::RefundElsewhere), Reason::InsufficientFunds { not_heard, .. }) => {
+                not_heard.clone()
+            }
+            (None, Reason::UnknownAccount { account, .. }) if facts.obstacle.is_some() => {
+                [*account, account.whole()].map(|part| self.bank.home_of(part)).into()
+            }
+            _ => return BTreeSet::new(),
+        };
+        if self.has_backlog(self.me) {
+            return [self.me].into();
+        }
+        missed.retain(|site| self.has_backlog(*site));
+        missed
+    }
+
     /// Adds the sites that are out of reach to the facts of a refund whose payment is unknown here.
-    pub(super) fn with_possible_sellers(&self, grounds: &Grounds, facts: Split) -> Split {
+    fn with_possible_sellers(&self, grounds: &Grounds, facts: Split) -> Split {
         if grounds.cause != Some(Cause::UnknownPayment) {
             return facts;
         }
