@@ -78,3 +78,19 @@ fn the_modules_of_the_ledger_import_each_other_in_no_circle() {
     }
     assert!(imports.is_empty(), "these modules are in a circle, or above one: {imports:#?}");
 }
+
+#[test]
+fn the_concerns_of_a_home_do_not_know_the_home() {
+    let home = source().join("ledger/home");
+    let concerns = ["advances", "holds", "limited", "local", "parts", "references", "successors"];
+    for concern in concerns {
+        let mut files = rust_files(&home.join(concern));
+        files.push(home.join(concern).with_extension("rs"));
+        for file in files {
+            let text = fs::read_to_string(&file).unwrap();
+            let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+            let mut names = code.flat_map(|line| line.split(|c: char| !c.is_alphanumeric()));
+            assert!(names.all(|name| name != "Home"), "{} names `Home`; hand it what it reads", file.display());
+        }
+    }
+}

@@ -64,7 +64,7 @@ impl<A> Outbox<A> {
 
     /// See [`ReleaseQueue::speaks`].
     pub fn speaks(&self) -> bool {
-        self.queue.speaks()
+        !self.queue.is_halted()
     }
 
     /// Handles a confirmation of Persistence. Returns the actions that waited for the writes up to this ticket, in

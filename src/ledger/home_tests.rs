@@ -5,7 +5,7 @@ use super::*;
 use crate::ledger::effect::Record;
 use crate::ledger::entry::OPERATION_BYTES_MAX;
 use crate::ledger::{Action, Answer, Block, BlockFault, Found, Genesis, LogOffer, Logs, Reason, Run, Value, Wait};
-use crate::types::Hash;
+use crate::types::{Amount, Hash};
 
 pub(super) fn node(name: &str) -> NodeId {
     name.parse().unwrap()

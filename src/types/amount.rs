@@ -109,6 +109,12 @@ impl Amount {
             None => None,
         }
     }
+
+    /// Returns the difference, or 0 if it is negative.
+    #[must_use]
+    pub(crate) const fn saturating_sub(self, other: Self) -> Self {
+        Self(self.0.saturating_sub(other.0))
+    }
 }
 
 impl fmt::Display for Amount {

@@ -128,9 +128,15 @@ impl<A> ReleaseQueue<A> {
         released
     }
 
-    /// Returns true if actions can still leave the queue. False after a halt.
+    /// Returns true after a halt. No action leaves the queue then.
+    pub fn is_halted(&self) -> bool {
+        self.halted
+    }
+
+    /// The opposite of [`ReleaseQueue::is_halted`], under its earlier name.
+    #[doc(hidden)]
     pub fn speaks(&self) -> bool {
-        !self.halted
+        !self.is_halted()
     }
 
     /// Marks all writes up to a ticket as durable. Returns the actions that waited for them, in order.

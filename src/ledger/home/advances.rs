@@ -7,12 +7,12 @@ mod repay;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::paying::bill::{Bill, Division};
-use super::{Home, Step};
-use crate::ledger::past::Described;
-use crate::ledger::{DebtMark, DebtsPage, Details, Float, LEVEL_FIFTH, Leg, Obstacle};
+use super::LocalBank;
+use super::own_entry::OwnEntry;
+use super::paying::bill::{Bill, Division, divide};
+use crate::ledger::{DebtMark, DebtsPage, Described, Details, Float, LEVEL_FIFTH, Leg, Obstacle};
 use crate::types::{AccountId, Amount, SumError, TransferId, sum};
-use repay::Repayments;
+pub(super) use repay::{DebtCover, Repayments};
 
 /// The money that one payer of a payment borrows.
 pub(super) struct Advance {
@@ -22,28 +22,12 @@ pub(super) struct Advance {
     pub(super) amount: Amount,
 }
 
-/// The floats of this node, the sums that have left and reached floats since its start, and its customers' repayments.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Floats {
-    configured: Vec<Float>,
-    advanced: BTreeMap<AccountId, Amount>,
-    repaid: BTreeMap<AccountId, Amount>,
-    repayments: Repayments,
-}
-
-impl Floats {
-    pub(super) fn includes(&self, account: AccountId) -> bool {
-        self.configured.iter().any(|float| float.account() == account)
-    }
-
-    /// Counts an advance or a repayment that this node has approved.
-    pub(super) fn count(&mut self, mark: DebtMark, float: AccountId, amount: Amount) {
-        let sums = match mark {
-            DebtMark::Advance => &mut self.advanced,
-            DebtMark::Repayment => &mut self.repaid,
-        };
-        let total = sums.entry(float).or_default();
-        *total = sum([*total, amount]);
+impl Advance {
+    /// Returns the entry of this advance. `together` is the size of the group, if one begins with it.
+    pub(super) fn entry(&self, together: Option<u32>) -> OwnEntry {
+        let together = together.unwrap_or_default();
+        let mark = Details { together, debt: Some(DebtMark::Advance), ..Details::default() };
+        OwnEntry::transfer(self.float, self.payer, self.amount).for_payment(self.payment).with_details(mark)
     }
 }
 
@@ -64,22 +48,43 @@ pub(crate) enum FloatFault {
     Level,
 }
 
-impl Home {
-    /// Sets the floats out of which this node advances money, one for each unit.
-    pub fn set_floats(&mut self, floats: Vec<Float>) {
-        self.floats.configured = floats;
+/// The floats of this node, and the sums that have left and reached floats since its start.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Floats {
+    configured: Vec<Float>,
+    advanced: BTreeMap<AccountId, Amount>,
+    repaid: BTreeMap<AccountId, Amount>,
+}
+
+impl Floats {
+    pub(super) fn configure(&mut self, floats: Vec<Float>) {
+        self.configured = floats;
+    }
+
+    pub(super) fn includes(&self, account: AccountId) -> bool {
+        self.configured.iter().any(|float| float.account() == account)
+    }
+
+    /// Counts an advance or a repayment that this node has approved.
+    pub(super) fn count(&mut self, mark: DebtMark, float: AccountId, amount: Amount) {
+        let sums = match mark {
+            DebtMark::Advance => &mut self.advanced,
+            DebtMark::Repayment => &mut self.repaid,
+        };
+        let total = sums.entry(float).or_default();
+        *total = sum([*total, amount]);
     }
 
     /// Divides the price of a sale by what its payers have at all sites, as far as each can borrow its missing part.
     /// Returns `None` if the order gets no advance, needs none, or lacks money even then.
-    pub(super) fn find_advances(&self, bills: &[Bill<'_>]) -> Option<(Division, Vec<Advance>)> {
+    pub(super) fn find_advances(&self, local: &LocalBank, bills: &[Bill<'_>]) -> Option<(Division, Vec<Advance>)> {
         let [bill @ Bill { leg, parts, .. }] = bills else { return None };
-        let (float, limit) = self.lender_for(leg, parts.iter().map(|part| part.request.from)).ok()?;
+        let (float, limit) = self.lender_for(local, leg, parts.iter().map(|part| part.request.from)).ok()?;
         let request = &leg.payment.request;
-        let here = |payer| self.spendable(payer).unwrap_or_default();
-        let mut in_float = self.spendable(float)?;
-        let division = self.divide(std::slice::from_ref(bill), |payer| {
-            let credit = self.credit_of(payer, float, limit).min(in_float);
+        let here = |payer| local.spendable(payer).unwrap_or_default();
+        let mut in_float = local.spendable(float)?;
+        let division = divide(local, std::slice::from_ref(bill), |payer| {
+            let credit = credit_of(local, payer, float, limit).min(in_float);
             // Each payer but the last one uses all its credit.
             in_float = in_float.checked_sub(credit).unwrap_or_default();
             sum([here(payer), credit])
@@ -93,113 +98,122 @@ impl Home {
     }
 
     /// Returns the float that may advance money to these payers of a leg, and its limit.
-    fn lender_for(&self, leg: &Leg, payers: impl Iterator<Item = AccountId>) -> Result<(AccountId, Amount), Obstacle> {
+    fn lender_for(
+        &self,
+        local: &LocalBank,
+        leg: &Leg,
+        payers: impl Iterator<Item = AccountId>,
+    ) -> Result<(AccountId, Amount), Obstacle> {
         let Described { request, details, .. } = &leg.payment;
-        let setting = self.float_of(request.from).ok_or(Obstacle::NoFloat)?;
-        let (float, mut wholes) = (setting.account(), payers.map(|payer| self.bank.whole_of(payer)));
+        let setting = self.float_of(local, request.from).ok_or(Obstacle::NoFloat)?;
+        let (float, mut wholes) = (setting.account(), payers.map(|payer| local.bank.whole_of(payer)));
         let is_sale = leg.price.is_fixed() && details.refund_of.is_none() && !details.has_terms();
-        if !is_sale || wholes.any(|whole| whole == float || whole == self.bank.whole_of(request.to)) {
+        if !is_sale || wholes.any(|whole| whole == float || whole == local.bank.whole_of(request.to)) {
             return Err(Obstacle::NotASale);
         }
         if !leg.allowance.may_borrow {
             return Err(Obstacle::AdvanceRight);
         }
-        Ok((float, self.check_float(setting).map_err(|_| Obstacle::FloatUnusable)?))
+        Ok((float, self.check_float(local, setting).map_err(|_| Obstacle::FloatUnusable)?))
     }
 
     /// Returns why a leg gets no advance, unless its payers have too little even with their `total` at all sites (A8).
-    pub(super) fn obstacle_to_advance(&self, leg: &Leg, is_in_group: bool, total: Amount) -> Option<Obstacle> {
+    pub(super) fn obstacle_to_advance(
+        &self,
+        local: &LocalBank,
+        leg: &Leg,
+        is_in_group: bool,
+        total: Amount,
+    ) -> Option<Obstacle> {
         let least = if leg.may_pay_less() { Amount::new(1) } else { leg.payment.request.amount };
-        let payers = || leg.payers().map(|part| part.request.from).filter(|payer| self.state_of(*payer).is_open());
-        let (float, limit) = match self.lender_for(leg, payers()) {
+        let payers = || leg.payers().map(|part| part.request.from).filter(|payer| local.state_of(*payer).is_open());
+        let (float, limit) = match self.lender_for(local, leg, payers()) {
             _ if total < least => return None,
             Ok(_) if is_in_group => return Some(Obstacle::NotASale),
             Ok(lender) => lender,
             Err(obstacle) => return Some(obstacle),
         };
-        let missing = least.checked_sub(sum(payers().filter_map(|payer| self.spendable(payer))))?;
-        if sum(payers().map(|payer| self.credit_of(payer, float, limit))) < missing {
+        let missing = least.checked_sub(sum(payers().filter_map(|payer| local.spendable(payer))))?;
+        if sum(payers().map(|payer| credit_of(local, payer, float, limit))) < missing {
             return Some(Obstacle::AdvanceLimit);
         }
-        (self.spendable(float) < Some(missing)).then_some(Obstacle::FloatEmpty)
-    }
-
-    /// Returns how much a payer may borrow: what it has at other sites by this site's chain, within the limit.
-    fn credit_of(&self, payer: AccountId, float: AccountId, limit: Amount) -> Amount {
-        let whole = self.bank.whole_of(payer);
-        // An heir is the home of several parts.
-        let owed = sum(self.usable_parts(whole).map(|(part, _)| self.own_debts().between(part, float)));
-        let here = self.spendable(payer).unwrap_or_default();
-        let elsewhere = self.whole_spendable(whole, &BTreeSet::new()).checked_sub(here);
-        self.bank.balance(whole).and(elsewhere).min(limit.checked_sub(owed)).unwrap_or_default()
-    }
-
-    /// Appends an advance. `together` is the size of the group that begins with it, or 0.
-    pub(super) fn append_advance(&mut self, step: &mut Step, advance: &Advance, together: u32) {
-        let mark = Details { together, debt: Some(DebtMark::Advance), ..Details::default() };
-        self.append_own_transfer(step, advance.payment, (advance.float, advance.payer, advance.amount), Some(&mark));
+        (local.spendable(float) < Some(missing)).then_some(Obstacle::FloatEmpty)
     }
 
     /// Returns the float for the unit of an account.
-    fn float_of(&self, account: AccountId) -> Option<&Float> {
-        self.floats.configured.iter().find(|float| self.bank.units().is_one_unit(float.account(), account))
+    fn float_of(&self, local: &LocalBank, account: AccountId) -> Option<&Float> {
+        self.configured.iter().find(|float| local.bank.units().is_one_unit(float.account(), account))
     }
 
     /// Returns the limit of a float that can make advances.
-    fn check_float(&self, float: &Float) -> Result<Amount, FloatFault> {
+    fn check_float(&self, local: &LocalBank, float: &Float) -> Result<Amount, FloatFault> {
         let account = float.account();
-        match self.float_of(account).filter(|first| *first != float) {
-            _ if self.spendable(account).is_none() => Err(FloatFault::Missing),
-            _ if self.bank.whole_of_remote_part(account).is_some() => Err(FloatFault::RemotePart),
-            _ if !self.state_of(account).is_open() => Err(FloatFault::NotOpen),
+        match self.float_of(local, account).filter(|first| *first != float) {
+            _ if local.spendable(account).is_none() => Err(FloatFault::Missing),
+            _ if local.bank.whole_of_remote_part(account).is_some() => Err(FloatFault::RemotePart),
+            _ if !local.state_of(account).is_open() => Err(FloatFault::NotOpen),
             Some(first) => Err(FloatFault::Second(first.account())),
             None => {
-                let limit = float.limit(self.bank.units()).map_err(FloatFault::Limit)?;
-                // The level of the log is not enough: other nodes must be able to settle the sales when the line is back.
-                if self.bank.level() < LEVEL_FIFTH { Err(FloatFault::Level) } else { Ok(limit) }
+                let limit = float.limit(local.bank.units()).map_err(FloatFault::Limit)?;
+                // The level of the log is not enough: other nodes must be able to settle the sales when the line is
+                // back.
+                if local.bank.level() < LEVEL_FIFTH { Err(FloatFault::Level) } else { Ok(limit) }
             }
         }
     }
 
-    /// Returns the floats of this node that can make no advances.
-    pub(crate) fn float_faults(&self) -> impl Iterator<Item = (AccountId, FloatFault)> {
-        let floats = self.floats.configured.iter().filter(|_| self.is_ready());
-        floats.filter_map(|float| Some((float.account(), self.check_float(float).err()?)))
+    /// Returns the floats that can make no advances.
+    pub(super) fn faults(&self, local: &LocalBank) -> impl Iterator<Item = (AccountId, FloatFault)> {
+        self.configured.iter().filter_map(|float| Some((float.account(), self.check_float(local, float).err()?)))
     }
 
-    /// Returns the floats of this node, and its other accounts that are owed money, such as the floats of a node that
-    /// has left. The pages have no rows.
-    pub(crate) fn floats(&self) -> Vec<DebtsPage> {
-        let configured = self.floats.configured.iter().map(Float::account);
-        let all: BTreeSet<_> = configured.chain(self.own_debts().floats()).collect();
-        all.into_iter().filter_map(|float| self.debts_page(float, None, 0)).collect()
+    /// Returns the floats, and the other accounts of this node that are owed money, such as the floats of a node that
+    /// has left.
+    pub(super) fn creditors(&self, local: &LocalBank) -> BTreeSet<AccountId> {
+        self.configured.iter().map(Float::account).chain(local.own_debts().floats()).collect()
     }
 
     /// Returns up to `count` debts to an account, from the one after `after` on. `None` if the account does not exist.
-    pub fn debts_page(&self, float: AccountId, after: Option<AccountId>, count: usize) -> Option<DebtsPage> {
+    pub(super) fn debts_page(
+        &self,
+        local: &LocalBank,
+        float: AccountId,
+        after: Option<AccountId>,
+        count: usize,
+    ) -> Option<DebtsPage> {
         // An heir knows its new accounts only after its restart, when it is ready again (R18).
-        let own = self.spendable(float).filter(|_| self.is_ready());
-        let in_chain = || self.bank.balance(float)?.checked_sub(self.bank.marks().held_of(float));
-        let page = DebtsPage::new(float, self.bank.height(), own.or_else(in_chain)?);
-        let all = if own.is_some() { self.own_debts() } else { self.bank.marks().debts() };
+        let own = local.spendable(float).filter(|_| local.mode.is_ready());
+        let in_chain = || local.bank.balance(float)?.checked_sub(local.bank.marks().held_of(float));
+        let page = DebtsPage::new(float, local.bank.height(), own.or_else(in_chain)?);
+        let all = if own.is_some() { local.own_debts() } else { local.bank.marks().debts() };
         let mut rest = all.to(float, after);
         let debts: Vec<_> = rest.by_ref().take(count).collect();
         let next = rest.next().and(debts.last()).map(|debt| debt.account);
-        let setting = self.floats.configured.iter().find(|setting| setting.account() == float);
+        let setting = self.configured.iter().find(|setting| setting.account() == float);
         let since_start = |sums: &BTreeMap<AccountId, Amount>| sums.get(&float).copied().unwrap_or_default();
         let (owed, debtors) = all.total_to(float);
         Some(DebtsPage {
             is_current: own.is_some(),
-            limit: setting.and_then(|setting| setting.limit(self.bank.units()).ok()),
+            limit: setting.and_then(|setting| setting.limit(local.bank.units()).ok()),
             owed,
             debtors: debtors as u64,
-            advanced: since_start(&self.floats.advanced),
-            repaid: since_start(&self.floats.repaid),
+            advanced: since_start(&self.advanced),
+            repaid: since_start(&self.repaid),
             debts,
             next,
             ..page
         })
     }
+}
+
+/// Returns how much a payer may borrow: what it has at other sites by this site's chain, within the limit.
+fn credit_of(local: &LocalBank, payer: AccountId, float: AccountId, limit: Amount) -> Amount {
+    let whole = local.bank.whole_of(payer);
+    // An heir is the home of several parts.
+    let owed = sum(local.usable_parts(whole).map(|(part, _)| local.own_debts().between(part, float)));
+    let here = local.spendable(payer).unwrap_or_default();
+    let elsewhere = local.whole_spendable(whole, &BTreeSet::new()).checked_sub(here);
+    local.bank.balance(whole).and(elsewhere).min(limit.checked_sub(owed)).unwrap_or_default()
 }
 
 #[cfg(test)]

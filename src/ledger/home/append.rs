@@ -1,30 +1,55 @@
-//! Makes decisions final: appends approved entries to the log, and remembers refusals.
+//! Makes decisions final: appends approved entries to the log, and remembers refusals. No other file writes entries.
 //!
 //! All functions write to a [`Step`]. Its answers are sent after its log entries and refusals are durable.
 
+use super::own_entry::OwnEntry;
 use super::{Home, Step, TransferAccounts};
 use crate::ledger::answers::Facts;
 use crate::ledger::encumbrances::AccountEvent;
-use crate::ledger::outcome::Refusal;
-use crate::ledger::{Action, Details, Operation, Request, Ticket, Wait};
-use crate::types::Seq;
+use crate::ledger::{Action, Details, Operation, Refusal, Request, Ticket, Wait};
+use crate::types::{AccountId, Seq, TransferId};
 
 impl Home {
     /// Appends the entry of a transfer or a hold that has passed all checks.
     pub(super) fn approve(
         &mut self,
         step: &mut Step,
-        (request, details): (&Request, Option<&Details>),
+        request: &Request,
+        details: Option<&Details>,
         accounts: TransferAccounts,
     ) -> Seq {
-        self.append_entry(step, (&Operation { id: request.id, action: request.action(details) }, details), accounts)
+        self.append_entry(step, &Operation { id: request.id, action: request.action(details) }, details, accounts)
+    }
+
+    /// Appends an entry that no client has requested, and returns its id.
+    pub(super) fn append_own(&mut self, step: &mut Step, entry: OwnEntry) -> TransferId {
+        let operation = Operation { id: entry.id(&self.local, &self.clock), action: entry.action };
+        let (from, to, _) = operation.parts();
+        self.append_entry(step, &operation, entry.details.as_ref(), self.local.find_accounts(from, to));
+        operation.id
+    }
+
+    /// Opens this site's part of an account, for a payment (S4). Returns true if the part will exist.
+    pub(super) fn open_part(&mut self, step: &mut Step, payment: TransferId, account: AccountId) -> bool {
+        if self.local.book.is_opening(account) {
+            return true;
+        }
+        let is_missing = self.local.bank.whole_of_remote_part(account).is_some() && self.local.can_open(account);
+        if !is_missing || !self.limited.allows_part(&self.local, account) {
+            return false;
+        }
+        if self.local.has_room() {
+            self.append_own(step, OwnEntry::new(Action::Open { account }).for_payment(payment));
+        }
+        true
     }
 
     /// Appends an operation that has passed all checks to the log, with all its effects.
     pub(super) fn append_entry(
         &mut self,
         step: &mut Step,
-        (operation, details): (&Operation, Option<&Details>),
+        operation: &Operation,
+        details: Option<&Details>,
         accounts: TransferAccounts,
     ) -> Seq {
         if let Some(event) = AccountEvent::of(operation, details) {
@@ -33,29 +58,48 @@ impl Home {
         let seq = self.append(operation, accounts).expect("the caller has checked the operation");
         self.append_metadata(step, seq, operation, details);
         step.appended.push(*operation);
-        step.settle |= self.limits.settle_at_entries.is_some_and(|limit| self.book.len() >= limit);
-        if self.holds.open().has_successors() && !self.are_plain(accounts) {
-            operation.action.accounts().into_iter().for_each(|account| self.note_if_replaced(*account));
+        step.settle |= self.limits.settle_at_entries.is_some_and(|limit| self.local.book.len() >= limit);
+        if self.local.encumbrances.has_successors() && !self.local.are_plain(accounts) {
+            for account in operation.action.accounts() {
+                self.forwarding.note_if_replaced(&self.local, *account);
+            }
         }
-        if !self.own_debts().is_empty() {
+        if !self.local.own_debts().is_empty() {
             self.repay_after(step, operation, details);
         }
         seq
     }
 
+    /// Passes the event of an entry that is approved now, or a state that another site has settled, to all concerns.
+    pub(super) fn apply_event(&mut self, event: AccountEvent) {
+        self.holds.note_event(&self.local, &event);
+        match event {
+            AccountEvent::State(account, _) | AccountEvent::Replaced { part: account, .. } => {
+                self.local.apply_event(event);
+                self.forwarding.note_if_replaced(&self.local, account);
+            }
+            AccountEvent::Debt(mark, debt) => {
+                self.local.apply_event(event);
+                self.floats.count(mark, debt.float, debt.amount);
+            }
+            AccountEvent::Held(..) | AccountEvent::Ended(_) => self.local.apply_event(event),
+        }
+    }
+
     /// Appends an operation to the log and applies it to the balances. Returns `None`, and changes nothing, if it is
     /// invalid.
     pub(super) fn append(&mut self, operation: &Operation, accounts: TransferAccounts) -> Option<Seq> {
-        let seq = self.last_seq().next();
+        let seq = self.local.last_seq().next();
         match operation.action {
             Action::Transfer { ref from, ref to, amount } => {
                 let places = [accounts.from?, accounts.to?];
-                let is_home_of_both = self.is_home_of(*to);
-                let (is_new, credited) = (self.in_chain(accounts.from).is_none(), self.in_chain(accounts.to));
-                let payer = self.book.append_transfer(operation, places, amount, is_home_of_both)?;
+                let is_home_of_both = self.local.is_home_of(*to);
+                let (is_new, credited) =
+                    (self.local.in_chain(accounts.from).is_none(), self.local.in_chain(accounts.to));
+                let payer = self.local.book.append_transfer(operation, places, amount, is_home_of_both)?;
                 let is_rebalancing = (payer.is_shared || is_new)
                     && !is_home_of_both
-                    && self.bank.whole_of(*from) == self.bank.whole_of(*to);
+                    && self.local.bank.whole_of(*from) == self.local.bank.whole_of(*to);
                 if is_new {
                     self.memory.opening_approved(operation, seq);
                 } else {
@@ -64,25 +108,25 @@ impl Home {
                     self.memory.approved_at(shelf, operation, credited, seq);
                 }
                 if is_rebalancing {
-                    self.book.record_rebalancing(seq, *to, amount);
+                    self.local.book.record_rebalancing(seq, *to, amount);
                 }
             }
-            Action::Open { account } if self.can_open(account) => {
-                self.book.append_opening(operation, account, &self.bank);
+            Action::Open { account } if self.local.can_open(account) => {
+                self.local.book.append_opening(operation, account, &self.local.bank);
                 self.memory.opening_approved(operation, seq);
                 if account.is_remote_part() {
-                    self.cache_state(account);
+                    self.local.cache_state(account);
                 }
             }
             Action::Open { .. } => return None,
             // `apply_event` applies their effect.
             Action::Hold { .. } | Action::Set { .. } => {
-                self.book.append_other(operation);
+                self.local.book.append_other(operation);
                 match operation.account() {
                     _ if operation.is_hold_expiry() => {}
-                    account if self.book.is_opening(account) => self.memory.opening_approved(operation, seq),
+                    account if self.local.book.is_opening(account) => self.memory.opening_approved(operation, seq),
                     account => {
-                        let (shelf, credited) = (self.memory.shelf_of(account), self.in_chain(accounts.to));
+                        let (shelf, credited) = (self.memory.shelf_of(account), self.local.in_chain(accounts.to));
                         self.memory.approved_at(shelf, operation, credited, seq);
                     }
                 }
@@ -91,16 +135,42 @@ impl Home {
         Some(seq)
     }
 
+    /// Adds the time and the details of an entry that was just appended, if the format level has room for them.
+    fn append_metadata(&mut self, step: &mut Step, seq: Seq, operation: &Operation, details: Option<&Details>) {
+        if !self.local.has_extras() {
+            return;
+        }
+        let time_ms = step.repeated_ms.unwrap_or(self.clock.wall_ms());
+        self.local.book.append_extras(seq, time_ms, details);
+        step.extras.push(step.appended.len(), 1, time_ms);
+        if let Some(details) = details {
+            self.remember_details(seq, operation, details);
+            step.extras.put(seq, details.clone());
+            // Until a block has this payment, the home of the account could make it again (S11).
+            step.settle |=
+                details.reference.is_some() && self.local.bank.whole_of_remote_part(operation.account()).is_some();
+        }
+    }
+
+    /// Remembers the details of an approved entry, so that a retry can be compared with them.
+    pub(super) fn remember_details(&mut self, seq: Seq, operation: &Operation, details: &Details) {
+        self.references.add_approved(seq, operation, details);
+        if let Some(hold) = details.from_hold {
+            self.memory.approved_out_of(self.local.bank.balances(), operation, hold);
+        }
+    }
+
     /// Answers "approved", now or when the entry is settled, as the client asked.
     #[inline]
     pub(super) fn reply_approved(
         &mut self,
         step: &mut Step,
-        (ticket, wait): (Ticket, Wait),
+        ticket: Ticket,
+        wait: Wait,
         seq: Seq,
         facts: Option<Facts>,
     ) {
-        let is_done = wait == Wait::Local || seq <= self.bank.watermark(self.me);
+        let is_done = wait == Wait::Local || seq <= self.local.bank.watermark(self.local.me);
         // If too many clients wait already, this one gets the approval before it is settled. `Busy` would tell it that
         // nothing was decided (R10).
         if is_done || self.pending.settlement_waiters_len() >= self.limits.settling_max {
@@ -113,11 +183,11 @@ impl Home {
 
     /// Remembers a refusal, unless its request is a repeated one, which can be tried again (R19).
     pub(super) fn refuse(&mut self, step: &mut Step, refusal: Refusal) {
-        if self.repeated_ms(refusal.action.account(), refusal.id).is_some() {
+        if self.repetitions.repeated_ms(refusal.action.account(), refusal.id).is_some() {
             return;
         }
         // Before the step is written, because the same batch may contain a copy of the request.
-        self.memory.refused(&refusal, self.own_place(refusal.action.account()).is_some());
+        self.memory.refused(&refusal, self.local.own_place(refusal.action.account()).is_some());
         step.refused.push(refusal);
     }
 }

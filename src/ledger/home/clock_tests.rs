@@ -1,6 +1,6 @@
 use super::super::tests::{answer, approved, home, home_with, request, submit, ticket};
 use super::*;
-use crate::ledger::home::HomeLimits;
+use crate::ledger::home::{Home, HomeLimits};
 use crate::ledger::{Answer, HomeStart, Memory, Opening, Request, Wait};
 
 const NOW_MS: u64 = 1_800_000_000_000;

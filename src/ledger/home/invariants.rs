@@ -4,20 +4,20 @@
 
 use std::collections::BTreeMap;
 
-use super::Home;
-use crate::ledger::encumbrances::{AccountEvent, Encumbrances};
-use crate::ledger::{Action, DebtMark, Operation, Totals};
+use super::LocalBank;
+use crate::ledger::encumbrances::AccountEvent;
+use crate::ledger::{Action, DebtMark, Encumbrances, Operation, Totals};
 use crate::types::AccountId;
 
 /// Largest number of accounts and unsettled entries that are checked. Each check reads all of them.
 const CHECKED_MAX: usize = 200;
 
-impl Home {
+impl LocalBank {
     /// Panics if a step, which has appended these entries, has broken an invariant.
     pub(super) fn assert_invariants(&self, appended: &[Operation]) {
         self.assert_log_ends_with(appended);
         // An heir and a new store compute their accounts only when they become ready.
-        if self.is_ready() && self.bank.balances().len() + self.log().len() <= CHECKED_MAX {
+        if self.mode.is_ready() && self.bank.balances().len() + self.log().len() <= CHECKED_MAX {
             let expected = self.expected_encumbrances();
             self.assert_money_is_conserved();
             self.assert_spendable_money(&expected);
@@ -78,7 +78,7 @@ impl Home {
 
     /// A5, A6: the home knows each debt of its parts, and each is owed to another account of this home.
     fn assert_debts(&self, expected: &Encumbrances) {
-        let debts = self.holds.open().debts();
+        let debts = self.encumbrances.debts();
         assert_eq!(debts, expected.debts(), "invariant A6: the debts differ from the advances less the repayments");
         for debt in debts.iter() {
             let is_own_float = self.is_home_of(debt.float) && debt.float != debt.account;

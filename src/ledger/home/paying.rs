@@ -5,8 +5,8 @@
 //! 2. `earlier.rs` repeats the answer if its ids or its references are known (R10, R15).
 //! 3. This file *admits* it: it judges the deadline, the references and the refunds, once.
 //! 4. `attempt.rs` approves it, refuses it, or finds that it lacks money.
-//! 5. `conclude.rs` carries that out. An order that lacks money stays pending, and returns to step 4 after each block and
-//!    each collection.
+//! 5. `conclude.rs` carries that out. An order that lacks money stays pending, and returns to step 4 after each block
+//!    and each collection.
 //!
 //! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement.
 
@@ -16,6 +16,7 @@ mod cancel;
 pub(super) mod conclude;
 mod due;
 pub(super) mod earlier;
+pub(super) mod known_ids;
 mod obstacles;
 mod pay_out;
 pub(super) mod pending;
@@ -23,24 +24,25 @@ pub(super) mod rules;
 mod same_payment;
 pub(super) mod tracing;
 mod unanswered;
-mod units;
 mod waiting;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::references::Reserved;
+use self::tracing::Tracer;
+use super::references::{Refunds, Reserved};
 use super::{Home, HomeAction, Step, TransferAccounts};
-use crate::ledger::cause::{Cause, Deadline};
+use crate::ledger::accounts::Places;
 use crate::ledger::effect::Effect;
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::outcome::Lookup;
-use crate::ledger::past::Described;
 use crate::ledger::prefetch::LOOKUP_BATCH;
-use crate::ledger::{Answer, Leg, Reason, Request, Ticket, Wait};
+use crate::ledger::{Answer, Cause, Deadline, Described, Leg, Reason, Request, Ticket, Wait};
 use crate::types::{AccountId, Amount};
 use attempt::Attempt;
-use rules::Objection;
+use known_ids::KnownIds;
+use rules::{Judge, Objection, form_fault};
+use same_payment::Comparison;
 
 /// A client that waits for the answer about one leg of an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -83,7 +85,7 @@ impl<'a> AdmittedOrder<'a> {
     }
 
     /// Returns the only request of an order that has one entry of a known amount.
-    pub(super) fn simple(&self) -> Option<&Described> {
+    fn simple(&self) -> Option<&Described> {
         if let [leg] = &*self.legs { leg.is_simple().then_some(&leg.payment) } else { None }
     }
 
@@ -91,7 +93,7 @@ impl<'a> AdmittedOrder<'a> {
         self.legs.iter().any(|leg| leg.manner.is_alone)
     }
 
-    pub(super) fn into_owned(self) -> AdmittedOrder<'static> {
+    fn into_owned(self) -> AdmittedOrder<'static> {
         AdmittedOrder { legs: self.legs.into_owned().into(), refunds: self.refunds }
     }
 }
@@ -118,7 +120,7 @@ impl Home {
             for (position, (leg, ticket)) in legs_with_tickets.enumerate() {
                 if legs.len() > 1 && position.is_multiple_of(LOOKUP_BATCH) {
                     let next = legs[position..].iter().take(LOOKUP_BATCH).map(|leg| &leg.payment.request);
-                    self.bank.balances().find_all(next.map(|request| [&request.from, &request.to]), &mut places);
+                    self.local.bank.balances().find_all(next.map(|request| [&request.from, &request.to]), &mut places);
                     self.prefetch(&places);
                 }
                 self.decide(&mut step, std::slice::from_ref(leg), &[Waiter::new(ticket, 0, leg)]);
@@ -133,20 +135,22 @@ impl Home {
     pub(super) fn decide_transfer(
         &mut self,
         step: &mut Step,
-        (ticket, request, deadline): (Ticket, &Request, Deadline),
+        ticket: Ticket,
+        request: &Request,
+        deadline: Deadline,
         accounts: TransferAccounts,
     ) {
         // The fast path of nearly all requests.
         if self.check_home(request).is_ok()
-            && Self::form_fault(request, None).is_none()
+            && form_fault(request, None).is_none()
             && self.is_new_transfer(request, accounts)
             && !self.is_paused()
             && deadline > self.clock.now()
-            && self.passes_at_once(request, accounts)
+            && self.judge().passes_at_once(request, accounts)
         {
-            let seq = self.approve(step, (request, None), accounts);
+            let seq = self.approve(step, request, None, accounts);
             self.request_funds_early(step, request, accounts);
-            return self.reply_approved(step, (ticket, request.wait), seq, None);
+            return self.reply_approved(step, ticket, request.wait, seq, None);
         }
         self.decide_as_leg(step, ticket, Leg::plain(*request, deadline));
     }
@@ -161,10 +165,16 @@ impl Home {
     #[inline]
     fn is_new_transfer(&self, request: &Request, accounts: TransferAccounts) -> bool {
         // Most ids are larger than all that their account has used.
-        let is_beyond = || self.shelf(accounts).is_some_and(|shelf| self.memory.is_beyond(shelf, request.id));
+        let is_beyond = || self.local.shelf(accounts).is_some_and(|shelf| self.memory.is_beyond(shelf, request.id));
         self.pending.find(request.from, request.id).is_none()
             && !self.clock.is_ahead(request.id)
-            && (is_beyond() || self.look_up(request, None, accounts) == Lookup::New)
+            && (is_beyond() || self.known_ids().look_up(request, None, accounts) == Lookup::New)
+    }
+
+    /// Prefetches what [`Home::decide`] reads for these transfers into the processor's cache.
+    pub(super) fn prefetch(&self, transfers: &[Places]) {
+        transfers.as_flattened().iter().flatten().for_each(|place| self.local.book.prefetch(*place));
+        self.memory.prefetch(transfers.iter().filter_map(|[from, _]| self.local.book.shelf((*from)?)));
     }
 
     /// Decides an order, which has one waiter for each leg. The first check that fails determines the answer.
@@ -172,7 +182,7 @@ impl Home {
         if let Err(answer) = self.check_order(legs) {
             return step.actions.reply_all(waiters, &answer);
         }
-        if self.is_retry_of_repeated(legs) {
+        if self.repetitions.is_retry_of_repeated(legs) {
             return step.actions.reply_all(waiters, &Answer::Pending);
         }
         if self.answer_as_before(step, legs, waiters) {
@@ -190,7 +200,7 @@ impl Home {
     /// Checks what does not depend on balances or on earlier requests.
     fn check_order(&self, legs: &[Leg]) -> Result<(), Answer> {
         let requests = || legs.iter().flat_map(Leg::parts).map(|part| &part.request);
-        if let Some(foreign) = requests().find(|request| !self.is_home_of(request.from)) {
+        if let Some(foreign) = requests().find(|request| !self.local.is_home_of(request.from)) {
             return Err(self.not_home(foreign.from));
         }
         // A malformed leg of a group refuses the others, so `admit_order` remembers that.
@@ -200,25 +210,25 @@ impl Home {
             return Err(Answer::Refused(reason));
         }
         requests().try_for_each(|request| self.check_home(request))?;
-        let fits_group = || self.has_terms() && requests().count() <= TOGETHER_MAX;
-        let has_room = legs.iter().all(|leg| leg.level() <= self.level()) && (legs.len() == 1 || fits_group());
+        let fits_group = || self.local.has_terms() && requests().count() <= TOGETHER_MAX;
+        let has_room = legs.iter().all(|leg| leg.level() <= self.local.level()) && (legs.len() == 1 || fits_group());
         if has_room { Ok(()) } else { Err(Answer::NotReady) }
     }
 
     /// Checks that this home can decide a request now.
     #[inline]
     fn check_home(&self, request: &Request) -> Result<(), Answer> {
-        if !self.is_home_of(request.from) {
+        if !self.local.is_home_of(request.from) {
             return Err(self.not_home(request.from));
         }
-        if self.is_ready() && self.can_name_both(request) { Ok(()) } else { Err(Answer::NotReady) }
+        if self.is_ready() && self.local.can_name_both(request) { Ok(()) } else { Err(Answer::NotReady) }
     }
 
     /// Returns why a leg is refused, whatever the state of the bank is.
     fn fault_of(leg: &Leg) -> Option<Reason> {
         leg.parts().find_map(|Described { request, details, .. }| {
             let amount = if leg.may_pay_nothing() { Amount::new(1) } else { request.amount };
-            Self::form_fault(&Request { amount, ..*request }, Some(details))
+            form_fault(&Request { amount, ..*request }, Some(details))
         })
     }
 
@@ -228,10 +238,10 @@ impl Home {
     /// refusal would be final. A node that has left the bank answers `NotReady` for its own accounts, because its
     /// clients may not know their new home yet.
     pub(super) fn not_home(&self, account: AccountId) -> Answer {
-        if !self.is_ready() || account.home() == self.me {
+        if !self.is_ready() || account.home() == self.local.me {
             return Answer::NotReady;
         }
-        Answer::Refused(Reason::NotHome { home: self.bank.home_of(account) })
+        Answer::Refused(Reason::NotHome { home: self.local.bank.home_of(account) })
     }
 
     /// Judges the deadline, the references and the refunds of a new order. Nothing of that changes while it is pending,
@@ -242,7 +252,7 @@ impl Home {
         }
         let is_late = |leg: &Leg| leg.payment.until <= self.clock.now();
         let mut payers = legs.iter().flat_map(Leg::payers).map(|part| part.request.from);
-        if legs.iter().any(is_late) && payers.any(|payer| self.is_draining_payer(payer)) {
+        if legs.iter().any(is_late) && payers.any(|payer| self.local.is_draining_payer(payer)) {
             return Err(Attempt::NotNow(Answer::NotReady));
         }
         let (mut order, mut own_refunds) = (AdmittedOrder::new(legs), Reserved::default());
@@ -260,7 +270,7 @@ impl Home {
             return Err(Objection::Refused(reason.into()));
         }
         if *until <= self.clock.now() {
-            return Err(Objection::Refused(self.grounds_for(request, Cause::TooLate)));
+            return Err(Objection::Refused(self.local.grounds_for(request, Cause::TooLate)));
         }
         // The pending order may still be refused, which frees its reference.
         if leg.parts().any(|part| self.pending.reserved().has_reference_of(part)) {
@@ -269,12 +279,40 @@ impl Home {
         if details.refund_of.is_none() || details.is_hold(request.amount) {
             return Ok(None);
         }
-        let refunds = leg.is_split_refund().then(|| self.divide_refund(leg, own_refunds)).transpose()?;
+        let refunds = leg.is_split_refund().then(|| self.refunds().divide_refund(leg, own_refunds)).transpose()?;
         for refund in refunds.as_deref().unwrap_or(std::slice::from_ref(&leg.payment)) {
-            self.check_refund(refund, own_refunds)?;
+            self.refunds().check_refund(refund, own_refunds)?;
             own_refunds.reserve(refund);
         }
         Ok(refunds)
+    }
+}
+
+/// The views that only read. Their fields show what each depends on.
+impl Home {
+    #[inline]
+    pub(super) fn judge(&self) -> Judge<'_> {
+        let Self { local, links, clock, limited, floats, claims, .. } = self;
+        Judge { local, links, clock, limited, floats, claims, refunds: self.refunds(), ids: self.known_ids() }
+    }
+
+    #[inline]
+    fn refunds(&self) -> Refunds<'_> {
+        Refunds::new(&self.local, &self.references, self.pending.reserved(), &self.memory, &self.settled_at)
+    }
+
+    #[inline]
+    pub(super) fn known_ids(&self) -> KnownIds<'_> {
+        KnownIds { local: &self.local, memory: &self.memory, repetitions: &self.repetitions }
+    }
+
+    fn comparison(&self) -> Comparison<'_> {
+        Comparison { local: &self.local, references: &self.references, memory: &self.memory, ids: self.known_ids() }
+    }
+
+    pub(super) fn tracer(&self) -> Tracer<'_> {
+        let Self { local, pending, memory, clock, settled_at, .. } = self;
+        Tracer { local, pending, memory, clock, settled_at, ids: self.known_ids() }
     }
 }
 

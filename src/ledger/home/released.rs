@@ -1,8 +1,8 @@
 //! Names and calls of earlier releases. They have no rules of their own.
 
+use super::{Home, HomeAction};
 use crate::ledger::effect::Effect;
-use crate::ledger::order::released::UpTo;
-use crate::ledger::{Described, Home, HomeAction, Leg, Order, Ticket};
+use crate::ledger::{Described, Leg, Order, Ticket, UpTo};
 
 /// The earlier name of [`ArrivalNumber`](super::ArrivalNumber).
 pub type Mark = super::ArrivalNumber;
@@ -22,5 +22,11 @@ impl Home {
     /// Decides one leg.
     pub fn pay_up_to(&mut self, ticket: Ticket, up_to: &UpTo) -> Vec<Effect<HomeAction>> {
         self.submit_legs([ticket], Order::UpTo(up_to.clone().into()).into_current().legs(), false)
+    }
+
+    /// The earlier name of [`Home::end_needless_settlement`].
+    #[doc(hidden)]
+    pub fn late_wish_is_over(&mut self, number: Option<Mark>) -> Option<Vec<Effect<HomeAction>>> {
+        self.end_needless_settlement(number)
     }
 }

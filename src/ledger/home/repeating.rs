@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{Home, HomeAction};
-use crate::ledger::effect::Effect;
+use super::LocalBank;
+use super::paying::pending::PendingOrders;
 use crate::ledger::outcome::Lookup;
 use crate::ledger::{Leg, Order};
 use crate::types::{AccountId, TransferId};
@@ -20,47 +20,54 @@ pub(super) struct Repetitions {
     is_arriving: bool,
 }
 
-impl Home {
-    /// Decides an order that a lost store has approved at `time_ms`.
-    pub(super) fn execute_repeated(&mut self, batch: u64, order: &Order, time_ms: u64) -> Vec<Effect<HomeAction>> {
-        let time_ms = time_ms.min(self.clock.newest_ms());
+impl Repetitions {
+    /// Records the arrival of an order that a lost store has approved at `time_ms`.
+    pub(super) fn begin_arrival(&mut self, pending: &PendingOrders, order: &Order, time_ms: u64) {
         // The clients of an order that is pending already rely on its refusal.
-        for (account, id) in order.identities().filter(|(account, id)| self.pending.find(*account, *id).is_none()) {
-            self.repetitions.times_ms.insert((account, id), time_ms);
+        for (account, id) in order.identities().filter(|(account, id)| pending.find(*account, *id).is_none()) {
+            self.times_ms.insert((account, id), time_ms);
         }
-        self.repetitions.is_arriving = true;
-        let effects = self.execute(batch, order);
-        self.repetitions.is_arriving = false;
-        effects
+        self.is_arriving = true;
+    }
+
+    /// Records that the order of [`Repetitions::begin_arrival`] is decided or pending.
+    pub(super) fn end_arrival(&mut self) {
+        self.is_arriving = false;
     }
 
     /// Returns the time of the first approval, if the request is being repeated.
     pub(super) fn repeated_ms(&self, account: AccountId, id: TransferId) -> Option<u64> {
-        self.repetitions.times_ms.get(&(account, id)).copied()
+        self.times_ms.get(&(account, id)).copied()
     }
 
     /// Returns true if a request may be executed although its id has expired.
-    pub(super) fn is_exempt_from_horizon(&self, account: AccountId, id: TransferId) -> bool {
+    pub(super) fn is_exempt_from_horizon(&self, local: &LocalBank, account: AccountId, id: TransferId) -> bool {
         self.repeated_ms(account, id).is_some()
-            && Some(id) <= self.bank.members().lost_up_to(self.me)
+            && Some(id) <= local.bank.members().lost_up_to(local.me)
             // The memory may have forgotten an earlier repetition.
-            && self.open_hold((account, id)).is_none()
+            && local.open_hold((account, id)).is_none()
     }
 
     /// Returns what the memory knows of an id, with the exemption of repeated requests.
-    pub(super) fn with_exemption(&self, known: Lookup, account: AccountId, id: TransferId) -> Lookup {
-        if known == Lookup::Expired && self.is_exempt_from_horizon(account, id) { Lookup::New } else { known }
+    pub(super) fn with_exemption(
+        &self,
+        local: &LocalBank,
+        known: Lookup,
+        account: AccountId,
+        id: TransferId,
+    ) -> Lookup {
+        if known == Lookup::Expired && self.is_exempt_from_horizon(local, account, id) { Lookup::New } else { known }
     }
 
     /// Returns true if these legs are a client's retry of a repeated order that is pending. The client must not join
     /// that order, whose refusal would not be final.
     pub(super) fn is_retry_of_repeated(&self, legs: &[Leg]) -> bool {
         let mut requests = legs.iter().flat_map(Leg::parts).map(|part| &part.request);
-        !self.repetitions.is_arriving && requests.any(|request| self.repeated_ms(request.from, request.id).is_some())
+        !self.is_arriving && requests.any(|request| self.repeated_ms(request.from, request.id).is_some())
     }
 
     /// Forgets the repeated requests that are not pending. Each step ends with this.
-    pub(super) fn end_repetitions(&mut self) {
-        self.repetitions.times_ms.retain(|(account, id), _| self.pending.find(*account, *id).is_some());
+    pub(super) fn forget_decided(&mut self, pending: &PendingOrders) {
+        self.times_ms.retain(|(account, id), _| pending.find(*account, *id).is_some());
     }
 }

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use super::super::tests::{answer, node, start, ticket};
 use super::*;
 use crate::ledger::effect::{Effect, Record};
-use crate::ledger::home::{HomeAction, HomeLimits, HomeStart, Lack, Manner};
+use crate::ledger::home::{Home, HomeAction, HomeLimits, HomeStart, Lack, Manner, Step};
 use crate::ledger::past::{Described, Past};
 use crate::ledger::{
     AccountState, Action, Answer, Bank, Block, Candidate, Change, Checkpoint, Deadline, Genesis, Leg, LogOffer, Logs,
@@ -102,7 +102,7 @@ impl Site {
         let tail = (Seq(0), Height(0));
         let parts = Checkpoint::parts(self.home.bank(), &Memory::new(10), &SettledAt::default(), tail, 2);
         let bank = Checkpoint::joined(parts).unwrap().bank(&genesis()).unwrap();
-        let (log, extras) = (self.home.log().copied().collect(), self.home.book.extras().clone());
+        let (log, extras) = (self.home.log().copied().collect(), self.home.local.book.extras().clone());
         let (home, _) = Home::new(node("A"), 2, HomeLimits::default(), HomeStart { bank, log, ..start() }).unwrap();
         self.home = home.with_extras(extras);
         self.home.begin_serving()
@@ -111,7 +111,7 @@ impl Site {
     /// Returns what ann can spend here, what she owes, and what the float has.
     fn state(&self) -> [u64; 3] {
         let has = |name| self.home.spendable(account(name)).unwrap_or_default().units();
-        [has(ANN), self.home.owed_by(account(ANN)).units(), has("float@A")]
+        [has(ANN), self.home.local.owed_by(account(ANN)).units(), has("float@A")]
     }
 
     /// Returns the amounts that the timer asks B for, at this time.
@@ -145,7 +145,7 @@ fn a5_opening_advance_and_sale_are_one_write_and_a_retry_adds_nothing() {
     let transfer = |from, to| Action::Transfer { from: account(from), to: account(to), amount: Amount::new(12) };
     let actions: Vec<_> = operations.iter().map(|operation| operation.action).collect();
     assert_eq!(actions, [Action::Open { account: account(ANN) }, transfer("float@A", ANN), transfer(ANN, "shop@A")]);
-    assert_eq!(site.home.book.extras().details(Seq(2)).map(|details| details.together), Some(2));
+    assert_eq!(site.home.local.book.extras().details(Seq(2)).map(|details| details.together), Some(2));
     assert_eq!(answer(&site.home.submit_legs([ticket(0)], &[sale], false)), answer(&effects));
     assert_eq!(site.state(), [0, 12, 18]);
     site.settle(&[]);
@@ -182,7 +182,7 @@ fn a5_nothing_but_a_sale_of_an_open_customer_gets_an_advance() {
         let mut sale = site.sale(ANN, 5);
         sale.payment.request.id = 99.into();
         change(&mut site, &mut sale);
-        assert!(!site.approves(&sale) && site.home.own_debts().is_empty(), "{index}");
+        assert!(!site.approves(&sale) && site.home.local.own_debts().is_empty(), "{index}");
     }
     assert!(!Site::new().sells("float@A", 35), "the float would pay itself");
 }
@@ -196,7 +196,7 @@ fn a5_a_payment_up_to_a_price_shrinks_to_the_limit_and_to_what_the_card_has() {
         assert!(site.approves(&sale), "{card}");
         let has = |name| site.home.spendable(account(name)).unwrap().units();
         assert_eq!(
-            [site.home.owed_by(account(card)).units(), has("shop@A"), has("float@A")],
+            [site.home.local.owed_by(account(card)).units(), has("shop@A"), has("float@A")],
             [borrowed, borrowed, 30 - borrowed]
         );
     }
@@ -211,9 +211,9 @@ fn a5_each_payer_of_a_list_borrows_its_part_within_the_limit_and_the_float() {
         sale.others = [ANN, "bob..B@A"].map(other).into();
         let is_approved = site.approves(&sale);
         let groups: Vec<_> =
-            site.home.book.extras().all_details().map(|(_, one)| one.together).filter(|n| *n > 0).collect();
+            site.home.local.book.extras().all_details().map(|(_, one)| one.together).filter(|n| *n > 0).collect();
         assert_eq!(groups.len(), usize::from(is_approved), "advances and parts are one group");
-        ["poor..B@A", ANN, "bob..B@A"].map(|payer| site.home.owed_by(account(payer)).units())
+        ["poor..B@A", ANN, "bob..B@A"].map(|payer| site.home.local.owed_by(account(payer)).units())
     };
     assert_eq!([10, 30, 31].map(owed_after), [[8, 2, 0], [8, 20, 2], [0, 0, 0]]);
 }

@@ -1,9 +1,10 @@
 use super::super::tests::{answer, node, start, ticket};
 use super::*;
-use crate::ledger::home::{HomeLimits, HomeStart};
+use crate::ledger::home::{Home, HomeLimits, HomeStart};
 use crate::ledger::past::{Described, Paid, Past};
 use crate::ledger::{
-    Answer, Bank, Block, Change, Extras, Genesis, LEVEL_WITH_EXTRAS, Memory, Opening, Removal, Run, Wait,
+    Action, Answer, Bank, Block, Change, Extras, Genesis, LEVEL_WITH_EXTRAS, Memory, Opening, Operation, Removal, Run,
+    Wait,
 };
 use crate::types::{Height, Incarnation, Seq};
 use std::sync::Arc;

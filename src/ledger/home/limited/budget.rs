@@ -133,7 +133,7 @@ impl Budget {
             return None;
         };
         (**old == bank.whole_of(from) && bank.marks().debts().owed_by(from) == Amount::ZERO).then_some(())?;
-        limited_namers((bank, bank.marks()), &self.limited_sites, (from, to))
+        limited_namers(bank, bank.marks(), &self.limited_sites, from, to)
     }
 
     /// Counts money that a voter forwards for this site.

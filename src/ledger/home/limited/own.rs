@@ -1,19 +1,20 @@
 //! The home of a limited site. It makes no entry that would wait for ever, and saves entries for its sales (T3).
 
+use super::LimitedSites;
 use super::budget::{Budget, cost};
-use crate::ledger::home::Home;
 use crate::ledger::home::paying::attempt::Plan;
+use crate::ledger::home::{Links, LocalBank};
 use crate::ledger::{AccountOrder, AllowanceNotice, Details, Request};
 use crate::types::{AccountId, Amount, sum};
 
 /// With less than one in this number of its entries left, a site gives no money to others.
 const RESERVE_ONE_IN: u64 = 4;
 
-impl Home {
+impl LimitedSites {
     /// Returns the limits of this node, if it is a limited site.
     #[inline]
     fn own_budget(&self) -> Option<&Budget> {
-        self.limited.own.as_ref()
+        self.own.as_ref()
     }
 
     #[inline]
@@ -22,76 +23,93 @@ impl Home {
     }
 
     /// Returns true if this is a limited site whose access file allows it no entry.
-    pub(crate) fn lacks_own_limits(&self) -> bool {
+    pub(in crate::ledger::home) fn lacks_own_limits(&self) -> bool {
         self.own_budget().is_some_and(|budget| budget.entries.limit == 0)
     }
 
     /// Records what a voter has said about the allowances of this site, and about entries that wait.
-    pub(crate) fn hear_allowance(&mut self, notice: &AllowanceNotice) {
-        self.limited.last_seq = Some(notice.last_seq);
-        self.limited.own.iter_mut().for_each(|budget| budget.use_at_least(notice.daily_percent));
-        self.add_backlogs(&notice.backlogs);
+    pub(in crate::ledger::home) fn hear_allowance(
+        &mut self,
+        local: &LocalBank,
+        links: &mut Links,
+        notice: &AllowanceNotice,
+    ) {
+        self.last_seq = Some(notice.last_seq);
+        self.own.iter_mut().for_each(|budget| budget.use_at_least(notice.daily_percent));
+        self.add_backlogs(local, links, &notice.backlogs);
     }
 
     /// Returns false for a part at this site that `parts` does not allow.
-    pub(in crate::ledger::home) fn may_have(&self, account: AccountId) -> bool {
-        self.own_budget().is_none_or(|budget| !self.is_home_of(account) || budget.allows(&self.bank, self.me, account))
+    pub(in crate::ledger::home) fn allows_part(&self, local: &LocalBank, account: AccountId) -> bool {
+        self.own_budget()
+            .is_none_or(|budget| !local.is_home_of(account) || budget.allows(&local.bank, local.me, account))
     }
 
     /// Returns true if `parts` allows the accounts of a request. A hold can always end.
-    pub(in crate::ledger::home) fn has_allowed_parts(&self, request: &Request, details: Option<&Details>) -> bool {
+    pub(in crate::ledger::home) fn has_allowed_parts(
+        &self,
+        local: &LocalBank,
+        request: &Request,
+        details: Option<&Details>,
+    ) -> bool {
         let Some(budget) = self.own_budget() else { return true };
 
         details.is_some_and(|details| details.from_hold.is_some())
-            || self.may_have(request.from)
-                && self.may_have(request.to)
-                && budget.allows_entry(&self.bank, self.me, &request.action(details), details)
+            || self.allows_part(local, request.from)
+                && self.allows_part(local, request.to)
+                && budget.allows_entry(&local.bank, local.me, &request.action(details), details)
     }
 
     /// Returns true if the limits allow an opening, or a change of a state.
-    pub(in crate::ledger::home) fn may_decide_account(&self, order: &AccountOrder) -> bool {
+    pub(in crate::ledger::home) fn may_decide_account(&self, local: &LocalBank, order: &AccountOrder) -> bool {
         let Some(budget) = self.own_budget() else { return true };
         let (action, details) = (&order.operation.action, Some(&order.details));
-        budget.allows_entry(&self.bank, self.me, action, details)
-            && cost(&self.bank, action, details) <= budget.daily_for(&self.bank, order.account())
+        budget.allows_entry(&local.bank, local.me, action, details)
+            && cost(&local.bank, action, details) <= budget.daily_for(&local.bank, order.account())
     }
 
     /// Returns true if a full allowance could settle the entry of a request.
-    pub(in crate::ledger::home) fn fits_a_day(&self, request: &Request, details: Option<&Details>) -> bool {
-        self.are_within_limits(std::iter::once_with(|| {
-            (request.from, cost(&self.bank, &request.action(details), details))
-        }))
+    pub(in crate::ledger::home) fn fits_daily_limits(
+        &self,
+        local: &LocalBank,
+        request: &Request,
+        details: Option<&Details>,
+    ) -> bool {
+        self.are_within_limits(
+            local,
+            std::iter::once_with(|| (request.from, cost(&local.bank, &request.action(details), details))),
+        )
     }
 
-    /// Like [`Home::fits_a_day`], for a group.
-    pub(in crate::ledger::home) fn plan_fits_a_day(&self, plan: &Plan) -> bool {
+    /// Like [`Self::fits_daily_limits`], for a group.
+    pub(in crate::ledger::home) fn plan_fits_daily_limits(&self, local: &LocalBank, plan: &Plan) -> bool {
         let entries = plan.legs.iter().flat_map(|leg| &leg.entries);
         let costs =
-            entries.map(|(one, details)| (one.from, cost(&self.bank, &one.action(Some(details)), Some(details))));
-        self.are_within_limits(costs.chain(plan.advances.iter().map(|advance| (advance.payer, advance.amount))))
+            entries.map(|(one, details)| (one.from, cost(&local.bank, &one.action(Some(details)), Some(details))));
+        self.are_within_limits(local, costs.chain(plan.advances.iter().map(|advance| (advance.payer, advance.amount))))
     }
 
-    fn are_within_limits(&self, costs: impl Iterator<Item = (AccountId, Amount)>) -> bool {
+    fn are_within_limits(&self, local: &LocalBank, costs: impl Iterator<Item = (AccountId, Amount)>) -> bool {
         let Some(budget) = self.own_budget() else { return true };
-        let mut by_unit = vec![Amount::ZERO; self.bank.units().iter().count()];
+        let mut by_unit = vec![Amount::ZERO; local.bank.units().iter().count()];
         (1..).zip(costs).all(|(count, (payer, cost))| {
-            let total = &mut by_unit[self.bank.units().position_of(payer)];
+            let total = &mut by_unit[local.bank.units().position_of(payer)];
             *total = sum([*total, cost]);
-            count <= budget.entries.limit && *total <= budget.daily_for(&self.bank, payer)
+            count <= budget.entries.limit && *total <= budget.daily_for(&local.bank, payer)
         })
     }
 
     /// Returns the number of further entries that the voters would settle now, or `None` if there is no limit.
-    pub(in crate::ledger::home) fn entries_left(&self) -> Option<u64> {
-        let full = self.bank.watermark(self.me).0.saturating_add(self.own_budget()?.entries.limit);
-        Some(self.limited.last_seq.map_or(full, |seq| seq.0).saturating_sub(self.last_seq().0))
+    pub(in crate::ledger::home) fn entries_left(&self, local: &LocalBank) -> Option<u64> {
+        let full = local.bank.watermark(local.me).0.saturating_add(self.own_budget()?.entries.limit);
+        Some(self.last_seq.map_or(full, |seq| seq.0).saturating_sub(local.last_seq().0))
     }
 
     /// Returns false if the rest of the entries is kept for sales. Otherwise a thief's PULLs could use them up.
     /// Also returns false while entries wait, because no site could spend a gift behind them.
-    pub(in crate::ledger::home) fn has_entries_to_spare(&self) -> bool {
+    pub(in crate::ledger::home) fn has_entries_to_spare(&self, local: &LocalBank) -> bool {
         self.own_budget().is_none_or(|budget| {
-            !self.has_backlog(self.me) && self.entries_left() > Some(budget.entries.limit / RESERVE_ONE_IN)
+            !self.has_backlog(local.me) && self.entries_left(local) > Some(budget.entries.limit / RESERVE_ONE_IN)
         })
     }
 }

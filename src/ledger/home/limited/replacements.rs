@@ -1,13 +1,16 @@
 //! Keeps the replacements of limited sites within their limits (T6).
 //!
-//! The *namer* of a successor is the site whose freeze names it. A thief could replace empty cards by his own, and wait for
-//! their top-ups. So money that follows on the word of a limited namer counts for its allowance, when it moves. It
+//! The *namer* of a successor is the site whose freeze names it. A thief could replace empty cards by his own, and wait
+//! for their top-ups. So money that follows on the word of a limited namer counts for its allowance, when it moves. It
 //! moves in portions, which leave half of the allowance for sales.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::LimitedSites;
 use super::budget::Bucket;
-use crate::ledger::home::{Home, is_of_home};
+use crate::ledger::home::own_entry::is_of_home;
+use crate::ledger::home::successors::ForwardQueue;
+use crate::ledger::home::{Links, LocalBank, successors};
 use crate::ledger::{Bank, Block, Encumbrances};
 use crate::types::{AccountId, Amount, NodeId, Seq, sum};
 
@@ -22,9 +25,11 @@ const UNFORWARDED_MAX: usize = 10;
 
 /// Returns the limited sites on whose word alone `new` succeeds `old`, or `None` if it does not succeed it.
 pub(super) fn limited_namers(
-    (bank, marks): (&Bank, &Encumbrances),
+    bank: &Bank,
+    marks: &Encumbrances,
     limited: &BTreeSet<NodeId>,
-    (old, new): (AccountId, AccountId),
+    old: AccountId,
+    new: AccountId,
 ) -> Option<BTreeSet<NodeId>> {
     let (mut account, mut namers) = (bank.whole_of(old), BTreeSet::new());
     for _ in 0..SUCCESSORS_MAX {
@@ -51,104 +56,117 @@ fn portion_of(money: Bucket, amount: u64) -> u64 {
     }
 }
 
-impl Home {
+impl LimitedSites {
     /// Returns the part of an amount that this site may forward from `old` to `new` now. A voter counts it at once.
     pub(in crate::ledger::home) fn admit_forwarding(
         &mut self,
+        local: &LocalBank,
+        links: &Links,
         old: AccountId,
         new: AccountId,
         amount: Amount,
     ) -> Amount {
-        let Some(namers) = self.namers_of(old, new) else { return Amount::ZERO };
+        let Some(namers) = self.namers_of(local, old, new) else { return Amount::ZERO };
         let mut portion = amount.units();
-        let is_shop = self.voters.is_site(self.me);
+        let is_shop = local.is_shop();
         for namer in &namers {
             portion = match is_shop {
-                true => self.portion_at_shop(*namer, old, portion),
-                false => self.portion_at_voter(*namer, old, portion),
+                true => self.portion_at_shop(local, links, *namer, old, portion),
+                false => self.portion_at_voter(local, links, *namer, old, portion),
             };
         }
         if !is_shop {
-            self.count_for_namers(&namers, old, Amount::new(portion));
+            self.count_for_namers(local, &namers, old, Amount::new(portion));
         }
         Amount::new(portion)
     }
 
     /// Like [`limited_namers`], by the chain and the log.
-    fn namers_of(&self, old: AccountId, new: AccountId) -> Option<BTreeSet<NodeId>> {
-        if self.limited.listed.is_empty() {
+    fn namers_of(&self, local: &LocalBank, old: AccountId, new: AccountId) -> Option<BTreeSet<NodeId>> {
+        if self.listed.is_empty() {
             return Some(BTreeSet::new());
         }
-        let namers_in = |marks| limited_namers((&self.bank, marks), &self.limited.listed, (old, new));
-        let mut namers = namers_in(self.holds.open())?;
+        let namers_in = |marks| limited_namers(&local.bank, marks, &self.listed, old, new);
+        let mut namers = namers_in(&local.encumbrances)?;
         // The other voters count by the chain, so a confirmation has to be settled first.
-        namers.extend(namers_in(self.bank.marks()).into_iter().flatten());
+        namers.extend(namers_in(local.bank.marks()).into_iter().flatten());
         Some(namers)
     }
 
     /// Returns the portion that a shop forwards itself. A limited site does that only where no voter can, and only for
     /// its own replacements: while it is cut off, or until the chain has the replacement.
-    fn portion_at_shop(&self, namer: NodeId, old: AccountId, amount: u64) -> u64 {
-        if namer != self.me {
+    fn portion_at_shop(&self, local: &LocalBank, links: &Links, namer: NodeId, old: AccountId, amount: u64) -> u64 {
+        if namer != local.me {
             return 0;
         }
-        let Some(mut budget) = self.limited.own.clone() else { return amount };
-        let is_settled = self.bank.marks().successors_of(old).next().is_some();
+        let Some(mut budget) = self.own.clone() else { return amount };
+        let is_settled = local.bank.marks().successors_of(old).next().is_some();
         // After a start, only a voter knows how much is used.
-        if !self.is_cut_off() && (is_settled || self.limited.last_seq.is_none()) {
+        if !links.is_cut_off(local) && (is_settled || self.last_seq.is_none()) {
             return 0;
         }
         // Voters may be forwarding the money of this site's other replacements. Without a line they know only the
         // chain.
-        let marks = if self.is_cut_off() { self.bank.marks() } else { self.holds.open() };
-        let replaced = marks.successors().map(|(part, _)| part).filter(|part| part.home() == self.me);
+        let marks = if links.is_cut_off(local) { local.bank.marks() } else { &local.encumbrances };
+        let replaced = marks.successors().map(|(part, _)| part).filter(|part| part.home() == local.me);
         for account in replaced.filter(|part| is_settled || part.whole() != old) {
-            let elsewhere = self.bank.parts_of(account).filter(|(part, _)| !self.is_home_of(*part));
-            budget.take_forwarded(&self.bank, account, sum(elsewhere.map(|part| self.part_spendable(part))));
+            let elsewhere = local.bank.parts_of(account).filter(|(part, _)| !local.is_home_of(*part));
+            budget.take_forwarded(
+                &local.bank,
+                account,
+                sum(elsewhere.map(|(part, at)| local.part_spendable(part, at))),
+            );
         }
-        for (seq, operation) in (self.log_first().0..).map(Seq).zip(self.log()) {
-            if portion_of(budget.money_for(&self.bank, old), amount) == 0 {
+        for (seq, operation) in (local.log_first().0..).map(Seq).zip(local.log()) {
+            if portion_of(budget.money_for(&local.bank, old), amount) == 0 {
                 break;
             }
-            budget.take_money(&self.bank, operation, self.book.extras().details(seq));
+            budget.take_money(&local.bank, operation, local.book.extras().details(seq));
         }
-        portion_of(budget.money_for(&self.bank, old), amount)
+        portion_of(budget.money_for(&local.bank, old), amount)
     }
 
-    fn portion_at_voter(&mut self, namer: NodeId, old: AccountId, amount: u64) -> u64 {
-        let Some(budget) = self.limited.budgets.get(&namer) else { return 0 };
-        let money = budget.money_for(&self.bank, old);
+    fn portion_at_voter(
+        &mut self,
+        local: &LocalBank,
+        links: &Links,
+        namer: NodeId,
+        old: AccountId,
+        amount: u64,
+    ) -> u64 {
+        let Some(budget) = self.budgets.get(&namer) else { return 0 };
+        let money = budget.money_for(&local.bank, old);
         let portion = portion_of(money, amount);
         // An entry that waits gets the refill first. It may need more than half of the allowance.
-        if portion == 0 || !self.bank.has_node(namer) || self.is_cut_off() || self.has_backlog(namer) {
+        if portion == 0 || !local.bank.has_node(namer) || links.is_cut_off(local) || self.has_backlog(namer) {
             return 0;
         }
         // Voters learn of each other's portions with their blocks. So each takes its share, and waits for that block.
-        match self.forwarders() {
+        match self.forwarders(local) {
             1 => portion,
-            _ if !self.unsettled_replacements().is_empty() => 0,
+            _ if !successors::unsettled_replacements(local).is_empty() => 0,
             voters => portion.min(money.spare() / voters),
         }
     }
 
     /// Returns the number of voters that may forward money now: this one, and those with money of a replaced account.
-    fn forwarders(&mut self) -> u64 {
-        let count = self.limited.forwarders.unwrap_or_else(|| {
+    fn forwarders(&mut self, local: &LocalBank) -> u64 {
+        let count = self.forwarders.unwrap_or_else(|| {
             let has_money = |voter: NodeId| {
-                let mut parts = self.bank.marks().successors().filter_map(|(part, _)| part.whole().at(voter).ok());
-                parts.any(|part| self.bank.balance(part) > Some(self.bank.marks().held_of(part)))
+                let mut parts = local.bank.marks().successors().filter_map(|(part, _)| part.whole().at(voter).ok());
+                parts.any(|part| local.bank.balance(part) > Some(local.bank.marks().held_of(part)))
             };
-            let voters = self.bank.members().voters().into_iter().flatten();
-            1 + voters.filter(|voter| **voter != self.me && has_money(**voter)).count() as u64
+            let voters = local.bank.members().voters().into_iter().flatten();
+            1 + voters.filter(|voter| **voter != local.me && has_money(**voter)).count() as u64
         });
-        *self.limited.forwarders.insert(count)
+        *self.forwarders.insert(count)
     }
 
     /// Returns some replaced accounts whose money waits at this node, by the limited site that has replaced them.
-    pub(super) fn unforwarded(&self) -> BTreeMap<NodeId, Vec<AccountId>> {
+    pub(super) fn unforwarded(&self, local: &LocalBank, forwarding: &ForwardQueue) -> BTreeMap<NodeId, Vec<AccountId>> {
         let mut by_namer: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (old, new) in self.accounts_to_forward() {
-            for namer in self.namers_of(old, new).unwrap_or_default() {
+        for (old, new) in forwarding.accounts_to_forward(local) {
+            for namer in self.namers_of(local, old, new).unwrap_or_default() {
                 let accounts = by_namer.entry(namer).or_default();
                 accounts.extend((accounts.len() < UNFORWARDED_MAX).then_some(old));
             }
@@ -157,24 +175,24 @@ impl Home {
     }
 
     /// Counts what the other voters forward in the next block.
-    pub(super) fn count_forwarding(&mut self, block: &Block) {
-        if self.limited.listed.is_empty() || !self.bank.marks().has_successors() {
+    pub(super) fn count_forwarding(&mut self, local: &LocalBank, block: &Block) {
+        if self.listed.is_empty() || !local.bank.marks().has_successors() {
             return;
         }
         for (entry, _, details) in block.entries() {
             let is_forwarded = details.is_some_and(|details| details.replaces.is_some()) && is_of_home(&entry);
-            if is_forwarded && entry.origin != self.me && !self.voters.is_site(entry.origin) {
+            if is_forwarded && entry.origin != local.me && !local.voters.is_site(entry.origin) {
                 let (old, new, amount) = entry.operation.parts();
-                let namers = limited_namers((&self.bank, self.bank.marks()), &self.limited.listed, (old, new));
-                self.count_for_namers(&namers.unwrap_or_default(), old, amount);
+                let namers = limited_namers(&local.bank, local.bank.marks(), &self.listed, old, new);
+                self.count_for_namers(local, &namers.unwrap_or_default(), old, amount);
             }
         }
     }
 
-    fn count_for_namers(&mut self, namers: &BTreeSet<NodeId>, old: AccountId, amount: Amount) {
+    fn count_for_namers(&mut self, local: &LocalBank, namers: &BTreeSet<NodeId>, old: AccountId, amount: Amount) {
         for namer in namers {
-            if let Some(budget) = self.limited.budget_of(*namer, self.me) {
-                budget.take_forwarded(&self.bank, old, amount);
+            if let Some(budget) = self.budget_of(*namer, local.me) {
+                budget.take_forwarded(&local.bank, old, amount);
             }
         }
     }

@@ -34,13 +34,13 @@ impl Home {
     /// Returns what a voter has to do for a [`HomeAction::Settle`], or `None` if this node proposes by itself.
     #[doc(hidden)]
     pub fn demand(&self, last: Option<ArrivalNumber>) -> Option<Demand> {
-        if !self.voters.is_site(self.me) || self.has_change_to_propose() {
+        if !self.local.is_shop() || self.has_change_to_propose() {
             return None;
         }
         let Some(last) = last else { return Some(Demand::OwnLog) };
         let is_within_reach = |need: &Need| {
-            self.spendable(need.account).unwrap_or_default() < need.amount
-                && need.amount <= self.whole_spendable(need.account, self.sites.unheard())
+            self.local.spendable(need.account).unwrap_or_default() < need.amount
+                && need.amount <= self.local.whole_spendable(need.account, self.links.unheard())
         };
         let oldest = self.pending.oldest_if_all_need(is_within_reach);
         Some(oldest.map_or(Demand::AllLogs(last), |oldest| Demand::Money { oldest, last }))
@@ -60,13 +60,13 @@ impl Home {
 
     /// Returns true if a shop's own collection, for a change, has missed shops that a voter would have heard.
     pub(in crate::ledger::home) fn has_missed_shops(&self, not_heard: &BTreeSet<NodeId>) -> bool {
-        let is_shop_on = |node: &NodeId| self.voters.is_site(*node) && !self.sites.unheard().contains(node);
-        self.voters.is_site(self.me) && self.has_change_to_propose() && not_heard.iter().any(is_shop_on)
+        let is_shop_on = |node: &NodeId| self.local.voters.is_site(*node) && !self.links.unheard().contains(node);
+        self.local.is_shop() && self.has_change_to_propose() && not_heard.iter().any(is_shop_on)
     }
 
     fn has_change_to_propose(&self) -> bool {
         let is_awaited = self.membership.change_ticket().is_some_and(|ticket| self.pending.is_collecting_for(ticket));
-        is_awaited || self.is_leaving() || self.missing_level().is_some()
+        is_awaited || self.is_leaving() || self.local.missing_level().is_some()
     }
 
     /// Sets whether this process goes on after a block that adds a shop. Its other roles must learn of the shop then.

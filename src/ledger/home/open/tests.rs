@@ -1,10 +1,12 @@
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use super::super::tests::{
     answer, approved, block, home, home_with, node, reply, request, start, submit, ticket, traces,
 };
 use super::*;
-use crate::ledger::{Approval, Bank, Genesis, HomeLimits, HomeStart, Operation, Request, Run, Verdict, Wait};
+use crate::ledger::effect::Record;
+use crate::ledger::{Approval, Bank, Block, Genesis, HomeLimits, HomeStart, Operation, Request, Run, Verdict, Wait};
 use crate::store::{Disk, Journal, MemoryStore, RecoverOptions, Recovered, Store, recover};
 use crate::types::{Amount, Hash, Height, Incarnation, Seq};
 
@@ -155,13 +157,13 @@ fn s1_an_account_becomes_a_remote_part_whichever_of_the_two_was_opened_first() {
     let mut home = home_of(&["B"], vec![operation(1, "erin..B@A")]);
     drop(home.apply(&block(&home, None)));
     let remote_part = account("erin..B@A");
-    assert_eq!((home.bank().whole_of_remote_part(remote_part), home.is_shared(remote_part)), (None, false));
+    assert_eq!((home.bank().whole_of_remote_part(remote_part), home.local.is_shared(remote_part)), (None, false));
     drop(home.apply(&block(&home, Some(operation(2, "erin@B")))));
     let restarted = HomeStart { bank: home.bank().clone(), ..start() };
     let (restarted, _) = Home::new(node("A"), 2, HomeLimits::default(), restarted).unwrap();
     for home in [home, restarted] {
         assert_eq!(
-            (home.bank().whole_of_remote_part(remote_part), home.is_shared(remote_part)),
+            (home.bank().whole_of_remote_part(remote_part), home.local.is_shared(remote_part)),
             (Some(account("erin@B")), true)
         );
     }

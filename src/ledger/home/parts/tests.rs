@@ -1,9 +1,12 @@
 use super::super::tests::{answer, block, node, start, ticket};
 use super::*;
 use crate::ledger::cause::Deadline;
-use crate::ledger::home::{HomeLimits, HomeStart};
+use crate::ledger::effect::Effect;
+use crate::ledger::home::{Home, HomeAction, HomeLimits, HomeStart, Step};
 use crate::ledger::request::Wait;
-use crate::ledger::{Answer, ArrivalNumber, Bank, Described, Details, Genesis, LEVEL_WITH_UNIT, Past, Reason, Ticket};
+use crate::ledger::{
+    Action, Answer, ArrivalNumber, Bank, Described, Details, Genesis, LEVEL_WITH_UNIT, Operation, Past, Reason, Ticket,
+};
 
 fn account(text: &str) -> AccountId {
     text.parse().unwrap()

@@ -1,4 +1,5 @@
-//! Finds out whether an admitted order is approved, is refused, or has to wait for money (R9, L14, A2). Changes nothing.
+//! Finds out whether an admitted order is approved, is refused, or has to wait for money (R9, L14, A2). Changes
+//! nothing.
 //!
 //! The home divides the prices twice: by what the payers have at this site, and by what they have at all sites. If the
 //! two agree, it pays. Otherwise it asks the other sites for the difference, until a collection shows that no more will
@@ -9,13 +10,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::AdmittedOrder;
-use super::bill::{Bill, Division, Need};
-use super::rules::Judgement;
+use super::bill::{Bill, Division, Need, divide};
+use super::rules::{Judge, Judgement};
+use super::{AdmittedOrder, pay_out};
 use crate::ledger::home::advances::Advance;
-use crate::ledger::home::{ArrivalNumber, Home, TransferAccounts};
-use crate::ledger::past::Described;
-use crate::ledger::{Answer, Cause, Details, Grounds, LEVEL_FIFTH, Leg, Price, Reason, Request, Split};
+use crate::ledger::home::references::ClaimVerdict;
+use crate::ledger::home::{ArrivalNumber, TransferAccounts};
+use crate::ledger::{Answer, Cause, Described, Details, Grounds, LEVEL_FIFTH, Leg, Price, Reason, Request, Split};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// Money at sites that could not be reached, by site.
@@ -89,12 +90,13 @@ impl Divided<'_> {
     }
 }
 
-impl Home {
+impl Judge<'_> {
     /// Tries to decide an order.
     pub(super) fn attempt(&self, order: &AdmittedOrder<'_>, waited: Waited<'_>) -> Attempt {
-        let is_clear = match self.check_claims(order, waited) {
-            Ok(is_clear) => is_clear,
-            Err((leg, objection)) => return objection.against(leg),
+        let is_clear = match self.claims.check(self.local, self.links, &self.refunds, order, waited) {
+            ClaimVerdict::Clear => true,
+            ClaimVerdict::Waits => false,
+            ClaimVerdict::Fails { leg, objection } => return objection.against(leg),
         };
         match self.attempt_with_money(order, waited) {
             Attempt::Passes(_) | Attempt::Approved(_) if !is_clear => Attempt::Waits(Vec::new()),
@@ -116,23 +118,25 @@ impl Home {
         if waited.last_not_heard.is_none() && order.legs.iter().any(|leg| leg.price == Price::FillTo) {
             return Attempt::Waits(Vec::new());
         }
-        let silent = waited.last_not_heard.unwrap_or(self.sites.unheard());
-        let here = |payer| self.debts_first(&bills, (payer, self.spendable(payer).unwrap_or_default()), silent);
+        let silent = waited.last_not_heard.unwrap_or(self.links.unheard());
+        let here = |payer| {
+            pay_out::debts_first(self.local, &bills, payer, self.local.spendable(payer).unwrap_or_default(), silent)
+        };
         let divided = Divided {
-            here: self.divide(&bills, here),
-            anywhere: self.divide(&bills, |payer| self.reachable(&bills, payer, &BTreeSet::new())),
+            here: divide(self.local, &bills, here),
+            anywhere: divide(self.local, &bills, |payer| self.reachable(&bills, payer, &BTreeSet::new())),
             missing: bills.iter().enumerate().find_map(|(at, bill)| Some((at, self.find_missing(bill)?))),
             last_not_heard: waited.last_not_heard,
             bills,
         };
         if let Some(leg) = find_over_limit(&divided) {
-            let grounds = self.grounds_for(&order.legs[leg].payment.request, Cause::OverLimit);
+            let grounds = self.local.grounds_for(&order.legs[leg].payment.request, Cause::OverLimit);
             return Attempt::Refused { leg, grounds, facts: Box::default() };
         }
         if divided.is_whole() {
             return self.plan(&divided, &divided.here, Vec::new(), None);
         }
-        if divided.payers().any(|payer| self.is_draining_payer(payer)) {
+        if divided.payers().any(|payer| self.local.is_draining_payer(payer)) {
             // The other sites have the money, and this one must not take it back.
             return Attempt::NotNow(Answer::NotReady);
         }
@@ -141,11 +145,13 @@ impl Home {
 
     /// Judges an order with one entry of a known amount. Returns `None` if it lacks money, and its wait may be over.
     fn attempt_simple(&self, Described { request, details, .. }: &Described, waited: Waited<'_>) -> Option<Attempt> {
-        let accounts = self.find_accounts(request.from, request.to);
-        match self.judge((request, Some(details)), accounts) {
+        let accounts = self.local.find_accounts(request.from, request.to);
+        match self.judge_request(request, Some(details), accounts) {
             Judgement::Passes => Some(Attempt::Passes(accounts)),
             Judgement::Fails(objection) => Some(objection.against(0)),
-            Judgement::Lacks if waited.not_heard.is_some() || waited.is_impatient || self.is_draining() => None,
+            Judgement::Lacks if waited.not_heard.is_some() || waited.is_impatient || self.local.mode.is_draining() => {
+                None
+            }
             Judgement::Lacks => {
                 let need = accounts.to.map(|_| Need { account: request.from, id: request.id, amount: request.amount });
                 Some(Attempt::Waits(need.into_iter().collect()))
@@ -156,23 +162,24 @@ impl Home {
     /// Decides an order for which this site has too little, or for which money at other sites would count.
     fn attempt_without_all_money(&self, divided: &Divided<'_>, is_alone: bool, waited: Waited<'_>) -> Attempt {
         let Divided { bills, here, anywhere, missing, .. } = divided;
-        let reached =
-            waited.not_heard.map(|not_heard| self.divide(bills, |payer| self.reachable(bills, payer, not_heard)));
+        let reached = waited
+            .not_heard
+            .map(|not_heard| divide(self.local, bills, |payer| self.reachable(bills, payer, not_heard)));
         let brings_no_more = |reached: &Division| {
             missing.is_some() || reached.short.is_some() || divided.can_pay() && reached.amounts == here.amounts
         };
         // Set if the sites that were heard have nothing more that counts.
         let silent = waited.not_heard.filter(|_| reached.as_ref().is_some_and(brings_no_more));
         let gives_up = waited.is_impatient || waited.has_asked_enough;
-        let is_heard = |account| silent.is_some_and(|silent| !silent.contains(&self.bank.home_of(account)));
+        let is_heard = |account| silent.is_some_and(|silent| !silent.contains(&self.local.bank.home_of(account)));
         // The request to open the payee's part may have come too late for this collection (A4).
-        if !gives_up && missing.is_some_and(|(_, part)| self.is_missing_elsewhere(part) && is_heard(part)) {
+        if !gives_up && missing.is_some_and(|(_, part)| self.local.is_missing_elsewhere(part) && is_heard(part)) {
             return Attempt::Waits(Vec::new());
         }
         let is_cut_off = is_alone && silent.map_or(gives_up, |silent| !silent.is_empty());
         if is_cut_off
             && missing.is_none()
-            && let Some((division, advances)) = self.find_advances(bills)
+            && let Some((division, advances)) = self.floats.find_advances(self.local, bills)
         {
             return self.plan(divided, &division, advances, silent);
         }
@@ -187,7 +194,7 @@ impl Home {
         let short = reached.as_ref().filter(|_| silent.is_some() && !is_cut_off).unwrap_or(here);
         let leg = missing.map(|(leg, _)| leg).or(short.short).unwrap_or_default();
         let grounds = match missing {
-            Some((_, account)) => Reason::UnknownAccount { height: self.bank.height(), account: *account }.into(),
+            Some((_, account)) => Reason::UnknownAccount { height: self.local.bank.height(), account: *account }.into(),
             None if is_cut_off => self.grounds_alone(&bills[leg], short.total(leg), silent),
             None => self.insufficient_funds(divided, short.total(leg), waited.not_heard, silent.is_none()).into(),
         };
@@ -208,23 +215,23 @@ impl Home {
         silent: Option<&BTreeSet<NodeId>>,
     ) -> Attempt {
         let planned = |(position, bill): (usize, &Bill<'_>)| PlannedLeg {
-            entries: bill.entries(&division.amounts[position], self.level() >= LEVEL_FIFTH),
+            entries: bill.entries(&division.amounts[position], self.local.level() >= LEVEL_FIFTH),
             facts: Split {
                 out_of_reach: self.left_out_of_reach(divided, division, position, silent),
-                not_heard: self.missed_by(bill.leg, divided.last_not_heard),
+                not_heard: pay_out::missed_by(self.local, bill.leg, divided.last_not_heard),
                 ..Split::default()
             },
         };
         let legs: Vec<_> = divided.bills.iter().enumerate().map(planned).collect();
         // The remote part of a payer may have to be opened first.
-        let room = |(request, _): &(Request, Details)| 1 + usize::from(self.spendable(request.from).is_none());
+        let room = |(request, _): &(Request, Details)| 1 + usize::from(self.local.spendable(request.from).is_none());
         let entries = advances.len() + legs.iter().flat_map(|leg| &leg.entries).map(room).sum::<usize>();
-        if self.book.len() + entries > self.limits.log_entries_max {
+        if !self.local.has_room_for(entries) {
             return Attempt::NotNow(Answer::Busy);
         }
         let plan = Plan { advances, legs };
-        if !self.plan_fits_a_day(&plan) {
-            let grounds = self.grounds_for(&divided.bills[0].leg.payment.request, Cause::SiteLimit);
+        if !self.limited.plan_fits_daily_limits(self.local, &plan) {
+            let grounds = self.local.grounds_for(&divided.bills[0].leg.payment.request, Cause::SiteLimit);
             return Attempt::Refused { leg: 0, grounds, facts: Box::default() };
         }
         Attempt::Approved(plan)
@@ -232,20 +239,21 @@ impl Home {
 
     /// Returns what a payer can spend here, if the other sites that were heard send their money.
     fn reachable(&self, bills: &[Bill<'_>], payer: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
-        let has = self.whole_spendable(payer, not_heard).max(self.spendable(payer).unwrap_or_default());
-        self.debts_first(bills, (payer, has), not_heard)
+        let has = self.local.whole_spendable(payer, not_heard).max(self.local.spendable(payer).unwrap_or_default());
+        pay_out::debts_first(self.local, bills, payer, has, not_heard)
     }
 
     /// Returns the first payer that does not exist at any site, or else the first payee that does not exist.
     fn find_missing(&self, bill: &Bill<'_>) -> Option<AccountId> {
         let requests = || bill.parts.iter().map(|part| &part.request);
-        let payer =
-            requests().map(|one| one.from).find(|payer| self.usable_place(self.bank.whole_of(*payer)).is_none());
-        let payee = requests().map(|one| one.to).find(|payee| self.usable_place(*payee).is_none());
+        let payer = requests()
+            .map(|one| one.from)
+            .find(|payer| self.local.usable_place(self.local.bank.whole_of(*payer)).is_none());
+        let payee = requests().map(|one| one.to).find(|payee| self.local.usable_place(*payee).is_none());
         // This site has opened the payee's remote part, unless the account of that part is missing (A4).
         payer
             .map(|payer| payer.whole())
-            .or(payee.map(|payee| if self.is_home_of(payee) { payee.whole() } else { payee }))
+            .or(payee.map(|payee| if self.local.is_home_of(payee) { payee.whole() } else { payee }))
     }
 
     /// Returns the money at other sites of those payers of a leg that pay less than they would with it.
@@ -259,17 +267,22 @@ impl Home {
         let amounts = |division: &Division| division.amounts.get(leg).cloned().unwrap_or_default();
         let pairs = amounts(division).into_iter().zip(amounts(&divided.anywhere));
         let short = divided.bills[leg].parts.iter().zip(pairs).filter(|(_, (paid, wanted))| paid < wanted);
-        let silent = [silent, divided.last_not_heard];
-        self.out_of_reach(divided.bills[leg].leg, short.map(|(part, _)| part.request.from), silent)
+        self.out_of_reach(
+            divided.bills[leg].leg,
+            short.map(|(part, _)| part.request.from),
+            silent,
+            divided.last_not_heard,
+        )
     }
 
-    /// Returns the money of these payers at the first `silent` sites, and that of an account to fill at the second,
-    /// because these may have spent it. `None` stands for all other sites.
+    /// Returns the money of these payers at silent sites, and that of an account to fill, because silent sites may have
+    /// spent it. With `None`, all other sites count as silent.
     pub(super) fn out_of_reach(
         &self,
         leg: &Leg,
         payers: impl Iterator<Item = AccountId>,
-        [silent_for_payers, silent_for_payee]: [Option<&BTreeSet<NodeId>>; 2],
+        silent_for_payers: Option<&BTreeSet<NodeId>>,
+        silent_for_payee: Option<&BTreeSet<NodeId>>,
     ) -> OutOfReach {
         let mut by_site = OutOfReach::new();
         if leg.is_simple() || leg.payment.details.refund_of.is_some() {
@@ -277,9 +290,9 @@ impl Home {
         }
         let payee = (leg.price == Price::FillTo).then_some((leg.payment.request.to, silent_for_payee));
         for (account, silent) in payers.map(|payer| (payer, silent_for_payers)).chain(payee) {
-            for part in self.whole_balance(account).parts {
-                let amount = sum([part.free(), self.book.rebalanced(part.account)]);
-                if part.site != self.me
+            for part in self.local.whole_balance(account).parts {
+                let amount = sum([part.free(), self.local.book.rebalanced(part.account)]);
+                if part.site != self.local.me
                     && silent.is_none_or(|silent| silent.contains(&part.site))
                     && amount > Amount::ZERO
                 {
@@ -300,18 +313,19 @@ impl Home {
         have_kept: bool,
     ) -> Reason {
         let mut not_heard = not_heard.cloned().unwrap_or_default();
-        not_heard.extend(divided.payers().filter(|_| have_kept).flat_map(|payer| self.other_sites_with_money(payer)));
-        Reason::InsufficientFunds { height: self.bank.height(), spendable, not_heard }
+        not_heard
+            .extend(divided.payers().filter(|_| have_kept).flat_map(|payer| self.local.other_sites_with_money(payer)));
+        Reason::InsufficientFunds { height: self.local.bank.height(), spendable, not_heard }
     }
 
     /// Returns the grounds of a refusal by a site that has not heard all others (A2). `not_heard` is the result of a
     /// collection, if one has ended.
     fn grounds_alone(&self, bill: &Bill<'_>, spendable: Amount, not_heard: Option<&BTreeSet<NodeId>>) -> Grounds {
-        let others = || self.bank.nodes().filter(|node| *node != self.me).collect();
+        let others = || self.local.bank.nodes().filter(|node| *node != self.local.me).collect();
         let not_heard = not_heard.cloned().unwrap_or_else(others);
         let payers: BTreeSet<_> = bill.parts.iter().map(|part| part.request.from).collect();
-        let at_all_sites = sum(payers.into_iter().map(|payer| self.whole_spendable(payer, &BTreeSet::new())));
-        let reason = Reason::InsufficientFunds { height: self.bank.height(), spendable, not_heard };
+        let at_all_sites = sum(payers.into_iter().map(|payer| self.local.whole_spendable(payer, &BTreeSet::new())));
+        let reason = Reason::InsufficientFunds { height: self.local.bank.height(), spendable, not_heard };
         Grounds { reason, cause: Some(Cause::CutOff(at_all_sites)) }
     }
 }

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use super::*;
 use crate::ledger::effect::{Effect, Record};
 use crate::ledger::home::tests::{approved, node, start, ticket};
-use crate::ledger::home::{HomeAction, HomeLimits, HomeStart, Lack};
+use crate::ledger::home::{Home, HomeAction, HomeLimits, HomeStart, Lack};
 use crate::ledger::past::{Source, Used};
 use crate::ledger::{
     AccountState, Action, Answers, Bank, Block, Candidate, Change, Deadline, Genesis, LEVEL_WITH_UNIT, LogOffer, Logs,

@@ -7,10 +7,9 @@ use std::collections::BTreeMap;
 
 use super::AdmittedOrder;
 use super::attempt::Attempt;
-use super::rules::{GroupTrial, Objection};
-use crate::ledger::home::Home;
-use crate::ledger::past::Described;
-use crate::ledger::{AccountState, Action, Cause, Details, Grounds, Leg, Price, Reason, Request};
+use super::rules::{GroupTrial, Judge, Objection};
+use crate::ledger::home::LocalBank;
+use crate::ledger::{AccountState, Action, Cause, Described, Details, Grounds, Leg, Price, Reason, Request};
 use crate::types::{AccountId, Amount, TransferId, sum};
 
 /// A payer of a bill.
@@ -73,7 +72,7 @@ impl Division {
         let need = |(account, balance): (&AccountId, &FreeMoney)| Need {
             account: *account,
             id: balance.id,
-            amount: minus(balance.start, balance.lowest),
+            amount: balance.start.saturating_sub(balance.lowest),
         };
         self.accounts.iter().map(need).filter(|need| need.amount > Amount::ZERO).collect()
     }
@@ -85,7 +84,7 @@ impl Bill<'_> {
     fn price(&self, [credited, debited]: [Amount; 2]) -> [Amount; 2] {
         let price = match self.leg.price {
             Price::Fixed | Price::All => self.amount,
-            Price::FillTo => minus(self.amount, minus(sum([self.payee_has, credited]), debited)),
+            Price::FillTo => self.amount.saturating_sub(sum([self.payee_has, credited]).saturating_sub(debited)),
         };
         let least = match self.leg.price {
             Price::All => Amount::ZERO,
@@ -131,7 +130,7 @@ impl Bill<'_> {
     }
 }
 
-impl Home {
+impl Judge<'_> {
     /// Returns the bill for each leg, or the decision if a rule speaks against one.
     pub(super) fn make_bills<'a>(&self, order: &'a AdmittedOrder<'_>) -> Result<Vec<Bill<'a>>, Attempt> {
         let mut trial = GroupTrial::default();
@@ -150,15 +149,15 @@ impl Home {
     ) -> Result<Bill<'a>, Objection> {
         let (mut parts, mut passed_over) = (Vec::new(), None);
         for described in requests {
-            let part = self.bill_part(leg, described);
-            let accounts = self.find_accounts(part.request.from, part.request.to);
-            match self.check_rules(trial, (&part.request, Some(&part.details)), accounts) {
+            let part = bill_part(self.local, leg, described);
+            let accounts = self.local.find_accounts(part.request.from, part.request.to);
+            match self.check_rules(trial, &part.request, Some(&part.details), accounts) {
                 Ok(()) => {
                     trial.add(&part.request, &part.details);
                     parts.push(part);
                 }
                 Err(Objection::Refused(grounds)) if leg.is_split_refund() => {
-                    return Err(Objection::Refused(self.naming_closed_payee(&part.request, grounds)));
+                    return Err(Objection::Refused(naming_closed_payee(self.local, &part.request, grounds)));
                 }
                 Err(Objection::Refused(grounds)) if is_passed_over(leg, &grounds) => {
                     passed_over.get_or_insert(grounds);
@@ -172,94 +171,95 @@ impl Home {
         let Described { request, details, .. } = &leg.payment;
         let most = sum(parts.iter().map(|part| part.request.amount));
         if details.from_hold.is_some() && most < request.amount {
-            return Err(Objection::Refused(self.grounds_for(request, Cause::MoreThanHeld)));
+            return Err(Objection::Refused(self.local.grounds_for(request, Cause::MoreThanHeld)));
         }
-        let payee_has = if leg.price == Price::FillTo { self.total_with_credits(request.to) } else { Amount::ZERO };
+        let payee_has =
+            if leg.price == Price::FillTo { total_with_credits(self.local, request.to) } else { Amount::ZERO };
         // A refund is smaller if it has passed over a closed account.
         Ok(Bill { leg, parts, amount: request.amount.min(most), payee_has })
     }
+}
 
-    fn bill_part(&self, leg: &Leg, Described { request, details, .. }: &Described) -> BillPart {
-        let mut details = details.clone();
-        let may_empty = leg.allowance.may_empty.contains(&request.from) && details.until_ms.is_none();
-        if may_empty && self.state_of(request.from) == AccountState::Frozen {
-            details.replaces = Some(Box::new(self.bank.whole_of(request.from)));
+fn bill_part(local: &LocalBank, leg: &Leg, Described { request, details, .. }: &Described) -> BillPart {
+    let mut details = details.clone();
+    let may_empty = leg.allowance.may_empty.contains(&request.from) && details.until_ms.is_none();
+    if may_empty && local.state_of(request.from) == AccountState::Frozen {
+        details.replaces = Some(Box::new(local.bank.whole_of(request.from)));
+    }
+    let held = details.from_hold.and_then(|id| local.open_hold((request.from, id))).map(|held| held.amount);
+    let amount = held.map_or(request.amount, |held| held.min(request.amount));
+    BillPart { request: Request { amount, ..*request }, details, held: held.unwrap_or_default() }
+}
+
+/// Returns grounds that say which account of a refund's list is closed.
+pub(in crate::ledger::home) fn naming_closed_payee(local: &LocalBank, refund: &Request, grounds: Grounds) -> Grounds {
+    if grounds.cause != Some(Cause::Closed) || local.state_of(refund.to) != AccountState::Closed {
+        return grounds;
+    }
+    Grounds { reason: Reason::UnknownAccount { height: local.bank.height(), account: refund.to.whole() }, ..grounds }
+}
+
+/// Returns the money of an account at all sites, with this home's unsettled payments to its parts elsewhere. Without
+/// these, two requests that share a collection would both fill the account.
+fn total_with_credits(local: &LocalBank, account: AccountId) -> Amount {
+    let whole = local.bank.whole_of(account);
+    let credits = local.log().filter_map(|operation| match operation.action {
+        Action::Transfer { from, to, amount } if to.whole() == account.whole() && !local.is_home_of(to) => {
+            (local.bank.whole_of(to) == whole && local.bank.whole_of(from) != whole).then_some(amount)
         }
-        let held = details.from_hold.and_then(|id| self.open_hold((request.from, id))).map(|held| held.amount);
-        let amount = held.map_or(request.amount, |held| held.min(request.amount));
-        BillPart { request: Request { amount, ..*request }, details, held: held.unwrap_or_default() }
-    }
+        _ => None,
+    });
+    sum(credits.chain([local.whole_balance(account).total]))
+}
 
-    /// Returns grounds that say which account of a refund's list is closed.
-    pub(in crate::ledger::home) fn naming_closed_payee(&self, refund: &Request, grounds: Grounds) -> Grounds {
-        if grounds.cause != Some(Cause::Closed) || self.state_of(refund.to) != AccountState::Closed {
-            return grounds;
-        }
-        Grounds { reason: Reason::UnknownAccount { height: self.bank.height(), account: refund.to.whole() }, ..grounds }
-    }
-
-    /// Returns the money of an account at all sites, with this home's unsettled payments to its parts elsewhere. Without
-    /// these, two requests that share a collection would both fill the account.
-    fn total_with_credits(&self, account: AccountId) -> Amount {
-        let whole = self.bank.whole_of(account);
-        let credits = self.log().filter_map(|operation| match operation.action {
-            Action::Transfer { from, to, amount } if to.whole() == account.whole() && !self.is_home_of(to) => {
-                (self.bank.whole_of(to) == whole && self.bank.whole_of(from) != whole).then_some(amount)
-            }
-            _ => None,
-        });
-        sum(credits.chain([self.whole_balance(account).total]))
-    }
-
-    /// Divides the prices of bills, one after the other. Each payer pays what it `has`, until the price is paid. Later
-    /// bills can spend what earlier ones bring.
-    pub(in crate::ledger::home) fn divide(
-        &self,
-        bills: &[Bill<'_>],
-        mut has: impl FnMut(AccountId) -> Amount,
-    ) -> Division {
-        let mut division = Division::default();
-        // The credits and the debits of each account, for later bills that fill it.
-        let mut turnover: BTreeMap<AccountId, [Amount; 2]> = BTreeMap::new();
-        for (position, bill) in bills.iter().enumerate() {
-            let filled = turnover.get(&self.bank.whole_of(bill.leg.payment.request.to));
-            let [price, least] = bill.price(filled.copied().unwrap_or_default());
-            let (mut left, mut amounts) = (price, Vec::with_capacity(bill.parts.len()));
-            for BillPart { request: Request { id, from, to, amount: most, .. }, details, held } in &bill.parts {
-                let mut update = |account: AccountId, change: &mut dyn FnMut(Amount) -> Amount| {
-                    let balance = division.accounts.entry(account).or_insert_with(|| {
-                        let start = has(account);
-                        FreeMoney { id: *id, start, now: start, lowest: start }
-                    });
-                    balance.now = change(balance.now);
-                    balance.lowest = balance.lowest.min(balance.now);
-                };
-                let mut amount = left.min(*most);
-                update(*from, &mut |free| {
-                    amount = amount.min(sum([free, *held]));
-                    minus(sum([free, *held]), amount)
+/// Divides the prices of bills, one after the other. Each payer pays what it `has`, until the price is paid. Later
+/// bills can spend what earlier ones bring.
+pub(in crate::ledger::home) fn divide(
+    local: &LocalBank,
+    bills: &[Bill<'_>],
+    mut has: impl FnMut(AccountId) -> Amount,
+) -> Division {
+    let mut division = Division::default();
+    // The credits and the debits of each account, for later bills that fill it.
+    let mut turnover: BTreeMap<AccountId, [Amount; 2]> = BTreeMap::new();
+    for (position, bill) in bills.iter().enumerate() {
+        let filled = turnover.get(&local.bank.whole_of(bill.leg.payment.request.to));
+        let [price, least] = bill.price(filled.copied().unwrap_or_default());
+        let (mut left, mut amounts) = (price, Vec::with_capacity(bill.parts.len()));
+        for BillPart { request: Request { id, from, to, amount: most, .. }, details, held } in &bill.parts {
+            let mut update = |account: AccountId, change: &mut dyn FnMut(Amount) -> Amount| {
+                let balance = division.accounts.entry(account).or_insert_with(|| {
+                    let start = has(account);
+                    FreeMoney { id: *id, start, now: start, lowest: start }
                 });
-                if details.until_ms.is_none() && position + 1 < bills.len() {
-                    if self.is_home_of(*to) {
-                        update(*to, &mut |free| sum([free, amount]));
-                    }
-                    for (side, account) in [*to, *from].into_iter().enumerate() {
-                        let sums = turnover.entry(self.bank.whole_of(account)).or_default();
-                        sums[side] = sum([sums[side], amount]);
-                    }
+                balance.now = change(balance.now);
+                balance.lowest = balance.lowest.min(balance.now);
+            };
+            let mut amount = left.min(*most);
+            update(*from, &mut |free| {
+                amount = amount.min(sum([free, *held]));
+                sum([free, *held]).saturating_sub(amount)
+            });
+            if details.until_ms.is_none() && position + 1 < bills.len() {
+                if local.is_home_of(*to) {
+                    update(*to, &mut |free| sum([free, amount]));
                 }
-                left = minus(left, amount);
-                amounts.push(amount);
+                for (side, account) in [*to, *from].into_iter().enumerate() {
+                    let sums = turnover.entry(local.bank.whole_of(account)).or_default();
+                    sums[side] = sum([sums[side], amount]);
+                }
             }
-            division.amounts.push(amounts);
-            division.is_partial |= left > Amount::ZERO;
-            if minus(price, left) < least {
-                division.short = Some(position);
-                break;
-            }
+            left = left.saturating_sub(amount);
+            amounts.push(amount);
         }
-        division
+        division.amounts.push(amounts);
+        division.is_partial |= left > Amount::ZERO;
+        if price.saturating_sub(left) < least {
+            division.short = Some(position);
+            break;
+        }
     }
+    division
 }
 
 /// Returns true if a payer that is refused on these grounds leaves the price to the next one.
@@ -270,10 +270,6 @@ fn is_passed_over(leg: &Leg, grounds: &Grounds) -> bool {
         Some(Cause::Frozen) => leg.price != Price::All,
         _ => false,
     }
-}
-
-fn minus(amount: Amount, less: Amount) -> Amount {
-    amount.checked_sub(less).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 use super::*;
 use crate::ledger::effect::Effect;
-use crate::ledger::home::HomeAction;
 use crate::ledger::home::sites::{Sites, account, outcomes, payment};
 use crate::ledger::home::tests::{answer, ticket};
+use crate::ledger::home::{Home, HomeAction};
 use crate::ledger::{Answer, Deadline};
 
 const END_MS: u64 = 1_000_000;

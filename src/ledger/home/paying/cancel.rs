@@ -2,11 +2,9 @@
 
 use super::Waiter;
 use super::pending::PendingOrder;
-use crate::ledger::cause::{Cause, Grounds};
 use crate::ledger::effect::Effect;
 use crate::ledger::home::{Home, HomeAction, Step};
-use crate::ledger::outcome::Refusal;
-use crate::ledger::{Action, Answer, Split, Ticket, Wait};
+use crate::ledger::{Action, Answer, Cause, Grounds, Refusal, Split, Ticket, Wait};
 use crate::types::{AccountId, TransferId};
 
 impl Home {
@@ -23,29 +21,29 @@ impl Home {
     }
 
     fn decide_cancelling(&mut self, step: &mut Step, ticket: Ticket, account: AccountId, id: TransferId) {
-        if !self.is_home_of(account) {
+        if !self.local.is_home_of(account) {
             return step.actions.reply(ticket, self.not_home(account));
         }
-        if !self.is_ready() || !self.can_withdraw(&account) {
+        if !self.is_ready() || !self.local.can_withdraw(&account) {
             return step.actions.reply(ticket, Answer::NotReady);
         }
         // The lost store has approved this id, so it is too late to cancel it (R19).
-        if self.repeated_ms(account, id).is_some() {
+        if self.repetitions.repeated_ms(account, id).is_some() {
             return step.actions.reply(ticket, Answer::Pending);
         }
-        let reason = self.legacy_reason(account);
+        let reason = self.local.legacy_reason(account);
         let cause = Some(Cause::Cancelled);
         let grounds = Grounds { reason, cause };
         if let Some((number, leg)) = self.pending.find(account, id)
             && let Some(PendingOrder { order, mut waiters, .. }) = self.pending.remove(number)
         {
             waiters.push(Waiter { ticket, leg, wait: Wait::Local, gets_balance: false });
-            return self.refuse_order(step, (&order.legs, &waiters), (leg, grounds), &Split::default());
+            return self.refuse_order(step, &order.legs, &waiters, leg, grounds, &Split::default());
         }
-        let owner = self.own_place(account).map(|_| account);
-        let known = self.memory.look_up_id(self.bank.balances(), owner, (id, account));
+        let owner = self.local.own_place(account).map(|_| account);
+        let known = self.memory.look_up_id(self.local.bank.balances(), owner, (id, account));
         if let Some(earlier) = self.recognize_id(id, owner, known) {
-            return self.reply_earlier(step, (ticket, Wait::Local), earlier, None);
+            return self.reply_earlier(step, ticket, Wait::Local, earlier, None);
         }
         if self.is_paused() {
             return self.reply_paused(step, ticket);

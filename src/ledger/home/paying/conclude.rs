@@ -1,5 +1,5 @@
-//! Carries out the result of an attempt: appends the entries of an order, refuses it, or keeps it pending. A pending order
-//! is attempted again after each block and each collection, and when its patience ends.
+//! Carries out the result of an attempt: appends the entries of an order, refuses it, or keeps it pending. A pending
+//! order is attempted again after each block and each collection, and when its patience ends.
 //!
 //! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement.
 
@@ -8,13 +8,14 @@ use std::collections::BTreeSet;
 use super::attempt::{Attempt, Plan, PlannedLeg, Waited};
 use super::bill::Need;
 use super::pending::PendingOrder;
-use super::{AdmittedOrder, Waiter};
+use super::{AdmittedOrder, Waiter, pay_out};
 use crate::ledger::answers::Facts;
-use crate::ledger::cause::{Cause, Deadline, Grounds};
+use crate::ledger::home::advances::DebtCover;
 use crate::ledger::home::{ArrivalNumber, Home, Step};
-use crate::ledger::outcome::Refusal;
-use crate::ledger::past::Described;
-use crate::ledger::{Answer, Details, Leg, PayerBalance, PaymentPart, Price, Request, Split};
+use crate::ledger::{
+    Answer, Cause, Deadline, Described, Details, Grounds, Leg, PayerBalance, PaymentPart, Price, Refusal, Request,
+    Split,
+};
 use crate::types::{Amount, NodeId, Seq, sum};
 
 /// Maximum time for which an order waits for money that it can do without, or that a site decides alone, in
@@ -24,13 +25,23 @@ pub(crate) const PATIENCE_MS: u64 = 1_500;
 /// Like [`PATIENCE_MS`], for an order without a fixed price, and for the refund of another shop's sale.
 const LONG_PATIENCE_MS: u64 = 5_000;
 
+/// A collection that has just ended, and has settled all logs that it got.
+#[derive(Clone, Copy)]
+pub(in crate::ledger::home) struct CompleteCollection<'a> {
+    /// The last pending order at its start.
+    pub(super) began: ArrivalNumber,
+    /// The nodes that it did not reach.
+    pub(super) not_heard: &'a BTreeSet<NodeId>,
+}
+
 impl Home {
     /// Makes the first attempt at an order.
     pub(super) fn attempt_new(&mut self, step: &mut Step, order: AdmittedOrder<'_>, waiters: &[Waiter]) {
         // No opening may come between the entries of a group.
         order.parts().for_each(|(_, part)| self.open_payee(step, &part.request));
-        let waited = Waited { is_impatient: order.is_alone() && self.is_cut_off(), ..Waited::default() };
-        match self.attempt(&order, waited) {
+        let waited =
+            Waited { is_impatient: order.is_alone() && self.links.is_cut_off(&self.local), ..Waited::default() };
+        match self.judge().attempt(&order, waited) {
             Attempt::Waits(_) if self.pending.undecided_len() >= self.limits.waiting_max => {
                 step.actions.reply_all(waiters, &Answer::Busy);
             }
@@ -68,7 +79,7 @@ impl Home {
         let Request { id, from, .. } = pending.order.legs[0].payment.request;
         let first = needs.is_empty().then_some((id, from));
         for (id, account) in needs.iter().map(|need| (need.id, need.account)).chain(first) {
-            if self.opens_part(account) {
+            if self.local.is_unopened_part(account) {
                 self.open_part(step, id, account);
                 self.pending.note_new_part(number);
             }
@@ -79,17 +90,19 @@ impl Home {
 
     /// Attempts the pending orders again, in the order of their arrival.
     ///
-    /// Only a complete collection can refuse an order for lack of money, if it began after the order arrived (R9):
-    /// `collection` is the number at which it began, and the nodes that it did not reach.
+    /// Only a complete collection can refuse an order for lack of money, if it began after the order arrived (R9).
     pub(in crate::ledger::home) fn decide_pending(
         &mut self,
         step: &mut Step,
-        collection: Option<(ArrivalNumber, &BTreeSet<NodeId>)>,
+        collection: Option<CompleteCollection<'_>>,
     ) {
         self.refuse_late(step);
-        collection.into_iter().for_each(|(began, not_heard)| self.confirm_claims(began, not_heard));
+        if let Some(CompleteCollection { began, not_heard }) = collection {
+            self.claims.confirm(&self.local, began, not_heard);
+        }
         for number in self.pending.numbers() {
-            let not_heard = collection.filter(|(began, _)| number <= *began).map(|(_, not_heard)| not_heard);
+            let not_heard =
+                collection.filter(|collection| number <= collection.began).map(|collection| collection.not_heard);
             self.attempt_again(step, number, not_heard);
         }
     }
@@ -106,15 +119,16 @@ impl Home {
             number: Some(number),
             not_heard,
             last_not_heard: not_heard.or(pending.last_not_heard.as_ref()),
-            is_impatient: pending.patience <= self.clock.now() || pending.order.is_alone() && self.is_cut_off(),
-            has_asked_enough: not_heard.is_some() && pending.failed_rebalances > 2 * self.bank.nodes().count(),
+            is_impatient: pending.patience <= self.clock.now()
+                || pending.order.is_alone() && self.links.is_cut_off(&self.local),
+            has_asked_enough: not_heard.is_some() && pending.failed_rebalances > 2 * self.local.bank.nodes().count(),
         };
-        match self.attempt(&pending.order, waited) {
+        match self.judge().attempt(&pending.order, waited) {
             Attempt::Waits(needs) => {
                 self.wait_for(step, number, &needs);
                 if let Some(not_heard) = not_heard {
                     // Other sites give nothing to a remote part that no block has.
-                    let has_asked = !needs.iter().any(|need| self.opens_part(need.account));
+                    let has_asked = !needs.iter().any(|need| self.local.is_unopened_part(need.account));
                     self.pending.note_collection(number, not_heard, has_asked);
                 }
             }
@@ -125,7 +139,7 @@ impl Home {
                     return;
                 };
                 // The customer may never come back to this site, so it asks for no more money (S8).
-                self.conclude_asking(step, (&order, &waiters), attempt, !has_new_part);
+                self.conclude_asking(step, &order, &waiters, attempt, !has_new_part);
             }
         }
     }
@@ -138,44 +152,48 @@ impl Home {
         waiters: &[Waiter],
         attempt: Attempt,
     ) {
-        self.conclude_asking(step, (order, waiters), attempt, true);
+        self.conclude_asking(step, order, waiters, attempt, true);
     }
 
     /// Like [`Home::conclude`]. With `asks_early`, payers that have little left request more money.
     fn conclude_asking(
         &mut self,
         step: &mut Step,
-        (order, waiters): (&AdmittedOrder<'_>, &[Waiter]),
+        order: &AdmittedOrder<'_>,
+        waiters: &[Waiter],
         attempt: Attempt,
         asks_early: bool,
     ) {
         let first = &order.legs[0].payment.request;
-        step.repeated_ms = self.repeated_ms(first.from, first.id);
+        step.repeated_ms = self.repetitions.repeated_ms(first.from, first.id);
         match attempt {
             Attempt::Passes(accounts) => {
                 let leg @ Leg { payment: Described { request, details, .. }, .. } = &order.legs[0];
-                let seq = self.approve(step, (request, Some(details).filter(|one| !one.is_empty())), accounts);
+                let seq = self.approve(step, request, Some(details).filter(|one| !one.is_empty()), accounts);
                 if asks_early {
                     self.request_funds_early(step, request, accounts);
                 }
                 for waiter in waiters {
                     let facts = self.facts_of_approval(leg, *waiter, &[], Split::default());
-                    self.reply_approved(step, (waiter.ticket, waiter.wait), seq, facts);
+                    self.reply_approved(step, waiter.ticket, waiter.wait, seq, facts);
                 }
             }
             Attempt::Approved(plan) => {
                 let firsts = self.append_plan(step, order, &plan, asks_early);
-                order.legs.iter().for_each(|leg| self.cover_debts_of(step, leg));
+                // A pay-out has kept money for debts. The sites that are owed ask no frozen account for it (A6).
+                for payer in order.legs.iter().flat_map(Leg::emptied) {
+                    self.cover_debts(step, DebtCover::new(&self.local, payer, payer, Amount::ZERO));
+                }
                 for waiter in waiters {
                     let PlannedLeg { entries, facts } = &plan.legs[waiter.leg];
                     let entries = entries.iter().map(|(one, _)| PaymentPart::new(one.from, one.to, one.amount));
                     let (leg, entries) = (&order.legs[waiter.leg], entries.collect::<Vec<_>>());
                     let facts = self.facts_of_approval(leg, *waiter, &entries, facts.clone());
-                    self.reply_approved(step, (waiter.ticket, waiter.wait), firsts[waiter.leg], facts);
+                    self.reply_approved(step, waiter.ticket, waiter.wait, firsts[waiter.leg], facts);
                 }
             }
             Attempt::Refused { leg, grounds, facts } => {
-                self.refuse_order(step, (&order.legs, waiters), (leg, grounds), &facts);
+                self.refuse_order(step, &order.legs, waiters, leg, grounds, &facts);
             }
             Attempt::NotNow(answer) => {
                 step.settle |= answer == Answer::Busy;
@@ -190,22 +208,22 @@ impl Home {
     fn append_plan(&mut self, step: &mut Step, order: &AdmittedOrder<'_>, plan: &Plan, asks_early: bool) -> Vec<Seq> {
         let entries = || plan.legs.iter().flat_map(|leg| &leg.entries);
         for (request, _) in entries() {
-            if self.spendable(request.from).is_none() {
+            if self.local.spendable(request.from).is_none() {
                 self.open_part(step, request.id, request.from);
             }
         }
         let count = plan.advances.len() + entries().count();
         let mut together = u32::try_from(count).ok().filter(|count| *count > 1);
         for advance in &plan.advances {
-            self.append_advance(step, advance, together.take().unwrap_or_default());
+            self.append_own(step, advance.entry(together.take()));
         }
         let mut firsts = Vec::with_capacity(plan.legs.len());
         for (leg, planned) in order.legs.iter().zip(&plan.legs) {
-            firsts.push(self.last_seq().next());
+            firsts.push(self.local.last_seq().next());
             for (request, details) in &planned.entries {
                 let details = Details { together: together.take().unwrap_or_default(), ..details.clone() };
-                let accounts = self.find_accounts(request.from, request.to);
-                self.approve(step, (request, Some(&details).filter(|one| !one.is_empty())), accounts);
+                let accounts = self.local.find_accounts(request.from, request.to);
+                self.approve(step, request, Some(&details).filter(|one| !one.is_empty()), accounts);
                 // An account that is emptied asks for no more money (S8).
                 if asks_early && leg.price != Price::All {
                     self.request_funds_early(step, request, accounts);
@@ -219,24 +237,28 @@ impl Home {
     pub(super) fn refuse_order(
         &mut self,
         step: &mut Step,
-        (legs, waiters): (&[Leg], &[Waiter]),
-        (position, grounds): (usize, Grounds),
+        legs: &[Leg],
+        waiters: &[Waiter],
+        position: usize,
+        grounds: Grounds,
         facts: &Split,
     ) {
         let grounds_of = |(at, Leg { payment: Described { request, details, .. }, .. }): (usize, &Leg)| {
-            let grounds = if at == position { grounds.clone() } else { self.grounds_for(request, Cause::Together) };
+            let grounds =
+                if at == position { grounds.clone() } else { self.local.grounds_for(request, Cause::Together) };
             // The payee can also pay out of a hold, and must not learn the payer's balance.
             if details.from_hold.is_some() { grounds.without_balance() } else { grounds }
         };
         let all_grounds: Vec<_> = legs.iter().enumerate().map(grounds_of).collect();
         for (leg, grounds) in legs.iter().zip(&all_grounds) {
             for part @ Described { request, details, .. } in leg.payers() {
-                let action = Request { amount: self.refused_amount(leg, part), ..*request }.action(Some(details));
+                let action =
+                    Request { amount: self.known_ids().refused_amount(leg, part), ..*request }.action(Some(details));
                 let (id, from_hold, grounds) = (request.id, details.from_hold, grounds.clone());
                 self.refuse(step, Refusal { id, action, from_hold, grounds });
             }
         }
-        let facts = self.facts_of_refusal(&grounds, facts.clone());
+        let facts = self.judge().facts_of_refusal(&grounds, facts.clone());
         for waiter in waiters {
             step.actions.reply_refused(waiter.ticket, all_grounds[waiter.leg].clone());
             step.actions.describe(waiter.ticket, facts.clone().filter(|_| waiter.leg == position));
@@ -258,7 +280,7 @@ impl Home {
         let split = Split {
             parts: parts.map(|(_, entry)| *entry).collect(),
             balance,
-            left_behind: self.left_behind(leg),
+            left_behind: pay_out::left_behind(&self.local, leg),
             ..missed
         };
         Facts::new((leg.may_pay_less() && paid < leg.payment.request.amount).then_some(paid), split)
@@ -266,9 +288,9 @@ impl Home {
 
     /// Returns the money of a leg's payers at all sites, as far as this one knows it, less their debts.
     fn balance_of_payers(&self, leg: &Leg) -> PayerBalance {
-        let balances: Vec<_> = leg.payers().map(|part| self.whole_balance(part.request.from)).collect();
+        let balances: Vec<_> = leg.payers().map(|part| self.local.whole_balance(part.request.from)).collect();
         let left = balances.iter().map(|balance| balance.total.checked_sub(balance.owed).unwrap_or_default());
         let mut parts = balances.iter().flat_map(|balance| &balance.parts);
-        PayerBalance::new(sum(left), parts.any(|part| self.sites.unheard().contains(&part.site)))
+        PayerBalance::new(sum(left), parts.any(|part| self.links.unheard().contains(&part.site)))
     }
 }

@@ -4,7 +4,7 @@ use crate::ledger::home::HomeLimits;
 use crate::ledger::home::tests::{
     answer, approved, block, from_b, home, home_with, node, request, submit, ticket, traces,
 };
-use crate::ledger::{Answer, Ticket, Verdict, Wait};
+use crate::ledger::{Answer, Reason, Ticket, Verdict, Wait};
 use crate::types::{AccountId, Amount, Height};
 
 /// Submits a transfer with a deadline.

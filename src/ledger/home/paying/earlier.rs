@@ -1,14 +1,15 @@
 //! Recognizes an order that was sent before, by its ids (R10) or by its references (R15), and repeats its answer.
 //! `same_payment.rs` compares a leg with the payment that was found.
 
-use super::Waiter;
+use super::pending::PendingOrder;
+use super::{Waiter, pay_out};
 use crate::ledger::answers::Facts;
-use crate::ledger::cause::{Cause, Grounds};
-use crate::ledger::home::{ArrivalNumber, Home, Step, TransferAccounts};
-use crate::ledger::outcome::{Content, Lookup, Outcome};
-use crate::ledger::past::{Described, Used};
-use crate::ledger::split::refund_part_id;
-use crate::ledger::{Answer, Approval, Details, Leg, PaymentPart, Price, Request, Split, Ticket, Wait};
+use crate::ledger::home::references::PaidElsewhere;
+use crate::ledger::home::{ArrivalNumber, Home, Step};
+use crate::ledger::outcome::{Lookup, Outcome};
+use crate::ledger::{
+    Answer, Approval, Cause, Described, Grounds, Leg, PaymentPart, Price, Request, Split, Ticket, Used, Wait,
+};
 use crate::types::{AccountId, Amount, Seq, TransferId, sum};
 
 /// The fate of an earlier request with the same id or reference.
@@ -41,12 +42,7 @@ impl From<Earlier> for Recognized {
 
 impl Home {
     /// Answers an order that was sent before, or adds its clients to the pending one. Returns false if it is new.
-    pub(in crate::ledger::home) fn answer_as_before(
-        &mut self,
-        step: &mut Step,
-        legs: &[Leg],
-        waiters: &[Waiter],
-    ) -> bool {
+    pub(super) fn answer_as_before(&mut self, step: &mut Step, legs: &[Leg], waiters: &[Waiter]) -> bool {
         // The fast path, which needs no list.
         if let ([leg], [waiter]) = (legs, waiters) {
             return self.recognize(leg).map(|known| self.repeat(step, leg, *waiter, known)).is_some();
@@ -75,12 +71,31 @@ impl Home {
         true
     }
 
+    /// Ends the pending orders with a reference that another site has paid. Their clients get the answer to a retry.
+    pub(in crate::ledger::home) fn answer_paid_elsewhere(&mut self, step: &mut Step, paid: &PaidElsewhere) {
+        if paid.is_empty() {
+            return;
+        }
+        for number in self.pending.numbers_with(|part| paid.find(&self.local.bank, part).is_some()) {
+            let Some(PendingOrder { order, waiters, .. }) = self.pending.remove(number) else { continue };
+            let mut legs = order.legs.into_owned();
+            for part in legs.iter_mut().flat_map(|leg| leg.parts_mut()) {
+                // No earlier block had the reference, or the order would not have been pending.
+                part.past.used = paid.find(&self.local.bank, part);
+                part.past.reached = self.local.bank.height();
+            }
+            if !self.answer_as_before(step, &legs, &waiters) {
+                step.actions.reply_all(&waiters, &Answer::NotReady);
+            }
+        }
+    }
+
     /// Refuses the other legs of a group of which an id was cancelled before it arrived (L7).
     fn refuse_new_legs<'a>(&mut self, step: &mut Step, legs: &[Leg], waiters: impl Iterator<Item = &'a Waiter>) {
         for waiter in waiters {
             let (leg, waiter) = (&legs[waiter.leg], Waiter { leg: 0, ..*waiter });
-            let grounds = self.grounds_for(&leg.payment.request, Cause::Together);
-            self.refuse_order(step, (std::slice::from_ref(leg), &[waiter]), (0, grounds), &Split::default());
+            let grounds = self.local.grounds_for(&leg.payment.request, Cause::Together);
+            self.refuse_order(step, std::slice::from_ref(leg), &[waiter], 0, grounds, &Split::default());
         }
     }
 
@@ -106,35 +121,37 @@ impl Home {
     /// Gives a client the answer that its leg got before.
     fn repeat(&mut self, step: &mut Step, leg: &Leg, waiter: Waiter, Recognized { earlier, entries }: Recognized) {
         let facts = match earlier {
-            Earlier::Pending(number, position) => return self.join(step, (number, position), leg, waiter),
+            Earlier::Pending(number, position) => return self.join(step, number, position, leg, waiter),
             Earlier::Approved(_) | Earlier::PaidBefore(_) => {
                 let is_short = sum(entries.iter().map(|entry| entry.amount)) < leg.payment.request.amount;
                 let payers = leg.parts().map(|part| part.request.from).filter(|_| is_short && leg.may_pay_less());
                 let payers = payers.filter(|_| leg.price != Price::FillTo);
-                let out_of_reach = self.out_of_reach(leg, payers, [Some(self.sites.unheard()); 2]);
-                let not_heard = self.missed_by(leg, Some(self.sites.unheard()));
+                let out_of_reach =
+                    self.judge().out_of_reach(leg, payers, Some(self.links.unheard()), Some(self.links.unheard()));
+                let not_heard = pay_out::missed_by(&self.local, leg, Some(self.links.unheard()));
                 let missed = Split { out_of_reach, not_heard, ..Split::default() };
                 let facts = self.facts_of_approval(leg, waiter, &entries, missed);
                 // Clients look up a payment under another id by its reference.
                 let is_same_id = matches!(earlier, Earlier::Approved(_));
-                let repeated = if is_same_id { self.refundable_entries(leg, entries) } else { Vec::new() };
+                let repeated =
+                    if is_same_id { self.references.refundable_entries(&self.local, leg, entries) } else { Vec::new() };
                 Some(Facts { repeated, ..facts.unwrap_or_default() })
             }
             Earlier::Refused(ref grounds) => {
-                let obstacle = self.obstacle_to(leg, waiter.leg > 0, grounds);
-                self.facts_of_refusal(grounds, Split { obstacle, ..Split::default() })
+                let obstacle = self.judge().obstacle_to(leg, waiter.leg > 0, grounds);
+                self.judge().facts_of_refusal(grounds, Split { obstacle, ..Split::default() })
             }
             Earlier::Undecided(_) => None,
         };
         let facts = self.add_site(facts, &earlier);
-        self.reply_earlier(step, (waiter.ticket, waiter.wait), earlier, facts);
+        self.reply_earlier(step, waiter.ticket, waiter.wait, earlier, facts);
     }
 
     /// Adds the part that has used a reference, if that is at another site. The entry has a number of that site.
     pub(in crate::ledger::home) fn add_site(&self, facts: Option<Facts>, earlier: &Earlier) -> Option<Facts> {
         let Earlier::PaidBefore(Used { from, .. }) = earlier else { return facts };
         let (paid, split) = facts.map_or((None, None), |facts| (facts.paid, facts.split));
-        let used_by = Some(*from).filter(|part| !self.is_home_of(*part));
+        let used_by = Some(*from).filter(|part| !self.local.is_home_of(*part));
         Facts::new(paid, Split { used_by, ..split.map(|split| *split).unwrap_or_default() })
     }
 
@@ -142,15 +159,16 @@ impl Home {
     pub(in crate::ledger::home) fn reply_earlier(
         &mut self,
         step: &mut Step,
-        (ticket, wait): (Ticket, Wait),
+        ticket: Ticket,
+        wait: Wait,
         earlier: Earlier,
         facts: Option<Facts>,
     ) {
         match earlier {
-            Earlier::Approved(seq) => self.reply_approved(step, (ticket, wait), seq, facts),
+            Earlier::Approved(seq) => self.reply_approved(step, ticket, wait, seq, facts),
             Earlier::PaidBefore(Used { id, from, seq, height, .. }) => {
                 // A payment without a height is one of this home.
-                let (origin, known) = (self.bank.home_of(from), self.approval(seq).height);
+                let (origin, known) = (self.local.bank.home_of(from), self.approval(seq).height);
                 step.settle |= height.is_none();
                 step.actions.reply_paid_before(ticket, Approval { origin, seq, height: height.or(known) }, id);
                 step.actions.describe(ticket, facts);
@@ -165,7 +183,7 @@ impl Home {
     }
 
     /// Adds a client to the leg of a pending order.
-    fn join(&mut self, step: &mut Step, (number, position): (ArrivalNumber, usize), leg: &Leg, waiter: Waiter) {
+    fn join(&mut self, step: &mut Step, number: ArrivalNumber, position: usize, leg: &Leg, waiter: Waiter) {
         if self.pending.decision_waiters_len() < self.limits.waiting_max {
             self.pending.add_waiter(number, Waiter { leg: position, ..waiter });
         } else {
@@ -183,9 +201,9 @@ impl Home {
                 if is_same { Earlier::Pending(number, position) } else { Earlier::Undecided(Answer::Conflict) };
             return Some(earlier.into());
         }
-        let by_reference = self.recognize_reference(leg);
+        let by_reference = self.comparison().recognize_reference(leg);
         let is_known = |Described { request, .. }: &Described| {
-            self.memory.find_own(self.bank.balances(), (request.id, request.from)).is_some()
+            self.memory.find_own(self.local.bank.balances(), (request.id, request.from)).is_some()
         };
         // An invoice stays paid after the id of its payment is forgotten.
         if by_reference.is_some() && !leg.payers().any(is_known) {
@@ -207,7 +225,7 @@ impl Home {
             Earlier::Approved(_) => {
                 // Holds and releases may have been made without their references (K2, K5).
                 let may_lack_use = leg.payment.reference_key().is_none() || !details.reference_kind.is_payment();
-                match self.check_details(leg) {
+                match self.references.check_details(&self.local, leg) {
                     Ok(()) if has_same_id || by_reference.is_none() && may_lack_use => by_id,
                     Ok(()) => by_reference.unwrap_or(conflict.into()),
                     Err(answer) => by_reference.unwrap_or(Earlier::Undecided(answer).into()),
@@ -227,7 +245,7 @@ impl Home {
         if leg.is_simple() {
             return self.recognize_request(&leg.payment).map(Recognized::from);
         }
-        match self.find_entries(leg) {
+        match self.known_ids().find_entries(leg) {
             Ok(entries) if entries.is_empty() => self.recognize_unpaid(leg).map(Recognized::from),
             Ok(entries) => {
                 // With the amount of the first entry, the leg is recognized like any other request.
@@ -242,31 +260,21 @@ impl Home {
     /// Returns the fate of a leg without entries. An id that is refused, cancelled or expired for one payer is that for
     /// all. A payer that has forgotten the id comes before all others, because it may have paid.
     fn recognize_unpaid(&mut self, leg: &Leg) -> Option<Earlier> {
-        let requests: Vec<_> = leg.payers().map(|part| as_entry(part, self.refused_amount(leg, part))).collect();
+        let requests: Vec<_> =
+            leg.payers().map(|part| as_entry(part, self.known_ids().refused_amount(leg, part))).collect();
         let fates: Vec<_> = requests.iter().filter_map(|request| self.recognize_request(request)).collect();
         fates.into_iter().min_by_key(|fate| *fate != Earlier::Undecided(Answer::Expired))
     }
 
-    /// Returns the amount with which the refusal of a leg is remembered for one payer. A retry must have the same.
-    pub(super) fn refused_amount(&self, leg: &Leg, Described { request, .. }: &Described) -> Amount {
-        let remembered = || self.memory.find_own(self.bank.balances(), (request.id, request.from));
-        let spendable = || self.whole_spendable(request.from, &[].into()).max(Amount::new(1));
-        match leg.price {
-            Price::Fixed if !leg.is_record => request.amount,
-            Price::Fixed | Price::FillTo => request.amount.max(Amount::new(1)),
-            Price::All => remembered().map_or_else(spendable, |(content, _)| content.amount()),
-        }
-    }
-
     /// Returns the fate of the request for one entry, or `None` if its id is new.
     fn recognize_request(&mut self, Described { request, details, .. }: &Described) -> Option<Earlier> {
-        let accounts = self.find_accounts(request.from, request.to);
-        match self.look_up(request, Some(details), accounts) {
+        let accounts = self.local.find_accounts(request.from, request.to);
+        match self.known_ids().look_up(request, Some(details), accounts) {
             // The payee can also pay out of a hold, and must not learn the payer's balance.
             Lookup::Decided(Outcome::Refused(grounds, _)) if details.from_hold.is_some() => {
                 Some(Earlier::Refused(grounds.without_balance()))
             }
-            known => self.recognize_id(request.id, self.owner(request.from, accounts), known),
+            known => self.recognize_id(request.id, self.local.owner(request.from, accounts), known),
         }
     }
 
@@ -290,56 +298,6 @@ impl Home {
                 Earlier::Undecided(Answer::Expired)
             }
         })
-    }
-
-    /// Looks up the outcome of an earlier request with the same id.
-    pub(in crate::ledger::home) fn look_up(
-        &self,
-        request: &Request,
-        details: Option<&Details>,
-        accounts: TransferAccounts,
-    ) -> Lookup {
-        let owner = self.owner(request.from, accounts);
-        let (identity, content) = ((request.id, request.from), || Some(Content::of_request(request, details)));
-        let known = self.memory.look_up_at(self.bank.balances(), owner, self.shelf(accounts), identity, content);
-        self.with_exemption(known, request.from, request.id)
-    }
-
-    /// Returns the entries that were made under the id of a leg, in the order of their log.
-    ///
-    /// # Errors
-    /// The answer to the client, if these entries are another payment, or if the home may not know all of them.
-    fn find_entries(&self, leg: &Leg) -> Result<Vec<PaymentPart>, Answer> {
-        let Request { id, from, amount: price, .. } = leg.payment.request;
-        let payers = || leg.payers().map(|part| &part.request);
-        let entries = if leg.is_split_refund() {
-            self.refund_entries(id, from)
-        } else {
-            let mut entries: Vec<_> = payers().filter_map(|one| self.approved_entry(id, one.from)).collect();
-            entries.sort_by_key(|(seq, _)| *seq);
-            entries.into_iter().map(|(_, entry)| entry).collect()
-        };
-        let has_forgotten =
-            |one: &Request| self.look_up(one, None, self.find_accounts(one.from, one.to)) == Lookup::Expired;
-        match sum(entries.iter().map(|entry| entry.amount)) {
-            _ if entries.is_empty() => Ok(entries),
-            // Each account forgets its ids at its own pace.
-            paid if paid < price && payers().any(has_forgotten) => Err(Answer::Expired),
-            _ if leg.is_paid_by(&entries) => Ok(entries),
-            _ => Err(Answer::Conflict),
-        }
-    }
-
-    /// Returns the remembered entries of the refund with this id, which may go to several payers (L16).
-    pub(super) fn refund_entries(&self, id: TransferId, from: AccountId) -> Vec<PaymentPart> {
-        let ids = (0..=usize::MAX).map(|index| refund_part_id(id, index));
-        ids.map_while(|id| self.approved_entry(id, from)).map(|(_, entry)| entry).collect()
-    }
-
-    /// Returns the entry that was approved under this id, if the home remembers one.
-    fn approved_entry(&self, id: TransferId, from: AccountId) -> Option<(Seq, PaymentPart)> {
-        let (content, outcome) = self.memory.find_own(self.bank.balances(), (id, from))?;
-        Some((outcome.seq()?, PaymentPart::new(from, content.to(), content.amount())))
     }
 }
 

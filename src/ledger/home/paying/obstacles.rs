@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use super::rules::Judge;
 use crate::ledger::answers::Facts;
-use crate::ledger::home::Home;
 use crate::ledger::{Cause, Grounds, Leg, Obstacle, Reason, Split};
 use crate::types::NodeId;
 
-impl Home {
+impl Judge<'_> {
     /// Completes the facts of a refusal with the sites that this one does not hear now.
     pub(in crate::ledger::home) fn facts_of_refusal(&self, grounds: &Grounds, facts: Split) -> Option<Facts> {
         let facts = self.with_possible_sellers(grounds, facts);
@@ -16,24 +16,24 @@ impl Home {
 
     /// Returns the sites whose waiting entries may have caused a refusal. While its own wait, a site hears nobody.
     fn waiting_sites_behind(&self, grounds: &Grounds, facts: &Split) -> BTreeSet<NodeId> {
-        if self.backlogs().is_empty() {
+        if self.limited.backlogs().is_empty() {
             return BTreeSet::new();
         }
         let mut missed = match (&grounds.cause, &grounds.reason) {
-            (Some(Cause::TooLate), _) => [self.me].into(),
+            (Some(Cause::TooLate), _) => [self.local.me].into(),
             (Some(Cause::UnknownPayment), _) => facts.not_heard.clone(),
             (None | Some(Cause::CutOff(_) | Cause::RefundElsewhere), Reason::InsufficientFunds { not_heard, .. }) => {
                 not_heard.clone()
             }
             (None, Reason::UnknownAccount { account, .. }) if facts.obstacle.is_some() => {
-                [*account, account.whole()].map(|part| self.bank.home_of(part)).into()
+                [*account, account.whole()].map(|part| self.local.bank.home_of(part)).into()
             }
             _ => return BTreeSet::new(),
         };
-        if self.has_backlog(self.me) {
-            return [self.me].into();
+        if self.limited.has_backlog(self.local.me) {
+            return [self.local.me].into();
         }
-        missed.retain(|site| self.has_backlog(*site));
+        missed.retain(|site| self.limited.has_backlog(*site));
         missed
     }
 
@@ -42,14 +42,15 @@ impl Home {
         if grounds.cause != Some(Cause::UnknownPayment) {
             return facts;
         }
-        let not_heard: BTreeSet<_> = self.bank.nodes().filter(|site| self.is_out_of_reach(*site)).collect();
+        let not_heard: BTreeSet<_> =
+            self.local.bank.nodes().filter(|site| self.links.is_out_of_reach(self.local, *site)).collect();
         Split { obstacle: (!not_heard.is_empty()).then_some(Obstacle::MayBeElsewhere), not_heard, ..facts }
     }
 
     /// Returns the circumstance of a leg's refusal, by the present state of this site.
     pub(super) fn obstacle_to(&self, leg: &Leg, is_in_group: bool, grounds: &Grounds) -> Option<Obstacle> {
         match grounds.cause {
-            Some(Cause::CutOff(total)) => self.obstacle_to_advance(leg, is_in_group, total),
+            Some(Cause::CutOff(total)) => self.floats.obstacle_to_advance(self.local, leg, is_in_group, total),
             _ => self.obstacle_to_account(grounds, false),
         }
     }
@@ -58,11 +59,11 @@ impl Home {
     /// its link may still count as up.
     pub(in crate::ledger::home) fn obstacle_to_account(&self, grounds: &Grounds, is_silent: bool) -> Option<Obstacle> {
         let Grounds { reason: Reason::UnknownAccount { account, .. }, cause: None } = *grounds else { return None };
-        let home = self.bank.home_of(account.whole());
-        if self.is_missing_elsewhere(account) {
+        let home = self.local.bank.home_of(account.whole());
+        if self.local.is_missing_elsewhere(account) {
             return Some(Obstacle::PayeeSite);
         }
-        let is_elsewhere = home != self.me && self.bank.has_node(home);
-        (is_elsewhere && (is_silent || self.is_out_of_reach(home))).then_some(Obstacle::MayBeNew)
+        let is_elsewhere = home != self.local.me && self.local.bank.has_node(home);
+        (is_elsewhere && (is_silent || self.links.is_out_of_reach(self.local, home))).then_some(Obstacle::MayBeNew)
     }
 }

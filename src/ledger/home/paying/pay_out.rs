@@ -3,44 +3,38 @@
 use std::collections::BTreeSet;
 
 use super::bill::Bill;
-use crate::ledger::home::{Home, Step};
+use crate::ledger::home::LocalBank;
 use crate::ledger::{LeftBehind, Leg, Price};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
 impl Leg {
     /// Returns the payers of a pay-out. Any other leg has none.
-    fn emptied(&self) -> impl Iterator<Item = AccountId> {
+    pub(super) fn emptied(&self) -> impl Iterator<Item = AccountId> {
         self.payers().filter(|_| self.price == Price::All).map(|part| part.request.from)
     }
 }
 
-impl Home {
-    /// Limits what a payer `has` to what its debts leave, if one of the bills empties it.
-    pub(super) fn debts_first(
-        &self,
-        bills: &[Bill<'_>],
-        (payer, has): (AccountId, Amount),
-        not_heard: &BTreeSet<NodeId>,
-    ) -> Amount {
-        let is_emptied = || bills.iter().flat_map(|bill| bill.leg.emptied()).any(|emptied| emptied == payer);
-        if is_emptied() { has.min(self.left_after_debts(payer, not_heard)) } else { has }
-    }
+/// Limits what a payer `has` to what its debts leave, if one of the bills empties it.
+pub(super) fn debts_first(
+    local: &LocalBank,
+    bills: &[Bill<'_>],
+    payer: AccountId,
+    has: Amount,
+    not_heard: &BTreeSet<NodeId>,
+) -> Amount {
+    let is_emptied = || bills.iter().flat_map(|bill| bill.leg.emptied()).any(|emptied| emptied == payer);
+    if is_emptied() { has.min(local.left_after_debts(payer, not_heard)) } else { has }
+}
 
-    /// Sends the money that a pay-out has kept for debts to the sites that are owed. They ask no frozen account (A6).
-    pub(super) fn cover_debts_of(&mut self, step: &mut Step, leg: &Leg) {
-        leg.emptied().for_each(|payer| self.cover_debts(step, (payer, payer), Amount::ZERO));
-    }
+/// Returns the holds and the debts of the payers of a pay-out, if they have any.
+pub(super) fn left_behind(local: &LocalBank, leg: &Leg) -> Option<LeftBehind> {
+    let balances: Vec<_> = leg.emptied().map(|payer| local.whole_balance(payer)).collect();
+    let (held, owed) = (sum(balances.iter().map(|one| one.held)), sum(balances.iter().map(|one| one.owed)));
+    Some(LeftBehind { held, owed }).filter(|left| *left != LeftBehind::default())
+}
 
-    /// Returns the holds and the debts of the payers of a pay-out, if they have any.
-    pub(super) fn left_behind(&self, leg: &Leg) -> Option<LeftBehind> {
-        let balances: Vec<_> = leg.emptied().map(|payer| self.whole_balance(payer)).collect();
-        let (held, owed) = (sum(balances.iter().map(|one| one.held)), sum(balances.iter().map(|one| one.owed)));
-        Some(LeftBehind { held, owed }).filter(|left| *left != LeftBehind::default())
-    }
-
-    /// Returns the sites that a pay-out has not reached. `collected` has those that its collection has missed.
-    pub(super) fn missed_by(&self, leg: &Leg, collected: Option<&BTreeSet<NodeId>>) -> BTreeSet<NodeId> {
-        let is_missed = |site: &NodeId| *site != self.me && collected.is_none_or(|missed| missed.contains(site));
-        if leg.price == Price::All { self.bank.nodes().filter(is_missed).collect() } else { BTreeSet::new() }
-    }
+/// Returns the sites that a pay-out has not reached. `collected` has those that its collection has missed.
+pub(super) fn missed_by(local: &LocalBank, leg: &Leg, collected: Option<&BTreeSet<NodeId>>) -> BTreeSet<NodeId> {
+    let is_missed = |site: &NodeId| *site != local.me && collected.is_none_or(|missed| missed.contains(site));
+    if leg.price == Price::All { local.bank.nodes().filter(is_missed).collect() } else { BTreeSet::new() }
 }

@@ -245,7 +245,7 @@ impl PendingOrders {
 
     /// Returns the number that [`HomeLimits::waiting_max`](crate::ledger::home::HomeLimits::waiting_max) limits: requests or their
     /// clients, whichever are more. An order stays when its clients disconnect.
-    pub(super) fn undecided_len(&self) -> usize {
+    pub(in crate::ledger::home) fn undecided_len(&self) -> usize {
         self.decision_waiters_len().max(self.by_id.len())
     }
 

@@ -4,7 +4,7 @@ use super::*;
 use crate::ledger::cause::Deadline;
 use crate::ledger::effect::{Effect, Record};
 use crate::ledger::home::tests::{answer, node, start, ticket, traces};
-use crate::ledger::home::{HomeAction, HomeLimits, HomeStart};
+use crate::ledger::home::{Home, HomeAction, HomeLimits, HomeStart};
 use crate::ledger::past::{Described, Paid, Past};
 use crate::ledger::{Action, Bank, Block, Extras, Genesis, Memory, Operation, Refusal, Run, SettledAt, Wait};
 use crate::types::{Incarnation, Seq, TransferId};

@@ -5,9 +5,10 @@
 //! payers, or with a price that the home chooses, is compared with the entries that were made (L14, L15).
 
 use super::earlier::{Earlier, Recognized};
-use crate::ledger::home::Home;
-use crate::ledger::past::{Described, Source, Used};
-use crate::ledger::{Answer, Leg, PaymentPart};
+use super::known_ids::KnownIds;
+use crate::ledger::home::references::References;
+use crate::ledger::home::{LocalBank, holds};
+use crate::ledger::{Answer, Described, Leg, Memory, PaymentPart, Source, Used};
 use crate::types::{Amount, sum};
 
 impl Leg {
@@ -26,7 +27,15 @@ impl Leg {
     }
 }
 
-impl Home {
+/// The records in which a home finds the payment that has used a reference.
+pub(super) struct Comparison<'a> {
+    pub(super) local: &'a LocalBank,
+    pub(super) references: &'a References,
+    pub(super) memory: &'a Memory,
+    pub(super) ids: KnownIds<'a>,
+}
+
+impl Comparison<'_> {
     /// Returns the fate of a leg whose reference one of its payers has used, or may have used.
     pub(super) fn recognize_reference(&self, leg: &Leg) -> Option<Recognized> {
         let compared = self.uses_of(leg).and_then(|uses| match uses[..] {
@@ -38,11 +47,11 @@ impl Home {
 
     /// Returns the entries of one payment for which payers of a leg have used its reference, in the order of their log.
     fn uses_of(&self, leg: &Leg) -> Result<Vec<Used>, Answer> {
-        let uses = leg.payers().filter_map(|part| self.earlier_use(part).transpose());
+        let uses = leg.payers().filter_map(|part| self.references.earlier_use(self.local, part).transpose());
         let mut uses: Vec<_> = uses.collect::<Result<_, _>>()?;
-        let payment_of = |used: &Used| (used.id, self.bank.home_of(used.from));
+        let payment_of = |used: &Used| (used.id, self.local.bank.home_of(used.from));
         // Two sites may have paid the reference (S11).
-        let own = (leg.payment.request.id, self.me);
+        let own = (leg.payment.request.id, self.local.me);
         let chosen = uses.iter().map(payment_of).min_by_key(|payment| *payment != own);
         uses.retain(|used| Some(payment_of(used)) == chosen);
         uses.sort_by_key(|used| used.seq);
@@ -52,14 +61,14 @@ impl Home {
     /// Fails if the reference of a leg is a key that one of its payers has used beside another reference (K4).
     fn check_key_is_unused(&self, leg: &Leg) -> Result<(), Answer> {
         leg.key_questions.iter().try_for_each(|Described { request, details, past, .. }| {
-            self.find_use(request.from, details, past)?.map_or(Ok(()), |_| Err(Answer::Conflict))
+            self.references.find_use(self.local, request.from, details, past)?.map_or(Ok(()), |_| Err(Answer::Conflict))
         })
     }
 
     /// Returns the payment with these entries if the leg is a retry of it, and fails otherwise.
     fn compare(&self, leg: &Leg, uses: &[Used]) -> Result<Recognized, Answer> {
         let (first, Described { request, details, .. }) = (uses[0], &leg.payment);
-        let refunds = first.refund_of.map(|_| self.refund_entries(first.id, first.from)).unwrap_or_default();
+        let refunds = first.refund_of.map(|_| self.ids.refund_entries(first.id, first.from)).unwrap_or_default();
         // Of a refund that this home does not remember, it knows the first entry. The client looks up the others.
         let may_lack_entries = leg.is_split_refund() && refunds.is_empty();
         let entries = match refunds.is_empty() {
@@ -83,11 +92,13 @@ impl Home {
         if used.source != Source::Unrecorded {
             return used.source == source;
         }
-        let remembered = self.memory.find_own(self.bank.balances(), (used.id, used.from));
+        let remembered = self.memory.find_own(self.local.bank.balances(), (used.id, used.from));
         match (remembered.filter(|_| used.seq > self.memory.holds_unknown_up_to()), source) {
             (Some((content, _)), _) => source == content.ended_hold().map_or(Source::Balance, Source::Hold),
             // A payment out of the hold would have ended it.
-            (None, Source::Hold(hold)) => !self.holds_about(used.from).iter().any(|((_, open), _)| *open == hold),
+            (None, Source::Hold(hold)) => {
+                !holds::holds_about(self.local, used.from).iter().any(|((_, open), _)| *open == hold)
+            }
             (None, _) => true,
         }
     }

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::ledger::cause::Cause;
-use crate::ledger::entry::Action;
-use crate::ledger::home::Home;
+use super::known_ids::KnownIds;
+use super::pending::PendingOrders;
+use crate::ledger::home::{Clock, LocalBank};
 use crate::ledger::outcome::{Content, Lookup, Outcome};
 use crate::ledger::payment_parts::parts_around;
-use crate::ledger::request::{Approval, Found, Request, Verdict};
+use crate::ledger::{Action, Approval, Cause, Found, Memory, Request, SettledAt, Verdict};
 use crate::types::{AccountId, Seq, TransferId};
 
 /// Number of accounts in one step, which takes some tenths of a millisecond.
@@ -24,9 +24,19 @@ pub struct Tracing {
     found: BTreeMap<AccountId, Found>,
 }
 
-impl Home {
+/// The places in which a home may know an id.
+pub(in crate::ledger::home) struct Tracer<'a> {
+    pub(super) local: &'a LocalBank,
+    pub(super) pending: &'a PendingOrders,
+    pub(super) memory: &'a Memory,
+    pub(super) ids: KnownIds<'a>,
+    pub(super) clock: &'a Clock,
+    pub(super) settled_at: &'a SettledAt,
+}
+
+impl Tracer<'_> {
     /// Begins a search with the pending requests and the accounts that do not exist.
-    pub fn trace(&self, id: TransferId) -> Tracing {
+    pub(in crate::ledger::home) fn begin(&self, id: TransferId) -> Tracing {
         // The request is never executed from now on. The chain shows whether it was before.
         let rejected_ids = self.clock.rejected_ids(id).map(|account| (account, self.found_expired(id, account)));
         let pending = self.pending.payers_of(id).filter_map(|payer| Some((payer, self.found_pending(id, payer)?)));
@@ -36,9 +46,9 @@ impl Home {
     }
 
     /// Searches some more accounts. Returns all outcomes after the last one.
-    pub fn go_on_tracing(&self, tracing: &mut Tracing) -> Option<Vec<Found>> {
+    pub(in crate::ledger::home) fn go_on(&self, tracing: &mut Tracing) -> Option<Vec<Found>> {
         let accounts = tracing.accounts..tracing.accounts + TRACED_AT_ONCE;
-        let found = self.memory.find_among(self.bank.balances(), tracing.id, accounts.clone());
+        let found = self.memory.find_among(self.local.bank.balances(), tracing.id, accounts.clone());
         let found = found.map(|(from, content, outcome)| self.found_entry(tracing.id, from, content, outcome));
         tracing.found.extend(found);
         tracing.accounts = accounts.end;
@@ -50,25 +60,25 @@ impl Home {
     fn with_parts(&self, found: Found) -> Found {
         let Verdict::Approved(Approval { seq, .. }) = found.verdict else { return found };
         let operation_at = |seq: Seq| {
-            let index = usize::try_from(seq.0.checked_sub(self.log_first().0)?).ok()?;
-            self.book.log().nth(index).copied()
+            let index = usize::try_from(seq.0.checked_sub(self.local.log_first().0)?).ok()?;
+            self.local.book.log().nth(index).copied()
         };
-        Found { parts: parts_around(seq, operation_at, self.book.extras()), ..found }
+        Found { parts: parts_around(seq, operation_at, self.local.book.extras()), ..found }
     }
 
     /// Looks up an id for one account, in constant time. Returns `None` if the id is new. The outcome may not be
     /// durable yet.
-    pub(crate) fn recall(&self, id: TransferId, account: AccountId) -> Option<Found> {
+    pub(in crate::ledger::home) fn recall(&self, id: TransferId, account: AccountId) -> Option<Found> {
         if let Some(found) = self.found_pending(id, account) {
             return Some(found);
         }
-        let (existing, owner) = (self.bank.balances(), self.own_place(account).map(|_| account));
+        let (existing, owner) = (self.local.bank.balances(), self.local.own_place(account).map(|_| account));
         if let Some((content, outcome)) = self.memory.find(existing, owner, (id, account)) {
             return Some(self.found_entry(id, account, content, outcome).1);
         }
         let is_forgotten = matches!(self.memory.look_up_id(existing, owner, (id, account)), Lookup::Expired)
-            || !self.is_home_of(account)
-            || self.may_be_refused_by_previous_home(account, id);
+            || !self.local.is_home_of(account)
+            || self.ids.may_be_refused_by_previous_home(account, id);
         is_forgotten.then(|| self.found_expired(id, account))
     }
 
@@ -76,22 +86,25 @@ impl Home {
         let (number, position) = self.pending.find(payer, id)?;
         let leg = &self.pending.get(number)?.order.legs[position];
         let part = leg.parts().find(|part| part.request.from == payer)?;
-        let request = Request { amount: self.refused_amount(leg, part), ..part.request };
+        let request = Request { amount: self.ids.refused_amount(leg, part), ..part.request };
         Some(Found::new(id, &request.action(Some(&part.details)), Verdict::Pending))
     }
 
     fn found_expired(&self, id: TransferId, account: AccountId) -> Found {
-        let verdict = Verdict::Refused(self.legacy_reason(account));
+        let verdict = Verdict::Refused(self.local.legacy_reason(account));
         Found::new(id, &Action::Open { account }, verdict).because(Some(Cause::Expired))
     }
 
     fn found_entry(&self, id: TransferId, from: AccountId, content: Content, outcome: Outcome) -> (AccountId, Found) {
         let (verdict, cause) = match outcome {
-            Outcome::Approved(seq) => (Verdict::Approved(self.approval(seq)), None),
+            Outcome::Approved(seq) => {
+                let approval = Approval { origin: self.local.me, seq, height: self.settled_at.height_of(seq) };
+                (Verdict::Approved(approval), None)
+            }
             Outcome::Refused(grounds, _) => (Verdict::Refused(grounds.reason), grounds.cause),
         };
         let (time_ms, details) = match &verdict {
-            Verdict::Approved(approval) => self.time_and_details_of(approval.seq),
+            Verdict::Approved(approval) => self.local.time_and_details_of(approval.seq),
             Verdict::Refused(_) | Verdict::Pending => (None, None),
         };
         (from, Found::new(id, &content.action(from), verdict).because(cause).described(time_ms, details))

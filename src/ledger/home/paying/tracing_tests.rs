@@ -1,6 +1,6 @@
 use super::*;
 use crate::ledger::home::tests::{block, home, node, request, start, submit, ticket, traces};
-use crate::ledger::home::{HomeLimits, HomeStart};
+use crate::ledger::home::{Home, HomeLimits, HomeStart};
 use crate::ledger::{Approval, Bank, Genesis, Memory, Opening, Reason, Request, Wait};
 use crate::types::{Amount, Seq};
 

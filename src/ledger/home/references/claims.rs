@@ -9,25 +9,53 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Reserved;
+use super::refunds::Refunds;
+use crate::ledger::home::own_entry::OwnEntry;
 use crate::ledger::home::paying::AdmittedOrder;
 use crate::ledger::home::paying::attempt::Waited;
+use crate::ledger::home::paying::pending::PendingOrders;
 use crate::ledger::home::paying::rules::Objection;
-use crate::ledger::home::{ArrivalNumber, Home, Step};
-use crate::ledger::past::Described;
-use crate::ledger::{Action, Cause, Details, Grounds, HoldId, LEVEL_SIXTH, Operation, Reason};
+use crate::ledger::home::{ArrivalNumber, Clock, Links, LocalBank};
+use crate::ledger::{Action, Cause, Described, Details, Grounds, HoldId, LEVEL_SIXTH, Reason};
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
 /// The time until the end of the hold, in milliseconds. Its order ends it much earlier.
 const CLAIMED_FOR_MS: u64 = 3_600_000;
 
-/// A number that no pending order has.
-const NO_ORDER: ArrivalNumber = 0;
+/// The claims of this site.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(in crate::ledger::home) struct Claims {
+    by_owner: BTreeMap<ClaimOwner, RefundClaim>,
+}
 
-/// The claims of this site, by their orders.
-pub(super) type Claims = BTreeMap<ArrivalNumber, RefundClaim>;
+/// The maker of a claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(in crate::ledger::home) enum ClaimOwner {
+    /// An earlier process or store of this site, or a site that has left.
+    Predecessor,
+    Order(ArrivalNumber),
+}
+
+/// The effect of claims on an order.
+pub(in crate::ledger::home) enum ClaimVerdict {
+    /// No other site can refund the payments that the order refunds.
+    Clear,
+    /// The order must wait for its own claim, or for the end of another site's claim.
+    Waits,
+    /// Another site has refunded the payment of this leg meanwhile, or the leg depends on a site that does not answer.
+    Fails { leg: usize, objection: Objection },
+}
+
+/// A change of an order's claim that needs entries.
+pub(in crate::ledger::home) enum ClaimChange {
+    /// The claim begins with these holds.
+    Begin(Vec<OwnEntry>),
+    /// The claim yields to that of another site.
+    End,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct RefundClaim {
+struct RefundClaim {
     holds: Vec<HoldId>,
     stage: ClaimStage,
 }
@@ -59,109 +87,108 @@ impl RefundedSale {
     fn note(self) -> Box<str> {
         format!("refund of {}", self.id).into()
     }
+
+    /// Returns the hold of 0 that claims this payment.
+    fn hold(self, until_ms: u64) -> OwnEntry {
+        let details = Details { note: Some(self.note()), paid_to: Some(self.payee.into()), ..Details::default() };
+        let action = Action::Hold { from: self.refunder, to: self.payee, amount: Amount::ZERO };
+        OwnEntry::new(action).with_details(details.held_until(until_ms))
+    }
 }
 
-impl Home {
-    /// Returns true if no other site can refund the payments that an order refunds, and false if the order must wait.
-    ///
-    /// # Errors
-    /// The leg whose payment another site has refunded meanwhile, or that depends on a site which does not answer.
-    pub(in crate::ledger::home) fn check_claims(
+impl Claims {
+    /// Checks whether another site can refund the payments that an order refunds.
+    pub(in crate::ledger::home) fn check(
         &self,
+        local: &LocalBank,
+        links: &Links,
+        refunds: &Refunds<'_>,
         order: &AdmittedOrder<'_>,
         waited: Waited<'_>,
-    ) -> Result<bool, (usize, Objection)> {
+    ) -> ClaimVerdict {
         // The fast path.
         if order.legs.iter().all(|leg| leg.payment.details.refund_of.is_none()) {
-            return Ok(true);
+            return ClaimVerdict::Clear;
         }
-        let own = waited.number.and_then(|number| self.references.claims.get(&number));
-        let is_confirmed = own.is_some_and(|claim| claim.stage == ClaimStage::Confirmed && self.is_intact(claim));
+        let own = waited.number.and_then(|number| self.by_owner.get(&ClaimOwner::Order(number)));
+        let is_confirmed = own.is_some_and(|claim| claim.stage == ClaimStage::Confirmed && is_intact(local, claim));
         let (mut is_clear, mut own_refunds) = (true, Reserved::default());
         for (leg, refund) in order.parts() {
             let Some(sale) = RefundedSale::of(refund) else { continue };
-            if !self.references.site_refunds.of(sale.payee, sale.id).is_empty() {
-                let left = self.left_after(refund, &own_refunds).map_err(|objection| (leg, objection))?;
+            if refunds.has_site_refunds(sale.payee, sale.id) {
+                let left = match refunds.left_after(refund, &own_refunds) {
+                    Ok(left) => left,
+                    Err(objection) => return ClaimVerdict::Fails { leg, objection },
+                };
                 if left < Some(refund.request.amount) {
-                    return Err((leg, Objection::Refused(self.grounds_for(&refund.request, Cause::RefundTooLarge))));
+                    let objection = Objection::Refused(local.grounds_for(&refund.request, Cause::RefundTooLarge));
+                    return ClaimVerdict::Fails { leg, objection };
                 }
                 own_refunds.reserve(refund);
             }
-            let seller = self.bank.home_of(sale.payee);
-            if refund.details.paid_to.is_some() && self.level() < LEVEL_SIXTH {
-                return Err((leg, self.refer_to(seller, sale)));
+            let seller = local.bank.home_of(sale.payee);
+            if refund.details.paid_to.is_some() && local.level() < LEVEL_SIXTH {
+                return ClaimVerdict::Fails { leg, objection: refer_to(local, seller, sale) };
             }
-            let rivals = self.rival_claims(sale).map(|(from, _)| self.bank.home_of(from));
-            for site in rivals.chain((seller != self.me && !is_confirmed).then_some(seller)) {
+            let rivals = rival_claims(local, sale).map(|(from, _)| local.bank.home_of(from));
+            for site in rivals.chain((seller != local.me && !is_confirmed).then_some(seller)) {
                 let is_silent = waited.not_heard.is_some_and(|not_heard| not_heard.contains(&site));
                 // A site with a link may have been too slow for one collection.
-                if waited.is_impatient || self.is_out_of_reach(site) || is_silent && !order.is_alone() {
-                    return Err((leg, self.refer_to(site, sale)));
+                if waited.is_impatient || links.is_out_of_reach(local, site) || is_silent && !order.is_alone() {
+                    return ClaimVerdict::Fails { leg, objection: refer_to(local, site, sale) };
                 }
                 is_clear = false;
             }
         }
-        Ok(is_clear)
+        if is_clear { ClaimVerdict::Clear } else { ClaimVerdict::Waits }
     }
 
-    /// Returns the refusal that names the site which can refund a payment.
-    fn refer_to(&self, site: NodeId, sale: RefundedSale) -> Objection {
-        let spendable = self.spendable(sale.refunder).unwrap_or_default();
-        let reason = Reason::InsufficientFunds { height: self.bank.height(), spendable, not_heard: [site].into() };
-        Objection::Refused(Grounds { reason, cause: Some(Cause::RefundElsewhere) })
-    }
-
-    /// Returns the settled claims of other sites to a payment.
-    fn rival_claims(&self, sale: RefundedSale) -> impl Iterator<Item = HoldId> {
-        let others = self.bank.marks().claims().filter(|((from, _), _)| !self.is_home_of(*from));
-        others.filter(move |(_, held)| held.to == sale.payee && held.note == Some(sale.note())).map(|(id, _)| id)
-    }
-
-    /// Returns false if a client or a jump of the clock has ended a hold of the claim.
-    fn is_intact(&self, claim: &RefundClaim) -> bool {
-        claim.holds.iter().all(|id| self.open_hold(*id).is_some())
-    }
-
-    /// Takes the next step with the claim of a pending order. Of two sites that claim at once, the later by name yields.
-    pub(in crate::ledger::home) fn update_claim(&mut self, step: &mut Step, number: ArrivalNumber) {
-        let parts = self.pending.get(number).into_iter().flat_map(|pending| pending.order.parts());
-        let sales = parts.filter_map(|(_, part)| RefundedSale::of(part));
-        let sales: BTreeSet<_> = sales.filter(|sale| !self.is_home_of(sale.payee)).collect();
-        let rivals = sales.iter().flat_map(|sale| self.rival_claims(*sale));
-        let first_rival = rivals.map(|(from, _)| self.bank.home_of(from)).min();
-        match self.references.claims.get_mut(&number) {
-            _ if sales.is_empty() => {}
-            None if first_rival.is_none() => self.claim(step, number, &sales),
-            Some(_) if first_rival.is_some_and(|rival| rival < self.me) => self.end_claim(step, number),
-            Some(RefundClaim { stage, .. }) => {
-                if matches!(*stage, ClaimStage::Appended(last) if last <= self.bank.watermark(self.me)) {
-                    *stage = ClaimStage::Settled(self.pending.draw_number());
-                }
-            }
-            None => {}
+    /// Takes the next step with the claim of a pending order. Of two sites that claim at once, the later by name
+    /// yields.
+    pub(in crate::ledger::home) fn advance(
+        &mut self,
+        local: &LocalBank,
+        clock: &Clock,
+        pending: &mut PendingOrders,
+        number: ArrivalNumber,
+    ) -> Option<ClaimChange> {
+        let sales = pending.get(number)?.order.parts().filter_map(|(_, part)| RefundedSale::of(part));
+        let sales: BTreeSet<_> = sales.filter(|sale| !local.is_home_of(sale.payee)).collect();
+        if sales.is_empty() {
+            return None;
         }
+        let rivals = sales.iter().flat_map(|sale| rival_claims(local, *sale));
+        let first_rival = rivals.map(|(from, _)| local.bank.home_of(from)).min();
+        let Some(RefundClaim { stage, .. }) = self.by_owner.get_mut(&ClaimOwner::Order(number)) else {
+            let can_hold = sales.iter().all(|sale| local.spendable(sale.refunder).is_some());
+            let can_begin = first_rival.is_none() && can_hold && local.has_room_for(sales.len());
+            let holds = sales.iter().map(|sale| sale.hold(clock.wall_ms() + CLAIMED_FOR_MS));
+            return (can_begin && local.mode.is_ready()).then(|| ClaimChange::Begin(holds.collect()));
+        };
+        if first_rival.is_some_and(|rival| rival < local.me) {
+            return Some(ClaimChange::End);
+        }
+        if matches!(*stage, ClaimStage::Appended(last) if last <= local.bank.watermark(local.me)) {
+            *stage = ClaimStage::Settled(pending.draw_number());
+        }
+        None
     }
 
-    fn claim(&mut self, step: &mut Step, number: ArrivalNumber, sales: &BTreeSet<RefundedSale>) {
-        let can_hold = sales.iter().all(|sale| self.spendable(sale.refunder).is_some());
-        if !can_hold || !self.has_room_for(sales.len()) || !self.is_ready() {
-            return;
-        }
-        let (mut holds, until_ms) = (Vec::new(), self.clock.wall_ms() + CLAIMED_FOR_MS);
-        for sale @ &RefundedSale { payee: to, refunder: from, .. } in sales {
-            let id = self.generated_id(self.id_of_now(), self.last_seq().next());
-            let operation = Operation { id, action: Action::Hold { from, to, amount: Amount::ZERO } };
-            let details = Details { note: Some(sale.note()), paid_to: Some(to.into()), ..Details::default() };
-            self.append_entry(step, (&operation, Some(&details.held_until(until_ms))), self.find_accounts(from, to));
-            holds.push((from, id));
-        }
-        self.references.claims.insert(number, RefundClaim { holds, stage: ClaimStage::Appended(self.last_seq()) });
+    /// Records the claim of an order, whose holds are the last entries of the log.
+    pub(in crate::ledger::home) fn begin(&mut self, local: &LocalBank, number: ArrivalNumber, holds: Vec<HoldId>) {
+        let claim = RefundClaim { holds, stage: ClaimStage::Appended(local.last_seq()) };
+        self.by_owner.insert(ClaimOwner::Order(number), claim);
     }
 
     /// Confirms the claims that were settled when a collection `began`, if it has heard their sellers.
-    pub(in crate::ledger::home) fn confirm_claims(&mut self, began: ArrivalNumber, not_heard: &BTreeSet<NodeId>) {
-        let seller = |id: &HoldId| self.holds.open().hold(*id).map(|held| self.bank.home_of(held.to));
-        for RefundClaim { holds, stage } in self.references.claims.values_mut() {
+    pub(in crate::ledger::home) fn confirm(
+        &mut self,
+        local: &LocalBank,
+        began: ArrivalNumber,
+        not_heard: &BTreeSet<NodeId>,
+    ) {
+        let seller = |id: &HoldId| local.encumbrances.hold(*id).map(|held| local.bank.home_of(held.to));
+        for RefundClaim { holds, stage } in self.by_owner.values_mut() {
             let has_heard = holds.iter().filter_map(seller).all(|seller| !not_heard.contains(&seller));
             if has_heard && matches!(*stage, ClaimStage::Settled(first) if first <= began) {
                 *stage = ClaimStage::Confirmed;
@@ -170,28 +197,51 @@ impl Home {
     }
 
     /// Takes over the claims of an earlier process or store, or of a site that has left, in order to end them.
-    pub(in crate::ledger::home) fn adopt_claims(&mut self) {
-        let holds: Vec<_> = self.holds.open().claims().map(|(id, _)| id).collect();
+    pub(in crate::ledger::home) fn adopt(&mut self, local: &LocalBank) {
+        let holds: Vec<_> = local.encumbrances.claims().map(|(id, _)| id).collect();
         if !holds.is_empty() {
-            self.references.claims.insert(NO_ORDER, RefundClaim { holds, stage: ClaimStage::Confirmed });
+            self.by_owner.insert(ClaimOwner::Predecessor, RefundClaim { holds, stage: ClaimStage::Confirmed });
         }
     }
 
-    /// Ends the claims whose orders are no longer pending.
-    pub(in crate::ledger::home) fn end_claims(&mut self, step: &mut Step) {
-        if !self.references.claims.is_empty() && self.is_ready() && !self.is_paused() {
-            let over = self.references.claims.keys().copied().filter(|number| self.pending.get(*number).is_none());
-            over.collect::<Vec<_>>().into_iter().for_each(|number| self.end_claim(step, number));
-        }
+    #[inline]
+    pub(in crate::ledger::home) fn is_empty(&self) -> bool {
+        self.by_owner.is_empty()
     }
 
-    fn end_claim(&mut self, step: &mut Step, number: ArrivalNumber) {
-        let Some(claim) = self.references.claims.get(&number) else { return };
-        let open: Vec<_> = claim.holds.iter().filter_map(|id| Some((*id, self.open_hold(*id)?.to))).collect();
-        if self.has_room_for(open.len()) {
-            self.references.claims.remove(&number);
-            open.into_iter().for_each(|(id, to)| self.release(step, id, to));
-        }
-        step.settle = true;
+    /// Returns the owners of the claims that no pending order needs.
+    pub(in crate::ledger::home) fn abandoned(&self, pending: &PendingOrders) -> Vec<ClaimOwner> {
+        let is_pending =
+            |owner: &ClaimOwner| matches!(owner, ClaimOwner::Order(number) if pending.get(*number).is_some());
+        self.by_owner.keys().copied().filter(|owner| !is_pending(owner)).collect()
     }
+
+    /// Removes a claim, and returns the entries that release its holds. Does nothing if the log has no room for them.
+    pub(in crate::ledger::home) fn end(&mut self, local: &LocalBank, owner: ClaimOwner) -> Vec<OwnEntry> {
+        let holds = self.by_owner.get(&owner).into_iter().flat_map(|claim| &claim.holds);
+        let releases: Vec<_> = holds.filter_map(|id| Some(OwnEntry::release(*id, local.open_hold(*id)?.to))).collect();
+        if !local.has_room_for(releases.len()) {
+            return Vec::new();
+        }
+        self.by_owner.remove(&owner);
+        releases
+    }
+}
+
+/// Returns the refusal that names the site which can refund a payment.
+fn refer_to(local: &LocalBank, site: NodeId, sale: RefundedSale) -> Objection {
+    let spendable = local.spendable(sale.refunder).unwrap_or_default();
+    let reason = Reason::InsufficientFunds { height: local.bank.height(), spendable, not_heard: [site].into() };
+    Objection::Refused(Grounds { reason, cause: Some(Cause::RefundElsewhere) })
+}
+
+/// Returns the settled claims of other sites to a payment.
+fn rival_claims(local: &LocalBank, sale: RefundedSale) -> impl Iterator<Item = HoldId> {
+    let others = local.bank.marks().claims().filter(|((from, _), _)| !local.is_home_of(*from));
+    others.filter(move |(_, held)| held.to == sale.payee && held.note == Some(sale.note())).map(|(id, _)| id)
+}
+
+/// Returns false if a client or a jump of the clock has ended a hold of the claim.
+fn is_intact(local: &LocalBank, claim: &RefundClaim) -> bool {
+    claim.holds.iter().all(|id| local.open_hold(*id).is_some())
 }

@@ -7,11 +7,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::KEPT;
-use crate::ledger::home::paying::pending::PendingOrder;
-use crate::ledger::home::{Home, Step};
-use crate::ledger::past::{Described, Past, Used};
-use crate::ledger::{Answer, Bank, Block};
+use super::{KEPT, References, Reserved};
+use crate::ledger::home::LocalBank;
+use crate::ledger::{Answer, Bank, Block, Described, Past, Used};
 use crate::types::{AccountId, Height, NodeId, PAYERS_MAX};
 
 /// A whole account, and a canonical reference.
@@ -52,7 +50,8 @@ impl SiteReferences {
     pub(super) fn find_used(
         &self,
         bank: &Bank,
-        (account, reference): (AccountId, &str),
+        account: AccountId,
+        reference: &str,
         past: &Past,
     ) -> Result<Option<Used>, Answer> {
         let whole = bank.whole_of_remote_part(account);
@@ -65,11 +64,30 @@ impl SiteReferences {
     }
 }
 
-impl Home {
-    /// Remembers the references that other sites have used in a block. Answers the pending orders that have one of
-    /// them.
-    pub(in crate::ledger::home) fn learn_references(&mut self, step: &mut Step, block: &Block) {
-        let (me, height) = (self.me, block.height());
+/// The payments of other sites in one block, with references that pending orders have.
+pub(in crate::ledger::home) struct PaidElsewhere(BTreeMap<AccountReference, Used>);
+
+impl PaidElsewhere {
+    pub(in crate::ledger::home) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the payment that has used the reference of a request.
+    pub(in crate::ledger::home) fn find(&self, bank: &Bank, part: &Described) -> Option<Used> {
+        self.0.get(&(bank.whole_of(part.request.from), part.reference_key()?.into())).copied()
+    }
+}
+
+impl References {
+    /// Remembers the references that other sites have used in a block. Returns those that pending orders have
+    /// `reserved`.
+    pub(in crate::ledger::home) fn learn_references(
+        &mut self,
+        local: &LocalBank,
+        reserved: &Reserved,
+        block: &Block,
+    ) -> PaidElsewhere {
+        let (me, height) = (local.me, block.height());
         let mut awaited = BTreeMap::new();
         for run in block.runs().iter().filter(|run| run.origin != me) {
             let referred = block.extras_of(run.origin).all_details().filter(|(_, details)| details.reference.is_some());
@@ -81,7 +99,7 @@ impl Home {
                 if !details.uses_reference(amount) {
                     continue;
                 }
-                let whole = self.bank.whole_of(from);
+                let whole = local.bank.whole_of(from);
                 let used = || {
                     let around = run.operations[index.saturating_sub(PAYERS_MAX)..].iter().take(2 * PAYERS_MAX);
                     let around = around.map(|one| (one.id, one.parts().1, one.parts().2));
@@ -91,38 +109,18 @@ impl Home {
                     home_has_paid = true;
                 } else {
                     for (key, amount) in details.keys(amount) {
-                        self.references.of_sites.add((whole, key.into()), Used { amount, ..used() });
+                        self.of_sites.add((whole, key.into()), Used { amount, ..used() });
                     }
                 }
-                if self.pending.reserved().has_reference(from, details) {
+                if reserved.has_reference(from, details) {
                     awaited.extend(details.reference_key().map(|reference| ((whole, reference.into()), used())));
                 }
             }
             if home_has_paid {
-                self.references.of_sites.last_use.insert(run.origin, height);
+                self.of_sites.last_use.insert(run.origin, height);
             }
         }
-        if !awaited.is_empty() {
-            self.answer_paid_elsewhere(step, &awaited);
-        }
-    }
-
-    /// Ends the pending orders with a reference that another site has paid. Their clients get the answer to a retry.
-    fn answer_paid_elsewhere(&mut self, step: &mut Step, paid: &BTreeMap<AccountReference, Used>) {
-        let find = |bank: &Bank, part: &Described| {
-            paid.get(&(bank.whole_of(part.request.from), part.reference_key()?.into())).copied()
-        };
-        for number in self.pending.numbers_with(|part| find(&self.bank, part).is_some()) {
-            let Some(PendingOrder { order, waiters, .. }) = self.pending.remove(number) else { continue };
-            let mut legs = order.legs.into_owned();
-            for part in legs.iter_mut().flat_map(|leg| leg.parts_mut()) {
-                // No earlier block had the reference, or the order would not have been pending.
-                (part.past.used, part.past.reached) = (find(&self.bank, part), self.bank.height());
-            }
-            if !self.answer_as_before(step, &legs, &waiters) {
-                step.actions.reply_all(&waiters, &Answer::NotReady);
-            }
-        }
+        PaidElsewhere(awaited)
     }
 }
 

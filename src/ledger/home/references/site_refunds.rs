@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::KEPT;
-use crate::ledger::home::Home;
-use crate::ledger::past::Used;
-use crate::ledger::{Block, Details};
+use super::{KEPT, References};
+use crate::ledger::home::LocalBank;
+use crate::ledger::{Block, Details, Used};
 use crate::types::{AccountId, Height, TransferId};
 
 /// The payee and the id of a payment.
@@ -54,16 +53,16 @@ impl SiteRefunds {
     }
 }
 
-impl Home {
+impl References {
     /// Remembers the refunds in a block, except for those that this home has made out of the account that was paid.
-    pub(in crate::ledger::home) fn learn_refunds(&mut self, block: &Block) {
+    pub(in crate::ledger::home) fn learn_refunds(&mut self, local: &LocalBank, block: &Block) {
         for run in block.runs() {
             let refunds = block.extras_of(run.origin).all_details().filter(|(_, one)| one.refund_of.is_some());
-            for (seq, details) in refunds.filter(|(_, one)| run.origin != self.me || one.paid_to.is_some()) {
+            for (seq, details) in refunds.filter(|(_, one)| run.origin != local.me || one.paid_to.is_some()) {
                 let operation = usize::try_from(seq.0 - run.first.0).ok().and_then(|index| run.operations.get(index));
                 let Some(operation) = operation else { continue };
                 let refund = Used { height: Some(block.height()), ..Used::new(seq, operation, details) };
-                self.references.site_refunds.add(refund, details);
+                self.site_refunds.add(refund, details);
             }
         }
     }

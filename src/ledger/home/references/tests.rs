@@ -1,7 +1,7 @@
 use super::super::tests::{home, node, request, start, ticket};
 use super::*;
 use crate::ledger::effect::Effect;
-use crate::ledger::home::{HomeLimits, HomeStart};
+use crate::ledger::home::{Home, HomeLimits, HomeStart};
 use crate::ledger::{
     Action, Approval, Bank, Block, Candidate, Cause, Change, Deadline, Entry, HomeAction, LEVEL_NEWEST, LogOffer, Logs,
     Memory, Request, Value,

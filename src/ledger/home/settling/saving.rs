@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 
 use crate::ledger::checkpoint::Saving;
-use crate::ledger::effect::{Effect, Record};
-use crate::ledger::home::{Home, HomeAction};
-use crate::ledger::settled_at::SettledAt;
+use crate::ledger::effect::Record;
+use crate::ledger::home::{HomeLimits, LocalBank};
+use crate::ledger::{Bank, Memory, SettledAt};
 use crate::types::{Height, Seq};
 
 /// Length of the chain at some height.
@@ -66,45 +66,47 @@ impl Checkpoints {
         let first = self.progress.iter().find(|passed| passed.entries >= entries_min).unwrap_or(&now);
         (first.own, first.height)
     }
-}
 
-impl Home {
     /// Begins a checkpoint of the settled state if one is due.
-    pub(in crate::ledger::home) fn begin_checkpoint(&mut self) -> Option<Record> {
-        let entries = self.bank.entries();
-        let size = 2 * self.bank.balances().len() + self.memory.len() / 4;
-        let due = entries.saturating_sub(self.checkpoints.saved) >= self.limits.checkpoint_entries.max(size) as u64;
+    pub(super) fn begin_if_due(
+        &mut self,
+        local: &LocalBank,
+        memory: &Memory,
+        settled_at: &SettledAt,
+        limits: &HomeLimits,
+    ) -> Option<Record> {
+        let entries = local.bank.entries();
+        let size = 2 * local.bank.balances().len() + memory.len() / 4;
+        let due = entries.saturating_sub(self.saved) >= limits.checkpoint_entries.max(size) as u64;
         // Only one at a time. A node that catches up would otherwise begin checkpoints faster than it completes them.
         if !due || self.is_saving() {
             return None;
         }
-        let now = Progress { height: self.bank.height(), own: self.bank.watermark(self.me), entries };
-        let (homes, ids) = (self.bank.watermarks().len() as u64, self.limits.ids_remembered_max as u64);
-        let tail = self.checkpoints.tail(now, homes, ids, &self.settled_at);
-        let saving = Saving::new(&self.bank, &self.memory, &self.settled_at, tail, self.limits.checkpoint_part_rows);
-        (self.checkpoints.saved, self.checkpoints.saving) = (entries, Some(saving));
-        self.continue_checkpoint()
+        let now = Progress { height: local.bank.height(), own: local.bank.watermark(local.me), entries };
+        let (homes, ids) = (local.bank.watermarks().len() as u64, limits.ids_remembered_max as u64);
+        let tail = self.tail(now, homes, ids, settled_at);
+        let saving = Saving::new(&local.bank, memory, settled_at, tail, limits.checkpoint_part_rows);
+        self.saved = entries;
+        self.saving = Some(saving);
+        self.next_part(&local.bank, memory, limits)
     }
 
-    fn continue_checkpoint(&mut self) -> Option<Record> {
-        let saving = self.checkpoints.saving.as_mut()?;
-        saving.copy_rows(&self.bank, &self.memory, self.limits.checkpoint_part_rows);
+    /// Returns the next part of the checkpoint that is being written.
+    pub(super) fn next_part(&mut self, bank: &Bank, memory: &Memory, limits: &HomeLimits) -> Option<Record> {
+        let saving = self.saving.as_mut()?;
+        saving.copy_rows(bank, memory, limits.checkpoint_part_rows);
         let (parts, complete) = (saving.take_parts(), saving.is_complete());
-        self.checkpoints.saving.take_if(|_| complete);
+        self.saving.take_if(|_| complete);
         (!parts.is_empty()).then_some(Record::Checkpoint { parts, complete })
     }
 
-    /// Returns true if a checkpoint is being written, which [`Home::save`] continues.
-    pub fn is_saving(&self) -> bool {
-        self.checkpoints.saving.is_some()
+    pub(super) fn is_saving(&self) -> bool {
+        self.saving.is_some()
     }
 
-    /// Writes the next part of the checkpoint. A part is small enough not to delay clients.
-    pub fn save(&mut self) -> Vec<Effect<HomeAction>> {
-        if self.is_halted() {
-            self.checkpoints.saving = None;
-        }
-        self.continue_checkpoint().map(Effect::Persist).into_iter().collect()
+    /// Gives up the checkpoint that is being written.
+    pub(super) fn abandon(&mut self) {
+        self.saving = None;
     }
 }
 

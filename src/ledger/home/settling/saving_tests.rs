@@ -1,6 +1,7 @@
 use super::*;
+use crate::ledger::effect::Effect;
 use crate::ledger::home::tests::{block, from_b, home_with, node, request, start, submit};
-use crate::ledger::home::{HomeLimits, HomeStart};
+use crate::ledger::home::{Home, HomeAction, HomeLimits, HomeStart};
 use crate::ledger::{Checkpoint, Memory};
 
 /// Returns the checkpoint in these effects, and its position.
@@ -126,7 +127,7 @@ fn a_checkpoint_written_in_steps_matches_its_height_despite_later_changes() {
     let parts: Vec<_> = records.into_iter().flat_map(|(parts, _)| parts).collect();
     let tail = (parts[0].at.tail_seq, parts[0].at.tail);
     let mut found = Checkpoint::joined(parts).unwrap();
-    let whole = Checkpoint::parts(&then.bank, &then.memory, &then.settled_at, tail, usize::MAX);
+    let whole = Checkpoint::parts(then.bank(), &then.memory, &then.settled_at, tail, usize::MAX);
     let mut whole = Checkpoint::joined(whole).unwrap();
     assert!(found.approvals.len() < whole.approvals.len(), "some were forgotten before their turn");
     found.tidy(&home.memory);

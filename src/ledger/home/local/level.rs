@@ -5,43 +5,45 @@
 //! that raises it. It may have no majority itself, so other proposers raise the level for it, too.
 
 use crate::ledger::block::level_of;
-use crate::ledger::compose::Logs;
-use crate::ledger::effect::Effect;
-use crate::ledger::entry::{LogOffer, Run};
-use crate::ledger::home::{Home, HomeAction, Step};
-use crate::ledger::level::{LEVEL_FIFTH, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
-use crate::ledger::request::Request;
+use crate::ledger::home::LocalBank;
+use crate::ledger::{
+    LEVEL_FIFTH, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, LogOffer, Logs, Request, Run,
+};
 use crate::types::AccountId;
 
-impl Home {
+/// The plans of a home for the format level.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct LevelRaise {
+    /// The format level to which this home raises the chain (L12).
+    target: Option<u8>,
+    /// The highest level to which a first use may raise the chain at this node. 0 if only an operator may raise it.
+    may_rise_to: u8,
+}
+
+impl LocalBank {
     /// Sets the highest level to which a first use may raise the chain, and the highest one that all nodes read.
     ///
     /// The log shows only the level that its entries need. But the levels up to 4 come together, also after a restart.
-    #[must_use]
-    pub(crate) fn with_levels(mut self, may_rise_to: u8, read_by_all: u8) -> Self {
-        self.membership.may_rise_to = may_rise_to;
-        self.membership.raises_to =
-            self.membership.raises_to.map(|needed| LEVEL_FOURTH.min(may_rise_to).min(read_by_all).max(needed));
-        self
+    pub(in crate::ledger::home) fn set_levels(&mut self, may_rise_to: u8, read_by_all: u8) {
+        self.raise.may_rise_to = may_rise_to;
+        self.raise.target = self.raise.target.map(|needed| LEVEL_FOURTH.min(may_rise_to).min(read_by_all).max(needed));
     }
 
     /// Begins to raise the chain to a level that all nodes can read. Entries may use the level at once.
-    pub(crate) fn raise_level(&mut self, level: u8) -> Vec<Effect<HomeAction>> {
-        if level <= self.level() {
-            return Vec::new();
-        }
-        self.membership.raises_to = Some(level);
-        self.finish(Step { settle: true, ..Step::default() })
+    pub(in crate::ledger::home) fn begin_raise(&mut self, level: u8) {
+        self.raise.target = Some(level);
     }
 
     /// Returns the format level that new entries may use.
-    pub(crate) fn level(&self) -> u8 {
+    #[inline]
+    pub(in crate::ledger::home) fn level(&self) -> u8 {
         self.missing_level().unwrap_or(self.bank.level())
     }
 
     /// Returns the level that the chain must reach before it can take the log of this home.
+    #[inline]
     pub(in crate::ledger::home) fn missing_level(&self) -> Option<u8> {
-        self.membership.raises_to.filter(|level| *level > self.bank.level())
+        self.raise.target.filter(|level| *level > self.bank.level())
     }
 
     /// Returns the next level if a home withholds its log from a collection.
@@ -55,6 +57,7 @@ impl Home {
     }
 
     /// Returns true if entries may have a time and details.
+    #[inline]
     pub(in crate::ledger::home) fn has_extras(&self) -> bool {
         self.level() >= LEVEL_WITH_EXTRAS
     }
@@ -65,7 +68,7 @@ impl Home {
     }
 
     /// Returns true if the format level has room for the name of an account. Without room, the home decides no
-    /// request with it, except as [`Home::can_withdraw`] allows (N2).
+    /// request with it, except as [`Self::can_withdraw`] allows (N2).
     #[inline]
     pub(in crate::ledger::home) fn can_name(&self, account: &AccountId) -> bool {
         self.level() >= LEVEL_FIFTH || !account.is_extended()
@@ -76,7 +79,7 @@ impl Home {
     /// If the level has no room for the name, the result is a refusal, which enters no block. Only the store must be
     /// free of it, as long as the operator may go back to an older program.
     pub(in crate::ledger::home) fn can_withdraw(&self, account: &AccountId) -> bool {
-        self.can_name(account) || self.membership.may_rise_to >= LEVEL_FIFTH
+        self.can_name(account) || self.raise.may_rise_to >= LEVEL_FIFTH
     }
 
     /// Returns true if the format level has room for both accounts of a request.
@@ -90,13 +93,13 @@ impl Home {
         if self.bank.level() < LEVEL_NEWEST {
             let run = Run { origin: self.me, first: self.log_first(), operations: self.log().copied().collect() };
             let level = level_of(&run, self.book.extras());
-            self.membership.raises_to = (level > self.bank.level()).then_some(level);
+            self.raise.target = (level > self.bank.level()).then_some(level);
         }
     }
 
     /// Returns true if a raise needs a further settlement: for its block, or once more for the entries that waited.
     pub(in crate::ledger::home) fn raise_needs_settlement(&mut self) -> bool {
-        self.missing_level().is_some() || (self.membership.raises_to.take().is_some() && self.book.len() > 0)
+        self.missing_level().is_some() || (self.raise.target.take().is_some() && self.book.len() > 0)
     }
 }
 

@@ -2,7 +2,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::*;
+use crate::ledger::effect::Effect;
 use crate::ledger::home::tests::{answer, approved, home, node, request, start, submit, ticket};
+use crate::ledger::home::{Home, HomeAction};
 use crate::ledger::{
     AccountState, Answer, Block, Candidate, Change, HomeLimits, HomeStart, LEVEL_FOURTH, LogOffer, Logs, Value, Wait,
 };

@@ -1,0 +1,98 @@
+//! What a node tells its home besides orders and blocks: the time, its settings, and news about limited sites.
+//!
+//! Each input goes to the concern that keeps it. None makes an entry or an answer.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Home, Lack, Untimely};
+use crate::ledger::{AllowanceNotice, Backlogs, Block, Deadline, Float, SiteLimits};
+use crate::types::NodeId;
+
+/// The time.
+impl Home {
+    /// Sets the time of the steady clock. Call this before each decision, and before a block is applied that may bring
+    /// money for pending requests.
+    pub fn set_now(&mut self, now: Deadline) {
+        self.clock.set_now(now);
+    }
+
+    /// Sets the time of the wall clock, which entries get as their time. The home then accepts new ids up to
+    /// [`IDS_AHEAD_MAX`](super::IDS_AHEAD_MAX) after that time. Without a call of this function it accepts all.
+    pub fn keep_time(&mut self, wall_ms: u64) {
+        self.clock.set_wall_ms(wall_ms);
+        self.holds.start_quiet_period(self.clock.now());
+    }
+
+    /// Takes over the clocks that another node knows.
+    pub fn hear_clocks(&mut self, sender: NodeId, reported: &BTreeMap<NodeId, u64>) {
+        self.clock.hear(&self.local, sender, reported);
+    }
+
+    /// Returns and removes the reason why the last id was rejected because of its time.
+    pub fn take_untimely(&mut self) -> Option<Untimely> {
+        self.clock.take_untimely()
+    }
+}
+
+/// Settings.
+impl Home {
+    /// Sets the floats out of which this node advances money, one for each unit.
+    pub fn set_floats(&mut self, floats: Vec<Float>) {
+        self.floats.configure(floats);
+    }
+
+    /// Sets the names of the accounts whose money stays at this shop, besides its floats.
+    pub(crate) fn set_kept_names(&mut self, names: BTreeSet<String>) {
+        self.drain.set_kept_names(names);
+    }
+
+    /// Sets the highest level to which a first use may raise the chain, and the highest one that all nodes read.
+    #[must_use]
+    pub(crate) fn with_levels(mut self, may_rise_to: u8, read_by_all: u8) -> Self {
+        self.local.set_levels(may_rise_to, read_by_all);
+        self
+    }
+
+    /// Sets the limits of the access file.
+    pub(crate) fn set_site_limits(&mut self, by_site: &BTreeMap<NodeId, SiteLimits>) {
+        self.limited.set_site_limits(&self.local, by_site);
+    }
+}
+
+/// Limited sites.
+impl Home {
+    /// Treats a peer, or this node, as a limited site until the process ends (T1).
+    pub(crate) fn limit_site(&mut self, site: NodeId) {
+        self.limited.limit_site(&self.local, site);
+    }
+
+    /// Counts the next block for the allowances, before it is applied.
+    pub(crate) fn count_for_limits(&mut self, block: &Block, is_fetched: bool) {
+        self.limited.count_for_limits(&self.local, block, is_fetched);
+    }
+
+    /// Counts the requests for money of a limited site, and returns those that it may make.
+    pub(crate) fn allowed_lacks(&mut self, site: NodeId, lacks: Vec<Lack>) -> Vec<Lack> {
+        self.limited.allowed_lacks(&self.local, site, lacks)
+    }
+
+    /// Refills the allowances, and finds the sites whose next entry fits by now.
+    pub(crate) fn refill_allowances(&mut self) {
+        self.limited.refill_allowances(&self.local, &self.links, self.clock.now());
+    }
+
+    /// Records what a voter has said about the allowances of this site, and about entries that wait.
+    pub(crate) fn hear_allowance(&mut self, notice: &AllowanceNotice) {
+        self.limited.hear_allowance(&self.local, &mut self.links, notice);
+    }
+
+    /// Adds the backlogs that an earlier process of this node knew.
+    pub(crate) fn add_backlogs(&mut self, backlogs: &Backlogs) {
+        self.limited.add_backlogs(&self.local, &mut self.links, backlogs);
+    }
+
+    /// Forgets the backlogs that are settled, or were given up with their site or its store.
+    pub(crate) fn drop_ended_backlogs(&mut self) {
+        self.limited.drop_ended_backlogs(&self.local, &mut self.links);
+    }
+}

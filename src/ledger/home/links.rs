@@ -1,0 +1,53 @@
+//! The other sites that a node can hear now.
+
+use std::collections::BTreeSet;
+
+use super::LocalBank;
+use crate::types::NodeId;
+
+/// The peers that no collection of this node can hear. All others count as linked.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Links {
+    /// The peers with which this node has no link. At a shop, those that it does not reach through a voter either.
+    unlinked: BTreeSet<NodeId>,
+    /// The peers whose entries wait for their limits (T7).
+    waiting: BTreeSet<NodeId>,
+    /// The union of `unlinked` and `waiting`.
+    unheard: BTreeSet<NodeId>,
+}
+
+impl Links {
+    pub(super) fn has_link(&self, peer: NodeId) -> bool {
+        !self.unlinked.contains(&peer)
+    }
+
+    /// Returns the peers that no collection of this node can hear now.
+    pub(super) fn unheard(&self) -> &BTreeSet<NodeId> {
+        &self.unheard
+    }
+
+    pub(super) fn set_waiting(&mut self, waiting: BTreeSet<NodeId>) {
+        self.unheard = &self.unlinked | &waiting;
+        self.waiting = waiting;
+    }
+
+    /// Records the state of a link. Returns true if it has changed.
+    pub(super) fn set_link(&mut self, peer: NodeId, is_up: bool) -> bool {
+        let has_changed = if is_up { self.unlinked.remove(&peer) } else { self.unlinked.insert(peer) };
+        if has_changed {
+            self.unheard = &self.unlinked | &self.waiting;
+        }
+        has_changed
+    }
+
+    /// Returns true if this node and the peers that it has a link with are no majority, so that no settlement can end.
+    pub(super) fn is_cut_off(&self, local: &LocalBank) -> bool {
+        let linked = local.bank.nodes().filter(|node| !self.unheard.contains(node) && local.voters.include(*node));
+        linked.count() < local.voters.majority()
+    }
+
+    /// Returns true if no settlement of this node can include another site now.
+    pub(super) fn is_out_of_reach(&self, local: &LocalBank, site: NodeId) -> bool {
+        site != local.me && (self.unheard.contains(&site) || self.is_cut_off(local))
+    }
+}

@@ -1,0 +1,200 @@
+//! Questions to a home. Each is passed to the concern that knows the answer, and none changes anything.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::advances::FloatFault;
+use super::{Home, Tracing, holds, successors};
+use crate::ledger::{
+    AccountState, AllowanceNotice, Answer, Backlogs, Bank, DebtsPage, Details, Entry, Extras, Found, Held, HoldId,
+    Operation, Past, SiteAllowance, Used, WholeBalance,
+};
+use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
+
+/// Accounts and the log.
+impl Home {
+    /// Returns the settled state.
+    pub fn bank(&self) -> &Bank {
+        &self.local.bank
+    }
+
+    /// Returns the amount that an account can spend now, or `None` if it does not exist or has another home.
+    ///
+    /// This is the settled balance, less unsettled debits and holds, plus unsettled credits from accounts of this node.
+    pub fn spendable(&self, account: AccountId) -> Option<Amount> {
+        self.local.spendable(account)
+    }
+
+    /// Returns the amount that each account of this node can spend now, in account order.
+    pub fn all_spendable(&self) -> impl Iterator<Item = (AccountId, Amount)> {
+        let accounts =
+            self.local.bank.balances().in_order().map(|place| (self.local.bank.balances().name_at(place), place));
+        let own = accounts.filter(|(account, _)| self.local.is_home_of(*account));
+        own.map(|(account, place)| (account, self.local.book.spendable(place)))
+    }
+
+    /// Returns the balance of an account at all sites. It has no parts if the account does not exist.
+    pub fn whole_balance(&self, account: AccountId) -> WholeBalance {
+        self.local.whole_balance(account)
+    }
+
+    /// Returns the state of an account, including changes that are only in the log of this node.
+    pub fn state_of(&self, account: AccountId) -> AccountState {
+        self.local.state_of(account)
+    }
+
+    /// Returns the holds that an account pays or gets at any site, as far as this node knows them.
+    pub fn holds_about(&self, account: AccountId) -> Vec<(HoldId, Held)> {
+        holds::holds_about(&self.local, account)
+    }
+
+    /// Returns the first `count` holds after `after` that an account pays or gets at any site, by payer and id. For a
+    /// remote part, returns those of its site only.
+    pub fn holds_after(&self, account: AccountId, after: Option<HoldId>, count: usize) -> Vec<(HoldId, Held)> {
+        holds::holds_after(&self.local, account, after, count)
+    }
+
+    /// Returns the unsettled entries of this node.
+    pub fn log(&self) -> impl ExactSizeIterator<Item = &Operation> {
+        self.local.log()
+    }
+
+    /// Returns the seq of the first unsettled entry, or of the next entry if there is none.
+    pub fn log_first(&self) -> Seq {
+        self.local.log_first()
+    }
+
+    /// Returns the seq of the last entry of this node.
+    pub fn last_seq(&self) -> Seq {
+        self.local.last_seq()
+    }
+
+    /// Returns up to `count` unsettled entries from `from` on.
+    pub fn log_from(&self, from: Seq, count: usize) -> Vec<Entry> {
+        self.local.log_from(from, count)
+    }
+
+    /// Returns the times and details of the entries that [`Home::log_from`] returns.
+    pub fn extras_from(&self, from: Seq, count: usize) -> Extras {
+        self.local.extras_from(from, count)
+    }
+
+    /// Returns the accounts that the unsettled log has emptied, each with the account that replaces it.
+    pub(crate) fn unsettled_replacements(&self) -> Vec<(AccountId, AccountId)> {
+        successors::unsettled_replacements(&self.local)
+    }
+
+    /// Returns the format level that new entries may use.
+    pub(crate) fn level(&self) -> u8 {
+        self.local.level()
+    }
+
+    /// Returns the clocks of all nodes, as this home knows them.
+    pub fn clocks(&self) -> BTreeMap<NodeId, u64> {
+        self.clock.clocks(&self.local)
+    }
+}
+
+/// Requests and their outcomes.
+impl Home {
+    /// Returns the number of requests that wait for a settlement.
+    pub fn parked_len(&self) -> usize {
+        self.pending.len()
+    }
+
+    /// Returns the number of requests that wait for a decision or a settlement.
+    pub fn waiting_len(&self) -> usize {
+        self.pending.undecided_len() + self.pending.settlement_waiters_len()
+    }
+
+    /// Returns the number of outcomes in memory.
+    pub fn remembered_len(&self) -> usize {
+        self.memory.len()
+    }
+
+    /// Begins a search for an id with the pending requests and the accounts that do not exist.
+    pub fn trace(&self, id: TransferId) -> Tracing {
+        self.tracer().begin(id)
+    }
+
+    /// Searches some more accounts. Returns all outcomes after the last one.
+    pub fn go_on_tracing(&self, tracing: &mut Tracing) -> Option<Vec<Found>> {
+        self.tracer().go_on(tracing)
+    }
+
+    /// Looks up an id for one account, in constant time. Returns `None` if the id is new. The outcome may not be
+    /// durable yet.
+    pub(crate) fn recall(&self, id: TransferId, account: AccountId) -> Option<Found> {
+        self.tracer().recall(id, account)
+    }
+
+    /// Returns the entry for which an account has used the first key in these details.
+    ///
+    /// # Errors
+    /// The answer to the client if the index is too far behind to tell.
+    pub(crate) fn find_use(&self, account: AccountId, key: &Details, past: &Past) -> Result<Option<Used>, Answer> {
+        self.references.find_use(&self.local, account, key, past)
+    }
+}
+
+/// Floats and drains.
+impl Home {
+    /// Returns the floats of this node that can make no advances.
+    pub(crate) fn float_faults(&self) -> impl Iterator<Item = (AccountId, FloatFault)> {
+        self.is_ready().then(|| self.floats.faults(&self.local)).into_iter().flatten()
+    }
+
+    /// Returns the floats of this node, and its other accounts that are owed money. The pages have no rows.
+    pub(crate) fn floats(&self) -> Vec<DebtsPage> {
+        self.floats.creditors(&self.local).into_iter().filter_map(|float| self.debts_page(float, None, 0)).collect()
+    }
+
+    /// Returns up to `count` debts to an account, from the one after `after` on. `None` if the account does not exist.
+    pub fn debts_page(&self, float: AccountId, after: Option<AccountId>, count: usize) -> Option<DebtsPage> {
+        self.floats.debts_page(&self.local, float, after, count)
+    }
+
+    /// Returns the customers' money that nobody can spend while this site is off, by account, the largest amount first.
+    pub(crate) fn undrained(&self) -> Vec<(AccountId, Amount)> {
+        self.drain.undrained(&self.local, &self.floats)
+    }
+
+    /// Returns the length of [`Home::undrained`] at the end of the last drain.
+    pub(crate) fn undrained_len(&self) -> usize {
+        self.drain.undrained_len()
+    }
+}
+
+/// Limited sites.
+impl Home {
+    /// Returns true if this is a limited site whose access file allows it no entry.
+    pub(crate) fn lacks_own_limits(&self) -> bool {
+        self.limited.lacks_own_limits()
+    }
+
+    /// Returns the sites whose next entry has to wait.
+    pub(crate) fn held_sites(&self) -> BTreeSet<NodeId> {
+        self.limited.held_sites()
+    }
+
+    pub(crate) fn backlogs(&self) -> &Backlogs {
+        self.limited.backlogs()
+    }
+
+    /// Returns the linked peers that get ALLOWANCE from this voter (T7).
+    pub(crate) fn peers_to_notify(&self) -> BTreeSet<NodeId> {
+        self.limited.peers_to_notify(&self.local, &self.links)
+    }
+
+    pub(crate) fn allowance_notice(&self, site: NodeId) -> AllowanceNotice {
+        self.limited.allowance_notice(&self.local, site)
+    }
+
+    pub(crate) fn site_allowance(&self, site: NodeId) -> SiteAllowance {
+        self.limited.site_allowance(&self.local, site)
+    }
+
+    /// Returns the allowances of all limited sites of the bank, and of former ones for which money waits.
+    pub(crate) fn site_allowances(&self) -> BTreeMap<NodeId, SiteAllowance> {
+        self.limited.site_allowances(&self.local, &self.forwarding)
+    }
+}
