@@ -58,25 +58,43 @@ fn each_folder_uses_only_those_before_it() {
     );
 }
 
-#[test]
-fn the_modules_of_the_ledger_import_each_other_in_no_circle() {
-    let ledger = source().join("ledger");
+/// Returns the modules of a folder, each with the other ones that it imports. A module includes its own folder.
+fn imports_within(folder: &str) -> BTreeMap<String, BTreeSet<String>> {
+    let root = source().join(folder);
+    let absolute = format!("use crate::{}::", folder.replace('/', "::"));
     let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for file in rust_files(&ledger) {
-        let path = file.strip_prefix(&ledger).unwrap().with_extension("");
+    for file in rust_files(&root) {
+        let path = file.strip_prefix(&root).unwrap().with_extension("");
         let module = path.iter().next().unwrap().to_str().unwrap();
         let text = fs::read_to_string(&file).unwrap();
         let paths = text.lines().filter_map(|line| {
-            line.strip_prefix("use crate::ledger::")
-                .or(line.strip_prefix("use super::").filter(|_| path == Path::new(module)))
+            line.strip_prefix(&absolute).or(line.strip_prefix("use super::").filter(|_| path == Path::new(module)))
         });
         let used = paths.filter_map(|path| Some(path.split_once("::")?.0.to_owned())).filter(|used| used != module);
         imports.entry(module.to_owned()).or_default().extend(used);
     }
+    imports
+}
+
+fn assert_no_circle_within(folder: &str) {
+    let mut imports = imports_within(folder);
     while let Some((lowest, _)) = imports.iter().find(|(_, used)| !used.iter().any(|used| imports.contains_key(used))) {
         imports.remove(&lowest.clone());
     }
-    assert!(imports.is_empty(), "these modules are in a circle, or above one: {imports:#?}");
+    assert!(imports.is_empty(), "these modules of {folder} are in a circle, or above one: {imports:#?}");
+}
+
+#[test]
+fn the_modules_of_the_ledger_import_each_other_in_no_circle() {
+    assert_no_circle_within("ledger");
+}
+
+#[test]
+fn the_actors_and_their_parts_import_each_other_in_no_circle() {
+    assert_no_circle_within("actors");
+    for folder in entries(&source().join("actors")).filter(|path| path.is_dir()) {
+        assert_no_circle_within(&format!("actors/{}", folder.file_name().unwrap().display()));
+    }
 }
 
 #[test]

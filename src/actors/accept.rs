@@ -4,12 +4,27 @@ use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use actix::Message as ActixMessage;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep};
 use tracing::{debug, warn};
 
+use crate::wire::access::identity::Fingerprint;
+
 /// Pause after the system could not accept a connection, because it lacks a resource.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// The connection of a client, with what a voter says of the client if it forwards the connection.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct AcceptedStream(pub(crate) TcpStream, pub(crate) ForwardedClient);
+
+/// A client, as the voter knows it that forwards its connection.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct ForwardedClient {
+    pub(crate) address: Option<SocketAddr>,
+    pub(crate) token: Option<Fingerprint>,
+}
 
 /// Accepts the next connection. Log lines say `whose` connections these are: of clients or of peers.
 pub(crate) async fn accept(listener: &TcpListener, whose: &str, lines: &mut LogLimiter) -> (TcpStream, SocketAddr) {

@@ -33,10 +33,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use tracing::debug;
 
+use super::accept::ForwardedClient;
 use super::board::Halted;
 use super::counts::{Counted, Counts};
 use super::index::{NO_INDEX, Statements};
-use super::listener::ForwardedClient;
 use super::message::{ReadClock, StopWaiting};
 use super::task::Task;
 use crate::ledger::answers::Facts;
@@ -67,9 +67,10 @@ mod older_clients;
 mod opening;
 mod orders;
 mod own_client;
+mod patience;
 mod preparing;
 mod pulse;
-pub(crate) mod questions;
+mod questions;
 mod recall;
 mod referred;
 mod refunds;
@@ -536,6 +537,10 @@ fn within(ms: u64) -> Duration {
 
 fn failure(code: FailureCode, message: impl Into<String>) -> Failure {
     Failure { code, message: message.into() }
+}
+
+fn bad_call(message: impl Into<String>) -> Failure {
+    failure(FailureCode::BadCall, message)
 }
 
 fn stopped() -> Failure {

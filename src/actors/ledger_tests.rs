@@ -2,9 +2,10 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use actix::WrapFuture;
+use actix::{AsyncContext as _, WrapFuture};
+use tokio::sync::oneshot;
 
-use super::super::message::{Examine, StopWaiting, Submit};
+use super::super::message::{Examine, Examined, StopWaiting, Submit};
 use super::*;
 use crate::ledger::effect::{HaltReason, Record, Urgency};
 use crate::ledger::{
@@ -18,7 +19,7 @@ use crate::paxos::roles::RoleMessage::{
     Applied, Apply, Chosen, CollectionDone, Compose, Composed, EntriesDurable, Halt, Ready, Settle, Witness,
 };
 use crate::paxos::{CollectionOutcome, EntryFailed, KnownOfYou, PrepareView};
-use crate::types::{Amount, CollectionNumber};
+use crate::types::{Amount, CollectionNumber, Height};
 
 const AGE: Duration = Duration::from_secs(20);
 pub(super) const HOURS: Duration = Duration::from_secs(10_000);

@@ -4,18 +4,17 @@
 //! out active ones. The Listener waits for no other actor.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::{
     Actor, ActorContext, Addr, AsyncContext, Context, Handler, Message as ActixMessage, MessageResult, Recipient,
 };
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, oneshot};
 use tracing::debug;
 
-use super::accept::{LogLimiter, accept};
+use super::accept::{AcceptedStream, ForwardedClient, LogLimiter, accept};
 use super::board::{BankGrown, Halted};
 use super::client_connection::{ClientConnection, Close, GiveWay, Gone, Pulse, Service};
 use super::counts::{CountWith, Counts};
@@ -23,7 +22,6 @@ use super::index::{NO_INDEX, Statements};
 use super::message::ReadClock;
 use super::task::Task;
 use crate::wire::access::Access;
-use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{Failure, FailureCode, Reply, ReplyBody};
 use crate::wire::frame::frame_of;
 use crate::wire::shortcut::{Shortcut, SocketEnds};
@@ -164,18 +162,6 @@ fn longest_idle<T: Ord>(quiet: impl Iterator<Item = (u64, bool, T)>, clients_max
         Some((_, client)) if strangers.len() <= clients_max / STRANGERS_ONE_IN => Some(client),
         client => stranger.or(client.map(|(_, client)| client)),
     }
-}
-
-/// The connection of a client, with what a voter says of the client if it forwards the connection.
-#[derive(ActixMessage)]
-#[rtype(result = "()")]
-pub(crate) struct AcceptedStream(pub(crate) TcpStream, pub(crate) ForwardedClient);
-
-/// A client, as the voter knows it that forwards its connection.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct ForwardedClient {
-    pub(crate) address: Option<SocketAddr>,
-    pub(crate) token: Option<Fingerprint>,
 }
 
 /// Asks the Listener to accept no more calls, to answer the open ones, and to close. The sender is notified afterwards.

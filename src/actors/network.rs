@@ -25,10 +25,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tracing::{debug, info, warn};
 
-use super::accept::LogLimiter;
+use super::accept::{AcceptedStream, ForwardedClient, LogLimiter};
 use super::board::{PeerTrouble, Relayed, SiteClosed, StoreShown};
 use super::liaison::{IncomingShop, ToShopNetwork};
-use super::listener::{AcceptedStream, ForwardedClient};
 use super::message::{Connected, Incoming, Outgoing};
 use super::task::Task;
 use crate::actors::links::LinkPort;
@@ -41,6 +40,7 @@ use crate::wire::FrameLimits;
 use crate::wire::access::Access;
 use crate::wire::connect::is_dial_out;
 
+mod answering;
 mod calls;
 mod connection;
 mod dialler;
@@ -58,14 +58,14 @@ pub(crate) mod settings;
 
 pub(crate) use calls::{CallShop, PlacedCall, ServeCalls};
 pub(crate) use farewell::SayFarewell;
-use frames::{CallTicket, Frame, Notice};
+use frames::{CallTicket, Frame, Notice, VoterSettings};
 pub(crate) use genesis::fetch_genesis;
 pub(crate) use newcomers::ReadNewcomer;
 pub(crate) use peers::{Acquainted, AttachTo, OwnBank};
 use queue::{HELD_FOR, Queued, SendQueue};
 pub(crate) use restored::{AdmittedStore, AfterRestore, WhenReturned};
 pub use sent::ReadSent;
-use settings::{ToldSettings, VoterAddresses, VoterSettings};
+use settings::{ToldSettings, VoterAddresses};
 
 /// Timeouts and delays of the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

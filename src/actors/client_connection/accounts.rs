@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 use super::caller::Reads;
-use super::questions::{PATIENCE, await_reply};
+use super::patience::{PATIENCE, await_reply};
 use super::{Service, failure, stopped};
 use crate::actors::message::{AccountView, ReadHolds, ReadHoldsAfter, ReadWholeBalance};
 use crate::client::render::obstacle_text;

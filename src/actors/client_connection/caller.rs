@@ -5,14 +5,15 @@ use std::sync::Arc;
 
 use super::failure;
 use super::units::uses_unit_of;
-use super::upgrade::level_of_client;
-use crate::ledger::{Details, Found, Verdict};
+use crate::ledger::{Details, Found, LEVEL_FIRST, LEVEL_NEWEST, Verdict};
 use crate::types::{AccountId, ClientName, NodeId};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::{Denial, Grants, PLAIN};
 use crate::wire::access::tls::Shown;
 use crate::wire::access::{Access, Credentials, OrdinaryAccounts, Party, Rights};
-use crate::wire::client::{CallBody, Failure, FailureCode, Hold, READS_EXTENDED, ReplyBody, Status};
+use crate::wire::client::{
+    CallBody, Failure, FailureCode, Hold, READS_EXTENDED, ReplyBody, Status, client_protocol_for,
+};
 
 /// The client of a connection.
 #[derive(Clone)]
@@ -280,6 +281,12 @@ fn identify<'a>(
 
 fn unknown_client(name: ClientName) -> Failure {
     failure(FailureCode::Version, format!("the access file of this node has no [client.{name}]"))
+}
+
+/// Returns the newest format level that this node and a client can read.
+pub(super) fn level_of_client(client_version: u32) -> u8 {
+    let is_readable = |level: &u8| client_protocol_for(*level) <= client_version;
+    (LEVEL_FIRST..=LEVEL_NEWEST).rev().find(is_readable).unwrap_or(LEVEL_FIRST)
 }
 
 #[cfg(test)]

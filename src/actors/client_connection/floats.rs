@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use tracing::warn;
 
 use super::accounts::check_height;
-use super::questions::{PATIENCE, await_reply};
+use super::patience::{PATIENCE, await_reply};
 use super::{Service, stopped};
 use crate::actors::board::ReadPeerFloats;
 use crate::actors::ledger::ReadDebts;

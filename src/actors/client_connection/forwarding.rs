@@ -13,8 +13,8 @@ use tokio::time::{sleep, timeout};
 
 use super::caller::Caller;
 use super::{ClientPorts, Pulse};
+use crate::actors::accept::ForwardedClient;
 use crate::actors::board::ReadStatus;
-use crate::actors::listener::ForwardedClient;
 use crate::actors::network::{CallShop, PlacedCall};
 use crate::types::{NodeId, codec};
 use crate::wire::access::identity::Fingerprint;

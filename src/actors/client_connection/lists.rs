@@ -4,7 +4,8 @@
 use tokio::sync::oneshot;
 
 use super::caller::Reads;
-use super::questions::{Answerer, PATIENCE, SEARCH, await_reply};
+use super::patience::{PATIENCE, SEARCH, await_reply};
+use super::questions::Answerer;
 use super::{failure, stopped};
 use crate::actors::message::ReadListed;
 use crate::store::index::{Question, ReadAccess, SortedNames};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
-use super::questions::{PATIENCE, await_reply};
+use super::patience::{PATIENCE, POLL_INTERVAL, await_reply};
 use super::{Service, failure, stopped};
 use crate::actors::ledger::ProposeChange;
 use crate::actors::message::{AdminCommand, ChangeBank, Collected, ReadMembers};
@@ -22,9 +22,6 @@ use crate::wire::client::{Failure, FailureCode, MemberStatus, ReplyBody, Status}
 use crate::wire::connect::is_dial_out;
 use crate::wire::members::{entries_wait, name_is_used_up};
 use crate::wire::version::KNOWS_VOTERS;
-
-/// Pause between two checks whether a change has been made.
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Service {
     /// Returns the nodes that belong to the bank, according to `members`.

@@ -12,14 +12,14 @@ use tokio::time::Instant;
 
 use super::caller::Reads;
 use super::preparing::Prepared;
-use super::{ClientConnection, WITHIN_MAX, failure, request_number, stopped, within};
+use super::{ClientConnection, WITHIN_MAX, bad_call, request_number, stopped, within};
 use crate::actors::ledger::SubmitChecked;
 use crate::actors::message::SubmitOrder;
 use crate::ledger::{
     AccountOrder, Allowance, Deadline, Described, Details, Leg, Manner, Opening, Order, Past, Price, Request, Wait,
 };
 use crate::types::{AccountId, Amount, PAYERS_MAX};
-use crate::wire::client::{CallBody, CallLeg, DESCRIBED_MAX, Failure, FailureCode, Transfer};
+use crate::wire::client::{CallBody, CallLeg, DESCRIBED_MAX, Failure, Transfer};
 
 /// A call whose order has not gone to the Ledger yet.
 pub(super) struct QueuedOrder {
@@ -120,10 +120,6 @@ fn check_count(count: usize) -> Result<(), Failure> {
         return Ok(());
     }
     Err(bad_call(format!("{count} transfers in a call with details; at most {DESCRIBED_MAX} are allowed")))
-}
-
-pub(super) fn bad_call(message: impl Into<String>) -> Failure {
-    failure(FailureCode::BadCall, message)
 }
 
 impl Reads {
@@ -253,6 +249,7 @@ impl ClientConnection {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::wire::client::FailureCode;
 
     fn transfers(count: u128) -> Vec<Transfer> {
         (0..count).map(|id| Transfer(id.into(), "A".parse().unwrap(), "B".parse().unwrap(), Amount::new(1))).collect()

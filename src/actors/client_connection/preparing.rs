@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use super::orders::bad_call;
-use super::questions::await_reply;
-use super::{Service, stopped};
+use super::patience::await_reply;
+use super::{Service, bad_call, stopped};
 use crate::actors::index::{ReadPast, Statements};
 use crate::ledger::home::PATIENCE_MS;
 use crate::ledger::{

@@ -12,6 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::caller::Reads;
+use super::patience::{PATIENCE, SEARCH, await_reply, timed_out};
 use super::search::traces_in;
 use super::units::{CallerUnits, ReplyEncoder};
 use super::{Service, failure, stopped, within};
@@ -65,12 +66,6 @@ impl QuestionQueues {
         queue.try_send(question).is_ok()
     }
 }
-
-/// Time limit for an answer of a role: another actor of this node, such as the Ledger.
-pub(super) const PATIENCE: Duration = Duration::from_secs(5);
-
-/// Time limit for a search of the whole chain.
-pub(super) const SEARCH: Duration = Duration::from_secs(60);
 
 /// Answers the questions of one connection.
 pub(super) struct Answerer {
@@ -491,17 +486,4 @@ impl Service {
         }
         Ok(())
     }
-}
-
-/// Waits for the answer of a role. A role that is overloaded drops the question.
-pub(super) async fn await_reply<T>(answer: oneshot::Receiver<T>, within: Duration) -> Result<T, Failure> {
-    match timeout(within, answer).await {
-        Ok(Ok(answer)) => Ok(answer),
-        Ok(Err(_)) => Err(failure(FailureCode::Busy, "this node is overloaded; ask again later")),
-        Err(_) => Err(timed_out()),
-    }
-}
-
-fn timed_out() -> Failure {
-    failure(FailureCode::TimedOut, "the request timed out; ask again")
 }

@@ -6,7 +6,8 @@ use tokio::sync::oneshot;
 
 use super::Service;
 use super::caller::Reads;
-use super::questions::{Answerer, SEARCH, await_reply};
+use super::patience::{SEARCH, await_reply};
+use super::questions::Answerer;
 use crate::ledger::details::canonical;
 use crate::ledger::payment_parts::RefundRelabeler;
 use crate::ledger::{Action, Entry};

@@ -3,9 +3,8 @@
 use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
 
 use super::caller::Reads;
-use super::orders::bad_call;
 use super::preparing::Prepared;
-use super::{ClientConnection, Service};
+use super::{ClientConnection, Service, bad_call};
 use crate::ledger::Order;
 use crate::types::{Height, TransferId};
 use crate::wire::client::{CallBody, Failure};

@@ -6,7 +6,8 @@ use std::ops::ControlFlow;
 use tokio::sync::oneshot;
 
 use super::caller::Reads;
-use super::questions::{Answerer, SEARCH, await_reply};
+use super::patience::{SEARCH, await_reply};
+use super::questions::Answerer;
 use super::{Service, failure, stopped};
 use crate::actors::index::ReadPast;
 use crate::ledger::{Action, Details, Operation};

@@ -8,8 +8,8 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
-use super::members::POLL_INTERVAL;
-use super::questions::await_reply;
+use super::caller::level_of_client;
+use super::patience::{POLL_INTERVAL, await_reply};
 use super::units::CallerUnits;
 use super::{Service, failure, stopped};
 use crate::actors::ledger::{AddUnit, UseLevel};
@@ -337,12 +337,6 @@ impl Service {
         }
         Ok(reply)
     }
-}
-
-/// Returns the newest format level that this node and a client can read.
-pub(super) fn level_of_client(client_version: u32) -> u8 {
-    let is_readable = |level: &u8| client_protocol_for(*level) <= client_version;
-    (LEVEL_FIRST..=LEVEL_NEWEST).rev().find(is_readable).unwrap_or(LEVEL_FIRST)
 }
 
 fn check_client_reads(what: &str, level: u8, client_version: u32) -> Result<(), Failure> {

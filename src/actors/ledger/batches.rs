@@ -4,8 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use actix::Recipient;
+use tracing::{debug, debug_span};
 
-use crate::ledger::Answers;
+use crate::ledger::{Answer, Answers, Ticket};
 use crate::types::TransferId;
 
 /// A batch of a client with missing answers.
@@ -39,12 +40,31 @@ impl Batches {
         self.last
     }
 
-    pub(super) fn get_mut(&mut self, number: u64) -> Option<&mut UnansweredBatch> {
-        self.by_number.get_mut(&number)
+    /// Answers requests of one batch, by their index in it.
+    pub(super) fn answer(&mut self, number: u64, answers: Answers) {
+        let Some(batch) = self.by_number.get_mut(&number) else { return };
+        if !batch.ids.is_empty() {
+            for (index, answer) in answers.iter() {
+                let id = usize::try_from(index).ok().and_then(|index| batch.ids.get(index));
+                id.inspect(|id| debug_span!("request", %id).in_scope(|| debug!(?answer, "answered")));
+            }
+        }
+        batch.open -= answers.len();
+        // Sent even if the mailbox is full, because the connection waits for the answers to all requests.
+        batch.reply_to.do_send(answers.numbered_from(batch.tag));
+        if batch.open == 0 {
+            self.close(number);
+        }
+    }
+
+    /// Answers requests that are not decided, because too many wait for the store, or for too long.
+    pub(super) fn reject(&mut self, tickets: impl Iterator<Item = Ticket>, answer: &Answer) {
+        let answers = Answers::by_batch(tickets.map(|ticket| (ticket, answer.clone())));
+        answers.into_iter().for_each(|(batch, answers)| self.answer(batch, answers));
     }
 
     /// Removes a batch.
-    pub(super) fn close(&mut self, number: u64) {
+    fn close(&mut self, number: u64) {
         let Some(UnansweredBatch { tag, reply_to, .. }) = self.by_number.remove(&number) else { return };
         if let Some(numbers) = self.clients.get_mut(&reply_to) {
             numbers.remove(&(tag, number));
@@ -76,7 +96,7 @@ mod tests {
         assert_eq!(batches.of(&one, &[10, 11]), BTreeSet::from([numbers[0], numbers[3]]));
         assert_eq!(batches.of(&other, &[20, 10]), BTreeSet::from([numbers[1]]));
         batches.close(numbers[0]);
-        assert!(batches.get_mut(numbers[0]).is_none());
+        assert!(!batches.by_number.contains_key(&numbers[0]));
         assert_eq!(batches.of(&one, &[10, 20]), BTreeSet::from([numbers[2], numbers[3]]));
         numbers.into_iter().for_each(|number| batches.close(number));
         assert!(

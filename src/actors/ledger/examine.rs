@@ -1,49 +1,88 @@
 //! Answers to the acceptor: the height, the log, and whether a proposed block is valid.
 
-use super::{HeldAction, LedgerActor, VIEWS_MAX};
+use super::held::HeldAction;
+use super::{LedgerActor, VIEWS_MAX};
 use crate::actors::message::{Examine, Examined};
 use crate::ledger::effect::WaitsFor;
-use crate::paxos::{PrepareView, Verdict};
-use crate::types::Height;
+use crate::ledger::{Home, LogOffer};
+use crate::paxos::{Prepare, PrepareView, Verdict};
+use crate::types::{Height, NodeId};
 
-impl LedgerActor {
-    fn reply_to_acceptor(&mut self, examined: Examined) {
-        match examined.waits_for() {
-            WaitsFor::Nothing if self.outbox.speaks() => self.neighbours.send(examined.into()),
-            WaitsFor::Nothing => {}
-            WaitsFor::Log => {
-                self.views_held += 1;
-                let free = self.outbox.push_past_blocks(HeldAction::Examined(examined));
-                self.act(free.into_iter().collect());
-            }
-            WaitsFor::All => self.send_when_durable(HeldAction::Examined(examined)),
-        }
+/// The Ledger's side of the acceptor's questions.
+pub(super) struct Examiner {
+    me: NodeId,
+    /// The acceptor waits for this height, because it was asked for a higher one.
+    awaited: Height,
+    /// The PREPARE of this node's own collection, while it waits for the logs of the peers.
+    own_prepare: Option<Prepare>,
+}
+
+impl Examiner {
+    pub(super) fn new(me: NodeId) -> Self {
+        Self { me, awaited: Height(0), own_prepare: None }
     }
 
-    /// Adds this node's view to a PREPARE or ACCEPT, and returns it to the acceptor.
-    pub(super) fn examine(&mut self, examine: Examine) {
-        if self.views_held >= VIEWS_MAX {
-            return;
-        }
-        let (height, state) = (self.core.bank().height(), self.core.bank().state());
+    /// Returns true if the acceptor waits for the block at this height.
+    pub(super) fn is_awaited(&self, height: Height) -> bool {
+        height <= self.awaited
+    }
+
+    /// Records that this node's own collection waits for no more logs.
+    pub(super) fn forget_own_prepare(&mut self) {
+        self.own_prepare = None;
+    }
+
+    /// Adds the view of `home` to a PREPARE or ACCEPT.
+    fn examine(&mut self, home: &mut Home, examine: Examine) -> Examined {
+        let height = home.bank().height();
+        let state = home.bank().state();
         let (asked, examined) = match examine {
             Examine::Prepare(from, prepare) => {
                 if from == self.me {
-                    self.far.own_prepare = Some(prepare);
+                    self.own_prepare = Some(prepare);
                 }
                 // The log is copied only for a proposer of the next height (R7).
-                let log = if prepare.height == height.next() { self.core.offer() } else { Default::default() };
+                let log = if prepare.height == height.next() { home.offer() } else { LogOffer::default() };
                 (prepare.height, Examined::Prepare(from, prepare, PrepareView { height, state, log }))
             }
             Examine::Accept(from, accept) => {
-                let fault = self.core.check(&accept.block).err();
+                let fault = home.check(&accept.block).err();
                 (accept.block.height(), Examined::Accept(from, accept, Verdict { height, state, fault }))
             }
         };
         if asked > height.next() {
-            self.asked_above = self.asked_above.max(Height(asked.0 - 1));
+            self.awaited = self.awaited.max(Height(asked.0 - 1));
         }
-        self.reply_to_acceptor(examined);
+        examined
+    }
+}
+
+impl LedgerActor {
+    /// Answers the acceptor when the state that the answer reveals is durable.
+    pub(super) fn examine(&mut self, examine: Examine) {
+        if self.outbox.held().views >= VIEWS_MAX {
+            return;
+        }
+        let examined = self.examiner.examine(&mut self.core, examine);
+        match examined.waits_for() {
+            WaitsFor::Nothing if self.outbox.is_halted() => {}
+            WaitsFor::Nothing => self.neighbours.send(examined.into()),
+            WaitsFor::Log => self.act_when_log_is_durable(HeldAction::Examined(examined)),
+            WaitsFor::All => self.act_when_durable(HeldAction::Examined(examined)),
+        }
+    }
+
+    /// Answers the PREPARE of this node's own collection again, because the log has grown (S6). The second PROMISE
+    /// replaces the first one, which is a whole round trip older than the block if peers are far away.
+    pub(super) fn renew_own_promise(&mut self) {
+        // Other proposers need room for their views.
+        let has_room = self.outbox.held().views < VIEWS_MAX / 2;
+        if let Some(prepare) = self.examiner.own_prepare
+            && self.settlements.far.has_far_peers()
+            && has_room
+        {
+            self.examine(Examine::Prepare(self.me, prepare));
+        }
     }
 }
 

@@ -7,7 +7,7 @@ use super::super::tests::{HOURS, applied, approved, chosen, collection_done, led
 use super::*;
 use crate::actors::message::{Collect, RoleMessage, SettleNow};
 use crate::ledger::effect::{Record, Urgency};
-use crate::ledger::{Answers, Genesis, Lack, LogOffer, Wait};
+use crate::ledger::{Answers, Genesis, Lack, Wait};
 use crate::node::testing::{Recorder, Sent, ballot, bank, block, chain, genesis, node, prepare, transfer};
 use crate::paxos::roles::Distance;
 use crate::paxos::roles::RoleMessage::{Apply, Chosen, Settle, Witness};

@@ -8,7 +8,7 @@ use tracing::{info, warn};
 
 use super::LedgerActor;
 use crate::actors::advice::join_reasons;
-use crate::ledger::{DebtsPage, Float};
+use crate::ledger::{DebtsPage, Float, Home};
 use crate::types::AccountId;
 
 /// Interval at which the Ledger checks that its floats can advance.
@@ -34,12 +34,10 @@ pub(crate) struct ReadDebts {
 #[rtype(result = "()")]
 pub(crate) struct ReadFloats(pub(crate) oneshot::Sender<Vec<DebtsPage>>);
 
-impl LedgerActor {
-    /// Returns why floats of this node make no advances, for its status and its log.
-    pub(super) fn float_trouble(&self) -> Option<String> {
-        let faults = self.core.float_faults().map(|(float, fault)| format!("{float} advances nothing: {fault}"));
-        faults.fold(None, |all, next| join_reasons([all, Some(next)]))
-    }
+/// Returns why floats of this node make no advances, for its status and its log.
+pub(super) fn float_trouble(home: &Home) -> Option<String> {
+    let faults = home.float_faults().map(|(float, fault)| format!("{float} advances nothing: {fault}"));
+    faults.fold(None, |all, next| join_reasons([all, Some(next)]))
 }
 
 impl Handler<UseFloats> for LedgerActor {
@@ -49,7 +47,7 @@ impl Handler<UseFloats> for LedgerActor {
         self.core.set_floats(floats);
         let mut logged = None;
         ctx.run_interval(CHECK_EVERY, move |actor, _| {
-            let trouble = actor.float_trouble();
+            let trouble = float_trouble(&actor.core);
             match &trouble {
                 _ if trouble == logged || !actor.core.is_ready() => return,
                 Some(trouble) => warn!("{trouble}"),

@@ -12,25 +12,40 @@ use actix::{Context, Handler};
 
 use super::LedgerActor;
 use crate::actors::message::StoreMissing;
+use crate::ledger::Home;
 use crate::ledger::effect::{Effect, HaltReason};
 
 /// Number of successive checks that must find the log empty. In the seconds between them, peers receive the last
 /// COMMIT, and the operator may move the files back.
 const SETTLED_CHECKS: u32 = 2;
 
+/// The checks that have found the store missing.
+#[derive(Default)]
+pub(super) struct MissingStore {
+    /// Number of successive checks in which the log was settled.
+    settled_checks: u32,
+}
+
+impl MissingStore {
+    /// Records a check. Returns true if the node has to stop.
+    fn check(&mut self, home: &Home) -> bool {
+        let is_settled = home.log().len() == 0;
+        self.settled_checks = if is_settled { self.settled_checks + 1 } else { 0 };
+        // The only node of a bank continues: no other node has its chain, and its open files can still be copied.
+        self.settled_checks >= SETTLED_CHECKS && !home.is_alone()
+    }
+}
+
 impl Handler<StoreMissing> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, StoreMissing(what): StoreMissing, ctx: &mut Context<Self>) {
         let Some(what) = what else {
-            self.settled_without_store = 0;
+            self.missing_store = MissingStore::default();
             return self.core.resume();
         };
         let mut effects = self.core.pause();
-        let is_settled = self.core.log().len() == 0;
-        self.settled_without_store = if is_settled { self.settled_without_store + 1 } else { 0 };
-        // The only node of a bank continues: no other node has its chain, and its open files can still be copied.
-        if self.settled_without_store >= SETTLED_CHECKS && !self.core.is_alone() {
+        if self.missing_store.check(&self.core) {
             effects.push(Effect::Halt(HaltReason::Store(what)));
         }
         self.run(effects, ctx);

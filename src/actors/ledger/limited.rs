@@ -2,6 +2,7 @@
 //! and the news that their entries wait (T7).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use actix::{Context, Handler, Message as ActixMessage, MessageResult, Recipient};
 use tracing::warn;
@@ -9,7 +10,8 @@ use tracing::warn;
 use super::LedgerActor;
 use crate::actors::accept::LogLimiter;
 use crate::actors::board::BacklogsKnown;
-use crate::ledger::{Backlogs, SiteAllowance, SiteLimits};
+use crate::actors::neighbours::Neighbours;
+use crate::ledger::{Backlogs, Home, SiteAllowance, SiteLimits};
 use crate::paxos::liaison::{Pull, ShopMessage};
 use crate::paxos::roles::RoleMessage;
 use crate::types::NodeId;
@@ -41,8 +43,8 @@ pub(crate) struct ShareBacklogs {
 pub(crate) struct ReadLeftBehind(pub(crate) NodeId);
 
 /// The state of the ALLOWANCEs that a voter sends.
-#[derive(Default)]
 pub(super) struct Notices {
+    neighbours: Arc<dyn Neighbours>,
     /// The sites that were told last that their entries wait.
     held: BTreeSet<NodeId>,
     /// The peers that have had a recent ALLOWANCE on their present link.
@@ -54,50 +56,64 @@ pub(super) struct Notices {
     lines: LogLimiter,
 }
 
-impl LedgerActor {
-    /// Refills the allowances, and tells them now and then, because a message may be lost.
-    pub(super) fn tick_allowances(&mut self) {
-        self.core.refill_allowances();
-        self.notices.ticks += 1;
-        self.tell_held_sites();
-        if self.notices.ticks.is_multiple_of(TICKS_PER_NOTICE) {
-            self.notices.told.clear();
+impl Notices {
+    pub(super) fn new(neighbours: Arc<dyn Neighbours>) -> Self {
+        Self {
+            neighbours,
+            held: BTreeSet::new(),
+            told: BTreeSet::new(),
+            backlogs: Backlogs::default(),
+            board: None,
+            ticks: 0,
+            lines: LogLimiter::default(),
         }
-        let linked = self.core.peers_to_notify();
-        linked.difference(&self.notices.told).for_each(|site| self.tell_allowance(*site));
-        self.notices.told = linked;
+    }
+
+    /// Tells the allowances now and then, because a message may be lost.
+    pub(super) fn tick(&mut self, home: &Home) {
+        self.ticks += 1;
+        self.tell_held_sites(home);
+        if self.ticks.is_multiple_of(TICKS_PER_NOTICE) {
+            self.told.clear();
+        }
+        let linked = home.peers_to_notify();
+        linked.difference(&self.told).for_each(|site| self.tell_allowance(home, *site));
+        self.told = linked;
     }
 
     /// Tells the Board if the backlogs have changed. A voter also tells its peers of each that is new or has grown.
-    pub(super) fn tell_backlogs(&mut self) {
-        let (known, told) = (self.core.backlogs(), &self.notices.backlogs);
+    pub(super) fn tell_backlogs(&mut self, home: &Home) {
+        let known = home.backlogs();
+        let told = &self.backlogs;
         if known == told {
             return;
         }
         if known.iter().any(|(site, backlog)| Some(backlog) > told.get(site)) {
-            self.core.peers_to_notify().into_iter().for_each(|peer| self.tell_allowance(peer));
+            home.peers_to_notify().into_iter().for_each(|peer| self.tell_allowance(home, peer));
         }
-        self.notices.board.iter().for_each(|board| board.do_send(BacklogsKnown(known.clone())));
-        self.notices.backlogs = known.clone();
+        self.board.iter().for_each(|board| board.do_send(BacklogsKnown(known.clone())));
+        self.backlogs = known.clone();
     }
 
     /// Informs the sites whose entries wait, or wait no longer.
-    pub(super) fn tell_held_sites(&mut self) {
-        let held = self.core.held_sites();
-        held.union(&self.notices.held).for_each(|site| self.tell_allowance(*site));
-        for site in held.difference(&self.notices.held) {
-            if let Some(unsaid) = self.notices.lines.admit() {
-                warn!(unsaid, "{site} {}", self.core.site_allowance(*site));
+    pub(super) fn tell_held_sites(&mut self, home: &Home) {
+        let held = home.held_sites();
+        held.union(&self.held).for_each(|site| self.tell_allowance(home, *site));
+        for site in held.difference(&self.held) {
+            if let Some(unsaid) = self.lines.admit() {
+                warn!(unsaid, "{site} {}", home.site_allowance(*site));
             }
         }
-        self.notices.held = held;
+        self.held = held;
     }
 
-    fn tell_allowance(&self, peer: NodeId) {
-        let notice = ShopMessage::Allowance(self.core.allowance_notice(peer));
+    fn tell_allowance(&self, home: &Home, peer: NodeId) {
+        let notice = ShopMessage::Allowance(home.allowance_notice(peer));
         self.neighbours.send(RoleMessage::TransmitShop(peer, notice));
     }
+}
 
+impl LedgerActor {
     /// Decides or passes on the requests for money that the limits of their site allow.
     pub(super) fn on_limited_pull(&mut self, Pull { by, giver, lacks }: Pull, ctx: &mut Context<Self>) {
         let lacks = self.core.allowed_lacks(by, lacks);
@@ -123,7 +139,7 @@ impl Handler<ShareBacklogs> for LedgerActor {
 
     fn handle(&mut self, ShareBacklogs { saved, board }: ShareBacklogs, _: &mut Context<Self>) {
         self.core.add_backlogs(&saved);
-        self.tell_backlogs();
+        self.notices.tell_backlogs(&self.core);
         board.do_send(BacklogsKnown(self.core.backlogs().clone()));
         self.notices.board = Some(board);
     }

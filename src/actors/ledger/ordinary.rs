@@ -7,6 +7,7 @@
 use actix::{Context, Handler, Message as ActixMessage};
 
 use super::LedgerActor;
+use crate::ledger::Bank;
 use crate::wire::access::OrdinaryAccounts;
 
 /// Asks the Ledger to keep this set up to date. The set is complete once the message is answered.
@@ -14,21 +15,25 @@ use crate::wire::access::OrdinaryAccounts;
 #[rtype(result = "()")]
 pub struct KeepOrdinary(pub OrdinaryAccounts);
 
+/// The shared set, and how far it is up to date.
+pub(super) struct OrdinaryTracker {
+    accounts: OrdinaryAccounts,
+    /// Number of the bank's accounts that were looked at.
+    looked_at: usize,
+}
+
+impl OrdinaryTracker {
+    /// Updates the set, and the bank's units that are kept with it.
+    pub(super) fn update(&mut self, bank: &Bank) {
+        self.looked_at = self.accounts.update(bank, self.looked_at);
+    }
+}
+
 impl Handler<KeepOrdinary> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, KeepOrdinary(accounts): KeepOrdinary, _: &mut Context<Self>) {
-        self.ordinary = Some((accounts, 0));
-        self.update_ordinary();
-    }
-}
-
-impl LedgerActor {
-    /// Updates the set, and the bank's units that are kept with it. `known` counts the accounts that were looked at
-    /// before.
-    pub(super) fn update_ordinary(&mut self) {
-        if let Some((accounts, known)) = &mut self.ordinary {
-            *known = accounts.update(self.core.bank(), *known);
-        }
+        let tracker = self.ordinary.insert(OrdinaryTracker { accounts, looked_at: 0 });
+        tracker.update(self.core.bank());
     }
 }

@@ -7,7 +7,8 @@ use std::time::Duration;
 use actix::{AsyncContext as _, Context, Handler, MessageResult};
 use tokio::sync::oneshot;
 
-use super::{HeldAction, LedgerActor};
+use super::LedgerActor;
+use super::held::HeldAction;
 use crate::actors::message::{
     AccountView, AdminCommand, ChangeBank, Collect, Collected, FindUse, ReadAccount, ReadHolds, ReadHoldsAfter,
     ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadUnsettled, ReadWholeBalance, Recall,
@@ -31,11 +32,11 @@ const BATCH: u64 = 0;
 /// Readers that wait for an answer.
 #[derive(Default)]
 pub(super) struct Readers {
-    pub(super) held: usize,
+    /// Readers that wait for a collection, by the index of their ticket.
     collecting: BTreeMap<u32, oneshot::Sender<Collected>>,
     /// Ids that are looked up one after the other.
     tracing: VecDeque<(Tracing, oneshot::Sender<Vec<Found>>)>,
-    last: u32,
+    last_index: u32,
 }
 
 impl Readers {
@@ -45,18 +46,40 @@ impl Readers {
             drop(reply_to.send(collected));
         }
     }
+
+    /// Forgets clients that have disconnected. So a drain that nobody waits for ends.
+    pub(super) fn forget_disconnected(&mut self, home: &mut Home) {
+        let gone = self.collecting.iter().filter(|(_, waiting)| waiting.is_closed());
+        for index in gone.map(|(index, _)| *index).collect::<Vec<_>>() {
+            self.stop_collecting(home, Ticket { batch: BATCH, index });
+        }
+    }
+
+    /// Returns a ticket for a client that waits for a collection, or `None` if there are too many.
+    fn wait_for_collection(&mut self, home: &mut Home, reply_to: oneshot::Sender<Collected>) -> Option<Ticket> {
+        self.forget_disconnected(home);
+        if self.collecting.len() >= HELD_MAX {
+            return None;
+        }
+        self.last_index = self.last_index.wrapping_add(1);
+        self.collecting.insert(self.last_index, reply_to);
+        Some(Ticket { batch: BATCH, index: self.last_index })
+    }
+
+    fn stop_collecting(&mut self, home: &mut Home, ticket: Ticket) {
+        self.collecting.remove(&ticket.index);
+        home.stop_collecting(ticket);
+    }
 }
 
 impl LedgerActor {
     /// Answers a reader when the state is durable. `size` counts toward [`HELD_MAX`].
     pub(super) fn reply_to_reader<T: 'static>(&mut self, reply_to: oneshot::Sender<T>, answer: T, size: usize) {
-        if self.readers.held >= HELD_MAX {
+        if self.outbox.held().reader_replies >= HELD_MAX {
             return;
         }
-        self.readers.held += size;
         let reply = Box::new(move || drop(reply_to.send(answer)));
-        let free = self.outbox.push([Effect::Act(HeldAction::ReaderReply(size, reply))]);
-        self.act(free);
+        self.act_when_durable(HeldAction::ReaderReply { size, reply });
     }
 
     /// Continues the lookup of the first id. Other messages are handled between two parts of it.
@@ -212,7 +235,7 @@ impl Handler<Collect> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, Collect(reply_to): Collect, ctx: &mut Context<Self>) {
-        let Some(ticket) = self.wait_for_collection(reply_to) else { return };
+        let Some(ticket) = self.readers.wait_for_collection(&mut self.core, reply_to) else { return };
         let effects = self.core.collect(ticket);
         self.run(effects, ctx);
     }
@@ -271,37 +294,12 @@ impl LedgerActor {
         ctx: &mut Context<Self>,
         request: impl FnOnce(&mut Home, Ticket) -> Vec<Effect<HomeAction>>,
     ) {
-        let Some(ticket) = self.wait_for_collection(reply_to) else { return };
+        let Some(ticket) = self.readers.wait_for_collection(&mut self.core, reply_to) else { return };
         self.keep_time();
         let effects = request(&mut self.core, ticket);
         self.run(effects, ctx);
         // A change that was not made in time is given up, so that it surprises nobody later.
-        ctx.run_later(within, move |actor, _| {
-            actor.readers.collecting.remove(&ticket.index);
-            actor.core.stop_collecting(ticket);
-        });
-    }
-
-    /// Forgets clients that have disconnected. So a drain that nobody waits for ends.
-    pub(super) fn forget_disconnected(&mut self) {
-        let gone = self.readers.collecting.iter().filter(|(_, waiting)| waiting.is_closed());
-        for index in gone.map(|(index, _)| *index).collect::<Vec<_>>() {
-            self.readers.collecting.remove(&index);
-            self.core.stop_collecting(Ticket { batch: BATCH, index });
-        }
-    }
-
-    /// Returns a ticket for a client that waits for a collection, or `None` if there are too many.
-    fn wait_for_collection(&mut self, reply_to: oneshot::Sender<Collected>) -> Option<Ticket> {
-        self.forget_disconnected();
-        let readers = &mut self.readers;
-        if readers.collecting.len() >= HELD_MAX {
-            return None;
-        }
-        readers.last = readers.last.wrapping_add(1);
-        let index = readers.last;
-        readers.collecting.insert(index, reply_to);
-        Some(Ticket { batch: BATCH, index })
+        ctx.run_later(within, move |actor, _| actor.readers.stop_collecting(&mut actor.core, ticket));
     }
 }
 

@@ -11,11 +11,14 @@ use super::batches::UnansweredBatch;
 use super::turns::Undecided;
 use crate::actors::message::{StopWaiting, Submit, SubmitOrder};
 use crate::actors::task::{after_mailbox, next_turn};
-use crate::ledger::{Answer, Answers, Deadline, Order, Request, Ticket};
+use crate::ledger::{Answer, Deadline, Order, Request, Ticket};
 use crate::types::TransferId;
 
 /// Maximum number of answers that wait for a store that does not answer. Further requests get `busy`.
 const HELD_MAX: usize = 100_000;
+
+/// A decision that is unwritten for so long means that the disk hangs.
+const STALLED: Duration = Duration::from_secs(1);
 
 impl LedgerActor {
     /// Decides small calls together with others that wait in the mailbox, which saves writes and memory accesses. Large
@@ -23,9 +26,9 @@ impl LedgerActor {
     fn decide_with_others(&mut self, ctx: &mut Context<Self>) {
         if !self.turns.are_few() {
             self.decide(ctx);
-        } else if !std::mem::replace(&mut self.will_decide, true) {
+        } else if self.turns.begin_gathering() {
             after_mailbox(ctx, |actor: &mut Self, ctx| {
-                actor.will_decide = false;
+                actor.turns.end_gathering();
                 actor.decide(ctx);
             });
         }
@@ -57,65 +60,39 @@ impl LedgerActor {
             let has_deadline = |(.., until): &mut (Ticket, &Request, Deadline)| *until != Deadline::NEVER;
             let late: Vec<_> = requests.extract_if(.., has_deadline).collect();
             late.iter().for_each(|(_, request, until)| self.core.bring_deadline(request, *until));
-            self.reject(late.into_iter().map(|(ticket, ..)| ticket), &Answer::NotReady);
+            self.batches.reject(late.into_iter().map(|(ticket, ..)| ticket), &Answer::NotReady);
         }
-        if self.answers_held >= HELD_MAX {
+        if self.outbox.held().answers >= HELD_MAX {
             requests.iter().for_each(|(_, request, until)| self.core.bring_deadline(request, *until));
-            self.reject(requests.into_iter().map(|(ticket, ..)| ticket), &Answer::Busy);
+            self.batches.reject(requests.into_iter().map(|(ticket, ..)| ticket), &Answer::Busy);
         } else {
             self.keep_time();
             let effects = self.core.submit_until(requests);
-            self.record_untimely();
+            self.clocks.record_untimely(&mut self.core);
             self.run(effects, ctx);
         }
     }
 
     /// Decides a whole order at once, without waiting for a turn.
     fn decide_order(&mut self, batch: u64, order: &Order, ctx: &mut Context<Self>) {
-        let is_full = self.answers_held >= HELD_MAX;
+        let is_full = self.outbox.held().answers >= HELD_MAX;
         if is_full || order.transfers().any(|(_, until)| until != Deadline::NEVER) && self.is_stalled() {
             order.transfers().for_each(|(request, until)| self.core.bring_deadline(request, until));
             let tickets = (0..).map(|index| Ticket { batch, index }).take(order.len());
-            return self.reject(tickets, if is_full { &Answer::Busy } else { &Answer::NotReady });
+            return self.batches.reject(tickets, if is_full { &Answer::Busy } else { &Answer::NotReady });
         }
         self.keep_time();
         let effects = self.core.execute(batch, order);
-        self.record_untimely();
+        self.clocks.record_untimely(&mut self.core);
         self.run(effects, ctx);
     }
 
     /// Returns true if the disk hangs. Then the node accepts no request with a deadline, because an approval might be
     /// reported only after that.
     fn is_stalled(&self) -> bool {
-        self.unwritten.front().is_some_and(|since| since.elapsed() >= STALLED)
-    }
-
-    /// Answers requests that are not decided, because too many wait for the store, or for too long.
-    fn reject(&mut self, tickets: impl Iterator<Item = Ticket>, answer: &Answer) {
-        let answers = Answers::by_batch(tickets.map(|ticket| (ticket, answer.clone())));
-        answers.into_iter().for_each(|(batch, answers)| self.answer(batch, answers));
-    }
-
-    /// Answers requests of one batch, by their index in it.
-    pub(super) fn answer(&mut self, number: u64, answers: Answers) {
-        let Some(batch) = self.batches.get_mut(number) else { return };
-        if !batch.ids.is_empty() {
-            for (index, answer) in answers.iter() {
-                let id = usize::try_from(index).ok().and_then(|index| batch.ids.get(index));
-                id.inspect(|id| debug_span!("request", %id).in_scope(|| debug!(?answer, "answered")));
-            }
-        }
-        batch.open -= answers.len();
-        // Sent even if the mailbox is full, because the connection waits for the answers to all requests.
-        batch.reply_to.do_send(answers.numbered_from(batch.tag));
-        if batch.open == 0 {
-            self.batches.close(number);
-        }
+        self.outbox.held().unwritten_for().is_some_and(|age| age >= STALLED)
     }
 }
-
-/// A decision that is unwritten for so long means that the disk hangs.
-const STALLED: Duration = Duration::from_secs(1);
 
 /// Writes a debug line for each request of an order, and returns their ids. Returns none if debug logs are off.
 fn log_requests(order: &Order) -> Vec<TransferId> {
@@ -177,7 +154,7 @@ impl Handler<StopWaiting> for LedgerActor {
         let undecided = self.turns.take_all_of(&reply_to, |batch| batches.contains(&batch));
         self.keep_time();
         let mut effects = self.core.submit_until(undecided.iter().flat_map(Undecided::requests));
-        self.record_untimely();
+        self.clocks.record_untimely(&mut self.core);
         effects.extend(self.core.stop_waiting(&batches));
         self.run(effects, ctx);
     }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use actix::{Context, Handler};
 use tracing::debug;
 
-use super::{HeldAction, LedgerActor};
+use super::LedgerActor;
+use super::held::HeldAction;
 use crate::ledger::effect::{Effect, Urgency, WaitsFor};
 use crate::ledger::home::own_entries_wait_for;
 use crate::ledger::{Block, Change, HomeAction, Lack, Logs};
@@ -33,13 +34,13 @@ impl Handler<ToLedger> for LedgerActor {
                 let effects = self.core.begin_serving();
                 self.run(effects, ctx);
             }
-            ToLedger::Distance(distance) => self.far.distances.learn(distance),
+            ToLedger::Distance(distance) => self.settlements.far.distances.learn(distance),
             // The Liaison adds what the voters say, and reports the result.
-            ToLedger::LinkChanged(_) if self.delegates => {}
+            ToLedger::LinkChanged(_) if self.settlements.delegates => {}
             ToLedger::LinkChanged(link) => self.set_links(&[(link.peer, link.up)], ctx),
             ToLedger::Reachable(sites) => self.set_links(&sites, ctx),
             ToLedger::DelegationDone(outcome) => {
-                self.forget_disconnected();
+                self.readers.forget_disconnected(&mut self.core);
                 self.keep_time();
                 let effects = self.core.delegation_done(outcome.began, outcome.not_heard.as_ref());
                 self.run(effects, ctx);
@@ -54,7 +55,7 @@ impl Handler<ToLedger> for LedgerActor {
             ToLedger::LimitedPull(pull) => self.on_limited_pull(pull, ctx),
             ToLedger::Allowance(notice) => {
                 self.core.hear_allowance(&notice);
-                self.tell_backlogs();
+                self.notices.tell_backlogs(&self.core);
             }
             ToLedger::Pull(by, lacks) => {
                 self.keep_time();
@@ -72,30 +73,29 @@ impl LedgerActor {
     }
 
     fn compose(&mut self, collection: CollectionNumber, logs: &Logs) {
-        self.far.own_prepare = None;
+        self.examiner.forget_own_prepare();
         self.keep_time();
         let composition = self.core.compose(logs);
-        self.tell_held_sites();
-        self.tell_backlogs();
+        self.notices.tell_held_sites(&self.core);
+        self.notices.tell_backlogs(&self.core);
         // The block depends only on chosen blocks, and on logs that were durable when they were offered (R3).
-        if self.outbox.speaks() {
+        if !self.outbox.is_halted() {
             self.neighbours.send(RoleMessage::Composed { collection, composition });
         }
         // Without a PREPARE the block contains this node's own log, which may not be durable yet.
         if let Logs::Offered(_) = logs {
             let held = HeldAction::EntriesDurable(collection);
-            let free = match own_entries_wait_for(self.blocks_held) {
-                WaitsFor::Log => self.outbox.push_past_blocks(held).into_iter().collect(),
-                WaitsFor::Nothing | WaitsFor::All => self.outbox.push([Effect::Act(held)]),
-            };
-            self.act(free);
+            match own_entries_wait_for(self.outbox.held().blocks) {
+                WaitsFor::Log => self.act_when_log_is_durable(held),
+                WaitsFor::Nothing | WaitsFor::All => self.act_when_durable(held),
+            }
         }
     }
 
     fn end_collection(&mut self, outcome: &CollectionOutcome, ctx: &mut Context<Self>) {
         debug!(?outcome, "collection over");
-        self.far.own_prepare = None;
-        self.forget_disconnected();
+        self.examiner.forget_own_prepare();
+        self.readers.forget_disconnected(&mut self.core);
         self.keep_time();
         let effects = self.core.collection_done(outcome.began, outcome.not_heard.as_ref());
         self.run(effects, ctx);
@@ -104,7 +104,7 @@ impl LedgerActor {
     fn apply(&mut self, block: &Arc<Block>, urgency: Urgency, ctx: &mut Context<Self>) {
         // The Learner hurries only the blocks that were fetched.
         self.core.count_for_limits(block, urgency == Urgency::Now);
-        let urgency = if block.height() <= self.asked_above { Urgency::Now } else { urgency };
+        let urgency = if self.examiner.is_awaited(block.height()) { Urgency::Now } else { urgency };
         self.keep_time();
         if matches!(block.change(), Some(Change::FurtherUnit(_))) {
             self.decide_before_new_unit(ctx);
@@ -112,7 +112,7 @@ impl LedgerActor {
         let before = self.core.bank().height();
         let effects = self.core.apply(block);
         self.core.drop_ended_backlogs();
-        self.tell_backlogs();
+        self.notices.tell_backlogs(&self.core);
         if let Some(site) = self.core.grows_by(block).filter(|_| self.core.bank().height() > before) {
             self.neighbours.send(RoleMessage::SiteAdded(site));
         }
@@ -140,7 +140,7 @@ impl LedgerActor {
         let has_given = self.core.last_seq() > before;
         if has_given && lacks.iter().any(|lack| lack.lacks > Amount::ZERO) {
             // The peer collects the gift. A block of this node would come between, without the gifts of other homes.
-            self.far.settles();
+            self.settlements.far.settles();
         }
         self.run(effects, ctx);
         if has_given {

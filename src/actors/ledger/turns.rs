@@ -64,6 +64,8 @@ pub(super) struct Turns {
     write_time: Duration,
     /// Large calls wait for the store.
     is_held_back: bool,
+    /// The actor will decide requests as soon as its mailbox is empty.
+    is_gathering: bool,
 }
 
 struct ClientQueue {
@@ -113,6 +115,7 @@ impl Default for Turns {
             unwritten: 0,
             write_time: Duration::ZERO,
             is_held_back: false,
+            is_gathering: false,
         }
     }
 }
@@ -146,6 +149,15 @@ impl Turns {
     /// Returns true if it is better to wait for more requests.
     pub(super) fn are_few(&self) -> bool {
         self.undecided < LOOKUP_BATCH
+    }
+
+    /// Begins to wait for the requests in the mailbox. Returns true once, if the caller has to schedule the decision.
+    pub(super) fn begin_gathering(&mut self) -> bool {
+        !std::mem::replace(&mut self.is_gathering, true)
+    }
+
+    pub(super) fn end_gathering(&mut self) {
+        self.is_gathering = false;
     }
 
     /// Returns true if nothing can be decided now, because nothing waits or the turn has ended.

@@ -75,7 +75,7 @@ impl LedgerActor {
     pub(super) fn decide_before_new_unit(&mut self, ctx: &mut Context<Self>) {
         let undecided = self.turns.take_all();
         let effects = self.core.submit_until(undecided.iter().flat_map(Undecided::requests));
-        self.record_untimely();
+        self.clocks.record_untimely(&mut self.core);
         self.run(effects, ctx);
     }
 }

@@ -3,7 +3,6 @@
 mod traffic;
 
 use std::io;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use actix::Addr;
@@ -11,29 +10,18 @@ use futures_util::FutureExt as _;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::sync::mpsc;
-use tokio::task::JoinSet;
 use tokio::time::timeout;
-use tracing::debug;
 
 use self::traffic::{receive, transmit, write_frame};
-use super::calls::CalledBack;
-use super::frames::Errand;
-use super::genesis::send_genesis;
 use super::newcomers::{Application, address_in};
-use super::openings::{OpeningPlace, Openings};
-use super::peers::{FindLink, NoLink};
 use super::{Closed, ConnectionReport, NetworkTiming, Opened, PEER_FRAME_BYTES_MAX, QUEUE_MAX, TcpNetwork};
-use crate::actors::accept::{LogLimiter, accept};
-use crate::actors::advice::link_refusal_text;
 use crate::actors::board::{SiteClosed, StoreShown};
 use crate::actors::links::LinkPort;
-use crate::actors::message::Introduced;
 use crate::paxos::handshake::LinkRefusal;
 use crate::paxos::message::PROTOCOL_VERSION;
 use crate::paxos::{Hello, Message, Refused};
-use crate::types::shell::paxbank;
 use crate::types::text::brief;
 use crate::types::{Height, NodeId, codec};
 use crate::wire::access::served::Whose;
@@ -52,10 +40,6 @@ const HANDSHAKE: usize = 0x16;
 
 /// The time for which a refused peer can read the reason.
 const FAREWELL: Duration = Duration::from_secs(1);
-
-/// The number of connections that are accepted before other tasks get their turn. With one for each turn of a busy
-/// voter, hundreds of shops would wait until they give up, and would never get a link.
-const ACCEPTED_AT_ONCE: u64 = 32;
 
 /// The reason why a connection was not opened, or has ended.
 #[derive(Debug, thiserror::Error)]
@@ -97,114 +81,6 @@ impl Ended {
                 | Self::Frame(FrameError::Malformed(_) | FrameError::TooLong { .. })
         )
     }
-}
-
-/// Accepts connections of peers until the future is dropped.
-pub(super) async fn serve(
-    network: Addr<TcpNetwork>,
-    listener: TcpListener,
-    access: Option<Access>,
-    timing: NetworkTiming,
-) {
-    let openings = Openings::default();
-    let mut lines = LogLimiter::default();
-    let mut connections = JoinSet::new();
-    let mut number = 0_u64;
-    loop {
-        let (stream, from) = tokio::select! {
-            biased;
-            Some(_) = connections.join_next() => continue,
-            accepted = accept(&listener, "peer", &mut lines) => accepted,
-        };
-        number += 1;
-        let (network, place) = (network.clone(), openings.place(number));
-        let access = access.clone();
-        let task = connections.spawn_local(async move {
-            let Some((who, ended)) = answer((stream, from), &network, access.as_ref(), timing, place).await else {
-                return;
-            };
-            let what = Some(brief(&ended.to_string(), REASON_MAX));
-            network.do_send(ConnectionReport { who, what, serious: ended.is_serious(), dialled: false });
-        });
-        if openings.enter(number, from.ip(), task) {
-            debug!(%from, "too many connections in their handshake: closing an older one");
-        }
-        // Connections whose first frame is there leave the openings before hundreds of shops push them out.
-        if number.is_multiple_of(ACCEPTED_AT_ONCE) {
-            tokio::task::yield_now().await;
-        }
-    }
-}
-
-/// Serves a connection that another node made. Returns who that was, and why the connection ended, unless it has
-/// done its errand.
-async fn answer(
-    (stream, from): (TcpStream, SocketAddr),
-    network: &Addr<TcpNetwork>,
-    access: Option<&Access>,
-    timing: NetworkTiming,
-    opening: OpeningPlace,
-) -> Option<(String, Ended)> {
-    // The port is omitted, because it differs with each attempt.
-    let mut who = from.ip().to_string();
-    let served = async {
-        let mut connection = Connection::accept(stream, access, timing).await?;
-        let first = connection.read_first().await?;
-        match codec::decode(&first) {
-            Ok(Errand::GenesisRequest { node, cluster }) => {
-                return send_genesis(connection, network, node, cluster).await;
-            }
-            Ok(Errand::Return(request)) => return request.answer(connection, network).await,
-            Ok(Errand::CallBack { ticket }) => {
-                let stream = connection.from.into_inner().into_tcp(connection.to).map_err(FrameError::Io)?;
-                return network.send(CalledBack(ticket, stream)).await.map_err(|_| Ended::Stopping);
-            }
-            Err(_) => {}
-        }
-        let (hello, address) = connection.hello_in(&first).await?;
-        let peer = hello.node;
-        if let Err(reason) = connection.check_identity(peer) {
-            return Err(connection.refuse(reason).await);
-        }
-        let find = FindLink { hello: hello.clone().into(), address, is_limited: connection.is_limited() };
-        let port = match network.send(find).await.map_err(|_| Ended::Stopping)? {
-            Ok(port) => port,
-            Err(NoLink::Newcomer) => {
-                who = peer.to_string();
-                let add = paxbank("members add").arg(peer);
-                let reason = format!("the bank has no node {peer}; if it is to be one, run {add}");
-                return Err(connection.refuse(reason).await);
-            }
-            Err(NoLink::LostBank(reason)) => {
-                who = peer.to_string();
-                return Err(connection.refuse(reason).await);
-            }
-            Err(NoLink::WouldVote) => {
-                let reason = format!("{peer} is a limited site, and this node's chain has not named other voters yet");
-                return Err(connection.refuse(reason).await);
-            }
-            Err(NoLink::OtherBank) => {
-                let advice = "compare the lists of nodes, --genesis and --opening";
-                return Err(connection.refuse(format!("{peer} is no peer of this node; {advice}")).await);
-            }
-        };
-        who = peer.to_string();
-        let introduction = port.introduced.send(Introduced(hello.clone())).await.map_err(|_| Ended::Stopping)?;
-        connection.send(&Message::from(introduction.hello)).await?;
-        if let Some(refusal) = introduction.refusal {
-            show_newcomer(network, &refusal, &hello);
-            return Err(connection.refuse(link_refusal_text(&refusal)).await);
-        }
-        // A link that begins and ends at once would be news for all shops.
-        if connection.is_abandoned() {
-            return Ok(());
-        }
-        // The handshake is over, so this connection can no longer be closed to make room for other handshakes.
-        drop(opening);
-        Err(connection.exchange_messages(network, peer, &port, hello).await)
-    };
-    let ended = served.await.err()?;
-    Some((who, ended))
 }
 
 /// Shows operators that a peer has connected with another store than the bank knows, so that they can let it in. A node
@@ -268,7 +144,11 @@ impl Connection {
     }
 
     /// Opens a connection that another node made.
-    async fn accept(stream: TcpStream, access: Option<&Access>, timing: NetworkTiming) -> Result<Self, Ended> {
+    pub(super) async fn accept(
+        stream: TcpStream,
+        access: Option<&Access>,
+        timing: NetworkTiming,
+    ) -> Result<Self, Ended> {
         // Each frame is a whole message that the peer waits for.
         stream.set_nodelay(true).map_err(FrameError::Io)?;
         let Some(access) = access else { return Ok(Self::new(stream.into(), None, None, timing)) };
@@ -295,12 +175,17 @@ impl Connection {
         }
     }
 
+    /// Returns the plain stream, for a connection that goes on with the bytes of a client.
+    pub(super) fn into_tcp(self) -> io::Result<TcpStream> {
+        self.from.into_inner().into_tcp(self.to)
+    }
+
     pub(super) fn is_limited(&self) -> bool {
         self.shown.as_ref().is_some_and(|shown| shown.is_limited)
     }
 
     /// Returns true if the other side has closed the connection, and has left nothing to read.
-    fn is_abandoned(&mut self) -> bool {
+    pub(super) fn is_abandoned(&mut self) -> bool {
         self.from.fill_buf().now_or_never().is_some_and(|rest| rest.map_or(true, <[u8]>::is_empty))
     }
 
@@ -325,7 +210,7 @@ impl Connection {
         self.hello_in(&frame).await
     }
 
-    async fn read_first(&mut self) -> Result<Vec<u8>, Ended> {
+    pub(super) async fn read_first(&mut self) -> Result<Vec<u8>, Ended> {
         match read_frame(&mut self.from, &self.timing.hello_limits()).await {
             Err(FrameError::TooLong { bytes, .. }) if self.access.is_none() && bytes >> 24 == HANDSHAKE => {
                 Err(Ended::Unsecured("it speaks TLS, and this node has no --identity".to_owned()))
@@ -334,7 +219,7 @@ impl Connection {
         }
     }
 
-    async fn hello_in(&mut self, frame: &[u8]) -> Result<(Hello, Option<String>), Ended> {
+    pub(super) async fn hello_in(&mut self, frame: &[u8]) -> Result<(Hello, Option<String>), Ended> {
         let refusal = match codec::decode(frame) {
             Ok(Message::Hello(hello)) => return Ok((*hello, address_in(frame))),
             Ok(Message::Refused(Refused { reason })) => return Err(Ended::RefusedByPeer(brief(&reason, REASON_MAX))),

@@ -3,12 +3,11 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use actix::Addr;
+use actix::{Addr, Message as ActixMessage};
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use super::connection::{Connection, Ended, REASON_MAX, show_newcomer};
-use super::peers::ReadAddresses;
 use super::restored::MetRestored;
 use super::{ConnectionReport, NetworkTiming, TcpNetwork};
 use crate::actors::advice::{RESTORED, link_refusal_text};
@@ -46,6 +45,11 @@ pub(super) enum Turn {
     /// address, or may dial a machine that has replaced this one.
     OnlyAlone,
 }
+
+/// Asks for the addresses at which to dial a peer now. There are none if it is not this node's turn.
+#[derive(ActixMessage)]
+#[rtype(result = "Vec<String>")]
+pub(super) struct ReadAddresses(pub(super) NodeId, pub(super) Turn);
 
 /// Dials a peer until the node stops.
 pub(super) struct Dialler {

@@ -1,16 +1,16 @@
 //! All frames at the port for peers. Each is a map of one pair, whose key tells the kinds apart.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use actix::Message as ActixMessage;
 use serde::{Deserialize, Serialize};
 
-use super::restored::ReturnRequest;
-use super::settings::VoterSettings;
 use crate::paxos::Message;
 use crate::paxos::liaison::ShopMessage;
 use crate::types::codec::{self, DecodeError};
-use crate::types::{Hash, NodeId};
+use crate::types::{Hash, Incarnation, NodeId};
 
 /// A frame on the connection of a link.
 #[derive(Serialize)]
@@ -47,6 +47,17 @@ pub(super) enum Notice {
     Floats(Vec<String>),
 }
 
+/// SETTINGS: the settings of one voter.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct VoterSettings {
+    /// The voters, with their addresses for peers.
+    pub(crate) voters: BTreeMap<NodeId, String>,
+    /// The text of the access file that is in force.
+    pub(crate) access: Option<Arc<str>>,
+    /// The fingerprints of the certificates that the voter rejects.
+    pub(crate) withdrawn: BTreeSet<String>,
+}
+
 /// A secret that is valid for one connection.
 pub(super) type CallTicket = [u64; 2];
 
@@ -64,4 +75,14 @@ pub(super) enum Errand {
         cluster: Hash,
     },
     Return(ReturnRequest),
+}
+
+/// RETURN: a shop of the lost bank `cluster` has stopped, and would go on with this new store.
+#[derive(Clone, Serialize, Deserialize, ActixMessage)]
+#[rtype(result = "Option<Hash>")]
+pub(super) struct ReturnRequest {
+    pub(super) node: NodeId,
+    pub(super) cluster: Hash,
+    pub(super) store: Incarnation,
+    pub(super) peer_address: String,
 }

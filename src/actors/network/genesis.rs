@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
 use super::connection::{Connection, Ended, REASON_MAX};
-use super::frames::Errand;
-use super::settings::{VoterAddresses, VoterSettings, addresses_in};
+use super::frames::{Errand, VoterSettings};
+use super::settings::{VoterAddresses, addresses_in};
 use super::{NetworkTiming, TcpNetwork};
 use crate::ledger::Genesis;
 use crate::ledger::lineage::may_descend_from;

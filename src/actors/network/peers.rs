@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use actix::{AsyncContext as _, Context, Handler, Message as ActixMessage, MessageResult, Recipient};
 
-use super::dialler::{Dialler, Turn};
+use super::answering::{FindLink, NoLink, serve};
+use super::dialler::{Dialler, ReadAddresses, Turn};
 use super::settings::SETTINGS_INTERVAL;
-use super::{AfterRestore, Attach, TcpNetwork, connection};
+use super::{AfterRestore, Attach, TcpNetwork};
 use crate::actors::board::{Relayed, StoreShown};
 use crate::actors::liaison::{AddedLink, IncomingShop};
 use crate::actors::links::LinkPort;
@@ -98,7 +99,7 @@ impl TcpNetwork {
             self.add_peer(peer, port, turn, ctx);
         }
         for listener in self.listeners.drain(..) {
-            self.tasks.push(Task::spawn(connection::serve(ctx.address(), listener, self.access.clone(), self.timing)));
+            self.tasks.push(Task::spawn(serve(ctx.address(), listener, self.access.clone(), self.timing)));
         }
     }
 
@@ -144,11 +145,6 @@ impl TcpNetwork {
     }
 }
 
-/// Asks for the addresses at which to dial a peer now. There are none if it is not this node's turn.
-#[derive(ActixMessage)]
-#[rtype(result = "Vec<String>")]
-pub(super) struct ReadAddresses(pub(super) NodeId, pub(super) Turn);
-
 impl Handler<ReadAddresses> for TcpNetwork {
     type Result = MessageResult<ReadAddresses>;
 
@@ -160,27 +156,6 @@ impl Handler<ReadAddresses> for TcpNetwork {
         };
         MessageResult(if is_due { self.addresses_of(peer) } else { Vec::new() })
     }
-}
-
-/// Asks for the link of the node that has connected with this HELLO, and with this address if it wants to join.
-#[derive(ActixMessage)]
-#[rtype(result = "Result<LinkPort, NoLink>")]
-pub(super) struct FindLink {
-    pub(super) hello: Box<Hello>,
-    pub(super) address: Option<String>,
-    /// The node has shown the certificate of a limited site.
-    pub(super) is_limited: bool,
-}
-
-/// The reason why a node has no link.
-pub(super) enum NoLink {
-    /// The node has the cluster id of this bank. Operators see it in the status, so that they can add it.
-    Newcomer,
-    /// This bank was restored from that of the node, which gets this refusal.
-    LostBank(String),
-    OtherBank,
-    /// The node is a limited site, and would count for a majority at the height of this node (T2).
-    WouldVote,
 }
 
 impl Handler<FindLink> for TcpNetwork {

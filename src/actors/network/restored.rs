@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use super::connection::{Connection, Ended};
-use super::frames::Errand;
+use super::frames::{Errand, ReturnRequest};
 use super::{NetworkTiming, TcpNetwork};
 use crate::actors::advice::RESTORED;
 use crate::actors::board::ReturnShown;
@@ -36,16 +36,6 @@ pub(crate) struct AfterRestore {
     pub(crate) earlier: Arc<[Fork]>,
     pub(crate) root: Recipient<Halt>,
     pub(crate) board: Recipient<ReturnShown>,
-}
-
-/// RETURN: a shop of the lost bank `cluster` has stopped, and would go on with this new store.
-#[derive(Clone, Serialize, Deserialize, ActixMessage)]
-#[rtype(result = "Option<Hash>")]
-pub(super) struct ReturnRequest {
-    node: NodeId,
-    cluster: Hash,
-    store: Incarnation,
-    peer_address: String,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -4,10 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use super::TcpNetwork;
-use super::frames::{Frame, Notice};
+use super::frames::{Frame, Notice, VoterSettings};
 use crate::ledger::voters::VOTERS_MAX;
 use crate::types::NodeId;
 use crate::types::text::is_address;
@@ -17,17 +15,6 @@ pub(super) const SETTINGS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The addresses at which each voter may accept peers. Voters can know each other under different ones.
 pub(crate) type VoterAddresses = BTreeMap<NodeId, BTreeSet<String>>;
-
-/// SETTINGS: the settings of one voter.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct VoterSettings {
-    /// The voters, with their addresses for peers.
-    pub(crate) voters: BTreeMap<NodeId, String>,
-    /// The text of the access file that is in force.
-    pub(crate) access: Option<Arc<str>>,
-    /// The fingerprints of the certificates that the voter rejects.
-    pub(crate) withdrawn: BTreeSet<String>,
-}
 
 /// The last settings of the voters to which a node is connected.
 #[derive(Clone, Debug, Default)]

@@ -1,0 +1,152 @@
+//! The Ledger's outbox, and the counts that limit it while the store does not answer.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use crate::actors::message::{BankView, Durable, Examined};
+use crate::actors::outbox::Outbox;
+use crate::ledger::HomeAction;
+use crate::ledger::effect::{Effect, Urgency};
+use crate::types::CollectionNumber;
+
+/// An action that waits in the outbox until earlier writes are durable.
+pub(super) enum HeldAction {
+    Home(HomeAction),
+    /// A PREPARE or ACCEPT that the Ledger has examined, for the Acceptor.
+    Examined(Examined),
+    /// Tells the Proposer that this home's own entries in the block of this collection are durable.
+    EntriesDurable(CollectionNumber),
+    /// Marks the end of a write of decisions, for the pacing in `Turns`.
+    Written {
+        decisions: usize,
+        decided_at: Instant,
+    },
+    /// Marks the end of a write that has taken over a part of a checkpoint.
+    PartWritten,
+    View(oneshot::Sender<BankView>, Box<BankView>),
+    /// An answer to a reader.
+    ReaderReply {
+        size: usize,
+        reply: Box<dyn FnOnce()>,
+    },
+}
+
+/// The amount of each kind of action in the outbox.
+#[derive(Default)]
+pub(super) struct HeldCounts {
+    /// Answers to requests.
+    pub(super) answers: usize,
+    /// Applied blocks that are not durable yet.
+    pub(super) blocks: usize,
+    /// Views and verdicts.
+    pub(super) views: usize,
+    /// Checkpoint parts that Persistence has not confirmed.
+    pub(super) parts: usize,
+    /// Total size of the answers to readers.
+    pub(super) reader_replies: usize,
+    /// Times of the decisions that are not written yet, the oldest first.
+    unwritten: VecDeque<Instant>,
+}
+
+impl HeldCounts {
+    /// Returns the age of the oldest decision that is not written yet.
+    pub(super) fn unwritten_for(&self) -> Option<Duration> {
+        self.unwritten.front().map(Instant::elapsed)
+    }
+
+    fn add(&mut self, action: &HeldAction) {
+        match action {
+            HeldAction::Home(HomeAction::Reply(_, answers)) => self.answers += answers.len(),
+            HeldAction::Home(HomeAction::Applied { .. }) => self.blocks += 1,
+            HeldAction::Examined(_) | HeldAction::View(..) => self.views += 1,
+            HeldAction::PartWritten => self.parts += 1,
+            HeldAction::ReaderReply { size, .. } => self.reader_replies += size,
+            HeldAction::Written { decided_at, .. } => self.unwritten.push_back(*decided_at),
+            HeldAction::Home(_) | HeldAction::EntriesDurable(_) => {}
+        }
+    }
+
+    fn remove(&mut self, action: &HeldAction) {
+        match action {
+            HeldAction::Home(HomeAction::Reply(_, answers)) => self.answers -= answers.len(),
+            HeldAction::Home(HomeAction::Applied { .. }) => self.blocks -= 1,
+            HeldAction::Examined(_) | HeldAction::View(..) => self.views -= 1,
+            HeldAction::PartWritten => self.parts -= 1,
+            HeldAction::ReaderReply { size, .. } => self.reader_replies -= size,
+            HeldAction::Written { .. } => {
+                self.unwritten.pop_front();
+            }
+            HeldAction::Home(_) | HeldAction::EntriesDurable(_) => {}
+        }
+    }
+}
+
+/// An outbox that counts its actions. Functions that return actions have released them, and the caller performs them.
+pub(super) struct CountingOutbox {
+    outbox: Outbox<HeldAction>,
+    counts: HeldCounts,
+}
+
+impl CountingOutbox {
+    pub(super) fn new(outbox: Outbox<HeldAction>) -> Self {
+        Self { outbox, counts: HeldCounts::default() }
+    }
+
+    pub(super) fn held(&self) -> &HeldCounts {
+        &self.counts
+    }
+
+    /// Returns true if nothing may leave the node any more.
+    pub(super) fn is_halted(&self) -> bool {
+        !self.outbox.speaks()
+    }
+
+    /// Counts an action, and returns it as an effect for [`Self::push`].
+    #[must_use]
+    pub(super) fn count(&mut self, action: HeldAction) -> Effect<HeldAction> {
+        self.counts.add(&action);
+        Effect::Act(action)
+    }
+
+    /// Adds records, and actions that have passed [`Self::count`].
+    #[must_use]
+    pub(super) fn push(&mut self, effects: Vec<Effect<HeldAction>>, urgency: Urgency) -> Vec<HeldAction> {
+        let released = match urgency {
+            Urgency::Now => self.outbox.push(effects),
+            Urgency::Soon => self.outbox.push_soon(effects),
+            Urgency::Later => self.outbox.put_off(effects),
+        };
+        self.release(released)
+    }
+
+    /// Holds an action until all earlier writes are durable.
+    #[must_use]
+    pub(super) fn hold(&mut self, action: HeldAction) -> Vec<HeldAction> {
+        let effect = self.count(action);
+        let released = self.outbox.push([effect]);
+        self.release(released)
+    }
+
+    /// Holds an action until all earlier writes are durable, except those of blocks.
+    #[must_use]
+    pub(super) fn hold_for_log(&mut self, action: HeldAction) -> Vec<HeldAction> {
+        self.counts.add(&action);
+        let released = self.outbox.push_past_blocks(action).into_iter().collect();
+        self.release(released)
+    }
+
+    /// Handles a confirmation of Persistence.
+    #[must_use]
+    pub(super) fn on_durable(&mut self, durable: Durable) -> Vec<HeldAction> {
+        let released = self.outbox.on_durable(durable);
+        self.release(released)
+    }
+
+    fn release(&mut self, actions: Vec<HeldAction>) -> Vec<HeldAction> {
+        actions.iter().for_each(|action| self.counts.remove(action));
+        actions
+    }
+}

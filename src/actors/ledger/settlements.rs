@@ -1,0 +1,160 @@
+//! Decides when the Ledger asks for a settlement. A request may wait for unwritten blocks, or for the next requests of
+//! clients (`far.rs`). The age of the oldest entry starts one, too.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix::{AsyncContext as _, Context};
+use tokio::time::Instant;
+
+use super::LedgerActor;
+use super::far::Far;
+use crate::actors::message::RoleMessage;
+use crate::actors::neighbours::Neighbours;
+use crate::ledger::{ArrivalNumber, BLOCKS_AHEAD_MAX, Home};
+use crate::types::Seq;
+
+/// The requests for a settlement that are not sent yet, and their timing.
+pub(super) struct Settlements {
+    neighbours: Arc<dyn Neighbours>,
+    /// True at a shop whose Liaison has the voters settle (D1).
+    pub(super) delegates: bool,
+    pub(super) far: Far,
+    /// A request that waits for applied blocks to become durable.
+    deferred: Option<DeferredSettlement>,
+    /// True while a request waits for the clients that `far` expects.
+    is_waiting_for_clients: bool,
+    /// Maximum age of an unsettled entry. With `None`, only a lack of money or the size of the log starts a settlement.
+    age_max: Option<Duration>,
+    is_age_timer_running: bool,
+    oldest: Option<OldestEntry>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct DeferredSettlement {
+    /// The last request that needs the logs of all nodes. Without one, only this home's entries are to be settled.
+    all_logs_for: Option<ArrivalNumber>,
+}
+
+/// The first entry of the log.
+#[derive(Clone, Copy)]
+struct OldestEntry {
+    seq: Seq,
+    /// The time since which the entry is the first, and no settlement was requested for it.
+    since: Instant,
+}
+
+/// A timer that the actor has to set for the first entry of the log.
+struct AgeTimer {
+    seq: Seq,
+    delay: Duration,
+}
+
+impl Settlements {
+    pub(super) fn new(neighbours: Arc<dyn Neighbours>, far: Far, age_max: Option<Duration>) -> Self {
+        Self {
+            neighbours,
+            delegates: false,
+            far,
+            deferred: None,
+            is_waiting_for_clients: false,
+            age_max,
+            is_age_timer_running: false,
+            oldest: None,
+        }
+    }
+
+    /// Asks the Proposer for a settlement, or at a shop the Liaison.
+    pub(super) fn request(&self, home: &Home, all_logs_for: Option<ArrivalNumber>) {
+        let demand = home.demand(all_logs_for).filter(|_| self.delegates);
+        self.neighbours.send(demand.map_or(RoleMessage::Settle(all_logs_for), RoleMessage::Delegate));
+    }
+
+    /// Keeps a request until Persistence confirms a write. Two requests merge into the one that asks for more.
+    pub(super) fn defer(&mut self, all_logs_for: Option<ArrivalNumber>) {
+        self.deferred = self.deferred.max(Some(DeferredSettlement { all_logs_for }));
+    }
+
+    /// Sends the request that waited for clients, if it need not wait longer.
+    pub(super) fn request_if_clients_are_back(&mut self, home: &Home, unwritten_blocks: usize) {
+        if !self.is_waiting_for_clients || self.far.remaining_wait(home.waiting_len()).is_some() {
+            return;
+        }
+        self.is_waiting_for_clients = false;
+        if unwritten_blocks <= BLOCKS_AHEAD_MAX {
+            self.request(home, None);
+        } else {
+            self.defer(None);
+        }
+    }
+
+    /// Returns how much longer a request waits for clients, or `None` if none has to.
+    fn remaining_wait(&self, home: &Home) -> Option<Duration> {
+        self.far.remaining_wait(home.waiting_len()).filter(|_| self.is_waiting_for_clients)
+    }
+
+    /// Notes the first entry of the log, and returns a timer for it unless one is running.
+    fn start_age_timer(&mut self, home: &Home) -> Option<AgeTimer> {
+        let age_max = self.age_max.filter(|_| home.log().len() > 0)?;
+        let seq = home.log_first();
+        self.oldest.take_if(|oldest| oldest.seq != seq);
+        let since = self.oldest.get_or_insert_with(|| OldestEntry { seq, since: Instant::now() }).since;
+        if std::mem::replace(&mut self.is_age_timer_running, true) {
+            return None;
+        }
+        Some(AgeTimer { seq, delay: self.far.settles_after(age_max.saturating_sub(since.elapsed())) })
+    }
+
+    /// Returns true if the entry `seq`, whose timer has ended, is still unsettled. Otherwise later entries get a timer
+    /// for the rest of their time.
+    fn end_age_timer(&mut self, home: &Home, seq: Seq) -> bool {
+        self.is_age_timer_running = false;
+        self.far.settles();
+        self.oldest.take_if(|oldest| oldest.seq == seq).is_some() && home.log_first() == seq
+    }
+}
+
+impl LedgerActor {
+    /// Requests a settlement of this home's own entries, as soon as clients have sent their next requests. Returns true
+    /// if that is now.
+    pub(super) fn settle_own(&mut self, ctx: &mut Context<Self>) -> bool {
+        let left = self.settlements.far.remaining_wait(self.core.waiting_len());
+        match left {
+            Some(left) => self.wait_for_clients(left, ctx),
+            None => self.settlements.request(&self.core, None),
+        }
+        left.is_none()
+    }
+
+    fn wait_for_clients(&mut self, left: Duration, ctx: &mut Context<Self>) {
+        self.settlements.is_waiting_for_clients = true;
+        ctx.run_later(left, |actor, ctx| {
+            // Further clients may have been answered in the meantime.
+            match actor.settlements.remaining_wait(&actor.core) {
+                Some(left) => actor.wait_for_clients(left, ctx),
+                None => actor.settlements.request_if_clients_are_back(&actor.core, actor.outbox.held().blocks),
+            }
+        });
+    }
+
+    /// Sends a request for a settlement that had to wait for unwritten blocks, unless these have settled everything.
+    pub(super) fn send_deferred_settlement(&mut self, ctx: &mut Context<Self>) {
+        let Some(DeferredSettlement { all_logs_for }) = self.settlements.deferred.take() else { return };
+        self.keep_time();
+        match self.core.end_needless_settlement(all_logs_for) {
+            Some(effects) => self.run(effects, ctx),
+            None => self.settlements.request(&self.core, all_logs_for),
+        }
+    }
+
+    /// Keeps a timer running while the log has entries, so that a settlement starts when the oldest one reaches its
+    /// maximum age, or earlier if peers are far away.
+    pub(super) fn watch_age(&mut self, ctx: &mut Context<Self>) {
+        let Some(AgeTimer { seq, delay }) = self.settlements.start_age_timer(&self.core) else { return };
+        ctx.run_later(delay, move |actor, ctx| {
+            let is_due = actor.settlements.end_age_timer(&actor.core, seq);
+            let effects = if is_due { actor.core.settle_log() } else { Vec::new() };
+            actor.run(effects, ctx);
+        });
+    }
+}

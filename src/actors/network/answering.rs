@@ -1,0 +1,158 @@
+//! Serves the connections that other nodes make: one for a link, or one for a single errand.
+
+use std::net::SocketAddr;
+
+use actix::{Addr, Message as ActixMessage};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+use tracing::debug;
+
+use super::calls::CalledBack;
+use super::connection::{Connection, Ended, REASON_MAX, show_newcomer};
+use super::frames::Errand;
+use super::genesis::send_genesis;
+use super::openings::{OpeningPlace, Openings};
+use super::{ConnectionReport, NetworkTiming, TcpNetwork};
+use crate::actors::accept::{LogLimiter, accept};
+use crate::actors::advice::link_refusal_text;
+use crate::actors::links::LinkPort;
+use crate::actors::message::Introduced;
+use crate::paxos::{Hello, Message};
+use crate::types::codec;
+use crate::types::shell::paxbank;
+use crate::types::text::brief;
+use crate::wire::FrameError;
+use crate::wire::access::Access;
+
+/// The number of connections that are accepted before other tasks get their turn. With one for each turn of a busy
+/// voter, hundreds of shops would wait until they give up, and would never get a link.
+const ACCEPTED_AT_ONCE: u64 = 32;
+
+/// Asks for the link of the node that has connected with this HELLO, and with this address if it wants to join.
+#[derive(ActixMessage)]
+#[rtype(result = "Result<LinkPort, NoLink>")]
+pub(super) struct FindLink {
+    pub(super) hello: Box<Hello>,
+    pub(super) address: Option<String>,
+    /// The node has shown the certificate of a limited site.
+    pub(super) is_limited: bool,
+}
+
+/// The reason why a node has no link.
+pub(super) enum NoLink {
+    /// The node has the cluster id of this bank. Operators see it in the status, so that they can add it.
+    Newcomer,
+    /// This bank was restored from that of the node, which gets this refusal.
+    LostBank(String),
+    OtherBank,
+    /// The node is a limited site, and would count for a majority at the height of this node (T2).
+    WouldVote,
+}
+
+/// Accepts connections of peers until the future is dropped.
+pub(super) async fn serve(
+    network: Addr<TcpNetwork>,
+    listener: TcpListener,
+    access: Option<Access>,
+    timing: NetworkTiming,
+) {
+    let openings = Openings::default();
+    let mut lines = LogLimiter::default();
+    let mut connections = JoinSet::new();
+    let mut number = 0_u64;
+    loop {
+        let (stream, from) = tokio::select! {
+            biased;
+            Some(_) = connections.join_next() => continue,
+            accepted = accept(&listener, "peer", &mut lines) => accepted,
+        };
+        number += 1;
+        let (network, place) = (network.clone(), openings.place(number));
+        let access = access.clone();
+        let task = connections.spawn_local(async move {
+            let Some((who, ended)) = answer((stream, from), &network, access.as_ref(), timing, place).await else {
+                return;
+            };
+            let what = Some(brief(&ended.to_string(), REASON_MAX));
+            network.do_send(ConnectionReport { who, what, serious: ended.is_serious(), dialled: false });
+        });
+        if openings.enter(number, from.ip(), task) {
+            debug!(%from, "too many connections in their handshake: closing an older one");
+        }
+        // Connections whose first frame is there leave the openings before hundreds of shops push them out.
+        if number.is_multiple_of(ACCEPTED_AT_ONCE) {
+            tokio::task::yield_now().await;
+        }
+    }
+}
+
+/// Serves a connection that another node made. Returns who that was, and why the connection ended, unless it has
+/// done its errand.
+async fn answer(
+    (stream, from): (TcpStream, SocketAddr),
+    network: &Addr<TcpNetwork>,
+    access: Option<&Access>,
+    timing: NetworkTiming,
+    opening: OpeningPlace,
+) -> Option<(String, Ended)> {
+    // The port is omitted, because it differs with each attempt.
+    let mut who = from.ip().to_string();
+    let served = async {
+        let mut connection = Connection::accept(stream, access, timing).await?;
+        let first = connection.read_first().await?;
+        match codec::decode(&first) {
+            Ok(Errand::GenesisRequest { node, cluster }) => {
+                return send_genesis(connection, network, node, cluster).await;
+            }
+            Ok(Errand::Return(request)) => return request.answer(connection, network).await,
+            Ok(Errand::CallBack { ticket }) => {
+                let stream = connection.into_tcp().map_err(FrameError::Io)?;
+                return network.send(CalledBack(ticket, stream)).await.map_err(|_| Ended::Stopping);
+            }
+            Err(_) => {}
+        }
+        let (hello, address) = connection.hello_in(&first).await?;
+        let peer = hello.node;
+        if let Err(reason) = connection.check_identity(peer) {
+            return Err(connection.refuse(reason).await);
+        }
+        let find = FindLink { hello: hello.clone().into(), address, is_limited: connection.is_limited() };
+        let port = match network.send(find).await.map_err(|_| Ended::Stopping)? {
+            Ok(port) => port,
+            Err(NoLink::Newcomer) => {
+                who = peer.to_string();
+                let add = paxbank("members add").arg(peer);
+                let reason = format!("the bank has no node {peer}; if it is to be one, run {add}");
+                return Err(connection.refuse(reason).await);
+            }
+            Err(NoLink::LostBank(reason)) => {
+                who = peer.to_string();
+                return Err(connection.refuse(reason).await);
+            }
+            Err(NoLink::WouldVote) => {
+                let reason = format!("{peer} is a limited site, and this node's chain has not named other voters yet");
+                return Err(connection.refuse(reason).await);
+            }
+            Err(NoLink::OtherBank) => {
+                let advice = "compare the lists of nodes, --genesis and --opening";
+                return Err(connection.refuse(format!("{peer} is no peer of this node; {advice}")).await);
+            }
+        };
+        who = peer.to_string();
+        let introduction = port.introduced.send(Introduced(hello.clone())).await.map_err(|_| Ended::Stopping)?;
+        connection.send(&Message::from(introduction.hello)).await?;
+        if let Some(refusal) = introduction.refusal {
+            show_newcomer(network, &refusal, &hello);
+            return Err(connection.refuse(link_refusal_text(&refusal)).await);
+        }
+        // A link that begins and ends at once would be news for all shops.
+        if connection.is_abandoned() {
+            return Ok(());
+        }
+        // The handshake is over, so this connection can no longer be closed to make room for other handshakes.
+        drop(opening);
+        Err(connection.exchange_messages(network, peer, &port, hello).await)
+    };
+    let ended = served.await.err()?;
+    Some((who, ended))
+}
