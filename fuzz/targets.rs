@@ -19,7 +19,7 @@ use paxos_banking::ledger::{Block, Genesis};
 use paxos_banking::paxos::Message;
 use paxos_banking::shell::{self, Grammar};
 use paxos_banking::store::Head;
-use paxos_banking::store::record::{self, Horizon, Identity, Kind, LogBatch, Peer, RefusedBatch};
+use paxos_banking::store::record::{self, Horizon, Kind, LogBatch, Peer, RefusedBatch, StoreIdentity};
 use paxos_banking::text::printable;
 use paxos_banking::text_file::TextReader;
 use paxos_banking::triplets::{self, Triplet};
@@ -104,7 +104,7 @@ pub fn records(data: &[u8]) {
         2 => check_round_trip::<LogBatch>(payload),
         3 => check_round_trip::<RefusedBatch>(payload),
         4 => check_round_trip::<Head>(payload),
-        5 => check_round_trip::<Identity>(payload),
+        5 => check_round_trip::<StoreIdentity>(payload),
         6 => check_round_trip::<Slot>(payload),
         7 => check_round_trip::<Peer>(payload),
         8 => check_round_trip::<Horizon>(payload),

@@ -15,7 +15,7 @@ use super::neighbours::Neighbours;
 use super::outbox::Outbox;
 use crate::ledger::Voters;
 use crate::ledger::effect::Effect;
-use crate::paxos::roles::{Step, ToAcceptor};
+use crate::paxos::roles::{RoleStep, ToAcceptor};
 use crate::paxos::{Accepted, Acceptor, AcceptorAction, Message};
 use crate::types::{Ballot, Height};
 
@@ -78,8 +78,8 @@ impl AcceptorActor {
                 info_span!("round", %ballot, %height).in_scope(|| debug!(hash = hash.short(), %to, "voted"));
             }
             match action.into_step() {
-                Step::Send(message) => self.neighbours.send(message),
-                Step::Own((ballot, height)) => self.watch_vote(ballot, height, ctx),
+                RoleStep::Send(message) => self.neighbours.send(message),
+                RoleStep::Own((ballot, height)) => self.watch_vote(ballot, height, ctx),
             }
         }
     }

@@ -4,7 +4,7 @@ use crate::ledger::{Block, BlockFault, LogOffer};
 use crate::node::testing::{Recorder, Role, Sent, TestNode, ballot, bank, block, chain, node, prepare, to, transfer};
 use crate::paxos::roles::Examined;
 use crate::paxos::roles::RoleMessage::{Admitted, Applied, AskedFor, Delivered, Gap, Halt, Overtaken, Settle, Witness};
-use crate::paxos::{Accept, Idle, KnownOfYou, Nack, NackKind, Prepare, PrepareView, Promise, Verdict};
+use crate::paxos::{Accept, BlockVerdict, Idle, KnownOfYou, Nack, NackKind, Prepare, PrepareView, Promise};
 use crate::types::Hash;
 
 const WATCH: Duration = Duration::from_secs(10);
@@ -28,7 +28,7 @@ fn prepared(ballot: Ballot, height: u64, own: u64) -> Examined {
 
 /// Returns an ACCEPT with a valid block, as the Ledger returns it at the height below.
 fn accepting(ballot: Ballot, block: &Arc<Block>) -> Examined {
-    let verdict = Verdict { height: Height(block.height().0 - 1), state: Hash::ZERO, fault: None };
+    let verdict = BlockVerdict { height: Height(block.height().0 - 1), state: Hash::ZERO, fault: None };
     Examined::Accept(ballot.node, Accept { ballot, block: block.clone() }, verdict)
 }
 
@@ -197,7 +197,7 @@ async fn r5_a_block_that_does_not_pass_is_refused_as_invalid_and_nothing_is_writ
     let recorder = Recorder::new(tokio::time::pause);
     let (ballot, block) = (ballot(1, "B"), chain(1).remove(0));
     let fault = Some(BlockFault::Height { found: Height(1), next: Height(1) });
-    let verdict = Verdict { height: Height(0), state: Hash::ZERO, fault };
+    let verdict = BlockVerdict { height: Height(0), state: Hash::ZERO, fault };
     acceptor(&recorder).tell(Examined::Accept(node("B"), Accept { ballot, block }, verdict));
     recorder.expect([to("B", nack(ballot, 1, NackKind::Invalid, None, 0))]).await;
 }
@@ -258,7 +258,7 @@ async fn r1_a_vote_above_an_unwritten_block_does_not_conflict_with_a_report_of_t
     recorder.take().await;
     // The Ledger has applied the first block. It writes that block before the acceptor writes its vote.
     let accept = Accept { ballot, block: blocks[1].clone() };
-    let verdict = Verdict { height: Height(1), state: bank(&blocks[..1]).state(), fault: None };
+    let verdict = BlockVerdict { height: Height(1), state: bank(&blocks[..1]).state(), fault: None };
     acceptor.tell(Examined::Accept(node("B"), accept, verdict));
     let slot = Slot { ballot, block: blocks[1].clone() };
     recorder.expect([Sent::Persist(vec![Record::Accepted(slot)])]).await;

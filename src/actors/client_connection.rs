@@ -43,7 +43,7 @@ use crate::ledger::answers::Facts;
 use crate::ledger::{Answers, Split};
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
-use crate::wire::client::{BALANCES, Failure, FailureCode, ORDERS, Outcome, ReplyBody, TRANSFERS_MAX};
+use crate::wire::client::{BALANCES, Failure, FailureCode, ORDERS, ReplyBody, TRANSFERS_MAX, TransferOutcome};
 use crate::wire::shortcut::OutcomeSink;
 use crate::wire::socket::Socket;
 use audit::{CallAudit, IntroducedClient};
@@ -115,7 +115,7 @@ struct OpenCall {
     /// Number of requests that the Ledger has not answered yet.
     open: usize,
     /// Outcomes that are not sent yet.
-    decided: Vec<Outcome>,
+    decided: Vec<TransferOutcome>,
     /// Failure that replaces the missing outcomes.
     failure: Option<Failure>,
     /// Collects the outcomes for the call's line in the audit log.
@@ -372,7 +372,7 @@ impl ClientConnection {
         if let Some(counted) = &call.counted {
             counted.hear(answers);
         }
-        let outcome = |(number, answer, cause)| Outcome::with_cause(slot_and_index(number).1, answer, cause);
+        let outcome = |(number, answer, cause)| TransferOutcome::with_cause(slot_and_index(number).1, answer, cause);
         let before = call.decided.len();
         answers.with_causes().map(outcome).for_each(|outcome| call.decided.push(outcome));
         let mut outcomes = call.decided[before..].iter_mut();

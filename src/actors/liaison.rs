@@ -15,7 +15,7 @@ use super::message::{ROLE_MAILBOX, Stop};
 use super::neighbours::Neighbours;
 use crate::ledger::Voters;
 use crate::paxos::liaison::{Liaison, LiaisonTimer, RelayedSite, ShopMessage};
-use crate::paxos::roles::{Step, ToLiaison};
+use crate::paxos::roles::{RoleStep, ToLiaison};
 use crate::types::{Epoch, Height, NodeId};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -76,11 +76,11 @@ impl LiaisonActor {
         Self { core, neighbours, repeat, distances: Distances::among(voters), timers: BTreeMap::new() }
     }
 
-    fn act(&mut self, steps: Vec<Step<LiaisonTimer>>, ctx: &mut Context<Self>) {
+    fn act(&mut self, steps: Vec<RoleStep<LiaisonTimer>>, ctx: &mut Context<Self>) {
         for step in steps {
             match step {
-                Step::Send(message) => self.neighbours.send(message),
-                Step::Own(timer) => self.start_timer(timer, ctx),
+                RoleStep::Send(message) => self.neighbours.send(message),
+                RoleStep::Own(timer) => self.start_timer(timer, ctx),
             }
         }
     }

@@ -62,9 +62,15 @@ impl<A> Outbox<A> {
         self.pass_on(released).pop()
     }
 
-    /// See [`ReleaseQueue::speaks`].
+    /// See [`ReleaseQueue::is_halted`].
+    pub fn is_halted(&self) -> bool {
+        self.queue.is_halted()
+    }
+
+    /// The opposite of [`Self::is_halted`], under its earlier name.
+    #[doc(hidden)]
     pub fn speaks(&self) -> bool {
-        !self.queue.is_halted()
+        !self.is_halted()
     }
 
     /// Handles a confirmation of Persistence. Returns the actions that waited for the writes up to this ticket, in

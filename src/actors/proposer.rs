@@ -21,7 +21,7 @@ use super::distance::Distances;
 use super::message::{ROLE_MAILBOX, Stop};
 use super::neighbours::Neighbours;
 use crate::ledger::{Composition, Value};
-use crate::paxos::roles::{Step, ToProposer};
+use crate::paxos::roles::{RoleStep, ToProposer};
 use crate::paxos::{Message, Proposer, ProposerAction, ProposerTimer};
 use crate::types::entropy::Entropy;
 use crate::types::{Ballot, CollectionNumber};
@@ -107,8 +107,8 @@ impl ProposerActor {
                 _ => {}
             }
             match action.into_step() {
-                Step::Send(message) => self.neighbours.send(message),
-                Step::Own(timer) => self.start(timer, ctx),
+                RoleStep::Send(message) => self.neighbours.send(message),
+                RoleStep::Own(timer) => self.start(timer, ctx),
             }
         }
     }

@@ -31,7 +31,7 @@ use super::outbox::Outbox;
 use crate::actors::advice::store_error_text;
 use crate::ledger::effect::Effect;
 use crate::paxos::reconcile::{Reconcile, ReconcileAction, ReconcileTimer, Standing};
-use crate::paxos::roles::{ReconcileTask, Step, ToReconcile};
+use crate::paxos::roles::{ReconcileTask, RoleStep, ToReconcile};
 use crate::paxos::{BlocksRequest, BlocksResponse, Message, SentBlock};
 use crate::store::DamagedBlocks;
 use crate::types::{Height, NodeId};
@@ -112,7 +112,7 @@ impl ReconcileActor {
     }
 
     fn request_repair(&mut self, _: &mut Context<Self>) {
-        if let Some((peer, request)) = self.mending.ask(&self.core.at_leisure()) {
+        if let Some((peer, request)) = self.mending.ask(&self.core.peers_for_old_blocks()) {
             self.transmit(peer, request);
         }
     }
@@ -131,9 +131,9 @@ impl ReconcileActor {
                 _ => {}
             }
             match action.into_step() {
-                Step::Send(message) => self.neighbours.send(message),
-                Step::Own(ReconcileTask::Serve(to, request)) => self.serve(to, request, ctx),
-                Step::Own(ReconcileTask::Start(timer)) => self.start_timer(timer, ctx),
+                RoleStep::Send(message) => self.neighbours.send(message),
+                RoleStep::Own(ReconcileTask::Serve(to, request)) => self.serve(to, request, ctx),
+                RoleStep::Own(ReconcileTask::Start(timer)) => self.start_timer(timer, ctx),
             }
         }
     }

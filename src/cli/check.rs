@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde_json::json;
 
-use super::{Failure, RedisLogin, Report};
+use super::{CommandFailure, RedisLogin, Report};
 use crate::actors::advice::store_error_text;
 use crate::cli::files::genesis_file::{self, GenesisFileError};
 use crate::client::render::set_balances;
@@ -43,11 +43,12 @@ pub(super) struct Check {
 }
 
 impl Check {
-    pub(super) fn run(self) -> Result<Report, Failure> {
+    pub(super) fn run(self) -> Result<Report, CommandFailure> {
         let expected = self.genesis.map(|file| Ok((genesis_file::read(&file)?, file)));
-        let expected = expected.transpose().map_err(|error: GenesisFileError| Failure::usage(error.to_string()))?;
-        let store = self.store.with_archive(self.archive).map_err(|error| Failure::usage(error.to_string()))?;
-        let audits = audits(self.redis.log_in(store).map_err(Failure::usage)?)?;
+        let expected =
+            expected.transpose().map_err(|error: GenesisFileError| CommandFailure::usage(error.to_string()))?;
+        let store = self.store.with_archive(self.archive).map_err(|error| CommandFailure::usage(error.to_string()))?;
+        let audits = audits(self.redis.log_in(store).map_err(CommandFailure::usage)?)?;
         if let Some((genesis, file)) = expected {
             check_same_bank(&genesis, &file, &audits)?;
         }
@@ -57,12 +58,12 @@ impl Check {
 }
 
 /// Reads and verifies all stores at an address.
-pub(super) fn audits(store: StoreAddress) -> Result<Vec<Audit>, Failure> {
+pub(super) fn audits(store: StoreAddress) -> Result<Vec<Audit>, CommandFailure> {
     match store {
         StoreAddress::Redb(directory) => files(&directory)?.iter().map(|file| read(file)).collect(),
         // Nothing is written, so it does not matter whether this Redis can lose writes.
         StoreAddress::Redis(address) => redis(&RedisAddress { accept_unsafe: true, ..address }),
-        StoreAddress::Memory => Err(Failure::usage(NO_MEMORY_STORE)),
+        StoreAddress::Memory => Err(CommandFailure::usage(NO_MEMORY_STORE)),
     }
 }
 
@@ -70,9 +71,10 @@ pub(super) const NO_MEMORY_STORE: &str =
     "a store in memory is gone with its process; give redb:DIR, redis://... or unix:...";
 
 /// Returns the store files in a directory.
-pub(super) fn files(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
+pub(super) fn files(directory: &Path) -> Result<Vec<PathBuf>, CommandFailure> {
     let shown = directory.display();
-    let cannot = |error| Failure::usage(format!("{shown} cannot be read: {error}; give the directory of the stores"));
+    let cannot =
+        |error| CommandFailure::usage(format!("{shown} cannot be read: {error}; give the directory of the stores"));
     let entries = std::fs::read_dir(directory).map_err(cannot)?;
     let mut files = Vec::new();
     for entry in entries {
@@ -80,7 +82,7 @@ pub(super) fn files(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
         match path.extension().and_then(|extension| extension.to_str()) {
             Some("redb") => files.push(path),
             Some("wal" | "blocks") if !path.with_extension("").exists() => {
-                return Err(Failure::damage(format!(
+                return Err(CommandFailure::damage(format!(
                     "{} is there without {}; both files belong to one store: put the other one back",
                     path.display(),
                     path.with_extension("").display()
@@ -90,7 +92,7 @@ pub(super) fn files(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
         }
     }
     if files.is_empty() {
-        return Err(Failure::usage(format!("there is no store in {shown}; a store is a file NODE.redb")));
+        return Err(CommandFailure::usage(format!("there is no store in {shown}; a store is a file NODE.redb")));
     }
     files.sort();
     Ok(files)
@@ -115,11 +117,11 @@ pub(super) fn verify(file: &Path) -> Result<Audit, Box<(StoreError, String)>> {
     })
 }
 
-fn read(file: &Path) -> Result<Audit, Failure> {
+fn read(file: &Path) -> Result<Audit, CommandFailure> {
     verify(file).map_err(|found| {
         let (error, text) = *found;
         match (&error, std::fs::OpenOptions::new().read(true).write(true).open(file)) {
-            (StoreError::Open { .. }, Err(refused)) if is_read_only(refused.kind()) => Failure::usage(format!(
+            (StoreError::Open { .. }, Err(refused)) if is_read_only(refused.kind()) => CommandFailure::usage(format!(
                 "{} may only be read: {refused}; check opens a store for writing, since a node that was killed left the \
                  end of its last write to whoever opens it next: run it as the user who owns the file, or check a copy",
                 file.display()
@@ -134,19 +136,19 @@ fn is_read_only(refused: ErrorKind) -> bool {
 }
 
 /// Returns the nodes whose stores are in a Redis, at least one.
-pub(super) fn redis_nodes(address: &RedisAddress) -> Result<Vec<NodeId>, Failure> {
+pub(super) fn redis_nodes(address: &RedisAddress) -> Result<Vec<NodeId>, CommandFailure> {
     let shown = address.to_string();
     let nodes = RedisStore::nodes(address).map_err(|error| failure(&shown, &error, store_error_text(&error)))?;
     if nodes.is_empty() {
         RedisStore::check_unread(address, &nodes).map_err(|error| failure(&shown, &error, store_error_text(&error)))?;
-        return Err(Failure::usage(format!(
+        return Err(CommandFailure::usage(format!(
             "there is no store in {shown}; one is in keys SERVER-PAXOS-NODE and others"
         )));
     }
     Ok(nodes)
 }
 
-fn redis(address: &RedisAddress) -> Result<Vec<Audit>, Failure> {
+fn redis(address: &RedisAddress) -> Result<Vec<Audit>, CommandFailure> {
     let audited = |node| {
         let audited = ArchivedRedis::look(address, node).and_then(|mut store| audit(&mut store));
         audited.map_err(|error| failure(&format!("{address}, node {node}"), &error, store_error_text(&error)))
@@ -154,16 +156,16 @@ fn redis(address: &RedisAddress) -> Result<Vec<Audit>, Failure> {
     redis_nodes(address)?.into_iter().map(audited).collect()
 }
 
-pub(super) fn failure(place: &str, error: &StoreError, text: String) -> Failure {
+pub(super) fn failure(place: &str, error: &StoreError, text: String) -> CommandFailure {
     let message = if text.contains(place) { text } else { format!("{place}: {text}") };
     // A missing block counts as damage here. It may be in an archive that was not named.
     let damage = error.is_damage() || matches!(error, StoreError::Gap { .. });
-    if damage { Failure::damage(message) } else { Failure::usage(message) }
+    if damage { CommandFailure::damage(message) } else { CommandFailure::usage(message) }
 }
 
-fn check_same_bank(genesis: &Genesis, file: &Path, audits: &[Audit]) -> Result<(), Failure> {
+fn check_same_bank(genesis: &Genesis, file: &Path, audits: &[Audit]) -> Result<(), CommandFailure> {
     let Some(other) = audits.iter().find(|audit| audit.genesis.id() != genesis.id()) else { return Ok(()) };
-    Err(Failure::usage(format!(
+    Err(CommandFailure::usage(format!(
         "{} belongs to bank {}, and {} describes bank {}; give the file that its node was started with",
         other.node,
         other.genesis.id().short(),
@@ -173,10 +175,10 @@ fn check_same_bank(genesis: &Genesis, file: &Path, audits: &[Audit]) -> Result<(
 }
 
 /// Checks that the balances of each store add up, and that all chains agree.
-fn compare(audits: &[Audit]) -> Result<(), Failure> {
+fn compare(audits: &[Audit]) -> Result<(), CommandFailure> {
     for audit in audits {
         if !audit.home.bank.is_conserved() {
-            return Err(Failure::damage(format!(
+            return Err(CommandFailure::damage(format!(
                 "{}: the balances do not add up to all the money that there is",
                 audit.node
             )));
@@ -189,12 +191,12 @@ fn compare(audits: &[Audit]) -> Result<(), Failure> {
         if audit.genesis != longest.genesis {
             let message =
                 format!("{one} and {other} belong to different banks; keep each in its own directory or database");
-            return Err(Failure::usage(message));
+            return Err(CommandFailure::usage(message));
         }
         let differs = audit.hashes.iter().zip(&longest.hashes).position(|(ours, theirs)| ours != theirs);
         if let Some(height) = differs {
             let message = format!("{one} and {other} hold different blocks at height {height}: two histories");
-            return Err(Failure::damage(message));
+            return Err(CommandFailure::damage(message));
         }
     }
     Ok(())

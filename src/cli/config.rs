@@ -15,7 +15,7 @@ use clap::{Arg, ArgMatches, Args as _, CommandFactory as _, FromArgMatches as _}
 use self::file::{ConfigFile, Setting};
 pub(super) use self::show::ShowConfig;
 use super::node::NodeFlags;
-use super::{Arguments, ArgumentsError, CliCommand, Failure};
+use super::{Arguments, ArgumentsError, CliCommand, CommandFailure};
 use crate::cli::files::toml_file::{TomlFileError, TomlText};
 
 /// Returns the flags that can be keys of the file, by name: all flags of a node except `--config`.
@@ -34,7 +34,7 @@ pub(super) fn parse(arguments: Vec<OsString>) -> Result<Arguments, ArgumentsErro
     let Some((name @ ("node" | "config"), given)) = first.subcommand() else { return strict(arguments_command()) };
     let Some(path) = given.get_one::<PathBuf>("config") else { return strict(node_command(given, None)) };
     let flags = flags();
-    let wrong = |error: TomlFileError| ArgumentsError::File(Failure::usage(error.to_string()));
+    let wrong = |error: TomlFileError| ArgumentsError::File(CommandFailure::usage(error.to_string()));
     let file = TomlText::read(path).and_then(|text| ConfigFile::parse(&text, &flags)).map_err(wrong)?;
     check_genesis_or_opening(given, &file)?;
     let command =
@@ -128,7 +128,7 @@ fn check_genesis_or_opening(given: &ArgMatches, file: &ConfigFile) -> Result<(),
         _ => None,
     };
     match (place("genesis"), place("opening")) {
-        (Some(genesis), Some(opening)) => Err(ArgumentsError::File(Failure::usage(format!(
+        (Some(genesis), Some(opening)) => Err(ArgumentsError::File(CommandFailure::usage(format!(
             "{genesis} and {opening} cannot be used together, both set the opening balances; keep one"
         )))),
         _ => Ok(()),
@@ -153,7 +153,7 @@ fn locate_in_file(error: clap::Error, file: &ConfigFile) -> ArgumentsError {
     };
     // Do not show the address of a store. It is rejected if it contains a password.
     let value = if key == "store" { String::new() } else { format!(" = {value:?}") };
-    ArgumentsError::File(Failure::usage(format!("{place}: {key}{value}: {why}")))
+    ArgumentsError::File(CommandFailure::usage(format!("{place}: {key}{value}: {why}")))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use clap::Args;
 
-use super::{Failure, Output};
+use super::{CommandFailure, Output};
 use crate::cli::files::table::{has_mark, note_has_mark};
 pub(super) use crate::client::csv::Dialect;
 use crate::client::csv::marked;
@@ -19,9 +19,9 @@ pub(super) struct CsvArgs {
 
 impl CsvArgs {
     /// Returns the form of the table, or `None` if the user wants none.
-    pub(super) fn dialect(&self, output: Output) -> Result<Option<Dialect>, Failure> {
+    pub(super) fn dialect(&self, output: Output) -> Result<Option<Dialect>, CommandFailure> {
         if self.csv.is_some() && output == Output::Json {
-            return Err(Failure::usage("--csv and --output json are two forms of one result; give one of them"));
+            return Err(CommandFailure::usage("--csv and --output json are two forms of one result; give one of them"));
         }
         Ok(self.csv)
     }

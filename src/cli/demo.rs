@@ -14,7 +14,7 @@ use super::node::cannot_start;
 use super::node::http::Sockets;
 use super::session::SessionArgs;
 use super::signals::Signals;
-use super::{Failure, Finished, Output, Report, conclude, log};
+use super::{CommandFailure, Finished, Output, Report, conclude, log};
 use crate::cli::shell::Command;
 use crate::client::{Client, ClientOptions};
 use crate::ledger::{Float, Genesis};
@@ -81,21 +81,21 @@ const COMMAND_WITHIN: Duration = Duration::from_secs(10);
 ///
 /// # Errors
 /// Returns an error if the demo cannot start, or if this program was built without the feature `http`.
-pub fn show_page(opening: Amount, session: SessionArgs, output: Output) -> Result<u8, Failure> {
+pub fn show_page(opening: Amount, session: SessionArgs, output: Output) -> Result<u8, CommandFailure> {
     if cfg!(not(feature = "http")) {
-        return Err(Failure::usage("--page: this was built without HTTP; add --features http behind cargo run"));
+        return Err(CommandFailure::usage("--page: this was built without HTTP; add --features http behind cargo run"));
     }
     RunDemo { opening, keep: None, session, is_for_page: true }.run(output).map(|finished| finished.status)
 }
 
 impl RunDemo {
-    pub(super) fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         abort_on_panic();
         log::to_stderr(false, Level::ERROR)?;
         let temporary = match &self.keep {
             Some(_) => None,
             None => Some(tempfile::Builder::new().prefix("paxbank-demo-").tempdir().map_err(|error| {
-                Failure::usage(format!("no temporary directory can be made: {error}; give one with --keep DIR"))
+                CommandFailure::usage(format!("no temporary directory can be made: {error}; give one with --keep DIR"))
             })?),
         };
         let directory = self.keep.clone().or_else(|| temporary.as_ref().map(|made| made.path().to_owned()));
@@ -112,12 +112,12 @@ impl RunDemo {
     }
 
     /// Runs the demo until the session ends. Sets `exit_at_once` if the process must not wait for its stores.
-    async fn serve(self, directory: &Path, output: Output, exit_at_once: &Cell<bool>) -> Result<u8, Failure> {
+    async fn serve(self, directory: &Path, output: Output, exit_at_once: &Cell<bool>) -> Result<u8, CommandFailure> {
         // Catches signals during the start, too.
         let mut signals = Signals::new()?;
         let nodes: Vec<NodeId> = NODES.iter().filter_map(|name| name.parse().ok()).collect();
         let genesis = Genesis::with_equal_openings(nodes, self.opening);
-        let genesis = genesis.map_err(|error| Failure::usage(error.to_string()))?;
+        let genesis = genesis.map_err(|error| CommandFailure::usage(error.to_string()))?;
         let mut demo = tokio::select! {
             biased;
             _ = signals.next() => return Ok(0),
@@ -129,7 +129,7 @@ impl RunDemo {
         result
     }
 
-    async fn converse(self, directory: &Path, output: Output, demo: &mut Demo) -> Result<u8, Failure> {
+    async fn converse(self, directory: &Path, output: Output, demo: &mut Demo) -> Result<u8, CommandFailure> {
         let addresses: Vec<String> = demo.client_addresses().iter().map(ToString::to_string).collect();
         let nodes = addresses.join(",");
         let http = match Sockets::anywhere().await? {
@@ -190,11 +190,11 @@ async fn start_with_floats(plain: Genesis, directory: &Path) -> Result<Demo, Dem
 }
 
 /// Runs the commands that only a demo has: kill, revive, partition and heal.
-pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, Failure> {
+pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, CommandFailure> {
     let state = orders.give(DemoOrder::Look).await.map_err(|error| failure(&error))?;
     let (todo, human, json) = match command {
         Command::Kill(node) if !state.running.contains(&node) && state.nodes.contains(&node) => {
-            return Err(Failure::usage(format!("{node} does not run; revive {node} starts it")));
+            return Err(CommandFailure::usage(format!("{node} does not run; revive {node} starts it")));
         }
         Command::Kill(node) => (
             vec![DemoOrder::Kill(node)],
@@ -202,7 +202,7 @@ pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, 
             json!({ "killed": node }),
         ),
         Command::Revive(node) if state.running.contains(&node) => {
-            return Err(Failure::usage(format!("{node} is running already; kill {node} crashes it")));
+            return Err(CommandFailure::usage(format!("{node} is running already; kill {node} crashes it")));
         }
         Command::Revive(node) => {
             let human = format!("{node} comes back, a zombie: it asks for what it missed.");
@@ -215,7 +215,7 @@ pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, 
                 groups.push(rest);
             }
             if groups.len() < 2 {
-                return Err(Failure::usage("all nodes are in one group: nothing would be cut; heal ends a cut"));
+                return Err(CommandFailure::usage("all nodes are in one group: nothing would be cut; heal ends a cut"));
             }
             let named = groups.iter().map(nodes_text).collect::<Vec<_>>().join(" | ");
             let human = format!("The network is cut: {named}.");
@@ -225,7 +225,7 @@ pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, 
             let human = "The cut is healed: all nodes hear each other.".to_owned();
             (cut_into(&[state.nodes.into_iter().collect()]), human, json!({ "partition": null }))
         }
-        other => return Err(Failure::usage(format!("{other:?} is not a command for nodes"))),
+        other => return Err(CommandFailure::usage(format!("{other:?} is not a command for nodes"))),
     };
     for order in todo {
         orders.give(order).await.map_err(|error| failure(&error))?;
@@ -233,16 +233,16 @@ pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, 
     Ok(Report { human: format!("  {human}"), json }.into())
 }
 
-fn failure(error: &DemoError) -> Failure {
+fn failure(error: &DemoError) -> CommandFailure {
     match error {
         DemoError::Store(error) => cannot_start(error),
-        DemoError::Stopped(_) => Failure::damage(error.to_string()),
-        error => Failure::usage(error.to_string()),
+        DemoError::Stopped(_) => CommandFailure::damage(error.to_string()),
+        error => CommandFailure::usage(error.to_string()),
     }
 }
 
-fn remove(directory: TempDir) -> Result<(), Failure> {
+fn remove(directory: TempDir) -> Result<(), CommandFailure> {
     let shown = directory.path().display().to_string();
-    let cannot = |error| Failure::usage(format!("{shown} cannot be removed: {error}; remove it yourself"));
+    let cannot = |error| CommandFailure::usage(format!("{shown} cannot be removed: {error}; remove it yourself"));
     directory.close().map_err(cannot)
 }

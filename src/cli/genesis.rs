@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::{Failure, Finished, Report, remark};
+use super::{CommandFailure, Finished, Report, remark};
 use crate::cli::files::genesis_table::{GenesisTable, Renamed};
 use crate::cli::files::table::TableOptions;
 use crate::client::render::set_totals;
@@ -63,24 +63,25 @@ fn parse_further_unit(text: &str) -> Result<FurtherUnit, String> {
 }
 
 impl MakeGenesis {
-    pub(super) fn run(self) -> Result<Finished, Failure> {
+    pub(super) fn run(self) -> Result<Finished, CommandFailure> {
         let nodes: BTreeSet<NodeId> = self.nodes.into_iter().collect();
         let units = UnitTable::new(self.unit.unwrap_or_default()).with(self.further_unit);
-        units.map_err(|error| Failure::usage(format!("--further-unit: {error}")))?.speak();
+        units.map_err(|error| CommandFailure::usage(format!("--further-unit: {error}")))?.speak();
         if let Some(home) = self.home.filter(|home| !nodes.contains(home)) {
-            return Err(Failure::usage(format!("--home: {home} is not one of the nodes in --nodes")));
+            return Err(CommandFailure::usage(format!("--home: {home} is not one of the nodes in --nodes")));
         }
         let is_stdin = self.file.as_os_str() == "-";
         let name = if is_stdin { "stdin".to_owned() } else { self.file.display().to_string() };
         let input: Box<dyn Read> = match is_stdin {
             true => Box::new(stdin().lock()),
             false => Box::new(
-                File::open(&self.file).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?,
+                File::open(&self.file)
+                    .map_err(|error| CommandFailure::usage(format!("cannot read {name}: {error}")))?,
             ),
         };
         let table = GenesisTable::read_with_options(input, &nodes, self.home, &self.table);
-        let table = table.map_err(|error| Failure::usage(format!("{name}, {error}")))?;
-        let genesis = table.genesis(&nodes).map_err(|error| Failure::usage(format!("--nodes: {error}")))?;
+        let table = table.map_err(|error| CommandFailure::usage(format!("{name}, {error}")))?;
+        let genesis = table.genesis(&nodes).map_err(|error| CommandFailure::usage(format!("--nodes: {error}")))?;
         report_reading(&table, "the file has each old name in a comment");
         if !table.notes.is_empty() {
             remark("the notes are left out, because an opening balance has none");

@@ -11,7 +11,7 @@ use tracing_subscriber::fmt;
 use tracing_subscriber::layer::{Layer as _, SubscriberExt as _};
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-use super::Failure;
+use super::CommandFailure;
 use crate::actors::client_connection::audit::TARGET as AUDIT;
 pub use writer::LogWriter;
 
@@ -22,9 +22,10 @@ const HTTP: &str = "actix_http";
 ///
 /// `RUST_LOG` contains a level such as `debug`, or targets with levels such as `paxos_banking::actors=debug`. Other
 /// targets have the level `level`.
-pub(super) fn to_stderr(json: bool, level: Level) -> Result<(), Failure> {
+pub(super) fn to_stderr(json: bool, level: Level) -> Result<(), CommandFailure> {
     let text = std::env::var("RUST_LOG").unwrap_or_default();
-    let wrong = |error| Failure::usage(format!("RUST_LOG={text} is no filter ({error}); give a level, such as debug"));
+    let wrong =
+        |error| CommandFailure::usage(format!("RUST_LOG={text} is no filter ({error}); give a level, such as debug"));
     // An empty filter would suppress all messages.
     let targets: Targets = if text.trim().is_empty() { Targets::new() } else { text.parse().map_err(wrong)? };
     let filter = if targets.default_level().is_some() { targets } else { targets.with_default(level) };

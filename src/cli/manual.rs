@@ -8,7 +8,7 @@ use clap_mangen::Man;
 use clap_mangen::roff::{Roff, roman};
 use serde_json::json;
 
-use super::{Arguments, Failure, Report};
+use super::{Arguments, CommandFailure, Report};
 
 /// Prints a script that completes commands and flags in a shell.
 #[derive(Args)]
@@ -53,7 +53,7 @@ impl Manual {
         self.directory.is_none()
     }
 
-    pub(super) fn run(&self) -> Result<Report, Failure> {
+    pub(super) fn run(&self) -> Result<Report, CommandFailure> {
         let mut whole = Arguments::command().disable_help_subcommand(true);
         whole.build();
         let Some(directory) = &self.directory else {
@@ -62,7 +62,7 @@ impl Manual {
         };
         let cannot = |error| {
             let shown = directory.display();
-            Failure::usage(format!("{shown}: pages cannot be written there: {error}; give another directory"))
+            CommandFailure::usage(format!("{shown}: pages cannot be written there: {error}; give another directory"))
         };
         std::fs::create_dir_all(directory).map_err(cannot)?;
         let mut files = Vec::new();
@@ -77,7 +77,7 @@ impl Manual {
 }
 
 /// Returns the page of a command. As in its help, the examples come first.
-fn page(command: Command) -> Result<String, Failure> {
+fn page(command: Command) -> Result<String, CommandFailure> {
     let examples = command.get_before_long_help().map(ToString::to_string).unwrap_or_default();
     let notes = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
     let (has_arguments, has_commands) = (command.get_arguments().next().is_some(), command.has_subcommands());
@@ -97,7 +97,7 @@ fn page(command: Command) -> Result<String, Failure> {
         }
         paragraphs("NOTES", &notes).to_writer(&mut page)
     })();
-    rendered.map_err(|error: std::io::Error| Failure::usage(format!("the page cannot be made: {error}")))?;
+    rendered.map_err(|error: std::io::Error| CommandFailure::usage(format!("the page cannot be made: {error}")))?;
     Ok(String::from_utf8_lossy(&page).into_owned())
 }
 

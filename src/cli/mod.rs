@@ -1,7 +1,8 @@
 //! The `paxbank` command, one file per subcommand.
 //!
 //! - [`main`] reads the arguments, runs a command, and prints its result in the [`Output`] that was asked for
-//! - A command ends as [`Finished`], with a [`Report`] for people and programs, or as a [`Failure`] with an exit status
+//! - A command ends as [`Finished`], with a [`Report`] for people and programs, or as a [`CommandFailure`] with an exit
+//!   status
 //! - [`session`] runs prompts and scripts, and [`show_page`] the demo, also for the examples
 //! - `commands` has the commands for a running bank, [`shell`] the language of prompts, [`files`] what people write
 //! - [`say`] and [`LogWriter`] write to stdout and stderr; [`RedisLogin`] has the flags for a Redis
@@ -100,7 +101,7 @@ pub enum Output {
 
 /// The error of a failed command.
 #[derive(Clone, Debug)]
-pub struct Failure {
+pub struct CommandFailure {
     /// The error code for programs.
     pub code: &'static str,
     /// The exit status of the command.
@@ -109,7 +110,10 @@ pub struct Failure {
     pub message: String,
 }
 
-impl Failure {
+#[doc(hidden)]
+pub use CommandFailure as Failure;
+
+impl CommandFailure {
     /// Creates an error for wrong use or configuration.
     pub fn usage(message: impl Into<String>) -> Self {
         Self { code: "usage", status: 2, message: message.into() }
@@ -226,7 +230,7 @@ pub fn main() -> ExitCode {
     if wrong.use_stderr() && asks_for_json(std::env::args().skip(1)) {
         let text = wrong.to_string();
         let message = text.trim().strip_prefix("error: ").unwrap_or(text.trim());
-        return fail(Failure::usage(message), Output::Json);
+        return fail(CommandFailure::usage(message), Output::Json);
     }
     wrong.exit()
 }
@@ -234,7 +238,7 @@ pub fn main() -> ExitCode {
 /// An error that occurred before there were arguments to run with.
 enum ArgumentsError {
     Arguments(clap::Error),
-    File(Failure),
+    File(CommandFailure),
 }
 
 impl From<clap::Error> for ArgumentsError {
@@ -307,7 +311,7 @@ fn execute(Arguments { command, output, decimal_mark }: Arguments) -> ExitCode {
     ExitCode::from(if status == 0 && is_read_only && printed == Printed::Failed { 2 } else { status })
 }
 
-fn fail(Failure { code, status, message }: Failure, output: Output) -> ExitCode {
+fn fail(CommandFailure { code, status, message }: CommandFailure, output: Output) -> ExitCode {
     match output {
         Output::Human => remark(message),
         Output::Json => {

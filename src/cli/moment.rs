@@ -8,7 +8,7 @@ use jiff::fmt::temporal::{DateTimeParser, Pieces};
 use jiff::tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ToSpan as _};
 
-use super::Failure;
+use super::CommandFailure;
 use crate::client::csv::time_in;
 
 /// A day or a time.
@@ -93,7 +93,7 @@ pub(super) struct PeriodArgs {
 
 impl PeriodArgs {
     /// Returns the period in milliseconds since 1970.
-    pub(super) fn range(&self) -> Result<Range<u64>, Failure> {
+    pub(super) fn range(&self) -> Result<Range<u64>, CommandFailure> {
         self.zone.period(self.from.as_ref(), self.to.as_ref())
     }
 }
@@ -154,10 +154,10 @@ impl Zone {
     }
 
     /// Returns the period of `--from` and `--to`, in milliseconds since 1970.
-    pub(super) fn period(&self, first: Option<&Moment>, last: Option<&Moment>) -> Result<Range<u64>, Failure> {
+    pub(super) fn period(&self, first: Option<&Moment>, last: Option<&Moment>) -> Result<Range<u64>, CommandFailure> {
         let period = first.map_or(0, |first| self.of(first).0)..last.map_or(u64::MAX, |last| self.of(last).1);
         match first.zip(last).filter(|_| period.is_empty()) {
-            Some((first, last)) => Err(Failure::usage(format!(
+            Some((first, last)) => Err(CommandFailure::usage(format!(
                 "--from {} is after --to {}; give the earlier day first",
                 first.text, last.text
             ))),

@@ -31,7 +31,7 @@ pub(super) use self::sockets::{listen, local_address};
 use self::supervisor::{KeepAlive, Supervisor};
 use super::check::files;
 use super::signals::Signals;
-use super::{Failure, Report, log};
+use super::{CommandFailure, Report, log};
 use crate::actors::advice::store_error_text;
 use crate::actors::listener::allow_more_files;
 use crate::actors::network::{AdmittedStore, NetworkTiming};
@@ -61,7 +61,7 @@ pub(super) struct RunNode {
 }
 
 impl RunNode {
-    pub(super) fn run(self) -> Result<Report, Failure> {
+    pub(super) fn run(self) -> Result<Report, CommandFailure> {
         abort_on_panic();
         allow_more_files();
         let mut flags = self.flags;
@@ -137,7 +137,7 @@ async fn serve(
     previous: PreviousRun,
     keep_alive: Option<KeepAlive>,
     exit_at_once: &Cell<bool>,
-) -> Result<NodeEnd, Failure> {
+) -> Result<NodeEnd, CommandFailure> {
     // Signals during the start also end the node.
     let mut signals = Signals::new()?;
     let (id, can_return) = (flags.id, matches!(flags.store(), Ok(StoreAddress::Redb(_))));
@@ -157,7 +157,7 @@ async fn serve(
     until_signal((server, http), can_return, signals, exit_at_once).await
 }
 
-async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Option<Served>), Failure> {
+async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Option<Served>), CommandFailure> {
     flags.check_addresses()?;
     let (peers, origin, store) = (flags.peers()?, flags.origin()?, flags.store()?);
     // Listen first. A second process of the same node fails here, before it takes the store from the first one.
@@ -173,7 +173,7 @@ async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, O
     }
     let (peer_listener, client_listener) = (peer_listeners.remove(0), client_listeners.remove(0));
     let client_address = (!flags.dial_out).then(|| flags.advertised(&client_listener)).transpose()?;
-    let address = flags.redis.log_in(store).map_err(Failure::usage)?;
+    let address = flags.redis.log_in(store).map_err(CommandFailure::usage)?;
     let (id, cluster, configured_bank) = (flags.id, origin.cluster(), origin.describe());
     let cannot_start = |error: &StoreError| add_configured_bank(cannot_start(error), error, &configured_bank);
     let disk = address.directory().cloned();
@@ -272,7 +272,7 @@ impl NodeFlags {
         Others { never_came, no_new_bank, dials_out, ..Others::new(names, met, LISTEN_FIRST) }
     }
 
-    fn advertised(&self, listener: &TcpListener) -> Result<String, Failure> {
+    fn advertised(&self, listener: &TcpListener) -> Result<String, CommandFailure> {
         if let Some(address) = &self.client_advertise {
             return Ok(address.clone());
         }
@@ -287,14 +287,14 @@ impl NodeFlags {
 }
 
 /// Adds the configured bank to an error about a store of another bank.
-fn add_configured_bank(failure: Failure, error: &StoreError, configured_bank: &str) -> Failure {
+fn add_configured_bank(failure: CommandFailure, error: &StoreError, configured_bank: &str) -> CommandFailure {
     match error {
         StoreError::OtherBank { .. } => {
             let message = format!(
                 "{}. This node was to start with {configured_bank}; a new bank needs a new place, given with --store",
                 failure.message
             );
-            Failure { message, ..failure }
+            CommandFailure { message, ..failure }
         }
         _ => failure,
     }
@@ -312,9 +312,9 @@ fn warn_of_another_store(address: &StoreAddress, id: NodeId) {
     }
 }
 
-pub(super) fn cannot_start(error: &StoreError) -> Failure {
+pub(super) fn cannot_start(error: &StoreError) -> CommandFailure {
     let text = store_error_text(error);
-    if error.is_damage() { Failure::damage(text) } else { Failure::usage(text) }
+    if error.is_damage() { CommandFailure::damage(text) } else { CommandFailure::usage(text) }
 }
 
 /// Waits until the node has to start again: with links to further nodes, or with a new store in a restored bank.
@@ -336,7 +336,7 @@ async fn until_signal(
     can_return: bool,
     mut signals: Signals,
     exit_at_once: &Cell<bool>,
-) -> Result<NodeEnd, Failure> {
+) -> Result<NodeEnd, CommandFailure> {
     let supervisor = Supervisor::of_environment();
     let signal = tokio::select! {
         biased;
@@ -356,7 +356,7 @@ async fn until_signal(
     };
     supervisor.stopping();
     let Ok(status) = server.status().await else {
-        return Err(Failure::damage("the node ended without reporting a reason"));
+        return Err(CommandFailure::damage("the node ended without reporting a reason"));
     };
     let Status { node, state, height, tip, reason, .. } = status;
     info!("{signal}: stopping; a second signal ends this process at once");
@@ -377,7 +377,7 @@ async fn until_signal(
         }
     }
     if state == State::Stopped {
-        return Err(Failure::damage(reason.unwrap_or_default()));
+        return Err(CommandFailure::damage(reason.unwrap_or_default()));
     }
     info!(%height, "stopped");
     let json = json!({ "node": node, "state": state.name(), "height": height, "tip": tip });

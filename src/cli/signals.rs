@@ -1,19 +1,20 @@
 //! Catches the signals that end a command. Once they are caught, they no longer end the process by themselves.
 
-use super::Failure;
+use super::CommandFailure;
 
 /// Waits for a call that a node continues without its client. After a signal, fails with `consequence`, which says what
 /// may still happen.
-pub(super) async fn unless_interrupted<T, E: Into<Failure>>(
+pub(super) async fn unless_interrupted<T, E: Into<CommandFailure>>(
     call: impl Future<Output = Result<T, E>>,
     consequence: &str,
-) -> Result<T, Failure> {
+) -> Result<T, CommandFailure> {
     let mut signals = Signals::new()?;
     tokio::select! {
         biased;
         result = call => result.map_err(Into::into),
         signal = signals.next() => {
-            Err(Failure { code: "interrupted", status: 130, message: format!("interrupted by {signal}; {consequence}") })
+            let message = format!("interrupted by {signal}; {consequence}");
+            Err(CommandFailure { code: "interrupted", status: 130, message })
         }
     }
 }
@@ -29,9 +30,9 @@ pub(super) struct Signals {
 
 #[cfg(unix)]
 impl Signals {
-    pub(super) fn new() -> Result<Self, Failure> {
+    pub(super) fn new() -> Result<Self, CommandFailure> {
         use tokio::signal::unix::{SignalKind, signal};
-        let cannot = |error| Failure::usage(format!("signals cannot be caught: {error}"));
+        let cannot = |error| CommandFailure::usage(format!("signals cannot be caught: {error}"));
         let terminate = signal(SignalKind::terminate()).map_err(cannot)?;
         let interrupt = signal(SignalKind::interrupt()).map_err(cannot)?;
         let hang_up = (!ignores_hang_up()).then(|| signal(SignalKind::hangup())).transpose().map_err(cannot)?;
@@ -87,7 +88,7 @@ pub(super) struct Signals;
 
 #[cfg(not(unix))]
 impl Signals {
-    pub(super) fn new() -> Result<Self, Failure> {
+    pub(super) fn new() -> Result<Self, CommandFailure> {
         Ok(Self)
     }
 

@@ -104,8 +104,8 @@ pub(super) async fn make_transfers(
     let terms = (wait.into(), within_ms.left(&request));
     let outcomes =
         match caller.run_to_completion(move |client| pay(client, transfers, (keys, together), terms)).await?? {
-            Ok(outcomes) => outcomes,
-            Err(outcomes) => return Ok(HttpResponse::Conflict().json(BatchOutcomes { outcomes })),
+            ListResult::Done(outcomes) => outcomes,
+            ListResult::KeyUsed(outcomes) => return Ok(HttpResponse::Conflict().json(BatchOutcomes { outcomes })),
         };
     // A group has a single result, so the first status that is not 200 describes all of its payments.
     let status = outcomes.iter().filter(|_| together).map(status_of).find(|status| *status != StatusCode::OK);
@@ -113,8 +113,12 @@ pub(super) async fn make_transfers(
     Ok(json_response(status.unwrap_or(StatusCode::OK), &BatchOutcomes { outcomes }, count))
 }
 
-/// The result for a list, or the outcomes of its payments if its key was used for others.
-type UnlessKeyUsed<T> = Result<T, Vec<OutcomeJson>>;
+/// The result of a step with a list of payments.
+enum ListResult<T> {
+    Done(T),
+    /// The key of the list was used for other payments. These are the outcomes that say so.
+    KeyUsed(Vec<OutcomeJson>),
+}
 
 /// Checks the payments of a list. Returns each leg that can be sent, and the outcome of each that cannot.
 ///
@@ -124,7 +128,7 @@ async fn check_all(
     transfers: Vec<NewPayment>,
     keys: &[Key],
     delivery: Delivery,
-) -> Result<UnlessKeyUsed<Vec<Sendable<CheckedLeg>>>, Problem> {
+) -> Result<ListResult<Vec<Sendable<CheckedLeg>>>, Problem> {
     check_units(client, &transfers).await?;
     let (mut legs, mut rejected) = (Vec::with_capacity(transfers.len()), Vec::new());
     for (new, index) in transfers.into_iter().zip(0..) {
@@ -137,13 +141,13 @@ async fn check_all(
     if !keys.is_empty() && !client.claim_batch_keys(&texts, &mut legs, delivery.left()).await {
         let mut outcomes: Vec<_> = legs.iter().map(|leg| *key_conflict(leg, client)).collect();
         rejected.into_iter().for_each(|(position, outcome)| outcomes.insert(position, *outcome));
-        return Ok(Err(outcomes));
+        return Ok(ListResult::KeyUsed(outcomes));
     }
     let checked = client.check_legs(&legs, delivery.together, delivery.left()).await;
     let checked = checked.into_iter().zip(&legs).map(|(checked, leg)| sendable(leg, checked, client));
     let mut checked: Vec<_> = checked.collect::<Result<_, _>>()?;
     rejected.into_iter().for_each(|(position, outcome)| checked.insert(position, Err(outcome)));
-    Ok(Ok(checked))
+    Ok(ListResult::Done(checked))
 }
 
 async fn pay(
@@ -151,11 +155,11 @@ async fn pay(
     transfers: Vec<NewPayment>,
     (keys, together): (Vec<Key>, bool),
     (wait, within): (Wait, Duration),
-) -> Result<UnlessKeyUsed<Vec<OutcomeJson>>, Problem> {
+) -> Result<ListResult<Vec<OutcomeJson>>, Problem> {
     let delivery = Delivery::new(wait, within).together(together);
     let checked = match check_all(&client, transfers, &keys, delivery).await? {
-        Ok(checked) => checked,
-        Err(conflicts) => return Ok(Err(conflicts)),
+        ListResult::Done(checked) => checked,
+        ListResult::KeyUsed(conflicts) => return Ok(ListResult::KeyUsed(conflicts)),
     };
     let mut legs = Vec::with_capacity(checked.len());
     let checked: Vec<_> = checked.into_iter().map(|leg| leg.map(|leg| legs.push(leg))).collect();
@@ -185,5 +189,5 @@ async fn pay(
     for (position, rejected) in checked.into_iter().enumerate() {
         rejected.unwrap_or_else(|outcome| outcomes.insert(position, *outcome));
     }
-    Ok(Ok(outcomes))
+    Ok(ListResult::Done(outcomes))
 }

@@ -140,7 +140,7 @@ pub(super) async fn follow_blocks(
     request: HttpRequest,
     after: web::Query<StreamQuery>,
 ) -> Result<HttpResponse, Problem> {
-    let source = Source::new(server_state, caller).await?;
+    let source = EventSource::new(server_state, caller).await?;
     let last = match last_event(&request, &after)? {
         Some(position) => source.number_at(position, StreamSubject::Blocks).await?,
         None => source.server_state.streams.feed.height().await?,
@@ -175,7 +175,7 @@ pub(super) async fn follow_account(
     account: web::Path<AccountId>,
     after: web::Query<StreamQuery>,
 ) -> Result<HttpResponse, Problem> {
-    let source = Source::new(server_state, caller).await?;
+    let source = EventSource::new(server_state, caller).await?;
     let (newest, _) = source.newest_entry(*account).await?;
     let last = match last_event(&request, &after)? {
         Some(position) => source.number_at(position, StreamSubject::Account(*account)).await?,
@@ -202,7 +202,7 @@ impl StreamSubject {
 }
 
 /// Reads the events of one stream. Between two reads it has no client, because other requests may need it.
-struct Source {
+struct EventSource {
     server_state: web::Data<ServerState>,
     caller: HttpCaller,
     _place: OwnedSemaphorePermit,
@@ -210,7 +210,7 @@ struct Source {
 
 /// An open stream.
 struct OpenStream {
-    source: Source,
+    source: EventSource,
     of: StreamSubject,
     /// Number of the last event that the client has, or that waits in `ready`.
     last: u64,
@@ -223,7 +223,16 @@ struct OpenStream {
     last_sent: Instant,
 }
 
-impl Source {
+/// The entries of an account that follow the last event of a stream.
+enum NewEntries {
+    Page(Vec<Numbered>),
+    /// The chain has none up to this height, so the stream need not ask again before the next block.
+    NoneUpTo {
+        height: u64,
+    },
+}
+
+impl EventSource {
     async fn new(server_state: web::Data<ServerState>, caller: HttpCaller) -> Result<Self, Problem> {
         let place = wait_for_slot(|| server_state.streams.slots.clone().try_acquire_owned().ok()).await;
         let place =
@@ -239,15 +248,14 @@ impl Source {
         Ok((page.entries.first().map_or(0, |entry| entry.number), page.height.0))
     }
 
-    /// Returns the next page of entries after `last` as events. The inner `Err` is no failure: it is the height up to
-    /// which there are no new entries, so that the caller need not ask again before the next block.
-    async fn entries(&self, account: AccountId, last: u64) -> Result<Result<Vec<Numbered>, u64>, Problem> {
+    /// Returns the next page of entries after `last` as events.
+    async fn entries(&self, account: AccountId, last: u64) -> Result<NewEntries, Problem> {
         let (newest, height) = self.newest_entry(account).await?;
         let mut query = StatementQuery::new(account);
         // Statements list the newest entry first. This page has the entries that directly follow the last event.
         let end = newest.min(last.saturating_add(query.count));
         if end <= last {
-            return Ok(Err(height));
+            return Ok(NewEntries::NoneUpTo { height });
         }
         (query.before, query.count) = (Some(end + 1), end - last);
         let client = self.caller.client().await?;
@@ -258,7 +266,7 @@ impl Source {
         // A node that is behind, or that limits its work for one page, returns other entries than these.
         let is_whole = page.entries.iter().rev().map(|entry| entry.number).eq(last + 1..=end);
         match is_whole {
-            true => Ok(Ok(page.entries.iter().rev().map(form).collect())),
+            true => Ok(NewEntries::Page(page.entries.iter().rev().map(form).collect())),
             false => Err(Problem::busy("the node returned an incomplete page")),
         }
     }
@@ -343,11 +351,12 @@ impl OpenStream {
                 StreamSubject::Blocks => feed.blocks(&self.source.caller, self.last).await,
                 StreamSubject::Account(account) => match feed.height().await {
                     Ok(height) if height <= self.scanned_height => Ok(Vec::new()),
-                    Ok(_) => self.source.entries(account, self.last).await.map(|found| {
-                        found.unwrap_or_else(|height| {
+                    Ok(_) => self.source.entries(account, self.last).await.map(|found| match found {
+                        NewEntries::Page(events) => events,
+                        NewEntries::NoneUpTo { height } => {
                             self.scanned_height = height;
                             Vec::new()
-                        })
+                        }
                     }),
                     Err(problem) => Err(problem),
                 },

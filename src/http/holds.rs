@@ -179,24 +179,27 @@ async fn hold_with_key(
     let id = match id {
         Some(id) => id,
         None => match id_for_key(client, key, &hold, left()).await? {
-            Ok(id) => id,
-            Err(outcome) => return Ok(*outcome),
+            KeyRecord::Made { hold } => hold,
+            KeyRecord::NotMade(outcome) => return Ok(*outcome),
         },
     };
     send(client, &OneLeg { id: Some(id), details: Details { reference: None, ..hold.details }, ..hold }, wait, until)
         .await
 }
 
-/// Returns the id of the hold for a key that is no id, or the outcome of the hold if the bank does not record the key.
+/// The result of recording the key of a hold.
+enum KeyRecord {
+    /// The bank has the record, which gives the hold this id.
+    Made { hold: TransferId },
+    /// The bank has not approved the record, so the hold has this outcome.
+    NotMade(Box<OutcomeJson>),
+}
+
+/// Finds the id of the hold for a key that is no id.
 ///
 /// The bank records the key as the reference of an entry that pays nothing. Each retry finds
 /// that entry, and derives the same id from it.
-async fn id_for_key(
-    client: &Client,
-    key: &str,
-    hold: &OneLeg,
-    within: Duration,
-) -> Result<Result<TransferId, Box<OutcomeJson>>, Problem> {
+async fn id_for_key(client: &Client, key: &str, hold: &OneLeg, within: Duration) -> Result<KeyRecord, Problem> {
     let (from, to) = (hold.from.first(), hold.to.first());
     let action = Action::Hold { from, to, amount: hold.amount };
     let manner = Manner { pays_part: false, ..hold.manner };
@@ -208,8 +211,8 @@ async fn id_for_key(
     };
     let id = id_at(outcome.id, 0);
     Ok(match outcome.outcome {
-        OutcomeCode::Approved => Ok(id),
-        _ => Err(Box::new(OutcomeJson { id, ..outcome }.asked(&action, None))),
+        OutcomeCode::Approved => KeyRecord::Made { hold: id },
+        _ => KeyRecord::NotMade(Box::new(OutcomeJson { id, ..outcome }.asked(&action, None))),
     })
 }
 

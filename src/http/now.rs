@@ -127,11 +127,11 @@ async fn read(client: &Client, of: Vec<NodeProgress>, before: BankSnapshot, can_
     let replies = join_all(of.iter().map(|(node, state, ..)| query_node(client, (*node, *state), can_read_all))).await;
     let mut complete = true;
     let mut shown = BankSnapshot { blocks: before.blocks, ..BankSnapshot::default() };
-    for ((node, ..), (messages, log, balance)) in of.iter().zip(replies) {
-        complete &= messages.is_some() && log.is_some() && balance.is_some();
+    for ((node, ..), NodeReplies { messages, log, balance }) in of.iter().zip(replies) {
+        complete &= messages.is_some() && log.is_some() && balance.is_ok();
         let log = log.or_else(|| before.logs.get(node).cloned());
         shown.logs.insert(*node, log.unwrap_or_default());
-        shown.balances.extend(balance.flatten().map(|balance| (*node, balance)));
+        shown.balances.extend(balance.ok().flatten().map(|balance| (*node, balance)));
         let now_ms = messages.iter().flatten().map(|sent| sent.at_ms).max().unwrap_or(0);
         let is_new = |sent: &SentMessage| match sent.ballot.is_some() || sent.name == "COMMIT" {
             true => sent.height >= Some(Height(tip.0.saturating_sub(1))),
@@ -147,16 +147,21 @@ async fn read(client: &Client, of: Vec<NodeProgress>, before: BankSnapshot, can_
     shown
 }
 
-/// Asks a node for the messages that it sent, its log, and the balance of its own account, if it has one. Each is
-/// `None` if it does not arrive in time.
-async fn query_node(
-    client: &Client,
-    (node, state): (NodeId, State),
-    can_read_all: bool,
-) -> (Option<Vec<SentMessage>>, Option<Vec<EntryJson>>, Option<Option<BalanceJson>>) {
+/// The replies of one node for the page.
+struct NodeReplies {
+    /// `None` if the reply has not arrived in time.
+    messages: Option<Vec<SentMessage>>,
+    /// `None` if the reply has not arrived in time.
+    log: Option<Vec<EntryJson>>,
+    /// The balance of the node's own account, if it has one that the caller may read.
+    balance: Result<Option<BalanceJson>, ClientError>,
+}
+
+/// Asks a node for the messages that it sent, its log, and the balance of its own account.
+async fn query_node(client: &Client, (node, state): (NodeId, State), can_read_all: bool) -> NodeReplies {
     let sent = client.sent_by(node, 0, WITHIN);
     if !can_read_all {
-        return (sent.await.ok(), Some(Vec::new()), Some(None));
+        return NodeReplies { messages: sent.await.ok(), log: Some(Vec::new()), balance: Ok(None) };
     }
     let log = async {
         let (entries, extras) = client.log(node, WITHIN).next_with_extras().await.ok()?.unwrap_or_default();
@@ -170,13 +175,14 @@ async fn query_node(
         match asker.balance(AccountId::of_node(node), read, WITHIN).await {
             Ok(FromNode { node, told }) => {
                 let balance = BalanceJson::new(told.account, told.spendable, told.settled, told.height, node);
-                Some(Some(BalanceJson { state: Some(told.state).filter(|state| !state.is_open()), ..balance }))
+                Ok(Some(BalanceJson { state: Some(told.state).filter(|state| !state.is_open()), ..balance }))
             }
-            Err(ClientError::Failed(_)) => Some(None),
-            Err(_) => None,
+            Err(ClientError::Failed(_)) => Ok(None),
+            Err(error) => Err(error),
         }
     };
-    futures_util::future::join3(async { sent.await.ok() }, log, balance).await
+    let (messages, log, balance) = futures_util::future::join3(async { sent.await.ok() }, log, balance).await;
+    NodeReplies { messages, log, balance }
 }
 
 /// Adds new blocks, and removes the oldest ones above the limit.

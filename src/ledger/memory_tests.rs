@@ -178,7 +178,7 @@ fn assert_consistent(memory: &Memory) {
         );
     }
     for (number, record) in &memory.records {
-        let is_live = |(exists, key): &&(bool, Identity)| {
+        let is_live = |(exists, key): &&(bool, RequestKey)| {
             let known = memory.shelf(exists.then_some(key.1)).and_then(|shelf| shelf.get(key, &existing()));
             known.is_some_and(|(_, outcome)| outcome.record() == Some(*number))
         };

@@ -522,9 +522,9 @@ impl Node {
     ///
     /// # Errors
     /// [`NotRunning`] if the node has stopped, or the time is over.
-    pub async fn change(&self, wish: AdminCommand, within: Duration) -> Result<Collected, NotRunning> {
+    pub async fn change(&self, command: AdminCommand, within: Duration) -> Result<Collected, NotRunning> {
         let (reply_to, collected) = oneshot::channel();
-        self.ledger.send(ChangeBank { wish, within, reply_to }).await.map_err(|_| NotRunning(self.id))?;
+        self.ledger.send(ChangeBank { wish: command, within, reply_to }).await.map_err(|_| NotRunning(self.id))?;
         collected.await.map_err(|_| NotRunning(self.id))
     }
 

@@ -17,7 +17,7 @@ use crate::actors::{
 };
 use crate::ledger::effect::{Effect, Slot};
 use crate::ledger::{Bank, Fork, Home, HomeAction, LEVEL_NEWEST};
-use crate::paxos::handshake::{Identity, Link};
+use crate::paxos::handshake::{Link, NodeIdentity};
 use crate::paxos::liaison::Liaison;
 use crate::paxos::message::level_read_by;
 use crate::paxos::reconcile::Reconcile;
@@ -239,7 +239,7 @@ impl Start {
             self.peers().filter(|peer| self.links_to(*peer)).chain(self.strangers.iter().copied()).collect();
         let (end, force) = ((self.bank.height(), self.bank.tip()), self.config.force_admission);
         let core = Reconcile::new(self.incarnation, asked, self.bank.voters(), self.admitted, force, end);
-        let core = core.of_bank(self.me, &self.bank).excusing(self.others.never_came.clone());
+        let core = core.of_bank(self.me, &self.bank).with_absent_peers(self.others.never_came.clone());
         let core = core.only_by_block(self.others.no_new_bank);
         let core = core.after_restore(self.me, &self.bank, self.lacks_restore());
         let own = context.address().recipient();
@@ -266,7 +266,7 @@ impl Start {
     }
 
     fn link_to(&self, peer: NodeId) -> Link {
-        let identity = Identity {
+        let identity = NodeIdentity {
             node: self.me,
             cluster: self.config.genesis.cluster(),
             // Peers that are behind also report promises to nodes that have left the bank.

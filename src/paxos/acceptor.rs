@@ -33,7 +33,7 @@ impl PrepareView {
 
 /// The ledger's check of a block that an ACCEPT proposes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Verdict {
+pub struct BlockVerdict {
     /// The node's height.
     pub height: Height,
     /// The state hash at this height.
@@ -42,7 +42,10 @@ pub struct Verdict {
     pub fault: Option<BlockFault>,
 }
 
-impl Verdict {
+#[doc(hidden)]
+pub use BlockVerdict as Verdict;
+
+impl BlockVerdict {
     /// Returns the writes that must be durable first. A vote only depends on chosen blocks (R3).
     pub fn waits_for(&self) -> WaitsFor {
         if self.fault.is_none() { WaitsFor::Nothing } else { WaitsFor::All }
@@ -176,7 +179,7 @@ impl Acceptor {
     }
 
     /// Handles ACCEPT: votes, or answers with the reason against it.
-    pub fn on_accept(&mut self, from: NodeId, accept: Accept, verdict: Verdict) -> Effects {
+    pub fn on_accept(&mut self, from: NodeId, accept: Accept, verdict: BlockVerdict) -> Effects {
         let (ballot, height) = (accept.ballot, accept.block.height());
         if !self.votes {
             return Vec::new();

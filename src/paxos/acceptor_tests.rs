@@ -41,7 +41,7 @@ fn prepare(acceptor: &mut Acceptor, ballot: Ballot, height: u64, own: u64) -> Ef
 
 /// Sends an ACCEPT from the ballot's node. The acceptor's chain ends at `own`.
 fn accept(acceptor: &mut Acceptor, ballot: Ballot, block: &Arc<Block>, own: u64) -> Effects {
-    let verdict = Verdict { height: Height(own), state: Hash::ZERO, fault: None };
+    let verdict = BlockVerdict { height: Height(own), state: Hash::ZERO, fault: None };
     acceptor.on_accept(ballot.node, Accept { ballot, block: block.clone() }, verdict)
 }
 
@@ -152,7 +152,7 @@ fn r6_a_kept_ballot_gets_a_new_vote_at_the_next_height() {
 fn r5_an_invalid_block_gets_no_vote() {
     let (mut acceptor, theirs) = (acceptor(), ballot(1, "B"));
     let fault = Some(BlockFault::UnknownOrigin { origin: node("Z") });
-    let verdict = Verdict { height: Height(0), state: Hash::ZERO, fault };
+    let verdict = BlockVerdict { height: Height(0), state: Hash::ZERO, fault };
     let effects = acceptor.on_accept(node("B"), Accept { ballot: theirs, block: block(1, 1) }, verdict);
     assert_eq!((effects.len(), nack(&effects)), (1, Some(NackKind::Invalid)));
     assert_eq!((acceptor.promise(), acceptor.slot()), (None, None));

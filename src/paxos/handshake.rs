@@ -66,7 +66,7 @@ pub enum LinkAction {
 
 /// The identity of this node for its HELLOs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub struct NodeIdentity {
     /// This node.
     pub node: NodeId,
     /// The cluster id.
@@ -81,10 +81,13 @@ pub struct Identity {
     pub client_address: Option<String>,
 }
 
+#[doc(hidden)]
+pub use NodeIdentity as Identity;
+
 /// The state of one link.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
-    own: Identity,
+    own: NodeIdentity,
     votes: bool,
     height: Height,
     /// The format level of this node's chain.
@@ -127,7 +130,7 @@ fn act(action: LinkAction) -> Effect<LinkAction> {
 
 impl Link {
     /// Returns the link of `own` to `peer`, whose incarnation may be known.
-    pub fn new(own: Identity, peer: NodeId, votes: bool, height: Height, incarnation: Option<Incarnation>) -> Self {
+    pub fn new(own: NodeIdentity, peer: NodeId, votes: bool, height: Height, incarnation: Option<Incarnation>) -> Self {
         let known = KnownOfYou { incarnation, ..KnownOfYou::default() };
         let (version, connected, greeted, silent, gone) = (PROTOCOL_VERSION, false, None, 0, false);
         let (level, members) = (LEVEL_FIRST, Members::default());

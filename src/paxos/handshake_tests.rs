@@ -14,7 +14,7 @@ fn node(name: &str) -> NodeId {
 }
 
 fn link(own: &str, peer: &str, epoch: u64) -> Link {
-    let own = Identity {
+    let own = NodeIdentity {
         node: node(own),
         cluster: Hash::ZERO,
         nodes: ["A", "B", "C"].map(node).into(),

@@ -19,7 +19,7 @@ pub use view::RelayedSite;
 use voter::VoterSide;
 pub use voter::is_for_shop;
 
-use super::roles::{RoleMessage, Step, ToLiaison};
+use super::roles::{RoleMessage, RoleStep, ToLiaison};
 use crate::ledger::Bank;
 use crate::types::{Ballot, Epoch, NodeId};
 
@@ -44,10 +44,10 @@ enum Side {
     Voter(Box<VoterSide>),
 }
 
-type Steps = Vec<Step<LiaisonTimer>>;
+type Steps = Vec<RoleStep<LiaisonTimer>>;
 
-fn send(to: NodeId, message: ShopMessage) -> Step<LiaisonTimer> {
-    Step::Send(RoleMessage::TransmitShop(to, message))
+fn send(to: NodeId, message: ShopMessage) -> RoleStep<LiaisonTimer> {
+    RoleStep::Send(RoleMessage::TransmitShop(to, message))
 }
 
 impl Liaison {

@@ -27,7 +27,9 @@ pub mod reconcile;
 pub mod roles;
 
 #[doc(hidden)]
-pub use acceptor::{Acceptor, AcceptorAction, PrepareView, Verdict};
+pub use acceptor::BlockVerdict as Verdict;
+#[doc(hidden)]
+pub use acceptor::{Acceptor, AcceptorAction, BlockVerdict, PrepareView};
 #[doc(hidden)]
 pub use learner::{Learner, LearnerAction};
 pub use message::{

@@ -90,15 +90,15 @@ fn r11_a_peer_that_knows_another_incarnation_stops_the_node_even_if_forced() {
 #[test]
 fn r11_after_the_wait_only_peers_that_never_took_part_are_excused() {
     let admitted = [Effect::Persist(Record::Admitted), act(ReconcileAction::Admitted)];
-    let excusing = |name| reconcile(false).excusing([node(name)].into());
-    let mut baby = excusing("C");
+    let without = |name| reconcile(false).with_absent_peers([node(name)].into());
+    let mut baby = without("C");
     let _ = baby.on_hello(node("B"), Some(OWN), Height(0));
     assert_eq!(baby.standing(), Standing::Baby);
     assert_eq!(baby.on_timer(ReconcileTimer::GiveUp)[..2], admitted);
-    let mut late = excusing("C");
+    let mut late = without("C");
     assert_eq!(late.on_timer(ReconcileTimer::GiveUp), []);
     assert_eq!(late.on_hello(node("B"), Some(OWN), Height(0))[..2], admitted);
-    let mut other = excusing("B");
+    let mut other = without("B");
     let _ = (other.on_hello(node("B"), Some(OWN), Height(0)), other.on_timer(ReconcileTimer::GiveUp));
     assert_eq!(other.standing(), Standing::Baby, "C may have settled something with the store that this node lost");
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::record::{self, Identity, Kind};
+use super::record::{self, Kind, StoreIdentity};
 use super::recover::{CHUNK_BYTES, RecoverOptions, StoredFields, is_new, load_log, load_refused, read_blocks};
 use super::replay::{ChainReplay, Replayed};
 use super::{Head, Store, StoreError, Stream};
@@ -38,7 +38,7 @@ pub fn audit(store: &mut dyn Store) -> Result<Audit, StoreError> {
     }
     let StoredFields { identity, head, horizons, .. } = StoredFields::load(&stored)?;
     let genesis = stored_genesis(store, &identity, &head)?;
-    let Identity { node, incarnation, .. } = identity;
+    let StoreIdentity { node, incarnation, .. } = identity;
     let options = RecoverOptions { me: node, genesis, token: 0, incarnation, ids_remembered_max: usize::MAX };
     let mut memory = Memory::new(usize::MAX);
     horizons.iter().for_each(|(owner, id)| memory.raise_horizon(owner, id));
@@ -62,7 +62,11 @@ pub fn audit(store: &mut dyn Store) -> Result<Audit, StoreError> {
 }
 
 /// Returns the genesis of a store, with the cluster id of its identity.
-pub(super) fn stored_genesis(store: &mut dyn Store, identity: &Identity, head: &Head) -> Result<Genesis, StoreError> {
+pub(super) fn stored_genesis(
+    store: &mut dyn Store,
+    identity: &StoreIdentity,
+    head: &Head,
+) -> Result<Genesis, StoreError> {
     let (key, first) = (Stream::Chain.key(0), store.read(Stream::Chain, 0, 0, 0)?);
     let (_, bytes) = first.first().ok_or_else(|| StoreError::missing(&*key))?;
     let genesis: Genesis = record::decode(&key, Kind::Genesis, bytes)?;

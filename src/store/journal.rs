@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use super::horizons::Horizons;
 use super::plan::{Payload, Plan};
-use super::record::{self, Horizon, Identity, Kind, Peer, RefusedBatch};
+use super::record::{self, Horizon, Kind, Peer, RefusedBatch, StoreIdentity};
 use super::{Append, Stream, Write, field};
 use crate::ledger::effect::{Record, Slot};
 use crate::ledger::level;
@@ -47,7 +47,7 @@ pub struct Head {
     /// The highest promise (R3).
     pub promise: Option<Ballot>,
     /// The vote in the slot field, if there is one.
-    pub accepted: Option<Accepted>,
+    pub accepted: Option<StoredVote>,
     /// True if this node may vote and approve (R11).
     pub admitted: bool,
     /// Number of fields with horizons. A horizon is the largest forgotten transfer id of an account.
@@ -84,7 +84,7 @@ pub struct Saved {
 
 /// A vote, with the hash of its block instead of the block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Accepted {
+pub struct StoredVote {
     /// The ballot of the vote.
     pub ballot: Ballot,
     /// The height of the block.
@@ -93,7 +93,10 @@ pub struct Accepted {
     pub hash: Hash,
 }
 
-impl Accepted {
+#[doc(hidden)]
+pub use StoredVote as Accepted;
+
+impl StoredVote {
     /// Returns the summary of a vote.
     pub fn of(slot: &Slot) -> Self {
         Self { ballot: slot.ballot, height: slot.block.height(), hash: slot.block.hash() }
@@ -174,7 +177,7 @@ struct WriteDraft {
 }
 
 /// Returns the write that creates a store.
-pub(super) fn creation_write(identity: &Identity, genesis: &Genesis, epoch: Epoch) -> Write {
+pub(super) fn creation_write(identity: &StoreIdentity, genesis: &Genesis, epoch: Epoch) -> Write {
     let head = Head::at_genesis(genesis);
     let id = head.height.0;
     let bytes = record::genesis(&Stream::Chain.key(id), genesis);
@@ -258,7 +261,7 @@ impl Journal {
                 self.raise_promise(slot.ballot);
                 // A vote is obsolete if the block of its height is already applied (R8).
                 if slot.block.height() > self.head.height {
-                    self.head.accepted = Some(Accepted::of(&slot));
+                    self.head.accepted = Some(StoredVote::of(&slot));
                     draft.slot = VoteChange::Store(slot);
                 }
             }

@@ -60,7 +60,9 @@ pub use audit::{Audit, audit};
 pub use damage::DamagedBlocks;
 pub use host::{StoreFuture, StoreHost, StoreThread};
 #[doc(hidden)]
-pub use journal::{Accepted, Head, Journal, Saved};
+pub use journal::StoredVote as Accepted;
+#[doc(hidden)]
+pub use journal::{Head, Journal, Saved, StoredVote};
 pub use memory::{Disk, Fault, MemoryStore};
 #[doc(hidden)]
 pub use plan::Plan;

@@ -55,7 +55,7 @@ pub enum Kind {
     Refused = 4,
     /// The [`Head`].
     Head = 5,
-    /// The [`Identity`].
+    /// The [`StoreIdentity`].
     Identity = 6,
     /// A [`Slot`].
     Slot = 7,
@@ -110,7 +110,7 @@ pub struct RefusedBatch {
 
 /// The node and the bank that a store belongs to (R11).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Identity {
+pub struct StoreIdentity {
     /// The cluster id.
     pub bank: Hash,
     /// The node.
@@ -122,6 +122,9 @@ pub struct Identity {
     #[serde(default, skip_serializing_if = "is_zero")]
     pub made_for: u8,
 }
+
+#[doc(hidden)]
+pub use StoreIdentity as Identity;
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
 fn is_zero(level: &u8) -> bool {

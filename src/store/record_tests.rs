@@ -3,7 +3,7 @@ use std::sync::Arc;
 use super::*;
 use crate::ledger::effect::Slot;
 use crate::ledger::{Action, Block, Genesis, Reason, Run};
-use crate::store::{Accepted, Head, Saved, field};
+use crate::store::{Head, Saved, StoredVote, field};
 use crate::types::{Amount, Ballot, Height};
 
 fn operation(id: u128) -> Operation {
@@ -37,7 +37,7 @@ fn head() -> Head {
         refused_first: 1,
         refused_last: 2,
         promise: Some(ballot()),
-        accepted: Some(Accepted { ballot: ballot(), height: Height(3), hash: Hash::ZERO }),
+        accepted: Some(StoredVote { ballot: ballot(), height: Height(3), hash: Hash::ZERO }),
         admitted: true,
         horizons: 1,
         peers: 2,

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::horizons::Horizons;
-use super::journal::{Accepted, Head, Journal, creation_write, horizon_field};
-use super::record::{self, Horizon, Identity, Kind, LogBatch, Peer, RefusedBatch};
+use super::journal::{Head, Journal, StoredVote, creation_write, horizon_field};
+use super::record::{self, Horizon, Kind, LogBatch, Peer, RefusedBatch, StoreIdentity};
 use super::replay::{ChainReplay, Replayed};
 use super::{Store, StoreError, Stream, field};
 use crate::ledger::effect::{Record, Slot};
@@ -45,7 +45,7 @@ pub struct Recovered {
     pub epoch: Epoch,
     /// The incarnation of the store.
     pub incarnation: Incarnation,
-    /// See [`Identity::made_for`].
+    /// See [`StoreIdentity::made_for`].
     pub made_for: u8,
     /// True if the node may vote and approve (R11).
     pub admitted: bool,
@@ -75,7 +75,7 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
     let fresh = is_new(store, &stored)?;
     if fresh {
         let (bank, node, incarnation) = (start.genesis.cluster(), start.me, start.incarnation);
-        let identity = Identity { bank, node, incarnation, made_for: LEVEL_NEWEST };
+        let identity = StoreIdentity { bank, node, incarnation, made_for: LEVEL_NEWEST };
         store.write(&creation_write(&identity, &start.genesis, epoch))?;
         stored = store.fields()?;
     }
@@ -119,7 +119,7 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
 /// [`StoreError::OtherBank`] if it belongs to another node or bank, and any read error.
 pub fn check_owner(store: &mut dyn Store, me: NodeId, bank: Hash) -> Result<(), StoreError> {
     let Some(bytes) = store.read_field(field::IDENTITY)? else { return Ok(()) };
-    let found: Identity = record::decode(field::IDENTITY, Kind::Identity, &bytes)?;
+    let found: StoreIdentity = record::decode(field::IDENTITY, Kind::Identity, &bytes)?;
     if found.node == me && found.bank == bank {
         return Ok(());
     }
@@ -239,7 +239,7 @@ pub(super) fn is_new(store: &mut dyn Store, stored: &BTreeMap<String, Vec<u8>>) 
 
 /// The decoded fields of a store. Their number matches the head.
 pub(super) struct StoredFields {
-    pub(super) identity: Identity,
+    pub(super) identity: StoreIdentity,
     pub(super) head: Head,
     pub(super) slot: Option<Slot>,
     peers: BTreeMap<NodeId, Peer>,
@@ -249,7 +249,7 @@ pub(super) struct StoredFields {
 impl StoredFields {
     pub(super) fn load(stored: &BTreeMap<String, Vec<u8>>) -> Result<Self, StoreError> {
         let get = |name: &str| stored.get(name).ok_or_else(|| StoreError::missing(name));
-        let identity: Identity = record::decode(field::IDENTITY, Kind::Identity, get(field::IDENTITY)?)?;
+        let identity: StoreIdentity = record::decode(field::IDENTITY, Kind::Identity, get(field::IDENTITY)?)?;
         let head: Head = record::decode(field::HEAD, Kind::Head, get(field::HEAD)?)?;
         // A node has already checked the epoch when it took the store. An audit takes no epoch, so check it here.
         record::decode::<Epoch>(field::EPOCH, Kind::Epoch, get(field::EPOCH)?)?;
@@ -300,7 +300,7 @@ impl StoredFields {
         }
         match (&self.slot, &self.head.accepted) {
             (None, Some(_)) => Err(StoreError::missing(field::SLOT)),
-            (slot, accepted) if slot.as_ref().map(Accepted::of) != *accepted => {
+            (slot, accepted) if slot.as_ref().map(StoredVote::of) != *accepted => {
                 Err(StoreError::corrupt(field::SLOT, "it does not match the vote in the head record"))
             }
             _ => Ok(()),

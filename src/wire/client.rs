@@ -29,7 +29,9 @@ pub use super::lists::{
     PaymentsQuery,
 };
 pub use super::members::{MemberStatus, PeerStatus, PeerStatuses};
-pub use super::outcome::Outcome;
+pub use super::outcome::TransferOutcome;
+#[doc(hidden)]
+pub use super::outcome::TransferOutcome as Outcome;
 pub use super::recall::{Condition, Known, RECALLED_MAX};
 pub use super::report::{PeriodSums, ReportCall, ReportCursor, ReportPage};
 pub use super::sent::{SENT_MAX, SentMessage};

@@ -14,7 +14,7 @@ fn round_trip(reply: &Reply) -> Reply {
 }
 
 fn outcomes(answers: Vec<Answer>) -> Reply {
-    let outcomes = (0u32..).zip(answers).map(|(index, answer)| Outcome::new(index, answer));
+    let outcomes = (0u32..).zip(answers).map(|(index, answer)| TransferOutcome::new(index, answer));
     Reply { tag: 7, told: ReplyBody::Outcomes(outcomes.collect()) }
 }
 
@@ -76,7 +76,7 @@ fn an_outcome_of_an_unknown_kind_or_with_missing_fields_is_rejected() {
     let encode = |kind: u8| {
         let mut bytes = Vec::new();
         codec::encode_into(&mut bytes, &(0u32, kind, None::<u64>, None::<u64>, None::<u64>));
-        codec::decode::<Outcome>(&bytes)
+        codec::decode::<TransferOutcome>(&bytes)
     };
     assert!(encode(8).is_err());
     assert_eq!(encode(0).unwrap().answer("A".parse().unwrap()), None, "approved as which entry?");

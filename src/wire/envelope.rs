@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::client::{CallBody, Outcome, ReplyBody};
+use super::client::{CallBody, ReplyBody, TransferOutcome};
 use crate::ledger::Fork;
 use crate::types::codec::{self, DecodeError, ValueReader};
 use crate::types::{FurtherUnit, NodeId};
@@ -102,7 +102,7 @@ impl ReplyFrame {
         from.name("told")?;
         from.begin(1)?;
         from.name("outcomes")?;
-        Some(Self::new(tag, ReplyBody::Outcomes(Outcome::read_all(from)?), Vec::new()))
+        Some(Self::new(tag, ReplyBody::Outcomes(TransferOutcome::read_all(from)?), Vec::new()))
     }
 
     /// Returns the whole frame with this reply. Writes outcomes without serde, which is faster.
@@ -112,7 +112,7 @@ impl ReplyFrame {
             ReplyBody::Outcomes(outcomes) if self.further_units.is_empty() && self.earlier.is_empty() => {
                 let mut to = codec::ValueWriter(bytes);
                 to.begin(2).name("tag").number(self.tag).name("told").begin(1);
-                Outcome::write_all(outcomes, to.name("outcomes"));
+                TransferOutcome::write_all(outcomes, to.name("outcomes"));
             }
             _ => codec::encode_into(bytes, self),
         })

@@ -10,7 +10,7 @@ use crate::types::{Amount, Height, NodeId, Seq, TransferId};
 
 /// Outcome of one transfer of a call. On the wire it is an array of its fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outcome {
+pub struct TransferOutcome {
     index: u32,
     kind: OutcomeKind,
     seq: Option<Seq>,
@@ -19,13 +19,13 @@ pub struct Outcome {
     more: Option<Box<More>>,
 }
 
-impl Serialize for Outcome {
+impl Serialize for TransferOutcome {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         (self.index, self.kind, self.seq, self.height, &self.more).serialize(serializer)
     }
 }
 
-impl<'de> Deserialize<'de> for Outcome {
+impl<'de> Deserialize<'de> for TransferOutcome {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let (index, kind, seq, height, more) = Deserialize::deserialize(deserializer)?;
         Ok(Self { index, kind, seq, height, more })
@@ -57,7 +57,7 @@ enum More {
     },
 }
 
-/// The kind of an [`Outcome`], a number on the wire.
+/// The kind of a [`TransferOutcome`], a number on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "u8", try_from = "u8")]
 enum OutcomeKind {
@@ -88,7 +88,7 @@ impl TryFrom<u8> for OutcomeKind {
     }
 }
 
-impl Outcome {
+impl TransferOutcome {
     /// Returns the outcome for the answer to the transfer with this index.
     pub fn new(index: u32, answer: Answer) -> Self {
         Self::with_cause(index, answer, None)
@@ -231,7 +231,7 @@ mod tests {
     fn an_unsettled_approval_is_not_done_for_a_client_that_waits_for_settlement() {
         let origin = "A".parse().unwrap();
         let done = |answer: Answer| {
-            let outcome = Outcome::new(0, answer);
+            let outcome = TransferOutcome::new(0, answer);
             [outcome.is_done(Wait::Local), outcome.is_done(Wait::Settled)]
         };
         let approved = |height| Answer::Approved(Approval { origin, seq: Seq(1), height });

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use paxos_banking::history::{History, Identity, Outcome, content, identity};
+use paxos_banking::history::{History, Outcome, RequestIdentity, content, identity};
 use paxos_banking::ledger::{Answer, Approval, Reason, Request};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
 
@@ -26,10 +26,10 @@ pub struct Answers {
     pub history: History,
     /// Settled requests, each with the time at which a client first learned of the settlement, and the height of the
     /// block.
-    pub settled: BTreeMap<Identity, (u64, Height)>,
+    pub settled: BTreeMap<RequestIdentity, (u64, Height)>,
     /// Requests that were reported as pending to a client that no longer waits, each with the last entry that its home
     /// had made durable by then.
-    pub pending: BTreeMap<Identity, Seq>,
+    pub pending: BTreeMap<RequestIdentity, Seq>,
     /// The largest id that was requested for each debit account.
     pub largest_asked: BTreeMap<AccountId, TransferId>,
     /// The greatest height that each node reported to a client.

@@ -11,7 +11,7 @@ use paxos_banking::types::{AccountId, Amount, Height, Incarnation, NodeId, Seq, 
 use crate::record::Record;
 
 /// The identity of an order: a home executes each at most once (R10).
-pub type Identity = (AccountId, TransferId);
+pub type RequestIdentity = (AccountId, TransferId);
 
 /// Content of an order, without its identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,7 +64,7 @@ pub struct Received<'a> {
 /// All requests and answers of customers.
 #[derive(Default)]
 pub struct Receipts {
-    answers: BTreeMap<Identity, FinalAnswers>,
+    answers: BTreeMap<RequestIdentity, FinalAnswers>,
     /// Ids that were cancelled at all sites, with all parts of the account.
     cancelled: Vec<(Vec<AccountId>, TransferId)>,
     /// Wrong answers, each with the store whose loss would excuse it.
@@ -91,19 +91,19 @@ impl OrderCounts {
 
 impl Receipts {
     /// Records an order that is about to be sent. Returns true if it is the first one with this identity.
-    pub fn asked(&mut self, identity: Identity) -> bool {
+    pub fn asked(&mut self, identity: RequestIdentity) -> bool {
         let known = self.answers.len();
         self.answers.entry(identity).or_default();
         self.answers.len() > known
     }
 
     /// Returns the first approval of an identity.
-    pub fn approval(&self, identity: Identity) -> Option<Approved> {
+    pub fn approval(&self, identity: RequestIdentity) -> Option<Approved> {
         self.answers.get(&identity)?.approved.first().copied()
     }
 
     /// Records the answer to an order. `content` is `None` if only the outcome of the id was asked for.
-    pub fn record_answer(&mut self, identity: Identity, content: Option<Content>, received: &Received<'_>) {
+    pub fn record_answer(&mut self, identity: RequestIdentity, content: Option<Content>, received: &Received<'_>) {
         let answers = self.answers.entry(identity).or_default();
         match received.answer {
             Answer::Approved(Approval { origin, seq, .. }) => {
@@ -182,7 +182,7 @@ type Numbered = ((NodeId, Seq), Content);
 
 /// The entries of a chain.
 struct Executed {
-    by_identity: BTreeMap<Identity, Vec<Numbered>>,
+    by_identity: BTreeMap<RequestIdentity, Vec<Numbered>>,
     /// All operations in the order of the chain.
     operations: Vec<Operation>,
     genesis_accounts: BTreeSet<AccountId>,

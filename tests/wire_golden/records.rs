@@ -6,8 +6,8 @@ use paxos_banking::ledger::{
     Action, Bank, Block, Checkpoint, Extras, Genesis, LEVEL_FIRST, Memory, Reason, Refusal, SettledAt,
 };
 use paxos_banking::store::record::{
-    self, BlocksFileEnd, BlocksHeader, Horizon, Identity, Kind, LogBatch, Peer, RefusedBatch, WAL_VERSION, WalHeader,
-    WalState,
+    self, BlocksFileEnd, BlocksHeader, Horizon, Kind, LogBatch, Peer, RefusedBatch, StoreIdentity, WAL_VERSION,
+    WalHeader, WalState,
 };
 use paxos_banking::store::{Accepted, Head, Saved, Stream, field};
 use paxos_banking::types::{Amount, Hash, Height, Incarnation, Seq, TransferId};
@@ -91,7 +91,7 @@ fn record(name: &'static str, kind: Kind) -> Example {
         Kind::Head => Example::record(name, field::HEAD, kind, head(&slot)),
         Kind::Identity => {
             let identity =
-                Identity { bank: genesis().id(), node: node("A"), incarnation: Incarnation(0xfeed), made_for: 3 };
+                StoreIdentity { bank: genesis().id(), node: node("A"), incarnation: Incarnation(0xfeed), made_for: 3 };
             Example::record(name, field::IDENTITY, kind, identity)
         }
         Kind::Slot => Example::stored(name, field::SLOT, kind, slot, |slot| record::slot(field::SLOT, slot)),

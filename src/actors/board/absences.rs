@@ -62,8 +62,8 @@ pub(crate) struct Absences {
     contacts: Contacts,
     /// The thread that writes the file, so that the Board never waits for a disk.
     writer: Option<mpsc::SyncSender<Contacts>>,
-    /// The time of the last save; 0 if a change waits for the next.
-    saved_ms: u64,
+    /// The time of the last save. `None` while a change has to be saved at once.
+    saved_ms: Option<u64>,
 }
 
 fn save(path: &Path, cluster: Hash, contacts: &Contacts) -> std::io::Result<()> {
@@ -97,7 +97,7 @@ impl Absences {
             }
         };
         let thread = std::thread::Builder::new().name("sites".to_owned()).spawn(write);
-        Self { contacts, writer: thread.ok().map(|_| writer), saved_ms: 0 }
+        Self { contacts, writer: thread.ok().map(|_| writer), saved_ms: None }
     }
 
     pub(crate) fn backlogs(&self) -> Backlogs {
@@ -112,7 +112,7 @@ impl Absences {
         for (site, backlog) in backlogs {
             self.contacts.entry(*site).or_default().backlog = Some(*backlog);
         }
-        self.saved_ms = 0;
+        self.saved_ms = None;
     }
 
     /// Returns what a node at this height knows of a peer to which it has no link.
@@ -127,14 +127,14 @@ impl Absences {
                 self.contacts.entry(*peer).or_default().heard_ms = wall_clock_ms()
             }
             Happened::Link(LinkChanged { peer, up: true, .. }) => self.set(*peer, None),
-            Happened::Link(_) => self.saved_ms = 0,
+            Happened::Link(_) => self.saved_ms = None,
             // The site has run again while this node was away.
             Happened::Applied(block) => {
                 for run in block.runs() {
                     if let Some(contact) = self.contacts.get_mut(&run.origin)
                         && contact.closed_at.take_if(|closed_at| *closed_at < block.height()).is_some()
                     {
-                        self.saved_ms = 0;
+                        self.saved_ms = None;
                     }
                 }
             }
@@ -145,14 +145,15 @@ impl Absences {
     fn set(&mut self, peer: NodeId, closed_at: Option<Height>) {
         let contact = self.contacts.entry(peer).or_default();
         (contact.heard_ms, contact.closed_at) = (wall_clock_ms(), closed_at);
-        self.saved_ms = 0;
+        self.saved_ms = None;
     }
 
     fn save_if_due(&mut self) {
         let now_ms = wall_clock_ms();
-        let is_due = Duration::from_millis(now_ms.abs_diff(self.saved_ms)) >= SAVE_INTERVAL;
+        let is_due =
+            self.saved_ms.is_none_or(|saved_ms| Duration::from_millis(now_ms.abs_diff(saved_ms)) >= SAVE_INTERVAL);
         if is_due && self.writer.as_ref().is_some_and(|writer| writer.try_send(self.contacts.clone()).is_ok()) {
-            self.saved_ms = now_ms;
+            self.saved_ms = Some(now_ms);
         }
     }
 }
@@ -193,7 +194,7 @@ impl Handler<FloatsHeard> for Board {
             if absences.contacts.get(&peer).map_or(&[][..], |contact| &contact.floats) != floats {
                 let heard_now = || Contact { heard_ms: wall_clock_ms(), ..Contact::default() };
                 absences.contacts.entry(peer).or_insert_with(heard_now).floats = floats;
-                absences.saved_ms = 0;
+                absences.saved_ms = None;
             }
         });
     }

@@ -230,8 +230,8 @@ impl Service {
     }
 
     /// Requests a change of the bank itself. At the returned height, the change has been made, or was given up.
-    pub(super) async fn change(&self, wish: AdminCommand, within: Duration) -> Result<Height, Failure> {
-        Ok(self.change_or_drain(wish, within).await?.height)
+    pub(super) async fn change(&self, command: AdminCommand, within: Duration) -> Result<Height, Failure> {
+        Ok(self.change_or_drain(command, within).await?.height)
     }
 
     async fn propose(&self, change: Change, within: Duration) -> Result<Collected, Failure> {
@@ -240,9 +240,9 @@ impl Service {
         self.explain_timeout(await_reply(changed, within).await).await
     }
 
-    pub(super) async fn change_or_drain(&self, wish: AdminCommand, within: Duration) -> Result<Collected, Failure> {
+    pub(super) async fn change_or_drain(&self, command: AdminCommand, within: Duration) -> Result<Collected, Failure> {
         let (reply_to, changed) = oneshot::channel();
-        self.ports.change.send(ChangeBank { wish, within, reply_to }).await.map_err(|_| stopped())?;
+        self.ports.change.send(ChangeBank { wish: command, within, reply_to }).await.map_err(|_| stopped())?;
         self.explain_timeout(await_reply(changed, within).await).await
     }
 }

@@ -5,7 +5,7 @@ use super::{LedgerActor, VIEWS_MAX};
 use crate::actors::message::{Examine, Examined};
 use crate::ledger::effect::WaitsFor;
 use crate::ledger::{Home, LogOffer};
-use crate::paxos::{Prepare, PrepareView, Verdict};
+use crate::paxos::{BlockVerdict, Prepare, PrepareView};
 use crate::types::{Height, NodeId};
 
 /// The Ledger's side of the acceptor's questions.
@@ -47,7 +47,7 @@ impl Examiner {
             }
             Examine::Accept(from, accept) => {
                 let fault = home.check(&accept.block).err();
-                (accept.block.height(), Examined::Accept(from, accept, Verdict { height, state, fault }))
+                (accept.block.height(), Examined::Accept(from, accept, BlockVerdict { height, state, fault }))
             }
         };
         if asked > height.next() {

@@ -58,7 +58,7 @@ async fn r3_only_requests_for_the_next_height_overtake_a_deferred_block_write() 
     ledger.tell(Examine::Prepare(node("B"), ask));
     ledger.tell(Examine::Accept(node("B"), accept.clone()));
     let view = PrepareView { height, state, log: LogOffer { first: Seq(1), ..LogOffer::default() } };
-    let verdict = Verdict { height, state, fault: None };
+    let verdict = BlockVerdict { height, state, fault: None };
     let examined = [Examined::Prepare(node("B"), ask, view), Examined::Accept(node("B"), accept, verdict)];
     recorder.expect(examined.map(Sent::from)).await;
     // A proposer of a lower height gets this node's height, so its answer waits until the block is durable.

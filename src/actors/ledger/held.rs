@@ -101,7 +101,7 @@ impl CountingOutbox {
 
     /// Returns true if nothing may leave the node any more.
     pub(super) fn is_halted(&self) -> bool {
-        !self.outbox.speaks()
+        self.outbox.is_halted()
     }
 
     /// Counts an action, and returns it as an effect for [`Self::push`].

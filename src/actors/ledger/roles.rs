@@ -12,7 +12,7 @@ use crate::ledger::home::own_entries_wait_for;
 use crate::ledger::{Block, Change, HomeAction, Lack, Logs};
 use crate::paxos::roles::{RoleMessage, ToLedger};
 use crate::paxos::{CollectionOutcome, KnownOfYou};
-use crate::types::{Amount, CollectionNumber, NodeId};
+use crate::types::{CollectionNumber, NodeId};
 
 impl Handler<ToLedger> for LedgerActor {
     type Result = ();
@@ -138,7 +138,7 @@ impl LedgerActor {
         let before = self.core.last_seq();
         effects.extend(self.core.pulled(peer, lacks));
         let has_given = self.core.last_seq() > before;
-        if has_given && lacks.iter().any(|lack| lack.lacks > Amount::ZERO) {
+        if has_given && lacks.iter().any(Lack::is_urgent) {
             // The peer collects the gift. A block of this node would come between, without the gifts of other homes.
             self.settlements.far.settles();
         }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::BenchStore;
 use super::accounts::{LoadAccounts, float};
-use crate::cli::{Failure, certs};
+use crate::cli::{CommandFailure, certs};
 use crate::client::{Client, ClientOptions};
 use crate::node::demo::TcpProxy;
 use crate::store::RedisStore;
@@ -77,10 +77,11 @@ pub(super) struct LocalBank {
 
 impl LocalBank {
     /// Starts the nodes of a bank, and waits until all are ready.
-    pub(super) async fn start(settings: BankSettings<'_>) -> Result<Self, Failure> {
+    pub(super) async fn start(settings: BankSettings<'_>) -> Result<Self, CommandFailure> {
         let place = settings.parent.map_or_else(std::env::temp_dir, Path::to_owned);
-        let cannot =
-            |error| Failure::usage(format!("no directory can be made for the nodes in {}: {error}", place.display()));
+        let cannot = |error| {
+            CommandFailure::usage(format!("no directory can be made for the nodes in {}: {error}", place.display()))
+        };
         let directory = tempfile::Builder::new().prefix("paxbank-bench-").tempdir_in(&place).map_err(cannot)?;
         let names = ["A", "B", "C", "D", "E"].iter().take(settings.processes);
         let ids: Vec<NodeId> = names.filter_map(|name| name.parse().ok()).collect();
@@ -92,7 +93,7 @@ impl LocalBank {
         let ports = (0..2 * ids.len() + usize::from(settings.serves_http)).map(|_| Port::reserve());
         let ports: Vec<_> = ports.collect::<Result<_, _>>().map_err(no_port)?;
         let identity = match settings.is_secured {
-            true => Some(certs::make(&directory.path().join(KEYS), &ids, CALLER).map_err(Failure::usage)?),
+            true => Some(certs::make(&directory.path().join(KEYS), &ids, CALLER).map_err(CommandFailure::usage)?),
             false => None,
         };
         let mut bank = Self {
@@ -121,7 +122,7 @@ impl LocalBank {
         settings: &BankSettings<'_>,
         ids: &[NodeId],
         index: usize,
-    ) -> Result<NodeProcess, Failure> {
+    ) -> Result<NodeProcess, CommandFailure> {
         let addresses: Vec<_> = self._ports.iter().map(Port::address).collect::<Result<_, _>>().map_err(no_port)?;
         let (id, client_address, keys) = (ids[index], addresses[2 * index + 1].clone(), self.path().join(KEYS));
         let mut arguments = vec!["node".to_owned()];
@@ -212,12 +213,13 @@ impl LocalBank {
         nodes.chain(self.redis.as_ref().map(|redis| &redis.process)).map(Child::id).collect()
     }
 
-    pub(super) fn client(&self) -> Result<Client, Failure> {
+    pub(super) fn client(&self) -> Result<Client, CommandFailure> {
         self.client_at(self.members.iter().map(|member| member.client_address.clone()))
     }
 
-    fn client_at(&self, addresses: impl Iterator<Item = String>) -> Result<Client, Failure> {
-        Client::with_optional_identity(addresses, ClientOptions::default(), self.identity()).map_err(Failure::from)
+    fn client_at(&self, addresses: impl Iterator<Item = String>) -> Result<Client, CommandFailure> {
+        Client::with_optional_identity(addresses, ClientOptions::default(), self.identity())
+            .map_err(CommandFailure::from)
     }
 
     /// Returns the callers' certificate, if the nodes require one.
@@ -225,13 +227,13 @@ impl LocalBank {
         self.identity.clone()
     }
 
-    pub(super) fn client_of(&self, index: usize) -> Result<Client, Failure> {
+    pub(super) fn client_of(&self, index: usize) -> Result<Client, CommandFailure> {
         self.client_at(std::iter::once(self.address(index).to_owned()))
     }
 
     /// Starts the process of a node.
-    pub(super) fn launch(&mut self, index: usize) -> Result<(), Failure> {
-        let cannot = |error: std::io::Error| Failure::usage(format!("a node cannot be started: {error}"));
+    pub(super) fn launch(&mut self, index: usize) -> Result<(), CommandFailure> {
+        let cannot = |error: std::io::Error| CommandFailure::usage(format!("a node cannot be started: {error}"));
         let program = std::env::current_exe().map_err(cannot)?;
         let member = &mut self.members[index];
         let log = self.directory.path().join(format!("{}.log", member.id));
@@ -263,7 +265,7 @@ impl LocalBank {
     }
 
     /// Stops a node in order, and waits until its process has ended.
-    pub(super) async fn stop(&mut self, index: usize) -> Result<(), Failure> {
+    pub(super) async fn stop(&mut self, index: usize) -> Result<(), CommandFailure> {
         let Some(mut process) = self.members[index].process.take() else { return Ok(()) };
         terminate(&process);
         let until = Instant::now() + TIMEOUT;
@@ -278,7 +280,10 @@ impl LocalBank {
     }
 
     /// Waits until each running node has had the wanted status once. Returns these statuses.
-    pub(super) async fn wait_for_all(&mut self, wanted: impl Fn(&Status) -> bool) -> Result<Vec<Status>, Failure> {
+    pub(super) async fn wait_for_all(
+        &mut self,
+        wanted: impl Fn(&Status) -> bool,
+    ) -> Result<Vec<Status>, CommandFailure> {
         let mut statuses = Vec::new();
         for index in 0..self.members.len() {
             if self.members[index].process.is_some() {
@@ -289,7 +294,11 @@ impl LocalBank {
     }
 
     /// Waits until a node has the wanted status.
-    pub(super) async fn until(&mut self, index: usize, wanted: impl Fn(&Status) -> bool) -> Result<Status, Failure> {
+    pub(super) async fn until(
+        &mut self,
+        index: usize,
+        wanted: impl Fn(&Status) -> bool,
+    ) -> Result<Status, CommandFailure> {
         let until = Instant::now() + TIMEOUT;
         let client = self.client_of(index)?;
         while Instant::now() < until {
@@ -308,7 +317,7 @@ impl LocalBank {
     }
 
     /// Waits until the index of a node has read its file, and answers.
-    pub(super) async fn until_indexed(&self, index: usize) -> Result<(), Failure> {
+    pub(super) async fn until_indexed(&self, index: usize) -> Result<(), CommandFailure> {
         let (client, account) = (self.client_of(index)?, AccountId::of_node(self.id(index)));
         let until = Instant::now() + TIMEOUT;
         // The client would pause longer and longer between the tries of one call.
@@ -330,11 +339,11 @@ impl LocalBank {
         client.status().await.ok()?.nodes.remove(&self.members[index].id)?
     }
 
-    fn failure_with_log(&self, index: usize, what: &str) -> Failure {
+    fn failure_with_log(&self, index: usize, what: &str) -> CommandFailure {
         let id = self.members[index].id;
         let log = fs::read_to_string(self.path().join(format!("{id}.log"))).unwrap_or_default();
         let last = log.lines().last().unwrap_or("it logged nothing").to_owned();
-        Failure::usage(format!("node {id} {what}: {last}"))
+        CommandFailure::usage(format!("node {id} {what}: {last}"))
     }
 }
 
@@ -363,8 +372,8 @@ impl Port {
     }
 }
 
-fn no_port(error: std::io::Error) -> Failure {
-    Failure::usage(format!("no port of {} is free: {error}", Ipv4Addr::LOCALHOST))
+fn no_port(error: std::io::Error) -> CommandFailure {
+    CommandFailure::usage(format!("no port of {} is free: {error}", Ipv4Addr::LOCALHOST))
 }
 
 #[cfg(unix)]
@@ -383,7 +392,7 @@ struct Redis {
 }
 
 impl Redis {
-    async fn start(directory: &Path) -> Result<Self, Failure> {
+    async fn start(directory: &Path) -> Result<Self, CommandFailure> {
         let socket = directory.join("redis.sock");
         let settings = [
             ["--port", "0"],
@@ -397,7 +406,7 @@ impl Redis {
         command.args(settings.as_flattened()).arg("--dir").arg(directory).arg("--unixsocket").arg(&socket);
         let process = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
         let process = process.map_err(|error| {
-            Failure::usage(format!(
+            CommandFailure::usage(format!(
                 "redis-server cannot be started: {error}; install it (Debian: apt install redis-server)"
             ))
         })?;
@@ -405,7 +414,7 @@ impl Redis {
         let until = Instant::now() + Duration::from_secs(10);
         while tokio::net::UnixStream::connect(&redis.socket).await.is_err() {
             if Instant::now() > until {
-                return Err(Failure::usage("redis-server does not listen; is its directory writable?"));
+                return Err(CommandFailure::usage("redis-server does not listen; is its directory writable?"));
             }
             sleep(POLL).await;
         }

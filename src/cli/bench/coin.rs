@@ -12,7 +12,7 @@ use super::report::{BenchReport, Measured};
 use super::usage::{Usage, own_cpu};
 use super::workloads::{ENTRY_BYTES, WARM_UP};
 use super::{RunBench, Workload};
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::client::{Client, ClientOptions, Outcome};
 use crate::ledger::{Opening, Request, Wait};
 use crate::types::{AccountId, Amount};
@@ -35,15 +35,16 @@ struct CoinAccounts {
 }
 
 impl CoinAccounts {
-    async fn own(bank: LocalBank) -> Result<Self, Failure> {
-        let empty =
-            |index: usize| AccountId::new("empty", bank.id(index)).map_err(|error| Failure::usage(error.to_string()));
+    async fn own(bank: LocalBank) -> Result<Self, CommandFailure> {
+        let empty = |index: usize| {
+            AccountId::new("empty", bank.id(index)).map_err(|error| CommandFailure::usage(error.to_string()))
+        };
         let (here, there, rich) = (empty(0)?, empty(1)?, AccountId::of_node(bank.id(1)));
         Ok(Self { client: bank.client()?, nodes: bank.len(), bank: Some(bank), here, there, rich })
     }
 
     /// Opens an account for the coin at the first of these running nodes, and at another one.
-    async fn of_nodes(text: &str, identity: Option<Identity>) -> Result<Self, Failure> {
+    async fn of_nodes(text: &str, identity: Option<Identity>) -> Result<Self, CommandFailure> {
         let client_at = |count| {
             let addresses = text.split(',').map(str::trim).take(count);
             Client::with_optional_identity(addresses, ClientOptions::default(), identity.clone())
@@ -56,16 +57,16 @@ impl CoinAccounts {
             .iter()
             .find(|(account, amount)| account.home() != response.node && **amount > Amount::ZERO);
         let Some((rich, _)) = rich else {
-            return Err(Failure::usage("no other node than the first has an account with an opening balance"));
+            return Err(CommandFailure::usage("no other node than the first has an account with an opening balance"));
         };
         let id = client.new_id();
         let name = format!("coin-{}", &id.to_string()[16..]).to_lowercase();
         let open = async |home| {
-            let account = AccountId::new(&name, home).map_err(|error| Failure::usage(error.to_string()))?;
+            let account = AccountId::new(&name, home).map_err(|error| CommandFailure::usage(error.to_string()))?;
             let opening = Opening { id: client.new_id(), account, wait: Wait::Settled };
             match client.open(opening, WITHIN).await? {
                 Outcome::Approved(_) => Ok(account),
-                other => Err(Failure::usage(format!("{account} was not opened: {other:?}"))),
+                other => Err(CommandFailure::usage(format!("{account} was not opened: {other:?}"))),
             }
         };
         let (here, there) = (open(response.node).await?, open(rich.home()).await?);
@@ -75,7 +76,11 @@ impl CoinAccounts {
 }
 
 /// Measures transfers that each need a Paxos run, because their home has to collect the logs of all nodes.
-pub(super) async fn rounds(bench: &RunBench, workload: Workload, report: &mut BenchReport) -> Result<(), Failure> {
+pub(super) async fn rounds(
+    bench: &RunBench,
+    workload: Workload,
+    report: &mut BenchReport,
+) -> Result<(), CommandFailure> {
     let table = match &bench.nodes {
         Some(nodes) => CoinAccounts::of_nodes(nodes, bench.known.identity()?).await?,
         None => CoinAccounts::own(bench.bank_of_three(workload).await?).await?,
@@ -132,11 +137,11 @@ pub(super) async fn rounds(bench: &RunBench, workload: Workload, report: &mut Be
 }
 
 /// Transfers one unit. Returns the time that this took.
-async fn transfer(client: &Client, from: AccountId, to: AccountId) -> Result<Duration, Failure> {
+async fn transfer(client: &Client, from: AccountId, to: AccountId) -> Result<Duration, CommandFailure> {
     let request = Request { id: client.new_id(), from, to, amount: Amount::new(1), wait: Wait::Local };
     let began = Instant::now();
     match client.transfer(request, WITHIN).await? {
         Outcome::Approved(_) => Ok(began.elapsed()),
-        other => Err(Failure::usage(format!("a transfer was not approved: {other:?}"))),
+        other => Err(CommandFailure::usage(format!("a transfer was not approved: {other:?}"))),
     }
 }

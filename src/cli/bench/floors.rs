@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 
 /// Time for each measurement, and its smallest number of repetitions.
 const MEASURE: Duration = Duration::from_millis(400);
@@ -27,8 +27,12 @@ pub(super) struct Floors {
 }
 
 impl Floors {
-    pub(super) async fn measure(directory: &Path, sync_bytes: usize, wire_bytes: usize) -> Result<Self, Failure> {
-        let cannot = |error: std::io::Error| Failure::usage(format!("a floor cannot be measured: {error}"));
+    pub(super) async fn measure(
+        directory: &Path,
+        sync_bytes: usize,
+        wire_bytes: usize,
+    ) -> Result<Self, CommandFailure> {
+        let cannot = |error: std::io::Error| CommandFailure::usage(format!("a floor cannot be measured: {error}"));
         Ok(Self {
             sync: sync(directory, sync_bytes).map_err(cannot)?,
             sync_bytes,

@@ -13,7 +13,7 @@ use super::load::{self, LoadPhase};
 use super::report::{BenchReport, grouped};
 use super::target::Target;
 use super::workloads::WARM_UP;
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::ledger::Wait;
 use crate::types::entropy::Entropy;
 
@@ -24,7 +24,7 @@ const CALLERS: usize = 50;
 const TURNS: usize = 3;
 
 /// Measures both ways with one payment in each call.
-pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Result<(), Failure> {
+pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Result<(), CommandFailure> {
     let bank = bench.bank_with_http().await?;
     let target = Target::own(bank, 1)?;
     let callers = bench.connections.map_or(CALLERS, std::num::NonZeroUsize::get);
@@ -46,7 +46,8 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
         sleep(bench.seconds()).await;
         phase.set(LoadPhase::Over);
         let during = since.elapsed();
-        let paid = began.await.map_err(|error| Failure::usage(format!("the callers ended badly: {error}")))??;
+        let paid =
+            began.await.map_err(|error| CommandFailure::usage(format!("the callers ended badly: {error}")))??;
         rates[turn % 2].push(rate(paid, during));
     }
     let [port, over_http] = rates.map(|mut rates| {

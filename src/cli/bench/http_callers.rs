@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::frames::{Frames, IdSequence, LoadSpec};
 use super::load::{LoadPhase, Tally, unreachable};
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::ledger::Wait;
 use crate::types::entropy::Entropy;
 use crate::types::text::brief;
@@ -25,7 +25,7 @@ pub(super) async fn run(
     ids: &IdSequence,
     entropy: &mut Entropy,
     phase: &Cell<LoadPhase>,
-) -> Result<Tally, Failure> {
+) -> Result<Tally, CommandFailure> {
     let tally = RefCell::new(Tally::new());
     let caller = |_| call(address, (load, Frames::new(load, ids.clone(), entropy.split())), phase, &tally);
     try_join_all((0..load.callers).map(caller)).await.map_err(|error| unreachable(address, &error))?;

@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::frames::{Frames, IdSequence, LoadSpec};
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::ledger::Answer;
 use crate::types::NodeId;
 use crate::types::entropy::Entropy;
@@ -83,7 +83,7 @@ pub(super) async fn run(
     ids: &IdSequence,
     entropy: &mut Entropy,
     phase: &Rc<Cell<LoadPhase>>,
-) -> Result<Tally, Failure> {
+) -> Result<Tally, CommandFailure> {
     if let Some(address) = &demand.http {
         return super::http_callers::run(address, demand, ids, entropy, phase).await;
     }
@@ -103,13 +103,13 @@ pub(super) async fn run(
     }
     let mut tally = Tally::new();
     for task in tasks {
-        tally.add(task.await.map_err(|error| Failure::usage(format!("a caller ended badly: {error}")))?);
+        tally.add(task.await.map_err(|error| CommandFailure::usage(format!("a caller ended badly: {error}")))?);
     }
     Ok(tally)
 }
 
-pub(super) fn unreachable(address: &str, error: &std::io::Error) -> Failure {
-    Failure { code: "no_node", status: 3, message: format!("{address} cannot be used: {error}") }
+pub(super) fn unreachable(address: &str, error: &std::io::Error) -> CommandFailure {
+    CommandFailure { code: "no_node", status: 3, message: format!("{address} cannot be used: {error}") }
 }
 
 /// Connects to a node, and returns its id.

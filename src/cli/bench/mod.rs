@@ -29,7 +29,7 @@ use tokio::task::LocalSet;
 
 use super::commands::KnownBy;
 use super::signals::Signals;
-use super::{Failure, Finished, Output, count};
+use super::{CommandFailure, Finished, Output, count};
 use crate::wire::client::DESCRIBED_MAX;
 
 const EXAMPLES: &str = "Examples:
@@ -211,9 +211,10 @@ fn processes(text: &str) -> Result<usize, String> {
 }
 
 impl RunBench {
-    pub(super) fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| Failure::usage(format!("this process has no runtime: {error}")))?;
+        let runtime =
+            runtime.map_err(|error| CommandFailure::usage(format!("this process has no runtime: {error}")))?;
         LocalSet::new().block_on(&runtime, async {
             let mut signals = Signals::new()?;
             tokio::select! {
@@ -221,18 +222,18 @@ impl RunBench {
                 // The nodes stop when this future is dropped.
                 signal = signals.next() => {
                     let message = format!("{signal}: the nodes are stopped, and their directories removed");
-                    Err(Failure { code: "interrupted", status: 130, message })
+                    Err(CommandFailure { code: "interrupted", status: 130, message })
                 }
                 finished = self.measure(output) => finished,
             }
         })
     }
 
-    async fn measure(mut self, output: Output) -> Result<Finished, Failure> {
+    async fn measure(mut self, output: Output) -> Result<Finished, CommandFailure> {
         // Check this before the head of the table is printed.
         if let Some(place) = self.directory.as_ref().filter(|place| !place.is_dir()) {
             let shown = place.display();
-            return Err(Failure::usage(format!("{shown} is no directory; give --directory an existing one")));
+            return Err(CommandFailure::usage(format!("{shown} is no directory; give --directory an existing one")));
         }
         if let Some(program) = &self.beside_tigerbeetle {
             let mut report = report::BenchReport::beside_tigerbeetle(output);
@@ -261,7 +262,7 @@ impl RunBench {
     }
 
     /// Chooses the recommended request unless a workload is named, and checks that the request can be sent.
-    fn choose_request(&mut self) -> Result<(), Failure> {
+    fn choose_request(&mut self) -> Result<(), CommandFailure> {
         let has_index = matches!(self.store, BenchStore::Redb | BenchStore::Archive);
         let can_refer = has_index && self.batch.is_none_or(|batch| batch.get() <= DESCRIBED_MAX);
         if self.workloads.is_empty() && self.nodes.is_none() && can_refer {
@@ -271,10 +272,10 @@ impl RunBench {
             super::remark(format_args!("payments {way}, with UUIDs as names and references"));
         }
         if self.http && !cfg!(feature = "http") {
-            return Err(Failure::usage("this program has no HTTP; build it with --features http"));
+            return Err(CommandFailure::usage("this program has no HTTP; build it with --features http"));
         }
         let limits = format!("--references needs --store redb or archive, and a --batch of up to {DESCRIBED_MAX}");
-        if self.references && !can_refer { Err(Failure::usage(limits)) } else { Ok(()) }
+        if self.references && !can_refer { Err(CommandFailure::usage(limits)) } else { Ok(()) }
     }
 
     fn seconds(&self) -> Duration {

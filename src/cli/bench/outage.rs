@@ -18,7 +18,7 @@ use super::accounts::{LoadAccounts, float};
 use super::bank::{BankSettings, LocalBank};
 use super::report::{BenchReport, grouped, micros, time};
 use super::shared::{ROUND_TRIP, TIMEOUT, fraction, price};
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::client::{Client, Outcome, Payment};
 use crate::ledger::{Details, LEVEL_FIFTH, Opening, Reason, Wait};
 use crate::types::entropy::Entropy;
@@ -72,9 +72,11 @@ struct Shops {
     outage: RefCell<Outage>,
 }
 
-pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Result<(), Failure> {
+pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Result<(), CommandFailure> {
     if bench.nodes.is_some() || bench.processes == Some(1) {
-        return Err(Failure::usage("outage starts 3 or 5 nodes of its own; leave out --nodes and --processes 1"));
+        return Err(CommandFailure::usage(
+            "outage starts 3 or 5 nodes of its own; leave out --nodes and --processes 1",
+        ));
     }
     for sites in bench.processes.map_or(vec![3, 5], |sites| vec![sites]) {
         for advance in [Some(LIMIT), None] {
@@ -99,23 +101,23 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
 }
 
 impl Till {
-    fn of(bank: &LocalBank, site: usize) -> Result<Self, Failure> {
+    fn of(bank: &LocalBank, site: usize) -> Result<Self, CommandFailure> {
         Ok(Self { client: bank.client_of(site)?, shop: AccountId::of_node(bank.id(site)) })
     }
 
     /// Opens and loads a card.
-    async fn sell_card(&self, number: usize) -> Result<AccountId, Failure> {
+    async fn sell_card(&self, number: usize) -> Result<AccountId, CommandFailure> {
         let Self { client, shop } = self;
         let account = AccountId::new(&format!("c{number}"), shop.home()).expect("a letter and digits are a name");
         client.open(Opening { id: client.new_id(), account, wait: Wait::Local }, TIMEOUT).await?;
         let load = Payment::new(client.new_id(), *shop, account, Amount::new(CARD));
         match client.pay(&load, Wait::Settled, TIMEOUT).await?.outcome {
             Outcome::Approved(_) => Ok(account),
-            outcome => Err(Failure::usage(format!("the card {account} was not loaded: {outcome:?}"))),
+            outcome => Err(CommandFailure::usage(format!("the card {account} was not loaded: {outcome:?}"))),
         }
     }
 
-    async fn sell(&self, card: AccountId, order: u32, price: u64) -> Result<Outcome, Failure> {
+    async fn sell(&self, card: AccountId, order: u32, price: u64) -> Result<Outcome, CommandFailure> {
         let from = self.part_of(card);
         let details = Details::new(&format!("order {order}"), "", None).expect("the reference is short");
         let sale = Payment::new(self.client.new_id_for(from), from, self.shop, Amount::new(price)).with(details);
@@ -128,7 +130,7 @@ impl Till {
 }
 
 impl Shops {
-    fn new(bank: &LocalBank, has_floats: bool, third: Duration) -> Result<Self, Failure> {
+    fn new(bank: &LocalBank, has_floats: bool, third: Duration) -> Result<Self, CommandFailure> {
         let tills = (0..bank.len()).map(|site| Till::of(bank, site)).collect::<Result<_, _>>()?;
         let answers = Histogram::new(3).expect("three digits are allowed");
         let outage = Outage { is_on: false, is_known: false, covered: 0, approved: 0, uncovered: 0, answers };
@@ -136,7 +138,7 @@ impl Shops {
     }
 
     /// Lets the customers shop through an outage, and waits until the floats have all that they can get back.
-    async fn run(&self, bank: &mut LocalBank, customers: usize) -> Result<FloatSums, Failure> {
+    async fn run(&self, bank: &mut LocalBank, customers: usize) -> Result<FloatSums, CommandFailure> {
         let cards =
             try_join_all((0..customers).map(|number| self.tills[number % self.tills.len()].sell_card(number))).await?;
         let (began, mut entropy) = (Instant::now(), Entropy::from_seed(1));
@@ -155,7 +157,7 @@ impl Shops {
     }
 
     /// Cuts the last site off for the middle third of the run.
-    async fn interrupt(&self, bank: &mut LocalBank, began: Instant) -> Result<(), Failure> {
+    async fn interrupt(&self, bank: &mut LocalBank, began: Instant) -> Result<(), CommandFailure> {
         let site = bank.len() - 1;
         sleep_until(began + self.third).await;
         bank.cut_off(site, true);
@@ -174,7 +176,7 @@ impl Shops {
         (number, card): (usize, AccountId),
         began: Instant,
         mut entropy: Entropy,
-    ) -> Result<u64, Failure> {
+    ) -> Result<u64, CommandFailure> {
         let (sites, pause, mut spent) = (self.tills.len(), self.third / PURCHASES, 0);
         let first = began + pause.mul_f64(fraction(&mut entropy));
         for purchase in 0..3 * PURCHASES {
@@ -195,7 +197,7 @@ impl Shops {
         site: usize,
         (card, order, price): (AccountId, u32, u64),
         has_money: bool,
-    ) -> Result<bool, Failure> {
+    ) -> Result<bool, CommandFailure> {
         let till = &self.tills[site];
         let (is_counted, is_known) = {
             let outage = self.outage.borrow();
@@ -227,7 +229,7 @@ impl Shops {
     }
 
     /// Returns the debt of a card's part to the float of its site.
-    async fn read_debt(&self, site: usize, part: AccountId) -> Result<u64, Failure> {
+    async fn read_debt(&self, site: usize, part: AccountId) -> Result<u64, CommandFailure> {
         if !self.has_floats {
             return Ok(0);
         }
@@ -242,7 +244,7 @@ impl Shops {
         }
     }
 
-    async fn read_floats(&self) -> Result<FloatSums, Failure> {
+    async fn read_floats(&self) -> Result<FloatSums, CommandFailure> {
         let mut sums = FloatSums::default();
         for Till { client, shop } in self.tills.iter().filter(|_| self.has_floats) {
             let page = client.debts(float(shop.home()), None, 1, TIMEOUT).await?.told;

@@ -25,7 +25,7 @@ use super::accounts::LoadAccounts;
 use super::bank::{BankSettings, LocalBank};
 use super::report::{BenchReport, grouped, time};
 use super::{BenchStore, RunBench};
-use crate::cli::{Failure, remark};
+use crate::cli::{CommandFailure, remark};
 use crate::client::{Client, Outcome, Payment};
 use crate::ledger::{Opening, Wait};
 use crate::types::entropy::Entropy;
@@ -65,13 +65,13 @@ struct Shop {
     counts: RefCell<Option<PaymentTally>>,
 }
 
-pub(super) async fn customers(bench: &RunBench, report: &mut BenchReport) -> Result<(), Failure> {
+pub(super) async fn customers(bench: &RunBench, report: &mut BenchReport) -> Result<(), CommandFailure> {
     if bench.nodes.is_some() {
-        return Err(Failure::usage("shared starts nodes of its own, some way apart; leave out --nodes"));
+        return Err(CommandFailure::usage("shared starts nodes of its own, some way apart; leave out --nodes"));
     }
     let sites = bench.processes.unwrap_or(3);
     if sites < 3 {
-        return Err(Failure::usage("shared needs --processes 3 or 5"));
+        return Err(CommandFailure::usage("shared needs --processes 3 or 5"));
     }
     let mut deciders = vec![Decider::Sites, Decider::OneHome];
     match std::process::Command::new("redis-server").arg("--version").output() {
@@ -89,9 +89,9 @@ pub(super) async fn customers(bench: &RunBench, report: &mut BenchReport) -> Res
     Ok(())
 }
 
-async fn shop(bench: &RunBench, bank: &LocalBank, by: Decider) -> Result<PaymentTally, Failure> {
+async fn shop(bench: &RunBench, bank: &LocalBank, by: Decider) -> Result<PaymentTally, CommandFailure> {
     let site = |index| Ok((bank.client_of(index)?, AccountId::of_node(bank.id(index))));
-    let sites = (0..bank.len()).map(site).collect::<Result<Vec<_>, Failure>>()?;
+    let sites = (0..bank.len()).map(site).collect::<Result<Vec<_>, CommandFailure>>()?;
     let (client, treasury) = sites[0].clone();
     let accounts = (0..CUSTOMERS).filter_map(|number| AccountId::new(&format!("c{number}"), treasury.home()).ok());
     let accounts: Vec<_> = accounts.collect();
@@ -112,17 +112,19 @@ async fn shop(bench: &RunBench, bank: &LocalBank, by: Decider) -> Result<Payment
     let tally = shop.counts.borrow_mut().take();
     for customer in customers {
         match customer.is_finished() {
-            true => customer.await.map_err(|error| Failure::usage(format!("a customer ended badly: {error}")))??,
+            true => {
+                customer.await.map_err(|error| CommandFailure::usage(format!("a customer ended badly: {error}")))??
+            }
             false => customer.abort(),
         }
     }
     tally
         .filter(|tally| !tally.answers.is_empty())
-        .ok_or_else(|| Failure::usage("no payment was answered in the time measured"))
+        .ok_or_else(|| CommandFailure::usage("no payment was answered in the time measured"))
 }
 
 /// Simulates a customer until the task is aborted.
-async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) -> Result<(), Failure> {
+async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) -> Result<(), CommandFailure> {
     let mut redis = match &shop.redis {
         Some(socket) if shop.by == Decider::Redis => {
             Some(BufReader::new(UnixStream::connect(socket).await.map_err(redis_failure)?))
@@ -164,7 +166,7 @@ async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) 
 type Redis = Option<BufReader<UnixStream>>;
 
 impl Shop {
-    async fn pay_wage(&self, account: AccountId, amount: u64, redis: &mut Redis) -> Result<(), Failure> {
+    async fn pay_wage(&self, account: AccountId, amount: u64, redis: &mut Redis) -> Result<(), CommandFailure> {
         if redis.is_some() {
             return count(redis, &format!("INCRBY {account} {amount}\r\n")).await.map(drop);
         }
@@ -182,7 +184,7 @@ impl Shop {
         site_index: usize,
         amount: u64,
         redis: &mut Redis,
-    ) -> Result<bool, Failure> {
+    ) -> Result<bool, CommandFailure> {
         let (client, shop) = &self.sites[if self.by == Decider::Sites { site_index } else { 0 }];
         let way = if self.by == Decider::Sites || site_index == 0 { Duration::ZERO } else { ROUND_TRIP / 2 };
         sleep(way).await;
@@ -193,7 +195,7 @@ impl Shop {
             }
             covers
         } else {
-            let from = account.at(shop.home()).map_err(|error| Failure::usage(error.to_string()))?;
+            let from = account.at(shop.home()).map_err(|error| CommandFailure::usage(error.to_string()))?;
             let payment = Payment::new(client.new_id_for(from), from, *shop, Amount::new(amount));
             matches!(client.pay(&payment, Wait::Local, TIMEOUT).await?.outcome, Outcome::Approved(_))
         };
@@ -203,16 +205,16 @@ impl Shop {
 }
 
 /// Changes a counter in the Redis, and returns its new value.
-async fn count(redis: &mut Redis, command: &str) -> Result<i64, Failure> {
+async fn count(redis: &mut Redis, command: &str) -> Result<i64, CommandFailure> {
     let Some(stream) = redis else { return Ok(0) };
     stream.write_all(command.as_bytes()).await.map_err(redis_failure)?;
     let mut line = String::new();
     stream.read_line(&mut line).await.map_err(redis_failure)?;
-    line.trim_start_matches(':').trim().parse().map_err(|_| Failure::usage(format!("the Redis says {line:?}")))
+    line.trim_start_matches(':').trim().parse().map_err(|_| CommandFailure::usage(format!("the Redis says {line:?}")))
 }
 
-fn redis_failure(error: std::io::Error) -> Failure {
-    Failure::usage(format!("the Redis is gone: {error}"))
+fn redis_failure(error: std::io::Error) -> CommandFailure {
+    CommandFailure::usage(format!("the Redis is gone: {error}"))
 }
 
 #[allow(clippy::cast_precision_loss, reason = "a random number for a load")]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::RunBench;
 use super::bank::LocalBank;
 use super::frames::{Encoded, LoadSpec};
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::client::{Client, ClientOptions};
 use crate::ledger::Wait;
 use crate::types::{AccountId, Amount};
@@ -63,14 +63,14 @@ impl TargetHome {
 
 impl Target {
     /// Uses a number of homes in a bank that this process has started.
-    pub(super) fn own(bank: LocalBank, homes: usize) -> Result<Self, Failure> {
+    pub(super) fn own(bank: LocalBank, homes: usize) -> Result<Self, CommandFailure> {
         let home = |index| TargetHome::of(&bank, index);
         let (homes, nodes) = ((0..homes).map(home).collect(), bank.len());
         Ok(Self { client: bank.client()?, bank: Some(bank), homes, nodes })
     }
 
     /// Uses the first of these running nodes. Transfers debit its accounts with an opening balance.
-    pub(super) async fn of_nodes(text: &str, identity: Option<Identity>) -> Result<Self, Failure> {
+    pub(super) async fn of_nodes(text: &str, identity: Option<Identity>) -> Result<Self, CommandFailure> {
         let address = text.split(',').next().unwrap_or_default().trim().to_owned();
         let client = Client::with_optional_identity([address.clone()], ClientOptions::default(), identity.clone())?;
         let response = client.genesis(None, WITHIN).await?;
@@ -81,7 +81,9 @@ impl Target {
         let debits = accounts.len();
         accounts.extend(opening.iter().filter(|entry| !rich(entry)).map(|(account, _)| *account));
         if debits == 0 || accounts.len() < 2 {
-            return Err(Failure::usage(format!("{address} has no account with an opening balance to take from")));
+            return Err(CommandFailure::usage(format!(
+                "{address} has no account with an opening balance to take from"
+            )));
         }
         let nodes = response.told.nodes().len();
         let homes =

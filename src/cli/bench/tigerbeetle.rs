@@ -19,7 +19,7 @@ use super::report::{BenchReport, grouped};
 use super::target::Target;
 use super::workloads::WARM_UP;
 use super::{RunBench, Workload};
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::ledger::Wait;
 use crate::types::entropy::Entropy;
 
@@ -35,12 +35,12 @@ pub(super) async fn compare(
     program: &Path,
     workload: Workload,
     report: &mut BenchReport,
-) -> Result<(), Failure> {
+) -> Result<(), CommandFailure> {
     let (replicas, wait) = match workload {
         Workload::Local => (1, Wait::Local),
         Workload::Settled => (3, Wait::Settled),
         other => {
-            return Err(Failure::usage(format!("{} has no counterpart; name local or settled", other.name())));
+            return Err(CommandFailure::usage(format!("{} has no counterpart; name local or settled", other.name())));
         }
     };
     let accounts = bench.accounts.get().max(2);
@@ -78,7 +78,7 @@ pub(super) async fn compare(
 }
 
 /// Returns the transfers per second of this bank.
-async fn rate(bench: &RunBench, target: &Target, wait: Wait, size: (usize, usize)) -> Result<u64, Failure> {
+async fn rate(bench: &RunBench, target: &Target, wait: Wait, size: (usize, usize)) -> Result<u64, CommandFailure> {
     let (mut entropy, phase) = (Entropy::from_os(), Rc::new(Cell::new(LoadPhase::WarmUp)));
     let (demand, ids) = (target.homes[0].demand(bench, wait, size), IdSequence::new(&mut entropy));
     let (address, now) = (target.homes[0].address.clone(), phase.clone());
@@ -89,7 +89,7 @@ async fn rate(bench: &RunBench, target: &Target, wait: Wait, size: (usize, usize
     sleep(bench.seconds()).await;
     phase.set(LoadPhase::Over);
     let during = began.elapsed();
-    let tally = calls.await.map_err(|error| Failure::usage(format!("the callers ended badly: {error}")))??;
+    let tally = calls.await.map_err(|error| CommandFailure::usage(format!("the callers ended badly: {error}")))??;
     #[expect(
         clippy::cast_precision_loss,
         clippy::cast_possible_truncation,
@@ -125,8 +125,13 @@ struct TigerBeetle {
 }
 
 impl TigerBeetle {
-    async fn start(program: &Path, parent: Option<&Path>, replicas: usize, accounts: usize) -> Result<Self, Failure> {
-        let cannot = |error: io::Error| Failure::usage(format!("TigerBeetle cannot be started: {error}"));
+    async fn start(
+        program: &Path,
+        parent: Option<&Path>,
+        replicas: usize,
+        accounts: usize,
+    ) -> Result<Self, CommandFailure> {
+        let cannot = |error: io::Error| CommandFailure::usage(format!("TigerBeetle cannot be started: {error}"));
         let place = parent.map_or_else(std::env::temp_dir, Path::to_owned);
         let directory = tempfile::Builder::new().prefix("paxbank-bench-").tempdir_in(place).map_err(cannot)?;
         let ports: Vec<_> = (0..replicas).map(|_| Port::reserve()).collect::<Result<_, _>>().map_err(cannot)?;
@@ -147,7 +152,7 @@ impl TigerBeetle {
     }
 
     /// Returns the transfers per second in TigerBeetle's own benchmark.
-    async fn rate(&self, (batch, callers): (usize, usize), transfers: usize) -> Result<u64, Failure> {
+    async fn rate(&self, (batch, callers): (usize, usize), transfers: usize) -> Result<u64, CommandFailure> {
         let mut benchmark = Command::new(&self.program);
         benchmark.args(["benchmark", "--query-count=0", &format!("--addresses={}", self.addresses)]);
         benchmark.arg(format!("--account-count={}", self.accounts));
@@ -156,13 +161,13 @@ impl TigerBeetle {
         let output = run_to_end(benchmark.arg(format!("--clients={callers}")), self.directory.path()).await?;
         let rate =
             output.lines().find_map(|line| line.strip_prefix("load accepted = ")?.split(' ').next()?.parse().ok());
-        rate.ok_or_else(|| Failure::usage(format!("TigerBeetle's benchmark does not say its rate: {output}")))
+        rate.ok_or_else(|| CommandFailure::usage(format!("TigerBeetle's benchmark does not say its rate: {output}")))
     }
 }
 
 /// Runs a command of TigerBeetle, and returns its output.
-async fn run_to_end(command: &mut Command, directory: &Path) -> Result<String, Failure> {
-    let cannot = |error: io::Error| Failure::usage(format!("TigerBeetle cannot be run: {error}"));
+async fn run_to_end(command: &mut Command, directory: &Path) -> Result<String, CommandFailure> {
+    let cannot = |error: io::Error| CommandFailure::usage(format!("TigerBeetle cannot be run: {error}"));
     let printed = directory.join("printed");
     let file = File::create(&printed).map_err(cannot)?;
     command.stdin(Stdio::null()).stdout(file.try_clone().map_err(cannot)?).stderr(file);
@@ -176,6 +181,8 @@ async fn run_to_end(command: &mut Command, directory: &Path) -> Result<String, F
     let output = fs::read_to_string(&printed).map_err(cannot)?;
     match status.success() {
         true => Ok(output),
-        false => Err(Failure::usage(format!("TigerBeetle failed: {}", output.lines().last().unwrap_or_default()))),
+        false => {
+            Err(CommandFailure::usage(format!("TigerBeetle failed: {}", output.lines().last().unwrap_or_default())))
+        }
     }
 }

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::bank::LocalBank;
 use super::load::Tally;
 use super::report::{BenchReport, grouped};
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::client::Client;
 use crate::ledger::{Block, Replay};
 use crate::types::{Height, NodeId};
@@ -42,12 +42,12 @@ impl Executed {
     }
 
     /// Adds the id of an entry. Returns an error if no caller has sent it, or if it occurs twice.
-    fn add(&mut self, id: u128) -> Result<(), Failure> {
+    fn add(&mut self, id: u128) -> Result<(), CommandFailure> {
         let bit_index =
-            self.bit_index(id).ok_or_else(|| Failure::damage(format!("no caller sent the entry {id:032x}")))?;
+            self.bit_index(id).ok_or_else(|| CommandFailure::damage(format!("no caller sent the entry {id:032x}")))?;
         let (word, bit) = (&mut self.bits[bit_index / 64], 1 << (bit_index % 64));
         if *word & bit != 0 {
-            return Err(Failure::damage(format!("the id {id:032x} is executed twice")));
+            return Err(CommandFailure::damage(format!("the id {id:032x} is executed twice")));
         }
         *word |= bit;
         self.found += 1;
@@ -65,7 +65,7 @@ pub(super) async fn verify(
     tally: &Tally,
     killed: bool,
     report: &mut BenchReport,
-) -> Result<(), Failure> {
+) -> Result<(), CommandFailure> {
     if killed {
         for index in 0..bank.len() {
             bank.launch(index)?;
@@ -90,11 +90,11 @@ pub(super) async fn verify(
         tips.push(replay(&client, node, &mut each).await?);
     }
     if tips.iter().any(|tip| *tip != tips[0]) {
-        return Err(Failure::damage("the nodes hold different chains"));
+        return Err(CommandFailure::damage("the nodes hold different chains"));
     }
     let missing = tally.approved_ids.iter().flat_map(|(first, count)| *first..*first + u128::from(*count));
     if let Some(id) = missing.into_iter().find(|id| !executed.contains(*id)) {
-        return Err(Failure::damage(format!("the id {id:032x} was approved, and is in no block")));
+        return Err(CommandFailure::damage(format!("the id {id:032x} was approved, and is in no block")));
     }
     let acknowledged: u64 = tally.approved_ids.iter().map(|(_, count)| count).sum();
     let unknown: u64 = tally.unknown_ids.iter().map(|(_, count)| count).sum();
@@ -118,8 +118,8 @@ pub(super) async fn verify(
 async fn replay(
     client: &Client,
     node: NodeId,
-    each: &mut dyn FnMut(&Block) -> Result<(), Failure>,
-) -> Result<crate::types::Hash, Failure> {
+    each: &mut dyn FnMut(&Block) -> Result<(), CommandFailure>,
+) -> Result<crate::types::Hash, CommandFailure> {
     let genesis = client.genesis(Some(node), PAGE_WITHIN).await?.told;
     let mut replay = Replay::new(&genesis);
     let mut pages = client.chain(Some(node), Height(1), None, PAGE_WITHIN);
@@ -127,7 +127,7 @@ async fn replay(
         for block in page {
             replay
                 .apply(&block)
-                .map_err(|what| Failure::damage(format!("block {} of {node}: {what}", block.height())))?;
+                .map_err(|what| CommandFailure::damage(format!("block {} of {node}: {what}", block.height())))?;
             each(&block)?;
         }
     }

@@ -18,7 +18,7 @@ use super::report::{BenchReport, Measured, grouped, micros, time};
 use super::target::{Target, TargetHome};
 use super::usage::{Usage, own_cpu};
 use super::{BenchStore, RunBench, Workload, verify};
-use crate::cli::{Failure, remark};
+use crate::cli::{CommandFailure, remark};
 use crate::ledger::Wait;
 use crate::types::entropy::Entropy;
 use crate::wire::client::{DESCRIBED_MAX, State};
@@ -33,7 +33,7 @@ pub(super) const ENTRY_BYTES: usize = 40;
 const BULK: (usize, usize) = (4_096, 4);
 
 impl RunBench {
-    async fn target(&self, processes: usize) -> Result<Target, Failure> {
+    async fn target(&self, processes: usize) -> Result<Target, CommandFailure> {
         match &self.nodes {
             Some(nodes) => Target::of_nodes(nodes, self.known.identity()?).await,
             None => {
@@ -56,7 +56,7 @@ impl RunBench {
         (calls, batch)
     }
 
-    pub(super) async fn bank(&self, processes: usize) -> Result<LocalBank, Failure> {
+    pub(super) async fn bank(&self, processes: usize) -> Result<LocalBank, CommandFailure> {
         let processes = self.processes.unwrap_or(processes);
         LocalBank::start(self.bank_settings(processes)).await
     }
@@ -76,28 +76,30 @@ impl RunBench {
 
     /// Starts a bank whose first node serves HTTP. It has one node by default.
     #[cfg(feature = "http")]
-    pub(super) async fn bank_with_http(&self) -> Result<LocalBank, Failure> {
+    pub(super) async fn bank_with_http(&self) -> Result<LocalBank, CommandFailure> {
         let processes = self.processes.unwrap_or(1);
         match self.tls || self.nodes.is_some() {
-            true => {
-                Err(Failure::usage("http starts a node of its own, without certificates; leave out --nodes and --tls"))
-            }
+            true => Err(CommandFailure::usage(
+                "http starts a node of its own, without certificates; leave out --nodes and --tls",
+            )),
             false => LocalBank::start(BankSettings { serves_http: true, ..self.bank_settings(processes) }).await,
         }
     }
 
-    async fn bank_of_one(&self, workload: Workload) -> Result<LocalBank, Failure> {
+    async fn bank_of_one(&self, workload: Workload) -> Result<LocalBank, CommandFailure> {
         match self.nodes {
             None => self.bank(1).await,
-            Some(_) => Err(Failure::usage(format!("{} starts a node of its own; leave out --nodes", workload.name()))),
+            Some(_) => {
+                Err(CommandFailure::usage(format!("{} starts a node of its own; leave out --nodes", workload.name())))
+            }
         }
     }
 
-    pub(super) async fn bank_of_three(&self, workload: Workload) -> Result<LocalBank, Failure> {
+    pub(super) async fn bank_of_three(&self, workload: Workload) -> Result<LocalBank, CommandFailure> {
         match self.processes {
-            Some(1) => Err(Failure::usage(format!("{} needs --processes 3", workload.name()))),
+            Some(1) => Err(CommandFailure::usage(format!("{} needs --processes 3", workload.name()))),
             _ if self.nodes.is_some() => {
-                Err(Failure::usage(format!("{} starts nodes of its own; leave out --nodes", workload.name())))
+                Err(CommandFailure::usage(format!("{} starts nodes of its own; leave out --nodes", workload.name())))
             }
             _ => self.bank(3).await,
         }
@@ -105,7 +107,7 @@ impl RunBench {
 }
 
 /// Measures many callers at the first home, or at each home.
-pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut BenchReport) -> Result<(), Failure> {
+pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut BenchReport) -> Result<(), CommandFailure> {
     let (processes, wait, round_trips) = match workload {
         Workload::Settled => (3, Wait::Settled, 2),
         _ => (1, Wait::Local, 1),
@@ -153,9 +155,9 @@ pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut Benc
 /// The running callers of a load.
 struct Callers {
     phase: Rc<Cell<LoadPhase>>,
-    of_homes: Vec<JoinHandle<Result<Tally, Failure>>>,
+    of_homes: Vec<JoinHandle<Result<Tally, CommandFailure>>>,
     /// The single caller of `--beside`.
-    beside: Option<JoinHandle<Result<Tally, Failure>>>,
+    beside: Option<JoinHandle<Result<Tally, CommandFailure>>>,
 }
 
 impl Callers {
@@ -187,7 +189,7 @@ impl Callers {
     }
 
     /// Ends the calls. Returns the results of all homes, and those of the caller beside them.
-    async fn stop(self) -> Result<(Tally, Option<Tally>), Failure> {
+    async fn stop(self) -> Result<(Tally, Option<Tally>), CommandFailure> {
         self.phase.set(LoadPhase::Over);
         let mut tally = Tally::new();
         for calls in self.of_homes {
@@ -201,25 +203,25 @@ impl Callers {
 }
 
 /// Waits until callers have ended, and returns their results.
-async fn join_callers(calls: JoinHandle<Result<Tally, Failure>>) -> Result<Tally, Failure> {
-    let tally = calls.await.map_err(|error| Failure::usage(format!("the callers ended badly: {error}")))??;
+async fn join_callers(calls: JoinHandle<Result<Tally, CommandFailure>>) -> Result<Tally, CommandFailure> {
+    let tally = calls.await.map_err(|error| CommandFailure::usage(format!("the callers ended badly: {error}")))??;
     check(&tally)?;
     Ok(tally)
 }
 
-fn check(tally: &Tally) -> Result<(), Failure> {
+fn check(tally: &Tally) -> Result<(), CommandFailure> {
     match &tally.sample_refusal {
         Some(answer) => {
             let count = tally.not_approved;
-            Err(Failure::usage(format!("{count} transfers were not approved, one of them: {answer:?}")))
+            Err(CommandFailure::usage(format!("{count} transfers were not approved, one of them: {answer:?}")))
         }
-        None if tally.approved == 0 => Err(Failure::usage("no call was answered in the time measured")),
+        None if tally.approved == 0 => Err(CommandFailure::usage("no call was answered in the time measured")),
         None => Ok(()),
     }
 }
 
 /// Sends a number of calls to the first home, and waits until all transfers are settled.
-async fn fill(bench: &RunBench, bank: &LocalBank, (calls, batch): (usize, usize)) -> Result<Tally, Failure> {
+async fn fill(bench: &RunBench, bank: &LocalBank, (calls, batch): (usize, usize)) -> Result<Tally, CommandFailure> {
     let (mut entropy, phase) = (Entropy::from_os(), Rc::new(Cell::new(LoadPhase::Measured)));
     let ids = IdSequence::new(&mut entropy);
     let demand = TargetHome::of(bank, 0).demand(bench, Wait::Settled, (batch, BULK.1));
@@ -230,7 +232,7 @@ async fn fill(bench: &RunBench, bank: &LocalBank, (calls, batch): (usize, usize)
 }
 
 /// Measures the start of a node with a long history.
-pub(super) async fn restart(bench: &RunBench, report: &mut BenchReport) -> Result<(), Failure> {
+pub(super) async fn restart(bench: &RunBench, report: &mut BenchReport) -> Result<(), CommandFailure> {
     let mut bank = bench.bank_of_one(Workload::Restart).await?;
     let tally = fill(bench, &bank, bench.calls_to_fill(1)).await?;
     let redis = bank.redis_memory();
@@ -270,11 +272,11 @@ pub(super) async fn restart(bench: &RunBench, report: &mut BenchReport) -> Resul
 }
 
 /// Measures how fast one of three nodes catches up after many transfers.
-pub(super) async fn catch_up(bench: &RunBench, report: &mut BenchReport) -> Result<(), Failure> {
+pub(super) async fn catch_up(bench: &RunBench, report: &mut BenchReport) -> Result<(), CommandFailure> {
     let mut bank = bench.bank_of_three(Workload::CatchUp).await?;
     bank.stop(2).await?;
     let tally = fill(bench, &bank, bench.calls_to_fill(1)).await?;
-    let Some(ahead) = bank.status(0).await else { return Err(Failure::usage("a node does not answer")) };
+    let Some(ahead) = bank.status(0).await else { return Err(CommandFailure::usage("a node does not answer")) };
     bank.launch(2)?;
     // The node can only catch up when it is connected to a peer.
     bank.until(2, |status| !status.peers_up.is_empty()).await?;
@@ -308,7 +310,7 @@ const PARTS: usize = 10;
 
 /// Measures whether transfers become more expensive while the history grows.
 #[allow(clippy::cast_precision_loss, reason = "figures for people")]
-pub(super) async fn growth(bench: &RunBench, report: &mut BenchReport) -> Result<(), Failure> {
+pub(super) async fn growth(bench: &RunBench, report: &mut BenchReport) -> Result<(), CommandFailure> {
     let mut bank = bench.bank_of_one(Workload::Growth).await?;
     let (mut all, mut cpu) = (Tally::new(), Vec::new());
     let calls = bench.calls_to_fill(PARTS);

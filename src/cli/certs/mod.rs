@@ -18,7 +18,7 @@ use serde_json::json;
 pub(super) use self::folder::{ACCESS, AUTHORITY, bare_host};
 use self::folder::{Folder, Made};
 pub(super) use self::storage::{read as read_file, rewrite as rewrite_file, write as write_file};
-use super::{Failure, Report, remark};
+use super::{CommandFailure, Report, remark};
 use crate::types::shell::{ShellCommand, paxbank};
 use crate::types::{ClientName, NodeId};
 use crate::wire::access::{Identity, Party};
@@ -123,7 +123,7 @@ pub(super) fn node_identity(folder: &Path, node: NodeId, is_limited: bool, hosts
 }
 
 impl Certificates {
-    pub(super) fn run(self) -> Result<Report, Failure> {
+    pub(super) fn run(self) -> Result<Report, CommandFailure> {
         match self.what {
             CertsCommand::New(new) => new.run(),
             CertsCommand::Renew(renew) => renew.run(),
@@ -132,7 +132,7 @@ impl Certificates {
             CertsCommand::Access(check) => check.run(),
             CertsCommand::Token(token) => token.run(),
         }
-        .map_err(Failure::usage)
+        .map_err(CommandFailure::usage)
     }
 }
 

@@ -12,7 +12,7 @@ use crate::client::render::set_amount;
 use crate::ledger::SiteLimits;
 use crate::wire::access::Identity;
 use crate::wire::access::identity::day;
-use crate::wire::access::rights::{Accounts, Grants, PLAIN};
+use crate::wire::access::rights::{GrantedAccounts, Grants, PLAIN};
 
 /// Shows the owners of identity files, and when their certificates expire.
 #[derive(Args)]
@@ -106,7 +106,7 @@ impl CheckAccess {
     }
 }
 
-fn texts(accounts: &[Accounts]) -> Vec<String> {
+fn texts(accounts: &[GrantedAccounts]) -> Vec<String> {
     accounts.iter().map(ToString::to_string).collect()
 }
 

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::listing::{ListLimit, ListPage, PagedList, RowForm};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{CsvArgs, Dialect};
-use crate::cli::{Failure, Finished, Output};
+use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::json;
 use crate::client::{AccountsQuery, FromNode, ListedAccount};
 use crate::ledger::AccountState;
@@ -74,11 +74,11 @@ impl From<StateArg> for AccountState {
 }
 
 impl ListAccounts {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let csv = self.csv.dialect(output)?;
         // Other commands take patterns, such as `card-*`.
         let prefix = self.prefix.strip_suffix('*').unwrap_or(&self.prefix);
-        let all = AccountsQuery::with_prefix(prefix).map_err(|error| Failure::usage(error.to_string()))?;
+        let all = AccountsQuery::with_prefix(prefix).map_err(|error| CommandFailure::usage(error.to_string()))?;
         let all = AccountsQuery {
             contains: self.contains.as_deref().map(Into::into),
             state: self.state.map(Into::into),

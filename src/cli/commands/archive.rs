@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::client::json::export::{BlockLine, GenesisLine, NEWEST};
 use crate::ledger::{Block, Change, Genesis, Replay};
 use crate::types::text::brief;
@@ -42,7 +42,7 @@ impl VerifiedArchive {
     /// missing at the end.
     ///
     /// Error messages call the file `name`, and have the line of the first fault.
-    pub(super) fn read(name: &str, input: impl BufRead) -> Result<Self, Failure> {
+    pub(super) fn read(name: &str, input: impl BufRead) -> Result<Self, CommandFailure> {
         Self::read_each(name, input, |_, _| Ok(()))
     }
 
@@ -51,7 +51,7 @@ impl VerifiedArchive {
         name: &str,
         input: impl BufRead,
         mut each: impl FnMut(&Genesis, &Arc<Block>) -> Result<(), String>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, CommandFailure> {
         let mut reader = ArchiveReader::new(name, input)?;
         let (mut replay, mut entries) = (Replay::new(&reader.genesis), 0);
         while let Some(block) = reader.next_block()? {
@@ -83,16 +83,16 @@ pub(in crate::cli) struct ArchiveReader<R> {
 }
 
 impl ArchiveReader<BufReader<File>> {
-    pub(super) fn of_file(path: &Path) -> Result<Self, Failure> {
+    pub(super) fn of_file(path: &Path) -> Result<Self, CommandFailure> {
         let name = path.display().to_string();
-        let file = File::open(path).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
+        let file = File::open(path).map_err(|error| CommandFailure::usage(format!("cannot read {name}: {error}")))?;
         Self::new(&name, BufReader::new(file))
     }
 }
 
 impl<R: BufRead> ArchiveReader<R> {
     /// Reads and verifies the first line. Error messages call the file `name`.
-    fn new(name: &str, input: R) -> Result<Self, Failure> {
+    fn new(name: &str, input: R) -> Result<Self, CommandFailure> {
         let mut lines = FileLines { name: name.to_owned(), text: TextReader::new(input, LINE_BYTES_MAX) };
         let (genesis, announced) = lines.read_genesis()?;
         let (cluster, height) = (genesis.id(), Height(0));
@@ -124,12 +124,12 @@ impl<R: BufRead> ArchiveReader<R> {
     }
 
     /// Returns the next block, or `None` after the last one.
-    pub(in crate::cli) fn next_block(&mut self) -> Result<Option<Arc<Block>>, Failure> {
+    pub(in crate::cli) fn next_block(&mut self) -> Result<Option<Arc<Block>>, CommandFailure> {
         let Some(block) = self.next_line()? else {
             self.is_over = true;
             let Some(announced) = self.announced.filter(|height| *height != self.height) else { return Ok(None) };
             let (name, line, here) = (self.name(), self.line + 1, self.height);
-            return Err(Failure::damage(format!(
+            return Err(CommandFailure::damage(format!(
                 "{name}, line {line}: the file ends after block {here}, its first line says {announced}: it was cut"
             )));
         };
@@ -147,7 +147,7 @@ impl<R: BufRead> ArchiveReader<R> {
         Ok(Some(Arc::new(block)))
     }
 
-    fn next_line(&mut self) -> Result<Option<BlockLine>, Failure> {
+    fn next_line(&mut self) -> Result<Option<BlockLine>, CommandFailure> {
         let mut blank = None;
         while !self.is_over
             && let Some(line) = self.lines.next()?
@@ -169,8 +169,8 @@ impl<R: BufRead> ArchiveReader<R> {
     }
 
     /// Returns the failure for a fault in the line that was read last.
-    pub(super) fn damage(&self, what: &str) -> Failure {
-        Failure::damage(format!("{}, line {}: {what}", self.name(), self.line))
+    pub(super) fn damage(&self, what: &str) -> CommandFailure {
+        CommandFailure::damage(format!("{}, line {}: {what}", self.name(), self.line))
     }
 }
 
@@ -188,10 +188,10 @@ struct FileLine<'a> {
 
 impl<R: BufRead> FileLines<R> {
     /// Reads and verifies the first line. Returns the genesis, and the height of the last block unless the file grows.
-    fn read_genesis(&mut self) -> Result<(Genesis, Option<Height>), Failure> {
+    fn read_genesis(&mut self) -> Result<(Genesis, Option<Height>), CommandFailure> {
         let name = self.name.clone();
         let Some(header) = self.next()? else {
-            return Err(Failure::usage(format!("{name} is empty; give a file that paxbank export wrote")));
+            return Err(CommandFailure::usage(format!("{name} is empty; give a file that paxbank export wrote")));
         };
         header.check_format()?;
         let first: GenesisLine = header.parse(FIRST_LINE)?;
@@ -200,12 +200,12 @@ impl<R: BufRead> FileLines<R> {
     }
 
     /// Returns the next line, or `None` at the end of the file.
-    fn next(&mut self) -> Result<Option<FileLine<'_>>, Failure> {
+    fn next(&mut self) -> Result<Option<FileLine<'_>>, CommandFailure> {
         let name = &self.name;
         let wrong = |error: TextError| match error.fault {
-            TextFault::TooLong(_) if error.line > 1 => Failure::damage(format!("{name}, {error}")),
+            TextFault::TooLong(_) if error.line > 1 => CommandFailure::damage(format!("{name}, {error}")),
             // The user gave a wrong file, or the disk failed.
-            _ => Failure::usage(format!("{name}, {error}")),
+            _ => CommandFailure::usage(format!("{name}, {error}")),
         };
         Ok(self.text.next_line().map_err(wrong)?.map(|text| FileLine { name, text }))
     }
@@ -213,24 +213,24 @@ impl<R: BufRead> FileLines<R> {
 
 impl FileLine<'_> {
     /// Fails if the first line is no header at all, or one of a later format. Such a file is not reported as damaged.
-    fn check_format(&self) -> Result<(), Failure> {
+    fn check_format(&self) -> Result<(), CommandFailure> {
         let (name, line) = (self.name, self.text.bytes());
         if !line.starts_with(HEADER) && serde_json::from_slice::<FormatLine>(line).is_err() {
             let message =
                 format!("{name} is no exported chain: its first line does not begin as one; was it exported?");
-            return Err(Failure::usage(message));
+            return Err(CommandFailure::usage(message));
         }
         // The format number is parsed alone, because a later format may have other fields.
         let FormatLine { format } = self.parse(FIRST_LINE)?;
         if format > NEWEST {
             let message = format!("{name} has format {format}, this program reads up to {NEWEST}; use a newer one");
-            return Err(Failure::usage(message));
+            return Err(CommandFailure::usage(message));
         }
         Ok(())
     }
 
     /// Parses the line. Error messages call the expected content `what`.
-    fn parse<T: for<'de> Deserialize<'de>>(&self, what: &str) -> Result<T, Failure> {
+    fn parse<T: for<'de> Deserialize<'de>>(&self, what: &str) -> Result<T, CommandFailure> {
         let wrong = |error: serde_json::Error| match error.is_eof() && !self.text.is_ended() {
             true => self.damage("the file ends inside of this line: it was cut"),
             false => self.damage(&format!("this is not {what}: {}", reason(&error))),
@@ -238,8 +238,8 @@ impl FileLine<'_> {
         serde_json::from_slice(self.text.bytes()).map_err(wrong)
     }
 
-    fn damage(&self, what: &str) -> Failure {
-        Failure::damage(format!("{}, line {}: {what}", self.name, self.text.number()))
+    fn damage(&self, what: &str) -> CommandFailure {
+        CommandFailure::damage(format!("{}, line {}: {what}", self.name, self.text.number()))
     }
 }
 

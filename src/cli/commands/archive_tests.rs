@@ -33,7 +33,7 @@ fn file() -> Vec<String> {
     lines
 }
 
-fn read(lines: &[String]) -> Result<VerifiedArchive, Failure> {
+fn read(lines: &[String]) -> Result<VerifiedArchive, CommandFailure> {
     VerifiedArchive::read("bank", lines.join("\n").as_bytes())
 }
 

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::{Moment, Zone, moment};
-use crate::cli::{Failure, Finished, Report, remark};
+use crate::cli::{CommandFailure, Finished, Report, remark};
 use crate::client::json;
 use crate::client::render::balance_text;
 use crate::client::{Client, ClientError, FromNode, PastBalance, ReadLevel, WholeBalance};
@@ -60,7 +60,7 @@ enum ReadLevelArg {
 }
 
 impl ShowBalance {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         if let Some(at) = self.at {
             let heard = self
                 .nodes
@@ -84,7 +84,7 @@ pub(super) async fn ask(
     account: AccountId,
     read: ReadLevel,
     within: Duration,
-) -> Result<Finished, Failure> {
+) -> Result<Finished, CommandFailure> {
     let heard = client.whole_balance(account, read, within).await?;
     let form = json::BalanceJson::whole(&heard, read);
     Ok(Report { human: text(&heard, read) + &total_text(&heard.told, read, &form), json: json::value(&form) }.into())

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::json::{self, OutcomeCode};
 use crate::client::render::{account_text, outcome_text, refunded_text, request_text, rest_text};
 use crate::client::{ClientError, Payer};
@@ -48,9 +48,9 @@ pub(in crate::cli) struct CancelTransfer {
 }
 
 impl CancelTransfer {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let (id, from, at) = (self.id, self.from.first(), self.at);
-        let payers = Payer::of_list(&self.from, at).map_err(|error| Failure::usage(error.to_string()))?;
+        let payers = Payer::of_list(&self.from, at).map_err(|error| CommandFailure::usage(error.to_string()))?;
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let cancelled = async {
@@ -61,15 +61,15 @@ impl CancelTransfer {
         };
         let receipt = cancelled.await.map_err(|error| {
             if matches!(error, ClientError::UnknownNode(_)) {
-                return Failure::from(error);
+                return CommandFailure::from(error);
             }
-            let failure = Failure::from(error);
+            let failure = CommandFailure::from(error);
             let site = at.unwrap_or(from.home());
             let message = format!(
                 "{}; nothing is cancelled, and the payment may still be executed: run this again when node {site} answers",
                 failure.message,
             );
-            Failure { message, ..failure }
+            CommandFailure { message, ..failure }
         })?;
         let findings = client.search_id(id, Payer::Any, LOOKUP_TIMEOUT).await.ok();
         let outcome = json::OutcomeJson::of_cancelling(&client, (id, from, &payers), &receipt, findings.as_ref()).await;
@@ -80,7 +80,7 @@ impl CancelTransfer {
         if let (false, true, Some(other)) = (receipt.is_approved(), own.is_empty(), other) {
             let (asked, account) = (request_text(&json::OutcomeJson::found(other)), other.from.whole());
             let from = account_text(from);
-            return Err(Failure::usage(format!(
+            return Err(CommandFailure::usage(format!(
                 "no payment out of {from} has the id {id}, and none will: it is {asked}; to cancel that: {}",
                 paxbank("cancel").arg(id).arg(account)
             )));

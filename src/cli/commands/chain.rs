@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::listing::{ListFormat, Listing};
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::{Failure, Finished, Output};
+use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::Client;
 use crate::client::render::{block_json, block_text, genesis_json, genesis_text};
 use crate::types::{Height, NodeId};
@@ -42,10 +42,12 @@ pub(in crate::cli) struct ShowChain {
 }
 
 impl ShowChain {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let Self { node, from, to, .. } = self;
         if let Some(to) = to.filter(|to| *to < from) {
-            return Err(Failure::usage(format!("--from {from} is after --to {to}; give the lower height first")));
+            return Err(CommandFailure::usage(format!(
+                "--from {from} is after --to {to}; give the lower height first"
+            )));
         }
         let blocks = BlocksToPrint { node, from: Height(from), to: to.map(Height), within: self.deadline.deadline };
         blocks.show(&self.nodes.client()?, output.into()).await
@@ -62,7 +64,7 @@ pub(super) struct BlocksToPrint {
 
 impl BlocksToPrint {
     /// Prints the blocks page by page.
-    pub(super) async fn show(self, client: &Client, layout: ListFormat) -> Result<Finished, Failure> {
+    pub(super) async fn show(self, client: &Client, layout: ListFormat) -> Result<Finished, CommandFailure> {
         let Self { node, from, to, within } = self;
         let mut pages = client.chain(node, from, to, within);
         let mut page = pages.next().await?;

@@ -13,8 +13,8 @@ use super::archive::VerifiedArchive;
 use super::run::shown;
 use super::verify::VerifyError;
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::{Failure, Finished, Report};
-use crate::client::history::{self, Chain, Evidence, Exempt, History, Judged, Outcome, Violation, Witness};
+use crate::cli::{CommandFailure, Finished, Report};
+use crate::client::history::{self, Chain, Evidence, Exempt, FinalDecision, History, Judged, Violation, Witness};
 use crate::client::{Client, ClientError};
 use crate::ledger::{Entry, Genesis};
 use crate::types::{Height, NodeId, nodes_text};
@@ -72,20 +72,20 @@ struct ChainAndLogs {
 }
 
 impl CheckHistory {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let name = shown(&self.file);
         let mut history = History { complete: self.complete, ..History::default() };
         let lines = history::read(opened(&self.file)?, &mut history)
-            .map_err(|error| Failure::usage(format!("{name}, {error}")))?;
+            .map_err(|error| CommandFailure::usage(format!("{name}, {error}")))?;
         if lines == 0 {
-            return Err(Failure::usage(format!("{name} is empty: no call, so nothing to check")));
+            return Err(CommandFailure::usage(format!("{name} is empty: no call, so nothing to check")));
         }
         let found = match &self.export {
             Some(file) => exported(file)?,
             None => gather(&self.nodes.client()?, self.deadline.deadline).await?,
         };
         if let Some(strange) = self.lost.iter().find(|node| !found.chain.tip().watermarks().contains_key(node)) {
-            return Err(Failure::usage(format!("--lost: this bank has no node {strange}")));
+            return Err(CommandFailure::usage(format!("--lost: this bank has no node {strange}")));
         }
         let exempt = Exempt { destroyed: self.lost.into_iter().collect(), ..Exempt::default() };
         let (height, not_heard) = (found.chain.height(), found.not_heard.clone());
@@ -96,16 +96,16 @@ impl CheckHistory {
     }
 }
 
-fn opened(file: &Path) -> Result<Box<dyn BufRead>, Failure> {
+fn opened(file: &Path) -> Result<Box<dyn BufRead>, CommandFailure> {
     if file.as_os_str() == "-" {
         return Ok(Box::new(BufReader::new(stdin())));
     }
-    let cannot = |error| Failure::usage(format!("cannot read {}: {error}", file.display()));
+    let cannot = |error| CommandFailure::usage(format!("cannot read {}: {error}", file.display()));
     Ok(Box::new(BufReader::new(File::open(file).map_err(cannot)?)))
 }
 
 /// Reads the chain from an exported file, which has no logs.
-fn exported(file: &Path) -> Result<ChainAndLogs, Failure> {
+fn exported(file: &Path) -> Result<ChainAndLogs, CommandFailure> {
     let mut chain = None;
     let archive = VerifiedArchive::read_each(&shown(file), opened(file)?, |genesis, block| {
         chain.get_or_insert_with(|| Chain::new(genesis)).append(block).map_err(|fault| fault.to_string())
@@ -119,7 +119,7 @@ fn exported(file: &Path) -> Result<ChainAndLogs, Failure> {
 ///
 /// The logs are read first: an entry that is settled meanwhile is then in both. In the other order it would be in
 /// neither.
-async fn gather(client: &Client, within: Duration) -> Result<ChainAndLogs, Failure> {
+async fn gather(client: &Client, within: Duration) -> Result<ChainAndLogs, CommandFailure> {
     let (geneses, missing) = client.geneses(within).await?;
     let mut last = None;
     for (node, error) in missing {
@@ -147,11 +147,11 @@ async fn gather(client: &Client, within: Duration) -> Result<ChainAndLogs, Failu
             Ok(ChainAndLogs { chain, logs, not_heard })
         }
         (_, Some(error)) => Err(error.into()),
-        (_, None) => Err(Failure::usage("no node answered; are these addresses of a bank?")),
+        (_, None) => Err(CommandFailure::usage("no node answered; are these addresses of a bank?")),
     }
 }
 
-fn not_heard(node: NodeId, error: ClientError) -> Result<ClientError, Failure> {
+fn not_heard(node: NodeId, error: ClientError) -> Result<ClientError, CommandFailure> {
     VerifyError::of(node, error).or_not_heard()
 }
 
@@ -165,7 +165,7 @@ async fn log(client: &Client, node: NodeId, within: Duration) -> Result<Vec<Entr
 
 /// Compares the chain of a node with the known chain, and appends its additional blocks.
 async fn extend(client: &Client, chain: &mut Chain, node: NodeId, within: Duration) -> Result<(), VerifyError> {
-    let damage = |what: String| VerifyError::Damage(Failure::damage(what));
+    let damage = |what: String| VerifyError::Damage(CommandFailure::damage(what));
     let mut pages = client.chain(Some(node), Height(1), None, within);
     while let Some(page) = pages.next().await.map_err(|error| VerifyError::of(node, error))? {
         for block in page {
@@ -213,11 +213,11 @@ impl CheckedCounts {
         for (identity, story) in &history.stories {
             let executed = witness.executed(identity);
             match &story.outcome {
-                Some((Outcome::Approved(..), ..)) => {
+                Some((FinalDecision::Approved(..), ..)) => {
                     summary.approved += 1;
                     summary.settled += usize::from(executed.iter().any(|(.., height)| height.is_some()));
                 }
-                Some((Outcome::Refused(_), ..)) => summary.refused += 1,
+                Some((FinalDecision::Refused(_), ..)) => summary.refused += 1,
                 None => {
                     summary.unknown += 1;
                     summary.executed += usize::from(!executed.is_empty());

@@ -2,19 +2,19 @@
 
 use std::io::{IsTerminal as _, stdin};
 
-use crate::cli::{Failure, say};
+use crate::cli::{CommandFailure, say};
 
 /// Shows the effect of a command, and fails unless the user confirms it by typing `yes`.
 ///
 /// Also fails if stdin is no terminal: scripts must confirm with `--yes`.
-pub(super) fn confirm(what: &str, question: &str) -> Result<(), Failure> {
+pub(super) fn confirm(what: &str, question: &str) -> Result<(), CommandFailure> {
     if !stdin().is_terminal() {
-        return Err(Failure::usage(format!("{what} {question} If so, add --yes")));
+        return Err(CommandFailure::usage(format!("{what} {question} If so, add --yes")));
     }
     say(&format!("{what} {question} Type yes:"));
     let mut answer = String::new();
     match stdin().read_line(&mut answer) {
         Ok(_) if answer.trim() == "yes" => Ok(()),
-        _ => Err(Failure::usage("nothing was changed")),
+        _ => Err(CommandFailure::usage("nothing was changed")),
     }
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::listing::Listing;
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::{Failure, Finished, Output};
+use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::json::{self, DebtJson, FloatJson};
 use crate::client::{DebtsPage, FromNode};
 use crate::types::{AccountId, Unit};
@@ -34,7 +34,7 @@ pub(in crate::cli) struct ShowDebts {
 }
 
 impl ShowDebts {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let page_after = |after| client.debts(self.float, after, LIST_PAGE_MAX, self.deadline.deadline);
         let mut page = page_after(None).await?;

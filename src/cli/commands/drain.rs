@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::FromNode;
 use crate::client::render::settled_json;
 use crate::types::shell::paxbank;
@@ -39,7 +39,7 @@ pub(in crate::cli) struct DrainCommand {
 }
 
 impl DrainCommand {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let (client, node) = (self.nodes.client()?, self.node);
         let consequence = format!(
             "{node} may still finish the drain in the next seconds, and then takes no money of shared accounts until it is \
@@ -63,7 +63,7 @@ impl DrainCommand {
             }
         };
         let (left, mut json) =
-            (client.remark_of(node, &[UNDRAINED]).await.flatten(), settled_json(height, &not_heard, node));
+            (client.remark_of(node, &[UNDRAINED]).await.into_text(), settled_json(height, &not_heard, node));
         let Some(left) = left else { return Ok(Report { human, json }.into()) };
         let human = format!("{human}\n{node}: {left}");
         json["warning"] = left.into();

@@ -15,7 +15,7 @@ use super::feed::{ChainFollower, FollowError};
 use super::unsettled::{ApprovalCounts, UnsettledCounts};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::Signals;
-use crate::cli::{Failure, Finished, Output, Report, remark, say};
+use crate::cli::{CommandFailure, Finished, Output, Report, remark, say};
 use crate::client::json::export::{block_line, genesis_line};
 use crate::client::{Client, State, Status, StatusReport};
 use crate::ledger::{Genesis, LEVEL_FIRST, Lineage, Replay};
@@ -72,13 +72,13 @@ struct ExportedChain {
 }
 
 impl Export {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let to_stdout = self.file.as_os_str() == "-";
         if to_stdout && output == Output::Json {
             let message =
                 "the file would be mixed with the one JSON value on stdout; give a file, or omit --output json";
-            return Err(Failure::usage(message));
+            return Err(CommandFailure::usage(message));
         }
         let mut signals = Signals::new()?;
         if self.follow {
@@ -101,7 +101,7 @@ impl Export {
             biased;
             signal = signals.next() => {
                 let message = format!("{signal}: the chain was not written to its end");
-                return Err(Failure { code: "interrupted", status: 130, message });
+                return Err(CommandFailure { code: "interrupted", status: 130, message });
             }
             written = written => written?,
         };
@@ -113,9 +113,14 @@ impl Export {
         Ok(report.into())
     }
 
-    async fn run_follow(&self, client: Client, mut signals: Signals, to_stdout: bool) -> Result<Finished, Failure> {
+    async fn run_follow(
+        &self,
+        client: Client,
+        mut signals: Signals,
+        to_stdout: bool,
+    ) -> Result<Finished, CommandFailure> {
         if to_stdout {
-            return Err(Failure::usage("--follow needs a file; for stdout, use paxbank follow --from 1"));
+            return Err(CommandFailure::usage("--follow needs a file; for stdout, use paxbank follow --from 1"));
         }
         let mut growing = GrowingFile::open(&self.file, &client, self.deadline.deadline).await?;
         remark(format_args!("{} has blocks up to {}", self.file.display(), growing.replay.height()));
@@ -135,8 +140,8 @@ impl Export {
     async fn write(
         &self,
         client: &Client,
-        mut write: impl FnMut(&str) -> Result<(), Failure>,
-    ) -> Result<ExportedChain, Failure> {
+        mut write: impl FnMut(&str) -> Result<(), CommandFailure>,
+    ) -> Result<ExportedChain, CommandFailure> {
         let within = self.deadline.deadline;
         let genesis = client.genesis(None, within).await?.told;
         let report = client.status().await?;
@@ -165,7 +170,9 @@ impl Export {
             (last_progress, pause) = (Instant::now(), PAUSE_MIN);
             for block in &blocks {
                 feed.step(block)?;
-                replay.advance(block).map_err(|what| Failure::damage(format!("block {}: {what}", block.height())))?;
+                replay
+                    .advance(block)
+                    .map_err(|what| CommandFailure::damage(format!("block {}: {what}", block.height())))?;
                 approved.observe(replay.bank());
                 entries += block.entry_count();
                 write(&block_line(block))?;
@@ -183,9 +190,9 @@ fn longest(report: &StatusReport) -> (Height, u8) {
     ready.map(|status| (status.height, level(status))).max().unwrap_or((Height(0), LEVEL_FIRST))
 }
 
-fn block_unavailable(height: Height) -> Failure {
+fn block_unavailable(height: Height) -> CommandFailure {
     let message = format!("no node that answers has block {height} any more; try again when all nodes are up");
-    Failure { code: "no_node", status: 3, message }
+    CommandFailure { code: "no_node", status: 3, message }
 }
 
 impl ExportedChain {
@@ -212,10 +219,10 @@ pub(super) struct PartialFile<'a> {
 }
 
 impl<'a> PartialFile<'a> {
-    pub(super) fn new(file: &'a Path, force: bool) -> Result<Self, Failure> {
+    pub(super) fn new(file: &'a Path, force: bool) -> Result<Self, CommandFailure> {
         let shown = file.display();
         let Some(name) = file.file_name().filter(|_| !file.is_dir()) else {
-            return Err(Failure::usage(format!("{shown} is a directory; give the name of a file in it")));
+            return Err(CommandFailure::usage(format!("{shown} is a directory; give the name of a file in it")));
         };
         check_destination(file, force)?;
         let mut hidden = std::ffi::OsString::from(".");
@@ -226,17 +233,17 @@ impl<'a> PartialFile<'a> {
         Ok(Self { file, force, partial, writer: BufWriter::new(created) })
     }
 
-    pub(super) fn line(&mut self, line: &str) -> Result<(), Failure> {
+    pub(super) fn line(&mut self, line: &str) -> Result<(), CommandFailure> {
         writeln!(self.writer, "{line}").map_err(|error| write_error(self.file, &error))
     }
 
     /// Writes `text` over the first bytes of the file. No line may follow.
-    pub(super) fn overwrite_start(&mut self, text: &str) -> Result<(), Failure> {
+    pub(super) fn overwrite_start(&mut self, text: &str) -> Result<(), CommandFailure> {
         let written = self.writer.rewind().and_then(|()| self.writer.write_all(text.as_bytes()));
         written.map_err(|error| write_error(self.file, &error))
     }
 
-    pub(super) fn finish(mut self) -> Result<(), Failure> {
+    pub(super) fn finish(mut self) -> Result<(), CommandFailure> {
         // Another process may have created the file meanwhile.
         check_destination(self.file, self.force)?;
         let on_disk = self.writer.flush().and_then(|()| self.writer.get_ref().sync_all());
@@ -253,26 +260,26 @@ impl Drop for PartialFile<'_> {
     }
 }
 
-fn check_destination(file: &Path, force: bool) -> Result<(), Failure> {
+fn check_destination(file: &Path, force: bool) -> Result<(), CommandFailure> {
     let Ok(found) = file.symlink_metadata() else { return Ok(()) };
     let shown = file.display();
     if !found.is_file() {
         // Renaming would replace a device, a pipe or a link that others may use.
-        return Err(Failure::usage(format!(
+        return Err(CommandFailure::usage(format!(
             "{shown} is no file but something else; give another name, or - for stdout"
         )));
     }
     if force {
         Ok(())
     } else {
-        Err(Failure::usage(format!("{shown} already exists; give another name, or --force to write over it")))
+        Err(CommandFailure::usage(format!("{shown} already exists; give another name, or --force to write over it")))
     }
 }
 
-fn write_error(file: &Path, error: &std::io::Error) -> Failure {
+fn write_error(file: &Path, error: &std::io::Error) -> CommandFailure {
     let message = format!(
         "{} cannot be written: {error}; give a file in a directory that is there, where you may write, with room",
         file.display()
     );
-    Failure::usage(message)
+    CommandFailure::usage(message)
 }

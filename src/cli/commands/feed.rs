@@ -8,7 +8,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use super::forks::{beyond_fork, successor};
-use crate::cli::{Failure, remark};
+use crate::cli::{CommandFailure, remark};
 use crate::client::{Client, ClientError, NodeError, State};
 use crate::ledger::{Block, Lineage};
 use crate::types::{Hash, Height, NodeId};
@@ -49,7 +49,7 @@ pub(super) enum FollowError {
     /// No node could answer. A retry may succeed.
     Transient(ClientError),
     /// A retry cannot succeed.
-    Permanent(Failure),
+    Permanent(CommandFailure),
 }
 
 impl ChainFollower {
@@ -134,13 +134,13 @@ impl ChainFollower {
 
     /// Accepts `block` as the next one. Fails if its parent is another block than the last one: then there are two
     /// histories.
-    pub(super) fn step(&mut self, block: &Block) -> Result<(), Failure> {
+    pub(super) fn step(&mut self, block: &Block) -> Result<(), CommandFailure> {
         let height = block.height();
         // Each node that sends blocks has told its earlier cluster ids.
         let tip = if height == Height(1) { self.lineage().map(|lineage| lineage.genesis()) } else { self.tip };
         if let Some(tip) = tip.filter(|tip| *tip != block.parent()) {
             let node = self.node.map_or_else(|| "a node".to_owned(), |node| format!("node {node}"));
-            return Err(Failure::damage(format!(
+            return Err(CommandFailure::damage(format!(
                 "block {height} of {node} does not follow on the one before: its parent is {}, and that one has the \
                  hash {tip}. Compare all chains with paxbank verify",
                 block.parent()
@@ -176,15 +176,15 @@ impl FollowError {
     fn of(error: ClientError) -> Self {
         match error.node_error().as_deref() {
             Some(NodeError::Garbled { node, why }) => {
-                Self::Permanent(Failure::damage(format!("the chain of node {node}: {why}")))
+                Self::Permanent(CommandFailure::damage(format!("the chain of node {node}: {why}")))
             }
             Some(NodeError::WrongCluster { .. }) => {
-                let failure = Failure::from(error);
+                let failure = CommandFailure::from(error);
                 let message = format!(
                     "{}. A bank that was restored without --continue is a new one, with a chain of its own",
                     failure.message
                 );
-                Self::Permanent(Failure { message, ..failure })
+                Self::Permanent(CommandFailure { message, ..failure })
             }
             _ if matches!(error, ClientError::NoNode(_) | ClientError::Late(_)) => Self::Transient(error),
             _ => Self::Permanent(error.into()),

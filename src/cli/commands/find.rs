@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::Zone;
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::json;
 use crate::client::render::{details_text, refunds_text, transfer_text};
 use crate::client::{Findings, Referred};
@@ -40,7 +40,7 @@ pub(in crate::cli) struct Find {
 }
 
 impl Find {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let (client, reference, within) = (self.nodes.client()?, self.reference.trim(), self.deadline.deadline);
         let findings = client.find_referred(reference, within).await?;
         let Findings { found, heard, not_heard, .. } = &findings;

@@ -26,7 +26,7 @@ use super::balance::warn_of_unknown;
 use super::feed::{ChainFollower, FollowError};
 use super::{NodesArgs, parse_duration};
 use crate::cli::signals::Signals;
-use crate::cli::{Failure, Finished, count, remark, say};
+use crate::cli::{CommandFailure, Finished, count, remark, say};
 use crate::client::Client;
 use crate::client::render::block_json;
 use crate::ledger::{Block, Lineage};
@@ -110,7 +110,7 @@ enum Destination {
 
 impl Destination {
     /// Fails unless the position is valid in this bank, which may have been restored since the last block.
-    fn move_to_bank(&mut self, lineage: &Lineage) -> Result<(), Failure> {
+    fn move_to_bank(&mut self, lineage: &Lineage) -> Result<(), CommandFailure> {
         match self {
             Self::BlockLines => Ok(()),
             Self::PaymentLines(lines) => lines.position.move_to_bank(lineage),
@@ -119,7 +119,7 @@ impl Destination {
     }
 
     /// Fails if the position comes from a block after `end`, the last block that any node has.
-    fn check_end(&self, end: Height) -> Result<(), Failure> {
+    fn check_end(&self, end: Height) -> Result<(), CommandFailure> {
         match self {
             Self::BlockLines => Ok(()),
             Self::PaymentLines(lines) => lines.check_end(end),
@@ -128,7 +128,12 @@ impl Destination {
     }
 
     /// Passes a block on. Blocks before `first` are only compared with the position. Breaks when nothing is `left`.
-    async fn take(&mut self, block: &Block, first: Height, left: &mut Option<u64>) -> Result<ControlFlow<()>, Failure> {
+    async fn take(
+        &mut self,
+        block: &Block,
+        first: Height,
+        left: &mut Option<u64>,
+    ) -> Result<ControlFlow<()>, CommandFailure> {
         match self {
             Self::PaymentLines(lines) => return lines.add_block(block, left).await,
             Self::Webhook(webhook) => webhook.deliver_block(block).await?,
@@ -146,7 +151,7 @@ impl Destination {
         blocks: &[Arc<Block>],
         first: Height,
         left: &mut Option<u64>,
-    ) -> Result<ControlFlow<()>, Failure> {
+    ) -> Result<ControlFlow<()>, CommandFailure> {
         let mut flow = ControlFlow::Continue(());
         for block in blocks {
             feed.step(block)?;
@@ -165,7 +170,7 @@ impl Destination {
 }
 
 impl Follow {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         if let Some(report) = self.webhook.skip()? {
             return Ok(report.into());
         }
@@ -181,7 +186,7 @@ impl Follow {
         Ok(Finished { report: None, status: 0 })
     }
 
-    async fn follow(&self, client: Client) -> Result<(), Failure> {
+    async fn follow(&self, client: Client) -> Result<(), CommandFailure> {
         let (mut feed, first, mut destination) = self.begin(client).await?;
         let (mut left, mut pause, mut is_disconnected) = (self.count.map(NonZeroU64::get), self.every, false);
         let mut is_wait_reported = false;
@@ -222,7 +227,7 @@ impl Follow {
     }
 
     /// Returns a reader of the chain, the height of the first block to print, and its destination.
-    async fn begin(&self, client: Client) -> Result<(ChainFollower, Height, Destination), Failure> {
+    async fn begin(&self, client: Client) -> Result<(ChainFollower, Height, Destination), CommandFailure> {
         let setup = self.webhook.open()?;
         let lines = self.lines.open(self.webhook.position.as_deref())?;
         let resumed = setup.as_ref().and_then(WebhookSetup::resumes_at);

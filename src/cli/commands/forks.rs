@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::client::{Client, ClientError, NodeError};
 use crate::ledger::Lineage;
 use crate::types::{Hash, Height};
@@ -31,8 +31,8 @@ pub(super) async fn successor(lost: &Client, error: &ClientError) -> Option<(Cli
 }
 
 /// Returns the failure of a follower that has blocks above the fork. `follower` has passed the block `passed`.
-pub(super) fn beyond_fork(follower: &str, passed: Height, fork: Height, advice: &str) -> Failure {
-    Failure::usage(format!(
+pub(super) fn beyond_fork(follower: &str, passed: Height, fork: Height, advice: &str) -> CommandFailure {
+    CommandFailure::usage(format!(
         "the bank was restored, and the histories part after block {fork}, the fork. {follower} has come to block \
          {passed} of the lost bank, so it has payments that the restored one may lack. {advice}"
     ))

@@ -12,7 +12,7 @@ use super::transfer::parse_text;
 use super::{DeadlineArgs, NodesArgs, WaitArg, transfer};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::signals::Signals;
-use crate::cli::{Failure, Finished, Output, remark};
+use crate::cli::{CommandFailure, Finished, Output, remark};
 use crate::client::json;
 use crate::client::render::account_text;
 use crate::client::{Client, FromNode, Hold, OneLeg};
@@ -103,7 +103,7 @@ pub(in crate::cli) struct HoldMoney {
 }
 
 impl HoldMoney {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let until_ms = self.until.as_ref().map(|until| self.zone.end(until));
         // A hold with an id or a reference may be a retry. Its home knows the first answer.
@@ -111,12 +111,12 @@ impl HoldMoney {
             && self.reference.is_empty()
             && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms())
         {
-            return Err(Failure::usage("--until is in the past; give a later day"));
+            return Err(CommandFailure::usage("--until is in the past; give a later day"));
         }
         let mut signals = Signals::new()?;
         let amount = self.amount.read(&client, self.from.first(), self.deadline.deadline, signals.next()).await?;
         if amount == Amount::ZERO {
-            return Err(Failure::usage("a hold keeps more than 0; to end one: paxbank release"));
+            return Err(CommandFailure::usage("a hold keeps more than 0; to end one: paxbank release"));
         }
         let Self { id, at: site, instead_of, .. } = self;
         let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
@@ -151,7 +151,7 @@ pub(in crate::cli) struct Release {
 }
 
 impl Release {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let Self { id, account: accounts, release, ref reference, .. } = self;
         let may_be_retry = release.is_some() || !reference.is_empty();
         let (client, within, account) = (self.nodes.client()?, self.deadline.deadline, accounts.first());
@@ -165,7 +165,7 @@ impl Release {
         }
         let not_held = || {
             let message = format!("{account} has no hold {id}. It may have ended: {}", paxbank("holds").arg(account));
-            Failure { code: "not_held", status: 1, message }
+            CommandFailure { code: "not_held", status: 1, message }
         };
         let (from, to) = parties.ok_or_else(not_held)?;
         let from = if accounts.others().is_empty() { from.into() } else { accounts };
@@ -184,7 +184,7 @@ async fn parties_of(
     (id, account): (TransferId, AccountId),
     may_be_retry: bool,
     within: Duration,
-) -> Result<Option<(AccountId, AccountId)>, Failure> {
+) -> Result<Option<(AccountId, AccountId)>, CommandFailure> {
     Ok(match client.open_hold(id, &[account], within).await? {
         // The first try may have released another site's hold with this id.
         Some(hold) if may_be_retry && hold.from != account => Some((hold.from.whole(), hold.to)),
@@ -221,7 +221,7 @@ pub(super) fn line(Hold { id, from, to, amount, until_ms, note, .. }: &Hold, zon
 }
 
 impl ShowHolds {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let page_after = |after| client.hold_page(self.account, after, PAGE, self.deadline.deadline);
         let FromNode { node, told: mut page } = page_after(None).await?;

@@ -13,7 +13,7 @@ use super::forks::successor;
 use super::run::shown;
 use super::verify::VerifyError;
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::render::{balances_text, set_balances, set_totals};
 use crate::client::{Client, ClientError, ClientOptions};
 use crate::types::{Hash, Height, NodeId};
@@ -65,13 +65,14 @@ struct Compared {
 }
 
 impl Import {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let name = shown(&self.file);
         let archive = match self.file.as_os_str() == "-" {
             true => VerifiedArchive::read(&name, stdin().lock())?,
             false => {
                 let opened = File::open(&self.file);
-                let cannot = |error| Failure::usage(format!("cannot read {name}: {error}; was it exported there?"));
+                let cannot =
+                    |error| CommandFailure::usage(format!("cannot read {name}: {error}; was it exported there?"));
                 VerifiedArchive::read(&name, BufReader::new(opened.map_err(cannot)?))?
             }
         };
@@ -79,7 +80,7 @@ impl Import {
         Ok(finished(&name, &archive, compared.as_ref()))
     }
 
-    async fn compare(&self, archive: &VerifiedArchive) -> Result<Compared, Failure> {
+    async fn compare(&self, archive: &VerifiedArchive) -> Result<Compared, CommandFailure> {
         let options = ClientOptions { cluster: Some(archive.genesis.cluster()), ..ClientOptions::default() };
         let mut client = self.nodes.client_with(options)?;
         let mut answers = client.geneses(self.deadline.deadline).await;
@@ -130,7 +131,7 @@ impl Import {
 
 impl Compared {
     /// Records that a node could not be compared. Fails if its answer shows that its chain is damaged.
-    fn missed(&mut self, node: NodeId, error: ClientError) -> Result<(), Failure> {
+    fn missed(&mut self, node: NodeId, error: ClientError) -> Result<(), CommandFailure> {
         match VerifyError::of(node, error) {
             VerifyError::Damage(failure) => Err(failure),
             VerifyError::NotHeard(error) => {

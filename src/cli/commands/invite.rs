@@ -16,7 +16,7 @@ use self::limits::{LimitFlags, NewSections};
 use super::NodesArgs;
 use crate::cli::node::flags::{address, peer};
 use crate::cli::node::kept::FROM_VOTERS;
-use crate::cli::{Failure, Finished, Report, certs};
+use crate::cli::{CommandFailure, Finished, Report, certs};
 use crate::client::{STATUS_WITHIN, StatusReport};
 use crate::ledger::Float;
 use crate::types::shell::paxbank;
@@ -72,21 +72,23 @@ fn shop(text: &str) -> Result<(NodeId, Vec<String>), String> {
 }
 
 impl Invite {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let (name, client) = (self.shop.0, self.nodes.client()?);
-        let voters = self.voter_addresses(&client.direct_status().await?).map_err(Failure::usage)?;
-        let bank = client.cluster().ok_or_else(|| Failure::usage("no node has named its bank; try again"))?;
+        let voters = self.voter_addresses(&client.direct_status().await?).map_err(CommandFailure::usage)?;
+        let bank = client.cluster().ok_or_else(|| CommandFailure::usage("no node has named its bank; try again"))?;
         let file = PathBuf::from(format!("{name}.toml"));
         let units = client.units(STATUS_WITHIN).await?;
-        let float = self.float(&units).map_err(|why| Failure::usage(format!("--advance: {why}")))?;
-        self.check_hosts().map_err(Failure::usage)?;
-        let invitation = Invitation::new(file.clone(), &self.settings(bank, &voters, float)).map_err(Failure::usage)?;
+        let float = self.float(&units).map_err(|why| CommandFailure::usage(format!("--advance: {why}")))?;
+        self.check_hosts().map_err(CommandFailure::usage)?;
+        let invitation =
+            Invitation::new(file.clone(), &self.settings(bank, &voters, float)).map_err(CommandFailure::usage)?;
         let (access, is_limited) = (self.folder.join(certs::ACCESS), !self.limits.unlimited);
         let sections = is_limited.then(|| self.limits.sections(&access, name, &units));
-        let sections = sections.transpose().map_err(Failure::usage)?;
-        let identity = certs::node_identity(&self.folder, name, is_limited, &self.hosts()).map_err(Failure::usage)?;
-        invitation.write(&identity).map_err(Failure::usage)?;
-        let token = sections.map_or(Ok(None), NewSections::write).map_err(Failure::usage)?;
+        let sections = sections.transpose().map_err(CommandFailure::usage)?;
+        let identity =
+            certs::node_identity(&self.folder, name, is_limited, &self.hosts()).map_err(CommandFailure::usage)?;
+        invitation.write(&identity).map_err(CommandFailure::usage)?;
+        let token = sections.map_or(Ok(None), NewSections::write).map_err(CommandFailure::usage)?;
         let till = token.as_ref().map(|token| format!(", and {} the token of its till", token.display()));
         let mut lines = vec![format!("{name}.toml has the key of {name}{}.", till.unwrap_or_default())];
         if is_limited {

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::cli::{Failure, Finished, Output, Printed, print, remark};
+use crate::cli::{CommandFailure, Finished, Output, Printed, print, remark};
 use crate::client::json::GapsJson;
 use crate::client::{ClientError, Gaps};
 use crate::types::{Height, NodeId};
@@ -115,7 +115,7 @@ impl PagedList {
         (layout, mut limit): (ListFormat, ListLimit),
         fetch: impl AsyncFn(Option<Cursor>, u64) -> Result<ListPage<Form::Row, Cursor>, ClientError>,
         mut form: Form,
-    ) -> Result<Finished, Failure> {
+    ) -> Result<Finished, CommandFailure> {
         let mut page = fetch(None, limit.page_len()).await?;
         let mut head = vec![("height", json!(page.height)), ("node", json!(page.node))];
         head.extend(report_gaps(layout, (page.node, page.gaps.as_ref()), self.unsettled));
@@ -216,11 +216,11 @@ impl Listing {
     }
 
     /// Ends the listing early because of an error.
-    pub(super) fn fail(mut self, failure: Failure) -> Result<Finished, Failure> {
+    pub(super) fn fail(mut self, failure: CommandFailure) -> Result<Finished, CommandFailure> {
         if self.layout == ListFormat::Text {
             return Err(failure);
         }
-        let Failure { code, status, message } = failure;
+        let CommandFailure { code, status, message } = failure;
         self.print(&format!("],\"error\":{}}}\n", json!({ "code": code, "message": message })));
         Ok(Finished { report: None, status })
     }

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::listing::{ListFormat, Listing};
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::{Failure, Finished, Output};
+use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::Client;
 use crate::client::json;
 use crate::client::render::{details_text, log_text};
@@ -32,7 +32,7 @@ pub(in crate::cli) struct ShowLog {
 }
 
 impl ShowLog {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         show(&self.nodes.client()?, self.node, self.deadline.deadline, output.into()).await
     }
 }
@@ -43,7 +43,7 @@ pub(super) async fn show(
     node: NodeId,
     within: Duration,
     layout: ListFormat,
-) -> Result<Finished, Failure> {
+) -> Result<Finished, CommandFailure> {
     let mut pages = client.log(node, within);
     // The first page is fetched before anything is printed, so that most errors appear alone.
     let mut page = pages.next_with_extras().await?;

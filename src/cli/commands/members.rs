@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use super::confirm::confirm;
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::members::Departure;
 use crate::client::{Client, FromNode, StatusReport, json};
 use crate::ledger::voters::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
@@ -116,7 +116,7 @@ struct Remove {
 }
 
 impl Remove {
-    async fn run(self) -> Result<Finished, Failure> {
+    async fn run(self) -> Result<Finished, CommandFailure> {
         let (client, gone, heir) = (self.nodes.client()?, self.node, self.heir);
         let report = client.status().await?;
         let (is_running, has_settled) =
@@ -188,7 +188,7 @@ struct Add {
 }
 
 impl Add {
-    async fn run(self) -> Result<Finished, Failure> {
+    async fn run(self) -> Result<Finished, CommandFailure> {
         let (client, within) = (self.nodes.client()?, self.deadline.deadline);
         let (mut lines, mut json, mut has_voters) = (Vec::new(), json!({}), false);
         for &new in &self.new {
@@ -227,7 +227,7 @@ impl Add {
 /// Waits until a limited site has the section that `invite` has just written. Returns false if it does not come.
 async fn gets_its_limits(client: &Client, site: NodeId) -> bool {
     let arrival = async {
-        while client.remark_of(site, &[NO_LIMITS]).await.flatten().is_some() {
+        while client.remark_of(site, &[NO_LIMITS]).await.into_text().is_some() {
             sleep(POLL_INTERVAL).await;
         }
     };
@@ -243,7 +243,7 @@ fn outgrown_clients(report: &StatusReport, new: NodeId) -> Option<(usize, &'stat
 
 /// Returns flags for the nodes with which the bank began. With them, a node that lost its store does not begin a new
 /// bank.
-async fn settings(client: &Client, within: Duration) -> Result<String, Failure> {
+async fn settings(client: &Client, within: Duration) -> Result<String, CommandFailure> {
     let (members, report) = (client.members(within).await?.told, client.status().await?);
     let began = |member: &&MemberStatus| member.joined == Height(0) && !member.outside;
     let founders: Vec<_> = members.iter().filter(began).map(|member| member.node.as_str()).collect();
@@ -276,7 +276,7 @@ impl MembersArgs {
         matches!(self.change, None | Some(MembersCommand::Lost(_)))
     }
 
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         match self.change {
             Some(MembersCommand::Replace(replace)) => replace.run().await,
             Some(MembersCommand::Add(add)) => add.run().await,
@@ -289,7 +289,7 @@ impl MembersArgs {
     }
 }
 
-async fn list(client: &Client, within: Duration) -> Result<Finished, Failure> {
+async fn list(client: &Client, within: Duration) -> Result<Finished, CommandFailure> {
     let FromNode { node, told } = client.members(within).await?;
     let human = told.iter().map(|member| line(member, node)).collect::<Vec<_>>().join("\n");
     let members = told.iter().map(|member| (member.node.to_string(), json::value(&json::MemberJson::from(member))));
@@ -335,7 +335,7 @@ fn seconds(ms: u64) -> impl std::fmt::Display {
 }
 
 impl Replace {
-    async fn run(self) -> Result<Finished, Failure> {
+    async fn run(self) -> Result<Finished, CommandFailure> {
         let (client, lost) = (self.nodes.client()?, self.node);
         if returning::is_returning(&client, lost, self.deadline.deadline).await {
             return returning::bring_back(&client, lost, self.deadline.deadline).await;

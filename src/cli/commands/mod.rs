@@ -61,7 +61,7 @@ pub(super) use shell::converse;
 pub(super) use self::members::own_lost_approvals;
 pub(super) use self::restore::{ChainProgress, RestoredFile};
 pub(super) use self::run::repeat_approvals;
-use super::{Failure, Finished, Output, remark};
+use super::{CommandFailure, Finished, Output, remark};
 use crate::client::{Client, ClientError, ClientOptions};
 use crate::ledger::{AccountState, Wait};
 use crate::wire::access::{Identity, Party};
@@ -131,10 +131,10 @@ impl BankCommand {
         }
     }
 
-    pub(super) fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime =
-            runtime.map_err(|error| Failure::usage(format!("this process cannot use the network: {error}")))?;
+            runtime.map_err(|error| CommandFailure::usage(format!("this process cannot use the network: {error}")))?;
         let finished = runtime.block_on(async {
             match self {
                 Self::Transfer(command) => command.run().await,
@@ -209,23 +209,23 @@ pub(super) struct KnownBy {
 }
 
 impl KnownBy {
-    pub(super) fn identity(&self) -> Result<Option<Identity>, Failure> {
+    pub(super) fn identity(&self) -> Result<Option<Identity>, CommandFailure> {
         let Some(file) = &self.identity else { return Ok(None) };
-        let identity = Identity::read(file).map_err(|error| Failure::usage(error.to_string()))?;
+        let identity = Identity::read(file).map_err(|error| CommandFailure::usage(error.to_string()))?;
         if let Some(Party::Node(name)) = identity.party() {
             let message = format!("{} is node {name}'s; a command needs a client's", file.display());
-            return Err(Failure::usage(message));
+            return Err(CommandFailure::usage(message));
         }
         if let Some(reminder) = identity.reminder() {
             remark(reminder);
         }
-        match super::certs::token::given_token().map_err(Failure::usage)? {
+        match super::certs::token::given_token().map_err(CommandFailure::usage)? {
             Some(_) if identity.party().is_some() => {
                 remark(format_args!("PAXBANK_TOKEN is not used: {} shows a certificate", file.display()));
                 Ok(Some(identity))
             }
             Some(token) => Ok(Some(identity.with_token(&token))),
-            None if identity.party().is_none() => Err(Failure::usage(format!(
+            None if identity.party().is_none() => Err(CommandFailure::usage(format!(
                 "{} holds no certificate to show; give the file of a client, or its token in PAXBANK_TOKEN",
                 file.display()
             ))),
@@ -240,21 +240,21 @@ impl NodesArgs {
         self.nodes.is_some()
     }
 
-    fn client(&self) -> Result<Client, Failure> {
+    fn client(&self) -> Result<Client, CommandFailure> {
         self.client_with(ClientOptions::default())
     }
 
-    fn client_with(&self, options: ClientOptions) -> Result<Client, Failure> {
+    fn client_with(&self, options: ClientOptions) -> Result<Client, CommandFailure> {
         let given = self.nodes.iter().flat_map(|nodes| nodes.split(',')).map(str::trim);
         let addresses: Vec<&str> = given.filter(|address| !address.is_empty()).collect();
         if let Some(wrong) = addresses.iter().find(|address| !is_address(address)) {
-            return Err(Failure::usage(format!(
+            return Err(CommandFailure::usage(format!(
                 "{wrong:?} is no address; give HOST:PORT, such as 127.0.0.1:8001, with commas between several"
             )));
         }
         let client = Client::with_optional_identity(addresses, options, self.known.identity()?);
         client.map(Client::adopting_bank_unit).map_err(|_| {
-            Failure::usage(
+            CommandFailure::usage(
                 "no node is given; say where nodes listen for clients, such as --nodes 127.0.0.1:8001,127.0.0.1:8002, \
                  or export PAXBANK_NODES=127.0.0.1:8001,127.0.0.1:8002",
             )
@@ -335,7 +335,7 @@ impl From<WaitArg> for Wait {
     }
 }
 
-impl From<ClientError> for Failure {
+impl From<ClientError> for CommandFailure {
     fn from(error: ClientError) -> Self {
         let status = match &error {
             ClientError::NoAddress

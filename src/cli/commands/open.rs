@@ -18,7 +18,7 @@ use super::transfer::{checked_reference, finished, parse_text};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::files::table::TableOptions;
 use crate::cli::signals::Signals;
-use crate::cli::{Failure, Finished};
+use crate::cli::{CommandFailure, Finished};
 use crate::client::Client;
 use crate::client::render::opening_text;
 use crate::ledger::{Action, Opening, Wait};
@@ -100,16 +100,16 @@ fn account_or_table(text: &str) -> Result<AccountOrTable, NameError> {
 }
 
 impl OpenAccount {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let Self { target, from, home, dry_run, same_customers, table, id, reference, wait, deadline, nodes } = self;
         let reference = checked_reference(&reference)?;
         let within = deadline.deadline;
         match target {
             AccountOrTable::Account(_) if from.is_some() || home.is_some() => {
-                Err(Failure::usage("--from and --home are for a FILE; load one account with paxbank transfer"))
+                Err(CommandFailure::usage("--from and --home are for a FILE; load one account with paxbank transfer"))
             }
             AccountOrTable::Account(_) if dry_run || same_customers || table != TableOptions::default() => {
-                Err(Failure::usage(
+                Err(CommandFailure::usage(
                     "--dry-run, --same-customers and the flags for columns and amounts are for a FILE; nothing was sent",
                 ))
             }
@@ -126,10 +126,10 @@ impl OpenAccount {
                 .await
             }
             AccountOrTable::Table(_) if id.is_some() => {
-                Err(Failure::usage("--id is for one account; a FILE can be repeated without it"))
+                Err(CommandFailure::usage("--id is for one account; a FILE can be repeated without it"))
             }
             AccountOrTable::Table(_) if reference.is_some() => {
-                Err(Failure::usage("--reference is for one account; a FILE can be repeated without it"))
+                Err(CommandFailure::usage("--reference is for one account; a FILE can be repeated without it"))
             }
             AccountOrTable::Table(file) => {
                 let (client, silent_homes) = (nodes.client()?, RefCell::default());
@@ -152,7 +152,7 @@ pub(super) async fn ask<T>(
     within: Duration,
     stop: impl Future<Output = T>,
     typed: Typed,
-) -> Result<Finished, Failure> {
+) -> Result<Finished, CommandFailure> {
     let what = opening_text(account);
     let sending = Sending { client, what: &what, action: Action::Open { account }, id, within, typed };
     let send = |id, within| client.open_account(Opening { id, account, wait }, reference, within);

@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::Zone;
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::json::{self, OutcomeCode};
 use crate::client::render::{held_text, outcome_text, refunded_text, request_text, rest_text};
 use crate::client::{Client, Payer};
@@ -43,9 +43,9 @@ pub(in crate::cli) struct ShowOutcome {
 }
 
 impl ShowOutcome {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let payers = self.from.map_or(Ok(vec![Payer::Any]), |from| Payer::of_list(&from, self.at));
-        let payers = payers.map_err(|error| Failure::usage(error.to_string()))?;
+        let payers = payers.map_err(|error| CommandFailure::usage(error.to_string()))?;
         ask(&self.nodes.client()?, self.id, &payers, self.deadline.deadline).await
     }
 }
@@ -56,7 +56,7 @@ pub(super) async fn ask(
     id: TransferId,
     payers: &[Payer],
     within: Duration,
-) -> Result<Finished, Failure> {
+) -> Result<Finished, CommandFailure> {
     let outcome = json::OutcomeJson::look_up(client, id, payers, within).await?;
     let status = match outcome.outcome {
         OutcomeCode::Approved => 0,

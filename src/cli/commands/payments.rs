@@ -12,7 +12,7 @@ use super::transfer::parse_text;
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{PeriodArgs, Zone};
-use crate::cli::{Failure, Finished, Output};
+use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::json;
 use crate::client::render::{details_text, refunds_text, transfer_text};
 use crate::client::{Client, FromNode, ListedPayment, PaymentCursor, PaymentsQuery};
@@ -84,7 +84,7 @@ pub(in crate::cli) struct ListPayments {
 }
 
 impl ListPayments {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let csv = self.csv.dialect(output)?;
         let client = self.nodes.client()?;
         let conditions = self.query(&client).await?;
@@ -108,7 +108,7 @@ impl ListPayments {
     }
 
     /// Returns the conditions as a query.
-    async fn query(&self, client: &Client) -> Result<PaymentsQuery, Failure> {
+    async fn query(&self, client: &Client) -> Result<PaymentsQuery, CommandFailure> {
         let period = self.period.range()?;
         let (all, account) = (PaymentsQuery::default(), self.account.or(self.payer).or(self.payee));
         let read = async |bound: &Option<TypedAmount>, default: Amount| match bound.as_ref().or(self.amount.as_ref()) {

@@ -7,7 +7,7 @@ use super::listing::{Listing, UnsettledArgs, report_gaps};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::CsvArgs;
 use crate::cli::moment::{Moment, Zone, moment};
-use crate::cli::{Failure, Finished, Output, remark};
+use crate::cli::{CommandFailure, Finished, Output, remark};
 use crate::client::json::{self, ReportLineJson, SiteOffJson};
 use crate::client::{FromNode, LastHeard, PeriodReport, PeriodSums, ReportLine, ReportQuery};
 use crate::types::NodeId;
@@ -82,7 +82,7 @@ enum ReportGrouping {
 }
 
 impl MakeReport {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let csv = self.csv.dialect(output)?;
         let query = ReportQuery {
             period_ms: self.zone.period(Some(&self.from), Some(&self.to))?,

@@ -24,7 +24,7 @@ use super::archive::VerifiedArchive;
 use crate::cli::check::audits;
 use crate::cli::files::genesis_file::beginning;
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{Failure, Finished, RedisLogin, Report};
+use crate::cli::{CommandFailure, Finished, RedisLogin, Report};
 use crate::client::render::{entry_text, set_totals};
 use crate::ledger::restore::{Restored, SurvivingLog};
 use crate::ledger::voters::NODES_MAX;
@@ -110,7 +110,7 @@ impl RestoreSource {
 }
 
 impl Restore {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         match self.continues {
             true => Ok(unless_interrupted(self.continue_chain(), "nothing was written").await?.into()),
             false => self.keep_balances(),
@@ -118,16 +118,16 @@ impl Restore {
     }
 
     /// Returns the address of a source, or `None` if the source is a file.
-    fn store_address(&self, name: &str) -> Result<Option<StoreAddress>, Failure> {
+    fn store_address(&self, name: &str) -> Result<Option<StoreAddress>, CommandFailure> {
         if !["redb:", "redis:", "rediss:", "unix:"].iter().any(|scheme| name.starts_with(scheme)) {
             return Ok(None);
         }
-        let address: StoreAddress = name.parse().map_err(|error| Failure::usage(format!("{error}")))?;
-        self.redis.clone().log_in(address).map(Some).map_err(Failure::usage)
+        let address: StoreAddress = name.parse().map_err(|error| CommandFailure::usage(format!("{error}")))?;
+        self.redis.clone().log_in(address).map(Some).map_err(CommandFailure::usage)
     }
 
     /// Fails if a store may be that of a limited site, unless the operator trusts it (T1).
-    fn check_trust<'a>(&self, logs: impl Iterator<Item = &'a SurvivingLog>, bank: &Bank) -> Result<(), Failure> {
+    fn check_trust<'a>(&self, logs: impl Iterator<Item = &'a SurvivingLog>, bank: &Bank) -> Result<(), CommandFailure> {
         let address = |node: &NodeId| bank.members().nodes().get(node)?.address.as_deref();
         let shops = logs.map(|log| log.node).filter(|node| address(node).is_some_and(is_dial_out));
         let unnamed: Vec<_> = shops.filter(|shop| !self.trust.contains(shop)).map(|shop| shop.to_string()).collect();
@@ -135,25 +135,26 @@ impl Restore {
             return Ok(());
         }
         let trust = option("trust", unnamed.join(","));
-        Err(Failure::usage(format!(
+        Err(CommandFailure::usage(format!(
             "a thief can write anything into the store of a shop; leave it out, or add {trust}"
         )))
     }
 
-    fn keep_balances(self) -> Result<Finished, Failure> {
+    fn keep_balances(self) -> Result<Finished, CommandFailure> {
         let mut sources = Vec::new();
         for name in &self.sources {
             if let Some(address) = self.store_address(name)? {
                 sources.extend(audits(address)?.into_iter().map(|audit| RestoreSource::of_store(name, audit)));
             } else {
-                let file = File::open(name).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
+                let file =
+                    File::open(name).map_err(|error| CommandFailure::usage(format!("cannot read {name}: {error}")))?;
                 let VerifiedArchive { genesis, replay, .. } = VerifiedArchive::read(name, BufReader::new(file))?;
                 let (hashes, bank) = (replay.hashes().to_vec(), replay.bank().clone());
                 sources.push(RestoreSource { name: name.clone(), genesis, hashes, bank, log: None });
             }
         }
         let longest = sources.iter().max_by_key(|source| source.hashes.len());
-        let longest = longest.ok_or_else(|| Failure::usage("no source holds anything"))?;
+        let longest = longest.ok_or_else(|| CommandFailure::usage("no source holds anything"))?;
         check_sources_agree(&sources, longest)?;
         self.check_trust(sources.iter().filter_map(|source| source.log.as_ref()), &longest.bank)?;
         let mut restored = restore(&sources, &longest.bank);
@@ -163,7 +164,7 @@ impl Restore {
         let sites: BTreeSet<_> = bank.nodes().filter(|node| !founders.contains(node)).collect();
         bank.units().speak();
         let genesis = Genesis::with_units(founders, restored.balances.clone(), bank.units());
-        let genesis = genesis.map_err(|error| Failure::damage(error.to_string()))?;
+        let genesis = genesis.map_err(|error| CommandFailure::damage(error.to_string()))?;
         let SiteReturn { files: tables, steps } = SiteReturn::new(&sites, &restored, &genesis, &self.out);
         let remarks = [steps, remarks(longest, &restored)].concat();
         let mut files = vec![(self.out.clone(), toml(&remarks, &restored, &genesis))];
@@ -180,13 +181,13 @@ impl Restore {
     }
 
     /// Returns the nodes that the new bank begins with: all nodes of the old one, or its voters if those are too many.
-    fn founders(&self, bank: &Bank) -> Result<BTreeSet<NodeId>, Failure> {
+    fn founders(&self, bank: &Bank) -> Result<BTreeSet<NodeId>, CommandFailure> {
         let mut nodes: BTreeSet<_> = bank.nodes().collect();
         if let Some(voters) = bank.members().voters().filter(|_| nodes.len() > NODES_MAX) {
             nodes.clone_from(voters);
         }
         if let Some(known) = self.with.filter(|node| !nodes.insert(*node)) {
-            return Err(Failure::usage(format!(
+            return Err(CommandFailure::usage(format!(
                 "--with {known}: the old bank has that node; name one that it has not"
             )));
         }
@@ -195,33 +196,33 @@ impl Restore {
                 "these are {} nodes, and a new bank begins with an odd number: name one more with --with, which is to run as well",
                 nodes.len()
             );
-            return Err(Failure::usage(message));
+            return Err(CommandFailure::usage(message));
         }
         Ok(nodes)
     }
 }
 
 /// Creates all of these files with their texts, or none.
-fn create_all(files: &[(PathBuf, String)]) -> Result<(), Failure> {
+fn create_all(files: &[(PathBuf, String)]) -> Result<(), CommandFailure> {
     for (count, (path, text)) in files.iter().enumerate() {
         if let Err(error) = create_new(path, text) {
             files[..count].iter().for_each(|(created, _)| drop(std::fs::remove_file(created)));
-            return Err(Failure::usage(format!("{} cannot be written: {error}", path.display())));
+            return Err(CommandFailure::usage(format!("{} cannot be written: {error}", path.display())));
         }
     }
     Ok(())
 }
 
 /// Fails if the sources belong to different banks, or have different histories.
-fn check_sources_agree(sources: &[RestoreSource], longest: &RestoreSource) -> Result<(), Failure> {
+fn check_sources_agree(sources: &[RestoreSource], longest: &RestoreSource) -> Result<(), CommandFailure> {
     for source in sources {
         let (one, other) = (&source.name, &longest.name);
         if source.genesis != longest.genesis {
-            return Err(Failure::usage(format!("{one} and {other} belong to different banks")));
+            return Err(CommandFailure::usage(format!("{one} and {other} belong to different banks")));
         }
         if let Some(height) = source.hashes.iter().zip(&longest.hashes).position(|(ours, theirs)| ours != theirs) {
             let message = format!("{one} and {other} hold different blocks at height {height}: two histories");
-            return Err(Failure::damage(message));
+            return Err(CommandFailure::damage(message));
         }
     }
     Ok(())

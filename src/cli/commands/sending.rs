@@ -7,7 +7,7 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use super::clocks::cause;
-use crate::cli::{Failure, remark};
+use crate::cli::{CommandFailure, remark};
 use crate::client::{Client, ClientError, Outcome, Receipt, Unknown, Why};
 use crate::ledger::Action;
 use crate::types::shell::paxbank;
@@ -43,7 +43,7 @@ impl Sending<'_> {
         self,
         send: impl Fn(TransferId, Duration) -> F,
         stop: impl Future<Output = T>,
-    ) -> Result<Sent, Failure> {
+    ) -> Result<Sent, CommandFailure> {
         let payer = Some(self.action.account());
         self.run_for(payer, send, stop).await
     }
@@ -54,7 +54,7 @@ impl Sending<'_> {
         payer: Option<AccountId>,
         send: impl Fn(TransferId, Duration) -> F,
         stop: impl Future<Output = T>,
-    ) -> Result<Sent, Failure> {
+    ) -> Result<Sent, CommandFailure> {
         let id = Cell::new(self.id.unwrap_or_else(|| self.client.new_id_for(self.action.account())));
         let send = |id, left| {
             self.print_id(id, payer);
@@ -110,20 +110,20 @@ impl TypedAmount {
         account: impl Into<Option<AccountId>>,
         within: Duration,
         stop: impl Future<Output = T>,
-    ) -> Result<Amount, Failure> {
+    ) -> Result<Amount, CommandFailure> {
         self.in_unit(unit_of(client, account.into(), within, stop).await?)
     }
 
     /// Converts the text to an amount in this unit.
-    pub(super) fn in_unit(&self, unit: Unit) -> Result<Amount, Failure> {
+    pub(super) fn in_unit(&self, unit: Unit) -> Result<Amount, CommandFailure> {
         let amount = self.in_unit_quietly(unit)?;
         unit.thousands_warning(&self.0, amount).into_iter().for_each(remark);
         Ok(amount)
     }
 
     /// Like [`Self::in_unit`], without a warning if the text is read as thousands.
-    pub(super) fn in_unit_quietly(&self, unit: Unit) -> Result<Amount, Failure> {
-        unit.read(&self.0).map_err(|error| Failure::usage(error.to_string()))
+    pub(super) fn in_unit_quietly(&self, unit: Unit) -> Result<Amount, CommandFailure> {
+        unit.read(&self.0).map_err(|error| CommandFailure::usage(error.to_string()))
     }
 }
 
@@ -133,7 +133,7 @@ pub(super) async fn unit_of<T>(
     account: Option<AccountId>,
     within: Duration,
     stop: impl Future<Output = T>,
-) -> Result<Unit, Failure> {
+) -> Result<Unit, CommandFailure> {
     let units = tokio::select! {
         biased;
         units = client.units_for_parsing(within) => units,
@@ -144,20 +144,20 @@ pub(super) async fn unit_of<T>(
 }
 
 /// Converts an error, and adds that nothing was sent if no node was reached.
-pub(super) fn nothing_sent(error: ClientError) -> Failure {
+pub(super) fn nothing_sent(error: ClientError) -> CommandFailure {
     let is_certain = matches!(error, ClientError::NoNode(_));
-    let failure = Failure::from(error);
+    let failure = CommandFailure::from(error);
     let message = if is_certain { format!("{}; nothing was sent", failure.message) } else { failure.message };
-    Failure { message, ..failure }
+    CommandFailure { message, ..failure }
 }
 
-fn interrupted_early() -> Failure {
+fn interrupted_early() -> CommandFailure {
     let message = "interrupted before a node was reached; nothing was sent".to_owned();
-    Failure { code: "interrupted", status: 3, message }
+    CommandFailure { code: "interrupted", status: 3, message }
 }
 
 /// Returns the outcome of an interrupted request, or an error if no node was reached, so that nothing was sent.
-fn outcome_after_interrupt(client: &Client, id: TransferId) -> Result<Outcome, Failure> {
+fn outcome_after_interrupt(client: &Client, id: TransferId) -> Result<Outcome, CommandFailure> {
     if client.cluster().is_some() {
         return Ok(interrupted(id));
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::render::{settled_json, settled_text};
 use crate::client::{Client, FromNode};
 use crate::types::NodeId;
@@ -31,13 +31,13 @@ pub(in crate::cli) struct SettleCommand {
 }
 
 impl SettleCommand {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         ask(&self.nodes.client()?, self.node, self.deadline.deadline).await
     }
 }
 
 /// Asks a node for a settlement, or the first that can.
-pub(super) async fn ask(client: &Client, node: Option<NodeId>, within: Duration) -> Result<Finished, Failure> {
+pub(super) async fn ask(client: &Client, node: Option<NodeId>, within: Duration) -> Result<Finished, CommandFailure> {
     let FromNode { node, told: (height, not_heard) } = client.settle(node, within).await?;
     let human = settled_text(height, &not_heard, node);
     Ok(Report { human, json: settled_json(height, &not_heard, node) }.into())

@@ -14,7 +14,7 @@ use super::{DeadlineArgs, NodesArgs, balance, log, open, outcome, settle, status
 use crate::cli::demo;
 use crate::cli::session::{Executor, KnownNames, Session, SessionArgs, interrupted};
 use crate::cli::shell::{Command, Grammar, Names};
-use crate::cli::{Failure, Finished, Output};
+use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::{Client, OneLeg, Payer, ReadLevel};
 use crate::ledger::Wait;
 use crate::node::demo::Orders;
@@ -51,7 +51,7 @@ pub(in crate::cli) struct RunShell {
 }
 
 impl RunShell {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let status = converse(client, self.deadline.deadline, self.session, output, None, false).await?;
         Ok(Finished { report: None, status })
@@ -66,7 +66,7 @@ pub(in crate::cli) async fn converse(
     output: Output,
     demo: Option<Orders>,
     runs_without_input: bool,
-) -> Result<u8, Failure> {
+) -> Result<u8, CommandFailure> {
     let names = KnownNames::default();
     let layout = if output == Output::Json { ListFormat::JsonLine } else { ListFormat::Text };
     let grammar = if demo.is_some() { Grammar::Cluster } else { Grammar::Bank };
@@ -91,7 +91,7 @@ struct BankExecutor {
 }
 
 impl Executor for BankExecutor {
-    async fn execute(&mut self, command: Command, stop: &Notify) -> Result<Finished, Failure> {
+    async fn execute(&mut self, command: Command, stop: &Notify) -> Result<Finished, CommandFailure> {
         match command {
             Command::Transfer { transfer: asked, settled } => {
                 let wait = if settled { Wait::Settled } else { Wait::Local };
@@ -111,7 +111,7 @@ impl Executor for BankExecutor {
         }
     }
 
-    async fn learn_unit(&mut self) -> Result<(), Failure> {
+    async fn learn_unit(&mut self) -> Result<(), CommandFailure> {
         self.client.units_for_parsing(self.within).await.map(drop).map_err(nothing_sent)
     }
 
@@ -140,7 +140,7 @@ impl Executor for BankExecutor {
 }
 
 impl BankExecutor {
-    async fn ask(&self, command: Command) -> Result<Finished, Failure> {
+    async fn ask(&self, command: Command) -> Result<Finished, CommandFailure> {
         let (client, within, layout) = (&self.client, self.within, self.layout);
         match command {
             Command::Balance(account) => balance::ask(client, account, ReadLevel::Local, within).await,
@@ -153,7 +153,7 @@ impl BankExecutor {
             other => match &self.demo {
                 Some(orders) => demo::obey(orders, other).await,
                 // `Grammar::Bank` has no other commands.
-                None => Err(Failure::usage(format!("{other:?} cannot be asked of a node of another process"))),
+                None => Err(CommandFailure::usage(format!("{other:?} cannot be asked of a node of another process"))),
             },
         }
     }

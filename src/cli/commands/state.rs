@@ -6,7 +6,7 @@ use super::sending::{Sending, Typed};
 use super::transfer::{checked_reference, finished, parse_text};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
-use crate::cli::{Failure, Finished};
+use crate::cli::{CommandFailure, Finished};
 use crate::client::json::{OutcomeJson, ReachJson};
 use crate::client::render::{action_text_of, details_text};
 use crate::client::{ClientError, Outcome, Receipt};
@@ -91,13 +91,13 @@ struct StateArgs {
 }
 
 impl SetState {
-    pub(super) async fn run(self, state: AccountState) -> Result<Finished, Failure> {
+    pub(super) async fn run(self, state: AccountState) -> Result<Finished, CommandFailure> {
         self.change.run(self.account, state, None).await
     }
 }
 
 impl ReplaceAccount {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         self.change.run(self.old, AccountState::Frozen, Some(self.new)).await
     }
 }
@@ -108,10 +108,13 @@ impl StateArgs {
         account: AccountId,
         state: AccountState,
         successor: Option<AccountId>,
-    ) -> Result<Finished, Failure> {
+    ) -> Result<Finished, CommandFailure> {
         let (client, within) = (&self.nodes.client()?, self.deadline.deadline);
-        let part =
-            self.at.map(|site| account.at(site)).transpose().map_err(|error| Failure::usage(error.to_string()))?;
+        let part = self
+            .at
+            .map(|site| account.at(site))
+            .transpose()
+            .map_err(|error| CommandFailure::usage(error.to_string()))?;
         let reference = checked_reference(&self.reference)?;
         let mut signals = Signals::new()?;
         let action = Action::Set { account, state };
@@ -130,7 +133,7 @@ impl StateArgs {
         let reach = result.as_ref().map(|receipt| OutcomeJson::of(id, receipt, account).reach).unwrap_or_default();
         if let (Err(error @ ClientError::Conflict(_)), Some(reference), None) = (&result, &reference, self.id) {
             let message = format!("{account} has used the reference {} for another state", printable(reference));
-            return Err(Failure { message, ..error.clone().into() });
+            return Err(CommandFailure { message, ..error.clone().into() });
         }
         let present = result.as_ref().ok().and_then(|receipt| receipt.state).filter(|present| *present != state);
         let moved = successor.zip(result.as_ref().ok()).and_then(|(new, receipt)| successor_text(new, receipt));

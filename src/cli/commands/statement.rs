@@ -7,7 +7,7 @@ use super::listing::{ListFormat, Listing, UnsettledArgs, report_gaps};
 use super::{DeadlineArgs, NodesArgs, hold};
 use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{Moment, PeriodArgs, Zone};
-use crate::cli::{Failure, Finished, Output, remark};
+use crate::cli::{CommandFailure, Finished, Output, remark};
 use crate::client::json;
 use crate::client::render::details_text;
 use crate::client::{Client, FromNode, Hold, StatementEntry, StatementPage};
@@ -56,7 +56,7 @@ pub(in crate::cli) struct ShowStatement {
 }
 
 impl ShowStatement {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let csv = self.csv.dialect(output)?;
         let period = self.period.range()?;
         // The first pages are fetched before anything is printed, so that most errors appear alone.

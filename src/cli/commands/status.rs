@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::NodesArgs;
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::json;
 use crate::client::{Client, LastHeard, State, Status, StatusReport};
 use crate::types::{NodeId, nodes_text};
@@ -35,13 +35,13 @@ pub(in crate::cli) struct ShowStatus {
 }
 
 impl ShowStatus {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         ask(&self.nodes.client()?).await
     }
 }
 
 /// Asks all nodes for their state.
-pub(super) async fn ask(client: &Client) -> Result<Finished, Failure> {
+pub(super) async fn ask(client: &Client) -> Result<Finished, CommandFailure> {
     let statuses = client.status().await?;
     let named = client.given_nodes();
     let stopped = |status: &&Status| status.state == State::Stopped && named.contains(&status.node);

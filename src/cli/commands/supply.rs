@@ -6,7 +6,7 @@ use serde_json::json;
 use super::sending::{TypedAmount, parse_amount};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::{Signals, unless_interrupted};
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::FromNode;
 use crate::client::render::set_unit;
 use crate::types::{AccountId, Unit};
@@ -42,7 +42,7 @@ pub(in crate::cli) struct MakeMoney {
 }
 
 impl MakeMoney {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let (client, within) = (self.nodes.client()?, self.deadline.deadline);
         let total = self.total.read(&client, self.at, within, Signals::new()?.next()).await?;
         let consequence = "the money may still be created. Run the command again: it creates the money only once";

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 
 use crate::actors::advice::store_error_text;
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::check::{NO_MEMORY_STORE, failure, files, redis_nodes};
 use crate::ledger::Block;
 use crate::store::survivor::Survivor;
@@ -38,7 +38,7 @@ pub(super) struct StoreOpener<'a> {
 
 impl StoreOpener<'_> {
     /// Opens all stores at an address.
-    pub(super) fn open(&self, address: StoreAddress) -> Result<Vec<OpenStore>, Failure> {
+    pub(super) fn open(&self, address: StoreAddress) -> Result<Vec<OpenStore>, CommandFailure> {
         match address {
             StoreAddress::Redb(directory) => files(&directory)?.iter().map(|file| self.open_file(file)).collect(),
             StoreAddress::Redis(address) => {
@@ -46,16 +46,16 @@ impl StoreOpener<'_> {
                 let address = RedisAddress { accept_unsafe: true, ..address };
                 redis_nodes(&address)?.into_iter().map(|node| self.open_redis(&address, node)).collect()
             }
-            StoreAddress::Memory => Err(Failure::usage(NO_MEMORY_STORE)),
+            StoreAddress::Memory => Err(CommandFailure::usage(NO_MEMORY_STORE)),
         }
     }
 
-    fn open_file(&self, file: &Path) -> Result<OpenStore, Failure> {
+    fn open_file(&self, file: &Path) -> Result<OpenStore, CommandFailure> {
         let (place, file) = self.place_of(file.display().to_string(), file)?;
         place.open(RedbStore::open(file))
     }
 
-    fn open_redis(&self, address: &RedisAddress, node: NodeId) -> Result<OpenStore, Failure> {
+    fn open_redis(&self, address: &RedisAddress, node: NodeId) -> Result<OpenStore, CommandFailure> {
         let (name, mut address) = (format!("{address}, node {node}"), address.clone());
         let mut archives = self.archives.iter().map(|directory| directory.join(format!("{node}.archive")));
         let place = match archives.find(|archive| archive.exists()) {
@@ -70,17 +70,17 @@ impl StoreOpener<'_> {
     }
 
     /// Copies a database with the files beside it, if copies are wanted. Returns the database to open.
-    fn place_of(&self, name: String, database: &Path) -> Result<(StorePlace, PathBuf), Failure> {
+    fn place_of(&self, name: String, database: &Path) -> Result<(StorePlace, PathBuf), CommandFailure> {
         let Some(copies_in) = self.copies_in else { return Ok((StorePlace { name, copy: None }, database.to_owned())) };
         let cannot = |error: io::Error| {
             let into = copies_in.display();
-            Failure::usage(format!(
+            CommandFailure::usage(format!(
                 "{name} cannot be copied into {into}: {error}; a store is read from a copy, which needs room there"
             ))
         };
         let locked = File::open(database).map_err(cannot)?;
         if matches!(locked.try_lock_shared(), Err(TryLockError::WouldBlock)) {
-            return Err(Failure::usage(format!("{name} is in use by another process; stop its node first")));
+            return Err(CommandFailure::usage(format!("{name} is in use by another process; stop its node first")));
         }
         let directory = tempfile::Builder::new().prefix(".paxbank-").tempdir_in(copies_in).map_err(cannot)?;
         let copy = directory.path().join(database.file_name().unwrap_or_default());
@@ -108,13 +108,13 @@ fn copy_if_present(from: &Path, to: &Path) -> io::Result<()> {
 }
 
 impl StorePlace {
-    fn open(self, store: Result<impl Store + 'static, StoreError>) -> Result<OpenStore, Failure> {
+    fn open(self, store: Result<impl Store + 'static, StoreError>) -> Result<OpenStore, CommandFailure> {
         let content = store.and_then(|store| Survivor::open(Box::new(store))).map_err(|error| self.failure(&error))?;
         Ok(OpenStore { content, place: self })
     }
 
     /// Returns a failure that names the original of a copy.
-    fn failure(&self, error: &StoreError) -> Failure {
+    fn failure(&self, error: &StoreError) -> CommandFailure {
         let mut text = match error {
             StoreError::Corrupt { key, what } => format!("{key}: {what}; the store is damaged, and was left as it is"),
             StoreError::Unused => "the store is new and empty".to_owned(),
@@ -133,7 +133,7 @@ impl OpenStore {
     }
 
     /// Returns the next block of the chain, or `None` after the last one.
-    pub(super) fn next_block(&mut self) -> Result<Option<Arc<Block>>, Failure> {
+    pub(super) fn next_block(&mut self) -> Result<Option<Arc<Block>>, CommandFailure> {
         self.content.next_block().map_err(|error| self.place.failure(&error))
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::sending::{Sending, Typed, TypedAmount, look_up_command, nothing_sent, parse_amount, unit_of};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::json;
 use crate::client::render::{details_text, outcome_text, refunded_text, request_text_of, rest_text};
 use crate::client::{
@@ -134,7 +134,7 @@ pub(super) fn parse_text(text: &str) -> Result<String, &'static str> {
 }
 
 impl MakeTransfer {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let Self { id, at: site, to_at: payee_site, refund_of, from_hold, .. } = self;
         let price = match (&self.amount, &self.fill_to) {
@@ -160,15 +160,15 @@ impl MakeTransfer {
 }
 
 /// Returns the reference of an opening or a change of state, unless it is blank.
-pub(super) fn checked_reference(text: &str) -> Result<Option<Box<str>>, Failure> {
-    Details::new(text, "", None).map(|texts| texts.reference).map_err(|error| Failure::usage(error.to_string()))
+pub(super) fn checked_reference(text: &str) -> Result<Option<Box<str>>, CommandFailure> {
+    Details::new(text, "", None).map(|texts| texts.reference).map_err(|error| CommandFailure::usage(error.to_string()))
 }
 
 /// Converts the error of an order that was not sent.
-pub(super) fn unsent(error: OrderError) -> Failure {
+pub(super) fn unsent(error: OrderError) -> CommandFailure {
     match error {
         OrderError::Client(error) => nothing_sent(error),
-        error => Failure::usage(error.to_string()),
+        error => CommandFailure::usage(error.to_string()),
     }
 }
 
@@ -179,7 +179,7 @@ pub(super) async fn ask<T>(
     within: Duration,
     stop: impl Future<Output = T>,
     typed: Typed,
-) -> Result<Finished, Failure> {
+) -> Result<Finished, CommandFailure> {
     let (given, order) = (asked.id, &client.check_leg(&asked, within).await.map_err(unsent)?);
     let Payment { to, amount, ref details, .. } = order.payment;
     // Any site may make a payment with a reference, so the messages name the account.
@@ -221,12 +221,12 @@ pub(super) async fn ask<T>(
     let mut finished = match (result, details.reference.as_deref()) {
         (Err(ClientError::Conflict(_)), Some(reference)) if given.is_none() && asked.is_hold => {
             let message = format!("{from} has used the reference {} for another hold", printable(reference));
-            return Err(Failure { message, ..ClientError::Conflict(id).into() });
+            return Err(CommandFailure { message, ..ClientError::Conflict(id).into() });
         }
         (Err(ClientError::Conflict(_)), Some(reference)) if given.is_none() => {
             let (find, reference) = (paxbank("find").option("reference", reference), printable(reference));
             let message = format!("{from} has used the reference {reference} for another payment; to see it: {find}");
-            return Err(Failure { message, ..ClientError::Conflict(id).into() });
+            return Err(CommandFailure { message, ..ClientError::Conflict(id).into() });
         }
         (result, _) => {
             // A payment from a hold is found again without naming its site.
@@ -283,7 +283,7 @@ pub(super) fn finished(
     wait: Wait,
     result: Result<Receipt, ClientError>,
     typed: Typed,
-) -> Result<Finished, Failure> {
+) -> Result<Finished, CommandFailure> {
     finished_for(None, what, (id, from, site), wait, result, typed)
 }
 
@@ -295,18 +295,19 @@ fn finished_for(
     wait: Wait,
     result: Result<Receipt, ClientError>,
     typed: Typed,
-) -> Result<Finished, Failure> {
+) -> Result<Finished, CommandFailure> {
     let receipt = &result.map_err(|error| {
         let (is_home, failure) = (matches!(error, ClientError::NoNode(_)), nothing_sent(error));
         let home = if is_home { format!("node {}: ", from.home()) } else { String::new() };
-        Failure { message: home + &failure.message, ..failure }
+        CommandFailure { message: home + &failure.message, ..failure }
     })?;
     let mut outcome = json::OutcomeJson::of(id, receipt, from).waited_for(wait);
     let mut text = sentence(&outcome);
     if let Some(leg) = leg.filter(|_| receipt.is_approved()) {
         outcome = outcome.answering((&leg.action(), Some(&leg.payment.details)), receipt.payer).of_leg(leg);
     }
-    let look_up = look_up_command(id, Some(from).filter(|_| leg.is_none_or(|leg| leg.payers().count() == 1)));
+    let has_one_payer = leg.is_none_or(|leg| leg.payers().count() == 1);
+    let look_up = look_up_command(id, has_one_payer.then_some(from));
     let again = match (typed, site) {
         (Typed::CommandLine, Some(site)) => format!(
             "Ask again with {} and --id {id}: at another site it could be a second payment. Or ask with: {look_up}",

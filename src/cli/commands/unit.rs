@@ -6,7 +6,7 @@ use serde_json::json;
 use super::confirm::confirm;
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::FromNode;
 use crate::client::json::FurtherUnitJson;
 use crate::types::{Amount, FurtherUnit, Unit, UnitTable, UnitWord};
@@ -53,7 +53,7 @@ pub(in crate::cli) struct NameUnit {
 }
 
 impl NameUnit {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let (client, within) = (self.nodes.client()?, self.deadline.deadline);
         let known = client.units(within).await?;
         let consequence = "the unit may still be set: paxbank unit shows that";
@@ -61,7 +61,7 @@ impl NameUnit {
             (Some(unit), Some(word)) => {
                 let further = FurtherUnit::new(word, unit);
                 if !known.further().contains(&further) {
-                    known.with([further]).map_err(|error| Failure::usage(error.to_string()))?;
+                    known.with([further]).map_err(|error| CommandFailure::usage(error.to_string()))?;
                     self.confirm(unit)?;
                 }
                 (further.to_string(), unless_interrupted(client.add_unit(further, within), consequence).await?)
@@ -84,7 +84,7 @@ impl NameUnit {
         Ok(Report { human, json }.into())
     }
 
-    fn confirm(&self, unit: Unit) -> Result<(), Failure> {
+    fn confirm(&self, unit: Unit) -> Result<(), CommandFailure> {
         if self.yes {
             return Ok(());
         }

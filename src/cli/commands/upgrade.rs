@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::FromNode;
 use crate::types::NodeId;
 
@@ -40,7 +40,7 @@ pub(in crate::cli) struct Upgrade {
 }
 
 impl Upgrade {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let without: BTreeSet<NodeId> = self.without.into_iter().collect();
         let client = self.nodes.client()?;
         let consequence = "the level may still rise. Run the command again, which is safe";

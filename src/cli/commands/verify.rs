@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::unsettled::{ApprovalCounts, UnsettledCounts};
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::render::{replays_json, replays_text, two_histories};
 use crate::client::{Client, ClientError, NodeError};
 use crate::ledger::{Genesis, Replay};
@@ -39,13 +39,13 @@ pub(in crate::cli) struct Verify {
 }
 
 impl Verify {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         ask(&self.nodes.client()?, self.deadline.deadline).await
     }
 }
 
 /// Fetches the chains of all nodes, verifies and compares them.
-pub(super) async fn ask(client: &Client, within: Duration) -> Result<Finished, Failure> {
+pub(super) async fn ask(client: &Client, within: Duration) -> Result<Finished, CommandFailure> {
     // Both requests run at the same time, so that silent nodes cost only one timeout.
     let (report, geneses) = join(client.status(), client.geneses(within)).await;
     let (geneses, missing) = geneses?;
@@ -62,7 +62,7 @@ pub(super) async fn ask(client: &Client, within: Duration) -> Result<Finished, F
         match verify(client, within, node, &genesis, &mut approved).await {
             Ok(replay) => {
                 if let Some(different) = two_histories(node, &replay, &verified) {
-                    return Err(Failure::damage(different));
+                    return Err(CommandFailure::damage(different));
                 }
                 verified.insert(node, replay);
             }
@@ -103,20 +103,20 @@ async fn verify(
 
 /// Reason why a chain is not verified.
 pub(super) enum VerifyError {
-    Damage(Failure),
+    Damage(CommandFailure),
     NotHeard(ClientError),
 }
 
 impl VerifyError {
     fn damage(message: String) -> Self {
-        Self::Damage(Failure::damage(message))
+        Self::Damage(CommandFailure::damage(message))
     }
 
     /// Returns the error of a node that was not heard.
     ///
     /// # Errors
     /// The chain is damaged, which ends the command.
-    pub(super) fn or_not_heard(self) -> Result<ClientError, Failure> {
+    pub(super) fn or_not_heard(self) -> Result<ClientError, CommandFailure> {
         match self {
             Self::Damage(failure) => Err(failure),
             Self::NotHeard(error) => Ok(error),

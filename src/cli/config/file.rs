@@ -7,7 +7,7 @@ use clap::{Arg, ArgAction};
 use toml::Spanned;
 use toml::de::DeValue;
 
-use crate::cli::files::toml_file::{Place, TomlFileError, TomlText, whole_number};
+use crate::cli::files::toml_file::{FilePosition, TomlFileError, TomlText, whole_number};
 use crate::cli::node::flags::Excused;
 use crate::types::Amount;
 
@@ -18,7 +18,7 @@ pub(super) struct ConfigFile {
 
 /// The value of a key in the form of the flag's text.
 pub(super) struct Setting {
-    pub(super) place: Place,
+    pub(super) place: FilePosition,
     pub(super) values: Vec<String>,
 }
 

@@ -13,7 +13,7 @@ use super::flags;
 use crate::cli::files::genesis_file;
 use crate::cli::node::NodeFlags;
 use crate::cli::redis_login::PASSWORD_VARIABLE;
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::render::set_totals;
 
 const EXAMPLES: &str = "Examples:
@@ -122,13 +122,13 @@ impl ShowConfig {
         }
     }
 
-    pub(in crate::cli) fn run(self) -> Result<Finished, Failure> {
+    pub(in crate::cli) fn run(self) -> Result<Finished, CommandFailure> {
         let settings: BTreeMap<&str, Value> = self.rows.iter().map(|row| (row.name.as_str(), row.json())).collect();
         let mut report = Report { human: self.table(), json: json!({ "settings": settings }) };
         let file = self.rows.iter().find(|row| row.name == "genesis").and_then(|row| row.values.first());
         if let Some(file) = file {
             // Nodes with the same id belong to the same bank.
-            let bank = genesis_file::read(Path::new(file)).map_err(|error| Failure::usage(error.to_string()))?;
+            let bank = genesis_file::read(Path::new(file)).map_err(|error| CommandFailure::usage(error.to_string()))?;
             let (id, accounts) = (bank.id(), bank.balances().len());
             let line = write!(report.human, "\n\n{file}: bank {id}, {accounts} accounts, {} in all", bank.totals());
             line.expect("writing to a String does not fail");

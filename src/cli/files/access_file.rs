@@ -20,14 +20,14 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::cli::files::toml_file::{Place, TomlFileError, TomlText, nearest, number};
+use crate::cli::files::toml_file::{FilePosition, TomlFileError, TomlText, nearest, number};
 use crate::types::shell::quoted_path;
 use crate::types::text_file::SavedText;
 use crate::types::{Amount, AmountError, ClientName, Unit};
 use crate::wire::access::Rights;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::restrictions::Restrictions;
-use crate::wire::access::rights::{Accounts, Grants};
+use crate::wire::access::rights::{GrantedAccounts, Grants};
 
 const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client", "site"];
 /// The keys outside the sections of clients.
@@ -47,7 +47,7 @@ pub enum AccessFileError {
     #[error("{place}: {what}")]
     Value {
         /// The file and line.
-        place: Place,
+        place: FilePosition,
         /// The mistake, with advice.
         what: String,
     },
@@ -210,10 +210,10 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
     check_key_order(file, table, "except", &["read", "debit", "open", "freeze"])?;
     let mut grants = Grants::default();
     let named = |key: &'static str| match table.get(key) {
-        Some(value) => list(file, key, value, ACCOUNTS, Accounts::from_str),
+        Some(value) => list(file, key, value, ACCOUNTS, GrantedAccounts::from_str),
         None => Ok(Vec::new()),
     };
-    let except: Arc<[Accounts]> = named("except")?.into();
+    let except: Arc<[GrantedAccounts]> = named("except")?.into();
     let accounts = |key| {
         let accounts = named(key)?.into_iter().map(|accounts| accounts.except(except.clone()));
         Ok::<Vec<_>, AccessFileError>(accounts.collect())

@@ -187,7 +187,9 @@ fn a_file_that_was_cut_off_gives_nobody_a_right() {
         let Ok(part) = parse(&EXAMPLE[..cut]) else { continue };
         for (name, grants) in &part.clients {
             let full = &whole.clients[name];
-            let fewer = |part: &[Accounts], full: &[Accounts]| part.iter().all(|accounts| full.contains(accounts));
+            let fewer = |part: &[GrantedAccounts], full: &[GrantedAccounts]| {
+                part.iter().all(|accounts| full.contains(accounts))
+            };
             assert!(fewer(&grants.debit, &full.debit) && fewer(&grants.read, &full.read), "{cut}");
             assert!(fewer(&grants.open, &full.open), "{cut}");
             assert!(grants.debit.is_empty() || grants.most.is_some() == full.most.is_some(), "{cut}");

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::cli::files::toml_file::{Place, TomlFileError, TomlText, number, whole_number};
+use crate::cli::files::toml_file::{FilePosition, TomlFileError, TomlText, number, whole_number};
 use crate::cli::remark;
 use crate::ledger::{Genesis, GenesisError};
 use crate::types::{
@@ -45,7 +45,7 @@ pub enum GenesisFileError {
     #[error("{place}: {key}: {why}")]
     Name {
         /// The file and line.
-        place: Place,
+        place: FilePosition,
         /// The key.
         key: String,
         /// The error of the name.
@@ -55,7 +55,7 @@ pub enum GenesisFileError {
     #[error("{place}: {key}: {why}")]
     Amount {
         /// The file and line.
-        place: Place,
+        place: FilePosition,
         /// The key.
         key: String,
         /// The error of the amount.
@@ -65,7 +65,7 @@ pub enum GenesisFileError {
     #[error("{place}: units: {why}")]
     Unit {
         /// The file and line.
-        place: Place,
+        place: FilePosition,
         /// The reason.
         why: UnitTableError,
     },
@@ -73,7 +73,7 @@ pub enum GenesisFileError {
     #[error("{place}: {key}: {what} is given twice; keep one of the two")]
     Twice {
         /// The file and line of the second.
-        place: Place,
+        place: FilePosition,
         /// The key.
         key: String,
         /// The node or account.
@@ -86,7 +86,7 @@ pub enum GenesisFileError {
     )]
     Stranger {
         /// The file and line.
-        place: Place,
+        place: FilePosition,
         /// The key.
         key: String,
         /// The home that the account names.

@@ -14,14 +14,17 @@ const LINE_BYTES_MAX: usize = 64 << 20;
 
 /// A line of a file, for messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct FilePosition {
     /// The path of the file, as the user wrote it.
     pub file: PathBuf,
     /// The number of the line, from 1.
     pub line: usize,
 }
 
-impl fmt::Display for Place {
+#[doc(hidden)]
+pub use FilePosition as Place;
+
+impl fmt::Display for FilePosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, line {}", self.file.display(), self.line)
     }
@@ -42,7 +45,7 @@ pub enum TomlFileError {
     #[error("{place}: this is not TOML: {what}; a line is KEY = VALUE, and strings and keys with an @ need quotes")]
     Syntax {
         /// The file and line.
-        place: Place,
+        place: FilePosition,
         /// The error of the parser.
         what: String,
     },
@@ -50,7 +53,7 @@ pub enum TomlFileError {
     #[error("{place}: there is no key {key:?}; {hint}")]
     UnknownKey {
         /// The file and line.
-        place: Place,
+        place: FilePosition,
         /// The key.
         key: String,
         /// The likely key, or all known keys.
@@ -60,7 +63,7 @@ pub enum TomlFileError {
     #[error("{place}: {key} must be {expected}, and is {found}")]
     WrongType {
         /// The file and line.
-        place: Place,
+        place: FilePosition,
         /// The key.
         key: String,
         /// The expected type, with an example.
@@ -126,9 +129,9 @@ impl<'a> TomlText<'a> {
     }
 
     /// Returns the line with the byte `at`.
-    pub(crate) fn place(&self, at: usize) -> Place {
+    pub(crate) fn place(&self, at: usize) -> FilePosition {
         let before = self.text.bytes().take(at);
-        Place { file: self.path.to_owned(), line: 1 + before.filter(|byte| *byte == b'\n').count() }
+        FilePosition { file: self.path.to_owned(), line: 1 + before.filter(|byte| *byte == b'\n').count() }
     }
 
     pub(crate) fn wrong_type(

@@ -75,7 +75,7 @@ impl From<SumError> for TripletFault {
 /// A transfer with the number and the details of its line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Line {
+pub struct TripletLine {
     /// Number of the line, from 1 on.
     pub number: u64,
     /// The transfer.
@@ -86,6 +86,9 @@ pub struct Line {
     /// The lists of accounts, if the reader allows them and the line has one. `triplet` has the first of each.
     pub(crate) lists: Option<Box<[crate::types::AccountList; 2]>>,
 }
+
+#[doc(hidden)]
+pub use TripletLine as Line;
 
 /// Reads the transfers of a file one after the other, with bounded memory for files of any length.
 ///
@@ -118,7 +121,7 @@ impl Triplet {
     }
 }
 
-impl Line {
+impl TripletLine {
     /// Returns the transfer if both of its accounts exist. `known` describes the existing accounts, for people.
     ///
     /// # Errors
@@ -166,7 +169,7 @@ impl<R: Read> Reader<R> {
         self.table.references.doubtful()
     }
 
-    fn line(&mut self) -> Result<Option<Line>, TripletError> {
+    fn line(&mut self) -> Result<Option<TripletLine>, TripletError> {
         // Invalid characters are harmless in a comment, because names and amounts are ASCII.
         while let Some(RowText { line: number, text: row, undecoded }) =
             self.rows.next_row(self.table.header.as_ref())?
@@ -183,7 +186,7 @@ impl<R: Read> Reader<R> {
                         }
                         details => details,
                     };
-                    return Ok(Some(Line { number, triplet, details, lists }));
+                    return Ok(Some(TripletLine { number, triplet, details, lists }));
                 }
                 Err(fault) => {
                     undecoded.map_or(Ok(()), Err)?;
@@ -208,7 +211,7 @@ impl<R: Read> Reader<R> {
 }
 
 impl<R: Read> Iterator for Reader<R> {
-    type Item = Result<Line, TripletError>;
+    type Item = Result<TripletLine, TripletError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.is_over {

@@ -132,7 +132,7 @@ fn no_column_and_no_cell_is_ignored_silently() {
 #[test]
 fn references_and_notes_may_contain_a_hash_sign_and_numbers() {
     let said = |text: &str| {
-        let said = |line: Result<Line, TripletError>| {
+        let said = |line: Result<TripletLine, TripletError>| {
             let details = line.unwrap().details.unwrap();
             [details.reference, details.note].map(|text| text.unwrap_or_default().into_string())
         };
@@ -280,7 +280,7 @@ fn below_a_header_a_quoted_note_may_have_line_breaks() {
 fn a_file_without_amounts_may_have_comments() {
     let read = |text: &str| {
         let options = TableOptions { lacks_amounts: true, allows_lists: true, ..TableOptions::default() };
-        let pair = |line: Line| format!("{} {}", line.triplet.from, line.triplet.to);
+        let pair = |line: TripletLine| format!("{} {}", line.triplet.from, line.triplet.to);
         let pairs = Reader::with_options(text.as_bytes(), options).map(|line| line.map(pair));
         pairs.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())
     };

@@ -32,7 +32,7 @@ const IDLE_PAUSE: Duration = Duration::from_millis(10);
 /// The log of this process on stderr.
 pub struct LogWriter {
     jobs: Sender<LogJob>,
-    backlog: Arc<Backlog>,
+    backlog: Arc<UnwrittenLines>,
     /// True if the process has already waited for the log's reader in vain.
     given_up: AtomicBool,
 }
@@ -44,7 +44,7 @@ enum LogJob {
 }
 
 #[derive(Default)]
-struct Backlog {
+struct UnwrittenLines {
     waiting_bytes: AtomicUsize,
     dropped: AtomicU64,
 }
@@ -70,7 +70,7 @@ impl LogWriter {
 
     fn to(sink: impl Write + Send + 'static) -> Self {
         let (jobs, queue) = mpsc::channel();
-        let backlog = Arc::new(Backlog::default());
+        let backlog = Arc::new(UnwrittenLines::default());
         let worker = LogThread { sink, backlog: backlog.clone(), is_mid_line: false };
         // If the system has no thread, each line is written by the thread that logs it.
         drop(std::thread::Builder::new().name("log".to_owned()).spawn(move || worker.run(&queue)));
@@ -112,7 +112,7 @@ impl Write for &LogWriter {
 /// The thread that writes lines.
 struct LogThread<W> {
     sink: W,
-    backlog: Arc<Backlog>,
+    backlog: Arc<UnwrittenLines>,
     /// True if the last line is incomplete.
     is_mid_line: bool,
 }

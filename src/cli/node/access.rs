@@ -13,7 +13,7 @@ use tracing::{info, warn};
 
 use super::flags::NodeFlags;
 use super::kept::KeptSettings;
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::certs::AUTHORITY;
 use crate::cli::files::access_file::{self, AccessFile, AccessFileError};
 use crate::types::NodeId;
@@ -49,7 +49,7 @@ struct CredentialFiles {
 
 impl NodeFlags {
     /// Reads the credentials, and updates them while the node runs. Returns `None` if none are configured.
-    pub(super) fn load_access(&self) -> Result<Option<Access>, Failure> {
+    pub(super) fn load_access(&self) -> Result<Option<Access>, CommandFailure> {
         let Some(files) = self.files()? else { return Ok(None) };
         let seen = files.read_state();
         let (rights, rest) = files.rights();
@@ -60,9 +60,10 @@ impl NodeFlags {
             Ok(_) => {}
         }
         let withdrawn = files.withdrawn(&rights, &BTreeSet::new());
-        let identity = files.identity().map_err(Failure::usage)?;
+        let identity = files.identity().map_err(CommandFailure::usage)?;
         let credentials = Credentials::new(files.node, identity, rights.map_err(|why| files.place_of(&why)));
-        let credentials = credentials.map_err(Failure::usage)?.without(withdrawn).troubled(files.authority_warning());
+        let credentials =
+            credentials.map_err(CommandFailure::usage)?.without(withdrawn).troubled(files.authority_warning());
         let credentials = credentials.with_access_text(text).with_restrictions(restrictions.unwrap_or_default());
         if let (Ok(_), Some(trouble)) = (credentials.rights(), credentials.trouble()) {
             warn!("{trouble}");
@@ -75,22 +76,22 @@ impl NodeFlags {
         // Use a separate thread, because the disk of the files may not respond.
         let watcher = std::thread::Builder::new().name("credentials".to_owned());
         let watcher = watcher.spawn(move || files.watch_files(seen, &sender, &secured_peers));
-        watcher.map_err(|error| Failure::usage(format!("no thread can be started: {error}")))?;
+        watcher.map_err(|error| CommandFailure::usage(format!("no thread can be started: {error}")))?;
         Ok(Some(access))
     }
 
     /// Checks the files before a node is started.
-    pub(in crate::cli) fn check_access(&self) -> Result<(), Failure> {
+    pub(in crate::cli) fn check_access(&self) -> Result<(), CommandFailure> {
         let Some(files) = self.files()? else { return Ok(()) };
         let rights = match files.rights().0 {
-            Err(why) if !files.waits_for_voters() => return Err(Failure::usage(why.to_string())),
+            Err(why) if !files.waits_for_voters() => return Err(CommandFailure::usage(why.to_string())),
             rights => rights.map_err(|why| why.place()),
         };
-        let identity = files.identity().map_err(Failure::usage)?;
-        Credentials::new(files.node, identity, rights).map(drop).map_err(Failure::usage)
+        let identity = files.identity().map_err(CommandFailure::usage)?;
+        Credentials::new(files.node, identity, rights).map(drop).map_err(CommandFailure::usage)
     }
 
-    fn files(&self) -> Result<Option<CredentialFiles>, Failure> {
+    fn files(&self) -> Result<Option<CredentialFiles>, CommandFailure> {
         match (self.identity.clone(), self.access.clone()) {
             (Some(identity), Some(access)) => {
                 let kept = self.kept_settings()?.filter(|kept| kept.access.is_some());
@@ -98,7 +99,7 @@ impl NodeFlags {
                 Ok(Some(CredentialFiles { node: self.id, identity, access, kept }))
             }
             (None, None) => Ok(None),
-            _ => Err(Failure::usage("--identity and --access belong together: give both, or none")),
+            _ => Err(CommandFailure::usage("--identity and --access belong together: give both, or none")),
         }
     }
 }

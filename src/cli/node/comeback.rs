@@ -13,7 +13,7 @@ use tracing::{info, warn};
 
 pub(super) use self::repeating::Repeater;
 use super::flags::NodeFlags;
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::certs::write_file;
 use crate::store::StoreAddress;
 use crate::store::durable::{create_parents, sync_name};
@@ -52,13 +52,13 @@ enum ComebackStage {
 
 impl NodeFlags {
     /// Reads the state of this node's return. Returns `None` if its store cannot be moved aside.
-    pub(super) fn comeback(&self) -> Result<Option<Comeback>, Failure> {
+    pub(super) fn comeback(&self) -> Result<Option<Comeback>, CommandFailure> {
         let StoreAddress::Redb(directory) = self.store()? else { return Ok(None) };
         let mut comeback = Comeback { node: self.id, directory, record: ComebackRecord::default() };
         let file = comeback.file();
         if file.exists() {
             let record = fs::read(&file).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
-            let cannot = |error| Failure::usage(format!("{} cannot be read: {error}", file.display()));
+            let cannot = |error| CommandFailure::usage(format!("{} cannot be read: {error}", file.display()));
             comeback.record = record.map_err(cannot)?;
         }
         Ok(Some(comeback))
@@ -72,7 +72,7 @@ impl Comeback {
     }
 
     /// Records that the shop leaves the bank `lost` for `bank`.
-    pub(super) fn begin(&mut self, lost: Hash, bank: Hash) -> Result<(), Failure> {
+    pub(super) fn begin(&mut self, lost: Hash, bank: Hash) -> Result<(), CommandFailure> {
         if self.record.stage != ComebackStage::Done {
             let old = self.old_store();
             warn!(
@@ -87,11 +87,11 @@ impl Comeback {
     }
 
     /// Moves the old store aside, if that is due. Returns the repeater of a shop that has returned.
-    pub(super) fn resume(mut self) -> Result<Option<Repeater>, Failure> {
+    pub(super) fn resume(mut self) -> Result<Option<Repeater>, CommandFailure> {
         if self.record.stage == ComebackStage::Moving {
             let aside = self.old_store();
             let cannot =
-                |error| Failure::usage(format!("the old store cannot be moved to {}: {error}", aside.display()));
+                |error| CommandFailure::usage(format!("the old store cannot be moved to {}: {error}", aside.display()));
             self.move_store(&aside).map_err(cannot)?;
             info!("the store of the lost bank is now in {}", aside.display());
             self.enter(ComebackStage::Repeating)?;
@@ -114,10 +114,11 @@ impl Comeback {
         sync_name(&aside.join(&database)).and_then(|()| sync_name(aside))
     }
 
-    fn enter(&mut self, stage: ComebackStage) -> Result<(), Failure> {
+    fn enter(&mut self, stage: ComebackStage) -> Result<(), CommandFailure> {
         self.record.stage = stage;
-        let text = serde_json::to_string_pretty(&self.record).map_err(|error| Failure::usage(error.to_string()))?;
-        write_file(&self.file(), &text, 0o600).map_err(Failure::usage)
+        let text =
+            serde_json::to_string_pretty(&self.record).map_err(|error| CommandFailure::usage(error.to_string()))?;
+        write_file(&self.file(), &text, 0o600).map_err(CommandFailure::usage)
     }
 
     fn file(&self) -> PathBuf {

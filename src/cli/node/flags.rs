@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use clap::{ArgAction, Args, ValueEnum};
 
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::files::genesis_file;
 use crate::cli::redis_login::RedisLogin;
 use crate::ledger::{Float, Genesis};
@@ -213,16 +213,16 @@ fn float(text: &str) -> Result<Float, String> {
 
 impl NodeFlags {
     /// Returns the address of the node's store.
-    pub(in crate::cli) fn store(&self) -> Result<StoreAddress, Failure> {
+    pub(in crate::cli) fn store(&self) -> Result<StoreAddress, CommandFailure> {
         let address = self.store.clone().unwrap_or_else(|| StoreAddress::Redb(PathBuf::from(self.id.as_str())));
         if self.redis_replicas.is_some() && !matches!(address, StoreAddress::Redis(_)) {
-            return Err(Failure::usage(format!(
+            return Err(CommandFailure::usage(format!(
                 "--redis-replicas is given, but the store is {address}, which has no replicas; leave it out, or give a \
                  Redis in --store"
             )));
         }
         let address = if self.accept_unsafe_store { address.accept_unsafe() } else { address };
-        address.with_archive(self.archive.clone()).map_err(|error| Failure::usage(error.to_string()))
+        address.with_archive(self.archive.clone()).map_err(|error| CommandFailure::usage(error.to_string()))
     }
 
     /// Returns the address of the socket for peers. A node that dials out closes that socket before it accepts anything.
@@ -231,7 +231,7 @@ impl NodeFlags {
     }
 
     /// Checks the node's own addresses without using them.
-    pub(in crate::cli) fn check_addresses(&self) -> Result<(), Failure> {
+    pub(in crate::cli) fn check_addresses(&self) -> Result<(), CommandFailure> {
         let mut listens = vec![("--peer-listen", self.peer_listen()), ("--client-listen", &*self.client_listen)];
         listens.extend(self.http_listen.as_deref().map(|at| ("--http-listen", at)));
         super::sockets::check_apart(&listens)?;
@@ -243,21 +243,21 @@ impl NodeFlags {
     }
 
     /// Returns the addresses of the peers.
-    pub(in crate::cli) fn peers(&self) -> Result<BTreeMap<NodeId, String>, Failure> {
+    pub(in crate::cli) fn peers(&self) -> Result<BTreeMap<NodeId, String>, CommandFailure> {
         let mut peers = BTreeMap::new();
         for (name, at) in &self.peers {
             if *name != self.id && at == self.peer_listen() {
-                return Err(Failure::usage(format!(
+                return Err(CommandFailure::usage(format!(
                     "--peer {name}={at} is the address of this node's own --peer-listen; give that of {name}"
                 )));
             }
             if let Some((other, _)) = peers.iter().find(|(other, there)| *other != name && *there == at) {
-                return Err(Failure::usage(format!(
+                return Err(CommandFailure::usage(format!(
                     "--peer {other} and --peer {name} both have the address {at}; give each its own"
                 )));
             }
             if let Some(other) = peers.insert(*name, at.clone()) {
-                return Err(Failure::usage(format!("--peer {name} is given twice, with {other} and {at}")));
+                return Err(CommandFailure::usage(format!("--peer {name} is given twice, with {other} and {at}")));
             }
         }
         // All nodes of a bank may share one list.
@@ -266,13 +266,13 @@ impl NodeFlags {
     }
 
     /// Returns the genesis of the bank.
-    pub(super) fn genesis(&self) -> Result<Genesis, Failure> {
+    pub(super) fn genesis(&self) -> Result<Genesis, CommandFailure> {
         let peers = self.peers()?;
         let named: BTreeSet<NodeId> = peers.keys().copied().chain([self.id]).collect();
         let nodes = if self.founders.is_empty() { named } else { self.founders.iter().copied().collect() };
         let genesis = match &self.genesis {
             Some(file) => {
-                let genesis = genesis_file::read(file).map_err(|error| Failure::usage(error.to_string()))?;
+                let genesis = genesis_file::read(file).map_err(|error| CommandFailure::usage(error.to_string()))?;
                 if *genesis.nodes() != nodes {
                     return Err(node_mismatch(file, &genesis, &nodes));
                 }
@@ -285,7 +285,7 @@ impl NodeFlags {
                     }
                     false => "",
                 };
-                let wrong = |error| Failure::usage(format!("{error}{founders}"));
+                let wrong = |error| CommandFailure::usage(format!("{error}{founders}"));
                 Genesis::with_equal_openings(nodes, self.opening).map_err(wrong)?
             }
         };
@@ -295,9 +295,9 @@ impl NodeFlags {
     }
 
     /// Checks that a majority of the founders is left without the nodes that are excused by name.
-    pub(super) fn check_excused(&self, founders: &BTreeSet<NodeId>) -> Result<(), Failure> {
+    pub(super) fn check_excused(&self, founders: &BTreeSet<NodeId>) -> Result<(), CommandFailure> {
         let names = self.never_came();
-        let wrong = |what: String| Err(Failure::usage(format!("--force-admission names {what}")));
+        let wrong = |what: String| Err(CommandFailure::usage(format!("--force-admission names {what}")));
         if let Some(stranger) = names.iter().find(|name| **name == self.id || !founders.contains(name)) {
             return wrong(format!("{stranger}, which is not another founder of the bank"));
         }
@@ -308,10 +308,10 @@ impl NodeFlags {
     }
 
     /// Checks the floats as far as the genesis allows. Later blocks may open them, and name their units.
-    pub(super) fn check_floats(&self, genesis: &Genesis) -> Result<(), Failure> {
+    pub(super) fn check_floats(&self, genesis: &Genesis) -> Result<(), CommandFailure> {
         for (index, float) in self.floats.iter().enumerate() {
             let (account, units, id) = (float.account(), genesis.units(), self.id);
-            let wrong = |why: String| Err(Failure::usage(format!("--advance {float}: {why}")));
+            let wrong = |why: String| Err(CommandFailure::usage(format!("--advance {float}: {why}")));
             if let Some(warning) = float.to_string().split_once('=').and_then(|(_, limit)| Unit::setting_warning(limit))
             {
                 tracing::warn!("--advance {float}: {warning}");
@@ -343,13 +343,15 @@ impl NodeFlags {
 }
 
 /// Returns the error for an address such as `0.0.0.0`, to which clients cannot connect.
-pub(in crate::cli) fn not_reachable(at: SocketAddr) -> Failure {
-    Failure::usage(format!("{at} is not an address that a client can connect to; give --client-advertise HOST:PORT"))
+pub(in crate::cli) fn not_reachable(at: SocketAddr) -> CommandFailure {
+    CommandFailure::usage(format!(
+        "{at} is not an address that a client can connect to; give --client-advertise HOST:PORT"
+    ))
 }
 
-fn node_mismatch(file: &std::path::Path, genesis: &Genesis, configured: &BTreeSet<NodeId>) -> Failure {
+fn node_mismatch(file: &std::path::Path, genesis: &Genesis, configured: &BTreeSet<NodeId>) -> CommandFailure {
     let names = |nodes: &BTreeSet<NodeId>| nodes.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
-    Failure::usage(format!(
+    CommandFailure::usage(format!(
         "{}: nodes are {}, but --id and --peer name {}; give --peer for each of the others, and no more, or --founders where \
          nodes were added since",
         file.display(),

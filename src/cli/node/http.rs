@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use super::flags::NodeFlags;
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::node::server::Server;
 use crate::wire::access::Access;
 
@@ -16,7 +16,7 @@ mod served {
 
     use tracing::info;
 
-    use super::{Access, Failure, NodeFlags, PathBuf, Server, SocketAddr};
+    use super::{Access, CommandFailure, NodeFlags, PathBuf, Server, SocketAddr};
     use crate::cli::node::{listen, local_address};
     use crate::http::{Front, Http};
     use crate::node::demo::Demo;
@@ -25,8 +25,8 @@ mod served {
     pub(in crate::cli) struct Sockets(Vec<std::net::TcpListener>);
 
     /// Returns the error for an address that other machines reach, in a bank without access control.
-    fn exposed(at: &str) -> Failure {
-        Failure::usage(format!(
+    fn exposed(at: &str) -> CommandFailure {
+        CommandFailure::usage(format!(
             "--http-listen {at}: whoever reached it could do everything; give an address that only this machine \
              reaches, such as 127.0.0.1:8080, or --identity and --access (paxbank certs makes both)"
         ))
@@ -34,7 +34,7 @@ mod served {
 
     impl NodeFlags {
         /// Checks that a node would serve HTTP at the configured address, without listening there.
-        pub(in crate::cli) fn check_http(&self) -> Result<(), Failure> {
+        pub(in crate::cli) fn check_http(&self) -> Result<(), CommandFailure> {
             let Some(at) = self.http_listen.as_ref().filter(|_| self.access.is_none()) else { return Ok(()) };
             let is_local = at.to_socket_addrs().is_ok_and(|mut all| all.all(|address| address.ip().is_loopback()));
             if is_local { Ok(()) } else { Err(exposed(at)) }
@@ -44,14 +44,14 @@ mod served {
         pub(in crate::cli::node) async fn http_sockets(
             &self,
             access: Option<&Access>,
-        ) -> Result<Option<Sockets>, Failure> {
+        ) -> Result<Option<Sockets>, CommandFailure> {
             let Some(at) = &self.http_listen else { return Ok(None) };
             let mut sockets = Vec::new();
             for listener in listen(at, "--http-listen").await? {
                 if access.is_none() && !local_address(&listener)?.ip().is_loopback() {
                     return Err(exposed(at));
                 }
-                sockets.push(listener.into_std().map_err(|error| Failure::usage(error.to_string()))?);
+                sockets.push(listener.into_std().map_err(|error| CommandFailure::usage(error.to_string()))?);
             }
             Ok(Some(Sockets(sockets)))
         }
@@ -59,10 +59,10 @@ mod served {
 
     impl Sockets {
         /// Listens at a free port of the loopback interface. Returns `None` if this program has no HTTP.
-        pub(in crate::cli) async fn anywhere() -> Result<Option<Self>, Failure> {
+        pub(in crate::cli) async fn anywhere() -> Result<Option<Self>, CommandFailure> {
             let sockets = listen("127.0.0.1:0", "HTTP").await?.into_iter().map(tokio::net::TcpListener::into_std);
             let sockets: Result<_, _> = sockets.collect();
-            Ok(Some(Self(sockets.map_err(|error| Failure::usage(error.to_string()))?)))
+            Ok(Some(Self(sockets.map_err(|error| CommandFailure::usage(error.to_string()))?)))
         }
 
         /// Serves HTTP for a node.
@@ -71,7 +71,7 @@ mod served {
             server: &Server,
             access: Option<Access>,
             disks: Vec<PathBuf>,
-        ) -> Result<Served, Failure> {
+        ) -> Result<Served, CommandFailure> {
             let scheme = if access.is_some() { "https" } else { "http" };
             let (clients_at, monitor) = (vec![server.client_address()], server.monitor());
             let monitor = Arc::new(move || monitor.clone());
@@ -81,7 +81,7 @@ mod served {
         }
 
         /// Serves HTTP for a demo, whose nodes can be killed and started again.
-        pub(in crate::cli) fn serve_demo(self, demo: &Demo, directory: &Path) -> Result<Served, Failure> {
+        pub(in crate::cli) fn serve_demo(self, demo: &Demo, directory: &Path) -> Result<Served, CommandFailure> {
             let monitored = demo.monitored();
             let now = move || monitored.lock().unwrap_or_else(PoisonError::into_inner).clone();
             let monitor = Arc::new(move || now().expect("a demo begins with all its nodes"));
@@ -90,8 +90,8 @@ mod served {
         }
 
         /// Starts the HTTP server.
-        fn start_server(self, front: Front) -> Result<Served, Failure> {
-            let failed = |error| Failure::usage(format!("HTTP is not served: {error}"));
+        fn start_server(self, front: Front) -> Result<Served, CommandFailure> {
+            let failed = |error| CommandFailure::usage(format!("HTTP is not served: {error}"));
             Http::start(self.0, front).map(Served).map_err(failed)
         }
     }
@@ -115,7 +115,7 @@ mod served {
 mod served {
     use std::path::Path;
 
-    use super::{Access, Failure, NodeFlags, PathBuf, Server, SocketAddr};
+    use super::{Access, CommandFailure, NodeFlags, PathBuf, Server, SocketAddr};
 
     use crate::node::demo::Demo;
 
@@ -125,13 +125,16 @@ mod served {
 
     impl NodeFlags {
         #[expect(clippy::unused_async, reason = "as with HTTP")]
-        pub(in crate::cli::node) async fn http_sockets(&self, _: Option<&Access>) -> Result<Option<Sockets>, Failure> {
+        pub(in crate::cli::node) async fn http_sockets(
+            &self,
+            _: Option<&Access>,
+        ) -> Result<Option<Sockets>, CommandFailure> {
             self.check_http().map(|()| None)
         }
 
-        pub(in crate::cli) fn check_http(&self) -> Result<(), Failure> {
+        pub(in crate::cli) fn check_http(&self) -> Result<(), CommandFailure> {
             match self.http_listen {
-                Some(_) => Err(Failure::usage(
+                Some(_) => Err(CommandFailure::usage(
                     "--http-listen: this paxbank was built without HTTP; cargo install --path . --features http builds it \
                      with that",
                 )),
@@ -142,15 +145,20 @@ mod served {
 
     impl Sockets {
         #[expect(clippy::unused_async, reason = "as with HTTP")]
-        pub(in crate::cli) async fn anywhere() -> Result<Option<Self>, Failure> {
+        pub(in crate::cli) async fn anywhere() -> Result<Option<Self>, CommandFailure> {
             Ok(None)
         }
 
-        pub(in crate::cli) fn serve(self, _: &Server, _: Option<Access>, _: Vec<PathBuf>) -> Result<Served, Failure> {
+        pub(in crate::cli) fn serve(
+            self,
+            _: &Server,
+            _: Option<Access>,
+            _: Vec<PathBuf>,
+        ) -> Result<Served, CommandFailure> {
             match self {}
         }
 
-        pub(in crate::cli) fn serve_demo(self, _: &Demo, _: &Path) -> Result<Served, Failure> {
+        pub(in crate::cli) fn serve_demo(self, _: &Demo, _: &Path) -> Result<Served, CommandFailure> {
             match self {}
         }
     }

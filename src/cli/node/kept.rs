@@ -10,7 +10,7 @@ use tracing::warn;
 
 use super::flags::NodeFlags;
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::certs::{read_file, write_file};
 use crate::store::durable::create_parents;
 use crate::wire::access::identity::Fingerprint;
@@ -39,7 +39,7 @@ struct KeptVoters {
 
 impl NodeFlags {
     /// Returns the files with the settings of the voters, if this node depends on them.
-    pub(super) fn kept_settings(&self) -> Result<Option<KeptSettings>, Failure> {
+    pub(super) fn kept_settings(&self) -> Result<Option<KeptSettings>, CommandFailure> {
         // A file of that name is an ordinary access file.
         let takes_access = self.access.as_deref().is_some_and(|file| file == Path::new(FROM_VOTERS) && !file.is_file());
         let directory = self.store()?.directory().cloned().unwrap_or_default();
@@ -72,7 +72,7 @@ impl KeptSettings {
     }
 
     /// Starts a thread that writes what the voters tell, until the sender is dropped.
-    pub(super) fn start_keeper(self) -> Result<mpsc::Sender<ToldSettings>, Failure> {
+    pub(super) fn start_keeper(self) -> Result<mpsc::Sender<ToldSettings>, CommandFailure> {
         let (sender, news) = mpsc::channel();
         let keep_all = move || {
             let mut unwritten = None;
@@ -89,7 +89,7 @@ impl KeptSettings {
             }
         };
         let keeper = std::thread::Builder::new().name("settings".to_owned()).spawn(keep_all);
-        keeper.map(|_| sender).map_err(|error| Failure::usage(format!("no thread can be started: {error}")))
+        keeper.map(|_| sender).map_err(|error| CommandFailure::usage(format!("no thread can be started: {error}")))
     }
 
     fn keep(&self, told: &ToldSettings) -> Result<(), String> {

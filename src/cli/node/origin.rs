@@ -8,7 +8,7 @@ use tracing::{info, warn};
 
 use super::flags::NodeFlags;
 use crate::actors::network::{AdmittedStore, fetch_genesis};
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::commands::{ChainProgress, RestoredFile};
 use crate::ledger::home::HORIZON_AHEAD;
 use crate::ledger::lineage::may_descend_from;
@@ -29,29 +29,29 @@ pub(in crate::cli) enum BankOrigin {
     /// The file of `--restored`.
     File(RestoredFile),
     /// The cluster id of `--bank`, and the genesis of the other settings. Only an empty store needs that.
-    Id(Hash, Result<Genesis, Failure>),
+    Id(Hash, Result<Genesis, CommandFailure>),
     /// The cluster id of `--bank`, for a shop. With an empty store, it fetches the genesis (D4).
     Voters(Hash),
 }
 
 impl NodeFlags {
     /// Returns the bank that these settings describe, or the restored one that has taken the node back (B8).
-    pub(in crate::cli) fn origin(&self) -> Result<BankOrigin, Failure> {
+    pub(in crate::cli) fn origin(&self) -> Result<BankOrigin, CommandFailure> {
         let configured = self.configured_origin()?;
         let successor = self.comeback()?.and_then(|comeback| comeback.successor_of(configured.cluster()));
         Ok(successor.map_or(configured, BankOrigin::Voters))
     }
 
-    fn configured_origin(&self) -> Result<BankOrigin, Failure> {
+    fn configured_origin(&self) -> Result<BankOrigin, CommandFailure> {
         let Some(path) = &self.restored else {
             let is_invited = self.dial_out && self.founders.is_empty() && self.genesis.is_none();
             return Ok(match self.bank {
                 _ if self.dial_out && self.peers()?.is_empty() => {
-                    return Err(Failure::usage("--dial-out needs the address of a voter; give it with --peer"));
+                    return Err(CommandFailure::usage("--dial-out needs the address of a voter; give it with --peer"));
                 }
                 Some(cluster) if is_invited => BankOrigin::Voters(cluster),
                 None if is_invited => {
-                    return Err(Failure::usage("--dial-out needs --bank with the cluster id, or --founders"));
+                    return Err(CommandFailure::usage("--dial-out needs --bank with the cluster id, or --founders"));
                 }
                 Some(cluster) => BankOrigin::Id(cluster, self.genesis()),
                 None => BankOrigin::Genesis(self.genesis()?),
@@ -60,7 +60,9 @@ impl NodeFlags {
         let file = RestoredFile::open(path)?;
         if let Some(other) = self.bank.filter(|other| *other != file.genesis.cluster()) {
             let (path, cluster) = (path.display(), file.genesis.cluster());
-            return Err(Failure::usage(format!("--bank names {other}, but {path} is the bank {cluster}; give one")));
+            return Err(CommandFailure::usage(format!(
+                "--bank names {other}, but {path} is the bank {cluster}; give one"
+            )));
         }
         self.check_excused(&file.restoration.voters)?;
         self.check_floats(&file.genesis)?;
@@ -68,7 +70,7 @@ impl NodeFlags {
     }
 
     /// Asks the peers for the genesis until one sends it, or all refuse. Keeps the addresses of the voters.
-    async fn fetch_genesis(&self, cluster: Hash, access: Option<&Access>) -> Result<Genesis, Failure> {
+    async fn fetch_genesis(&self, cluster: Hash, access: Option<&Access>) -> Result<Genesis, CommandFailure> {
         let (peers, mut logged) = (self.peers()?, BTreeSet::new());
         loop {
             let mut refusals = Vec::new();
@@ -76,7 +78,7 @@ impl NodeFlags {
                 match fetch_genesis((self.id, cluster), (*peer, address), access).await {
                     Ok((genesis, voters)) => {
                         if let Some(kept) = self.kept_settings()? {
-                            kept.set_addresses(voters).map_err(Failure::usage)?;
+                            kept.set_addresses(voters).map_err(CommandFailure::usage)?;
                         }
                         return Ok(genesis);
                     }
@@ -90,7 +92,7 @@ impl NodeFlags {
                 }
             }
             if refusals.len() == peers.len() {
-                return Err(Failure::usage(refusals.join("; ")));
+                return Err(CommandFailure::usage(refusals.join("; ")));
             }
             sleep(FETCH_DELAY).await;
         }
@@ -123,8 +125,8 @@ impl BankOrigin {
         store: &mut dyn Store,
         flags: &NodeFlags,
         access: Option<&Access>,
-        store_failure: impl Fn(&StoreError) -> Failure,
-    ) -> Result<Genesis, Failure> {
+        store_failure: impl Fn(&StoreError) -> CommandFailure,
+    ) -> Result<Genesis, CommandFailure> {
         let (me, cluster) = (flags.id, self.cluster());
         let mut read = || check_owner(store, me, cluster).and_then(|()| content_of(store));
         match self {
@@ -148,11 +150,11 @@ impl BankOrigin {
     }
 }
 
-fn restored_as(genesis: &Genesis, cluster: Hash) -> Result<Genesis, Failure> {
+fn restored_as(genesis: &Genesis, cluster: Hash) -> Result<Genesis, CommandFailure> {
     if may_descend_from(cluster, genesis.id()) {
         return Ok(genesis.restored_as(cluster));
     }
-    Err(Failure::usage(format!(
+    Err(CommandFailure::usage(format!(
         "the bank {} did not begin with the nodes {} and {} in all; check --bank, and give the --genesis, --opening \
          and --founders of the lost bank, or --restored with the file of the restore",
         cluster.short(),
@@ -180,8 +182,8 @@ async fn load(
     file: &RestoredFile,
     store: &mut dyn Store,
     me: NodeId,
-    store_failure: impl Fn(&StoreError) -> Failure,
-) -> Result<(), Failure> {
+    store_failure: impl Fn(&StoreError) -> CommandFailure,
+) -> Result<(), CommandFailure> {
     // The store gets nothing of a damaged file.
     file.verify().await?;
     let options = new_store(me, file.genesis.clone(), Incarnation(Entropy::from_os().number()));

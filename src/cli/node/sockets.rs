@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use tokio::net::TcpListener;
 use tracing::warn;
 
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::wire::connect::look_up;
 
 /// Number of attempts to find a port that is free at all addresses of a name.
@@ -15,14 +15,14 @@ const PORTS_TRIED_MAX: usize = 16;
 /// Listens at all addresses of `at` that belong to this machine, with the same port. Returns at least one listener.
 ///
 /// `localhost` usually means 127.0.0.1 and ::1, and programs connect to either.
-pub(in crate::cli) async fn listen(at: &str, flag: &str) -> Result<Vec<TcpListener>, Failure> {
+pub(in crate::cli) async fn listen(at: &str, flag: &str) -> Result<Vec<TcpListener>, CommandFailure> {
     let cannot = |error: io::Error| {
         let hint = match error.kind() {
             ErrorKind::AddrInUse => "is another process using it, perhaps this very node?",
             ErrorKind::PermissionDenied => "ports below 1024 are for privileged processes; take a higher one",
             _ => "it has to be an address of this machine",
         };
-        Failure::usage(format!("{flag} {at}: cannot listen there: {error}; {hint}"))
+        CommandFailure::usage(format!("{flag} {at}: cannot listen there: {error}; {hint}"))
     };
     let addresses = look_up(at).await.map_err(cannot)?;
     let is_given = addresses.iter().all(|address| address.port() != 0);
@@ -78,11 +78,11 @@ pub(super) fn raise_files_limit() {
 }
 
 /// Checks that one process can listen at all these addresses, each of which comes with its flag. Looks up no names.
-pub(super) fn check_apart(listens: &[(&str, &str)]) -> Result<(), Failure> {
+pub(super) fn check_apart(listens: &[(&str, &str)]) -> Result<(), CommandFailure> {
     for (index, (flag, at)) in listens.iter().enumerate() {
         if let Some((other, there)) = listens[..index].iter().find(|(_, there)| are_overlapping(at, there)) {
             let what = if at == there { format!("are both {at}") } else { format!("overlap: {there} and {at}") };
-            return Err(Failure::usage(format!("{other} and {flag} {what}; give each its own")));
+            return Err(CommandFailure::usage(format!("{other} and {flag} {what}; give each its own")));
         }
     }
     Ok(())
@@ -96,7 +96,7 @@ fn are_overlapping(one: &str, other: &str) -> bool {
     a.port() == b.port() && a.port() != 0 && (a.ip() == b.ip() || has_all && a.is_ipv4() == b.is_ipv4())
 }
 
-pub(super) fn warn_if_exposed(listeners: &[TcpListener]) -> Result<(), Failure> {
+pub(super) fn warn_if_exposed(listeners: &[TcpListener]) -> Result<(), CommandFailure> {
     for listener in listeners {
         let at = local_address(listener)?;
         if !at.ip().is_loopback() {
@@ -110,8 +110,8 @@ pub(super) fn warn_if_exposed(listeners: &[TcpListener]) -> Result<(), Failure> 
     Ok(())
 }
 
-pub(in crate::cli) fn local_address(listener: &TcpListener) -> Result<SocketAddr, Failure> {
-    listener.local_addr().map_err(|error| Failure::usage(format!("a listening socket has no address: {error}")))
+pub(in crate::cli) fn local_address(listener: &TcpListener) -> Result<SocketAddr, CommandFailure> {
+    listener.local_addr().map_err(|error| CommandFailure::usage(format!("a listening socket has no address: {error}")))
 }
 
 /// These tests need Linux, because 127.0.0.2 is not a local address on other systems.

@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 
 use super::KnownNames;
 use super::prompt::{Prompt, Terminal};
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::shell::Grammar;
 use crate::types::text_file::TextReader;
 
@@ -39,7 +39,7 @@ impl LineSource {
         Self::Given(TextReader::new(Cursor::new(text.to_owned()), LINE_BYTES_MAX))
     }
 
-    pub(super) fn piped() -> Result<Self, Failure> {
+    pub(super) fn piped() -> Result<Self, CommandFailure> {
         let read = || {
             let mut script = TextReader::new(std::io::stdin().lock(), LINE_BYTES_MAX);
             move || read_line(&mut script)
@@ -47,7 +47,7 @@ impl LineSource {
         Ok(Self::Read(StdinReader::spawn(read, None)?))
     }
 
-    pub(super) fn typed(program: &'static str, grammar: Grammar, names: KnownNames) -> Result<Self, Failure> {
+    pub(super) fn typed(program: &'static str, grammar: Grammar, names: KnownNames) -> Result<Self, CommandFailure> {
         let terminal = Terminal::saved();
         let prompt = move || {
             let mut prompt = Prompt::new(program, grammar, names);
@@ -83,7 +83,7 @@ impl StdinReader {
     fn spawn<R: FnMut() -> ReadLine>(
         begin: impl FnOnce() -> R + Send + 'static,
         terminal: Option<Terminal>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, CommandFailure> {
         let (wanted, asked) = mpsc::channel::<oneshot::Sender<ReadLine>>();
         let run = move || {
             let mut read = begin();
@@ -93,7 +93,8 @@ impl StdinReader {
         };
         #[allow(clippy::disallowed_methods, reason = "it runs nothing of a node, and waits for a person")]
         let spawned = std::thread::Builder::new().name("stdin".to_owned()).spawn(run);
-        spawned.map_err(|error| Failure::usage(format!("no thread can be started that reads stdin: {error}")))?;
+        spawned
+            .map_err(|error| CommandFailure::usage(format!("no thread can be started that reads stdin: {error}")))?;
         Ok(Self { wanted, terminal })
     }
 

@@ -19,7 +19,7 @@ use serde_json::json;
 use tokio::sync::Notify;
 
 use super::signals::Signals;
-use super::{Failure, Finished, Output, Report, conclude, remark_at};
+use super::{CommandFailure, Finished, Output, Report, conclude, remark_at};
 use crate::cli::shell::{Command, Grammar, Names, help, nearest, parse_each, thousands_warning};
 use crate::types::AccountId;
 use lines::{LineSource, ReadLine};
@@ -41,13 +41,13 @@ pub trait Executor {
     ///
     /// When `stop` is notified, the user has stopped waiting. Then this function returns soon, and its result still
     /// names what was begun.
-    fn execute(&mut self, command: Command, stop: &Notify) -> impl Future<Output = Result<Finished, Failure>>;
+    fn execute(&mut self, command: Command, stop: &Notify) -> impl Future<Output = Result<Finished, CommandFailure>>;
 
     /// Learns the unit of the bank, because a command with an amount follows.
     ///
     /// # Errors
     /// If the unit is unknown. The session then makes no payment.
-    fn learn_unit(&mut self) -> impl Future<Output = Result<(), Failure>> {
+    fn learn_unit(&mut self) -> impl Future<Output = Result<(), CommandFailure>> {
         std::future::ready(Ok(()))
     }
 
@@ -129,9 +129,9 @@ impl Position {
 }
 
 /// Returns the error for a command whose user has stopped waiting.
-pub fn interrupted() -> Failure {
+pub fn interrupted() -> CommandFailure {
     let message = "interrupted: nobody waited for the answer".to_owned();
-    Failure { code: "interrupted", status: 4, message }
+    CommandFailure { code: "interrupted", status: 4, message }
 }
 
 impl Session {
@@ -144,7 +144,7 @@ impl Session {
     ///
     /// # Errors
     /// If the session cannot begin.
-    pub async fn run(self, executor: &mut impl Executor) -> Result<u8, Failure> {
+    pub async fn run(self, executor: &mut impl Executor) -> Result<u8, CommandFailure> {
         // From now on, a signal ends the session and not the process.
         let mut signals = Signals::new()?;
         let prompt = self.at_terminal();
@@ -177,7 +177,7 @@ impl Session {
                 ReadLine::Failed(message) => {
                     // The input has failed. This is also an error at a prompt.
                     position.prompt = false;
-                    self.print_result(Err(Failure::usage(message)), &mut position);
+                    self.print_result(Err(CommandFailure::usage(message)), &mut position);
                     Flow::End
                 }
             };
@@ -212,7 +212,7 @@ impl Session {
         for (index, command) in commands.into_iter().enumerate() {
             position.command = several.then_some(index + 1);
             let then = match command {
-                Err(error) => self.print_result(Err(Failure::usage(error.to_string())), position),
+                Err(error) => self.print_result(Err(CommandFailure::usage(error.to_string())), position),
                 Ok(Command::Quit) => Flow::End,
                 Ok(Command::Help(word)) => {
                     let human = help(word, self.grammar);
@@ -278,7 +278,7 @@ impl Session {
     }
 
     /// Adds a hint if a command was misspelt: `chian 3 5` is parsed as a transfer of an account at a missing home.
-    fn suggest_command(&self, failure: &mut Failure, debit: AccountId) {
+    fn suggest_command(&self, failure: &mut CommandFailure, debit: AccountId) {
         let command = nearest(debit.home().as_str(), self.grammar).filter(|_| failure.code == "unknown_node");
         if let Some(command) = command {
             failure.message.push_str(&format!("; did you mean the command {command}?"));
@@ -286,7 +286,7 @@ impl Session {
     }
 
     /// Prints the result of a command, and decides if the session continues.
-    fn print_result(&self, result: Result<Finished, Failure>, position: &mut Position) -> Flow {
+    fn print_result(&self, result: Result<Finished, CommandFailure>, position: &mut Position) -> Flow {
         let failed = result.is_err();
         let status = match result {
             Ok(Finished { report, status }) => {
@@ -319,8 +319,8 @@ impl Session {
         Flow::End
     }
 
-    fn print_failure(&self, failure: &Failure, position: &Position) {
-        let Failure { code, message, .. } = failure;
+    fn print_failure(&self, failure: &CommandFailure, position: &Position) {
+        let CommandFailure { code, message, .. } = failure;
         if self.output == Output::Human {
             return remark_at(self.place(position), message);
         }
@@ -348,10 +348,10 @@ mod tests {
     struct Bank;
 
     impl Executor for Bank {
-        async fn execute(&mut self, command: Command, _: &Notify) -> Result<Finished, Failure> {
+        async fn execute(&mut self, command: Command, _: &Notify) -> Result<Finished, CommandFailure> {
             let Command::Balance(account) = command else { panic!("{command:?}") };
             match account.home().as_str() {
-                "C" => Err(Failure::usage("there is none")),
+                "C" => Err(CommandFailure::usage("there is none")),
                 _ => Ok(Finished { report: None, status: 0 }),
             }
         }

@@ -46,6 +46,23 @@ enum AdditionProgress {
     Waits(ClientError),
 }
 
+/// The result of looking for a remark in the status of a node.
+pub(crate) enum RemarkLookup {
+    Present(String),
+    Absent,
+    /// The node has not sent its status.
+    NodeSilent,
+}
+
+impl RemarkLookup {
+    pub(crate) fn into_text(self) -> Option<String> {
+        match self {
+            Self::Present(text) => Some(text),
+            Self::Absent | Self::NodeSilent => None,
+        }
+    }
+}
+
 impl Client {
     /// Returns all nodes of the bank, as one of them sees them.
     ///
@@ -170,11 +187,12 @@ impl Client {
         ClientError::NotReady(Arc::new(NodeError::Failed { node, failure }))
     }
 
-    /// Returns the first reason in a node's status with one of these beginnings. The outer `None` is a silent node.
-    pub(crate) async fn remark_of(&self, node: NodeId, beginnings: &[&str]) -> Option<Option<String>> {
+    /// Returns the first reason in a node's status with one of these beginnings.
+    pub(crate) async fn remark_of(&self, node: NodeId, beginnings: &[&str]) -> RemarkLookup {
         let response = self.try_once(node, Instant::now() + STATUS_WITHIN, CallBody::Status).await;
-        let Ok(ReplyBody::Status(status)) = response else { return None };
-        Some(beginnings.iter().find_map(|beginning| status.remark(beginning)).map(str::to_owned))
+        let Ok(ReplyBody::Status(status)) = response else { return RemarkLookup::NodeSilent };
+        let text = beginnings.iter().find_map(|beginning| status.remark(beginning));
+        text.map_or(RemarkLookup::Absent, |text| RemarkLookup::Present(text.to_owned()))
     }
 
     async fn not_ready_reason(&self, node: NodeId) -> String {

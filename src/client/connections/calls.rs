@@ -13,7 +13,7 @@ use super::connection::locked;
 use crate::client::error::NodeError;
 use crate::ledger::{Answer, Cause, Split};
 use crate::types::{Amount, NodeId};
-use crate::wire::client::{Outcome, Reply, ReplyBody};
+use crate::wire::client::{Reply, ReplyBody, TransferOutcome};
 
 /// A home's answer to one transfer.
 #[derive(Clone)]
@@ -230,7 +230,7 @@ impl Calls {
 }
 
 /// Writes each outcome to the position of its transfer. Returns the number of outcomes.
-fn fill(answers: &mut [Option<HomeAnswer>], outcomes: Vec<Outcome>, home: NodeId) -> Result<usize, String> {
+fn fill(answers: &mut [Option<HomeAnswer>], outcomes: Vec<TransferOutcome>, home: NodeId) -> Result<usize, String> {
     let count = outcomes.len();
     for mut outcome in outcomes {
         let index = outcome.index();

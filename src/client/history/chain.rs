@@ -24,7 +24,7 @@ pub struct Chain {
 
 /// The state of a chain at one of its heights.
 #[derive(Clone, Copy)]
-pub struct Settled<'a> {
+pub struct ChainState<'a> {
     chain: &'a Chain,
     height: Height,
 }
@@ -55,8 +55,8 @@ impl Chain {
     }
 
     /// Returns the state at a height, or `None` if the chain is shorter.
-    pub fn at(&self, height: Height) -> Option<Settled<'_>> {
-        (height <= self.height()).then_some(Settled { chain: self, height })
+    pub fn at(&self, height: Height) -> Option<ChainState<'_>> {
+        (height <= self.height()).then_some(ChainState { chain: self, height })
     }
 
     /// Returns the block at a height. The genesis is not a block.
@@ -132,7 +132,7 @@ impl Chain {
     }
 }
 
-impl Settled<'_> {
+impl ChainState<'_> {
     /// Returns the balance of an account, or `None` if it does not exist yet.
     pub fn balance(&self, account: AccountId) -> Option<Amount> {
         let changes = self.chain.balances.get(&account)?;

@@ -6,7 +6,7 @@ use std::io::BufRead;
 
 use serde::{Deserialize, Serialize};
 
-use super::{BalanceRead, Content, History, Identity, Outcome, Violation};
+use super::{BalanceRead, Content, FinalDecision, History, RequestIdentity, Violation};
 use crate::ledger::{AccountState, Reason};
 use crate::types::text::brief;
 use crate::types::text_file::{TextError, TextReader};
@@ -55,7 +55,7 @@ pub enum Told {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[allow(missing_docs, reason = "docs/internals/client-history.md has a table of them")]
-pub struct Line {
+pub struct HistoryLine {
     pub client: String,
     pub call: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -114,7 +114,7 @@ pub struct LineError {
     pub what: String,
 }
 
-impl Line {
+impl HistoryLine {
     /// Creates a call without an answer.
     fn new(client: &str, call: u64, op: Op) -> Self {
         Self {
@@ -241,7 +241,7 @@ impl Line {
         }
     }
 
-    fn enter_request(self, history: &mut History, identity: Identity, content: Content) -> Result<(), String> {
+    fn enter_request(self, history: &mut History, identity: RequestIdentity, content: Content) -> Result<(), String> {
         forbid(self.read.is_some() || self.seen.is_some() || self.settled.is_some(), "read, seen or settled")?;
         if self.result != Told::NotSent {
             history.asked(identity, content, self.call);
@@ -254,7 +254,7 @@ impl Line {
         match self.result {
             Told::Balance => return Err("only a balance query can have a balance as its result".to_owned()),
             Told::Approved => {
-                let outcome = Outcome::Approved(require(self.origin, "origin")?, require(self.seq, "seq")?);
+                let outcome = FinalDecision::Approved(require(self.origin, "origin")?, require(self.seq, "seq")?);
                 if let Some(height) = self.height {
                     history.settled_at(identity, height, ret);
                 }
@@ -266,7 +266,7 @@ impl Line {
                 let is_malformed = matches!(reason, Reason::AmountZero | Reason::SameAccount | Reason::NotHome { .. });
                 let checked: Result<(), Violation> = match is_malformed {
                     true => History::refused_by_form(identity, content, &reason),
-                    false => history.decided(identity, content, Outcome::Refused(reason), ret).map(drop),
+                    false => history.decided(identity, content, FinalDecision::Refused(reason), ret).map(drop),
                 };
                 history.violations.extend(checked.err());
             }
@@ -279,7 +279,7 @@ impl Line {
     }
 
     /// Builds the reason of a refusal from the fields of the line.
-    fn reason(self, (from, _): Identity, (to, _): Content) -> Result<Reason, String> {
+    fn reason(self, (from, _): RequestIdentity, (to, _): Content) -> Result<Reason, String> {
         let reason = require(self.reason, "reason")?;
         Ok(match reason.as_str() {
             "insufficient_funds" => Reason::InsufficientFunds {
@@ -357,7 +357,7 @@ pub fn read(input: impl BufRead, history: &mut History) -> Result<u64, LineError
             continue;
         }
         let error = |what: String| LineError { number: read.number(), what };
-        let line: Line = serde_json::from_slice(read.bytes()).map_err(|why| error(reason(&why)))?;
+        let line: HistoryLine = serde_json::from_slice(read.bytes()).map_err(|why| error(reason(&why)))?;
         line.enter(history).map_err(error)?;
         calls += 1;
     }

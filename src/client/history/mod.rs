@@ -1,6 +1,6 @@
 //! Checks the answers that clients got against the chain and the logs of the nodes. No IO.
 //!
-//! - [`History`] collects requests and answers with their times. [`read`] reads a file of them as [`Line`]s.
+//! - [`History`] collects requests and answers with their times. [`read`] reads a file of them as [`HistoryLine`]s.
 //! - [`Chain`] has the settled state at each height. It is a part of the [`Evidence`].
 //! - [`Witness::judge`] compares a history with the evidence, and returns each [`Violation`] of a [`Rule`].
 //!
@@ -23,24 +23,28 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-pub use chain::{Chain, Settled};
+pub use chain::{Chain, ChainState};
 pub use evidence::{Evidence, Executed, Exempt, Judged};
-pub use line::{Line, LineError, Op, Told, read};
+pub use line::{HistoryLine, LineError, Op, Told, read};
 pub use violation::{Rule, Violation};
 pub use witness::Witness;
+
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::{ChainState as Settled, FinalDecision as Outcome, HistoryLine as Line, RequestIdentity as Identity};
 
 use crate::ledger::{Action, Reason, Request};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
 use crate::wire::client::Balance;
 
 /// Identity of a request (R10): the id, and the account that is debited or opened.
-pub type Identity = (AccountId, TransferId);
+pub type RequestIdentity = (AccountId, TransferId);
 
 /// Content of a request: the credit account and the amount. An opening credits its own account with 0.
 pub type Content = (AccountId, Amount);
 
 /// Returns the identity of a request.
-pub fn identity(request: &Request) -> Identity {
+pub fn identity(request: &Request) -> RequestIdentity {
     (request.from, request.id)
 }
 
@@ -51,7 +55,7 @@ pub fn content(request: &Request) -> Content {
 
 /// Final decision about a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum FinalDecision {
     /// Approved as this entry.
     Approved(NodeId, Seq),
     /// Refused for a reason that depends on the state. Refusals of malformed requests are not outcomes.
@@ -64,7 +68,7 @@ pub struct Story {
     /// The time and content of each request.
     pub asked: Vec<(u64, Content)>,
     /// The outcome, the content that it belongs to, and the time at which a client first got it.
-    pub outcome: Option<(Outcome, Content, u64)>,
+    pub outcome: Option<(FinalDecision, Content, u64)>,
     /// Each height at which the request was reported as settled, with the time of the first such report. More than one
     /// height is a violation.
     pub heights: BTreeMap<Height, u64>,
@@ -109,7 +113,7 @@ pub struct BalanceRead {
 #[derive(Default)]
 pub struct History {
     /// All requests by identity.
-    pub stories: BTreeMap<Identity, Story>,
+    pub stories: BTreeMap<RequestIdentity, Story>,
     /// All balances that nodes have returned.
     pub reads: Vec<BalanceRead>,
     /// True if no other client ever used this bank. Then each entry must belong to a request in the history.
@@ -119,12 +123,12 @@ pub struct History {
 }
 
 impl History {
-    fn story(&mut self, identity: Identity) -> &mut Story {
+    fn story(&mut self, identity: RequestIdentity) -> &mut Story {
         self.stories.entry(identity).or_default()
     }
 
     /// Adds a request that a client is about to send.
-    pub fn asked(&mut self, identity: Identity, content: Content, when: u64) {
+    pub fn asked(&mut self, identity: RequestIdentity, content: Content, when: u64) {
         self.story(identity).asked.push((when, content));
     }
 
@@ -134,9 +138,9 @@ impl History {
     /// If the same identity already has another outcome or content.
     pub fn decided(
         &mut self,
-        identity: Identity,
+        identity: RequestIdentity,
         content: Content,
-        outcome: Outcome,
+        outcome: FinalDecision,
         when: u64,
     ) -> Result<bool, Violation> {
         let story = self.story(identity);
@@ -160,24 +164,24 @@ impl History {
     }
 
     /// Adds the height at which a client was told that the request is settled.
-    pub fn settled_at(&mut self, identity: Identity, height: Height, when: u64) {
+    pub fn settled_at(&mut self, identity: RequestIdentity, height: Height, when: u64) {
         let first_answered = self.story(identity).heights.entry(height).or_insert(when);
         *first_answered = when.min(*first_answered);
     }
 
     /// Adds an answer `expired`.
-    pub fn expired(&mut self, identity: Identity, when: u64) {
+    pub fn expired(&mut self, identity: RequestIdentity, when: u64) {
         let story = self.story(identity);
         story.expired.get_or_insert((when, story.asked.len()));
     }
 
     /// Adds an answer that reports a conflict.
-    pub fn conflict(&mut self, identity: Identity, content: Content) {
+    pub fn conflict(&mut self, identity: RequestIdentity, content: Content) {
         self.story(identity).conflicts.push(content);
     }
 
     /// Adds an answer that says that nothing was decided.
-    pub fn turned_away(&mut self, identity: Identity) {
+    pub fn turned_away(&mut self, identity: RequestIdentity) {
         self.story(identity).turned_away += 1;
     }
 
@@ -185,7 +189,7 @@ impl History {
     ///
     /// # Errors
     /// If the reason does not apply to the request.
-    pub fn refused_by_form(identity: Identity, content: Content, reason: &Reason) -> Result<(), Violation> {
+    pub fn refused_by_form(identity: RequestIdentity, content: Content, reason: &Reason) -> Result<(), Violation> {
         let ((from, _), (to, amount)) = (identity, content);
         let opens = matches!(Action::of_parts(from, to, amount), Action::Open { .. });
         let is_correct = match reason {

@@ -273,16 +273,16 @@ fn an_invalid_line_is_reported_with_its_number() {
 #[test]
 fn a_written_line_can_be_read_again() {
     for line in with_ids(GOOD).lines() {
-        let parsed: Line = serde_json::from_str(line).unwrap();
-        assert_eq!(serde_json::from_str::<Line>(&parsed.text()).unwrap(), parsed);
+        let parsed: HistoryLine = serde_json::from_str(line).unwrap();
+        assert_eq!(serde_json::from_str::<HistoryLine>(&parsed.text()).unwrap(), parsed);
     }
     let not_heard: BTreeSet<_> = [node("C")].into();
     let reason = Reason::InsufficientFunds { height: Height(2), spendable: Amount::new(10), not_heard };
-    let asked = Line::transfer("a", 1, 6.into(), "A".parse().unwrap(), ("B".parse().unwrap(), Amount::new(50)));
+    let asked = HistoryLine::transfer("a", 1, 6.into(), "A".parse().unwrap(), ("B".parse().unwrap(), Amount::new(50)));
     let mut history = History::default();
     asked.refused(2, &reason).enter(&mut history).unwrap();
     let story = &history.stories[&("A".parse().unwrap(), 6.into())];
-    assert_eq!(story.outcome, Some((Outcome::Refused(reason), ("B".parse().unwrap(), Amount::new(50)), 2)));
+    assert_eq!(story.outcome, Some((FinalDecision::Refused(reason), ("B".parse().unwrap(), Amount::new(50)), 2)));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{Content, Executed, Identity, Outcome, Story};
+use super::{Content, Executed, FinalDecision, RequestIdentity, Story};
 use crate::client::render::{action_text_of, reason_text};
 use crate::ledger::Action;
 use crate::types::AccountId;
@@ -83,13 +83,13 @@ pub struct Violation {
     /// The violated rule.
     pub rule: Rule,
     /// The request in question, if there is one.
-    pub about: Option<Identity>,
+    pub about: Option<RequestIdentity>,
     /// A description.
     pub what: String,
 }
 
 impl Violation {
-    pub(super) fn of(rule: Rule, identity: Identity, what: String) -> Self {
+    pub(super) fn of(rule: Rule, identity: RequestIdentity, what: String) -> Self {
         Self { rule, about: Some(identity), what }
     }
 }
@@ -116,11 +116,11 @@ pub(super) fn action_content(action: &Action) -> (AccountId, Content) {
 }
 
 /// Describes an outcome and its content.
-pub(super) fn outcome_text(outcome: &Outcome, (to, amount): Content) -> String {
+pub(super) fn outcome_text(outcome: &FinalDecision, (to, amount): Content) -> String {
     let asked = format!("{amount} to {to}");
     match outcome {
-        Outcome::Approved(origin, seq) => format!("{asked} was approved as {origin}:{seq}"),
-        Outcome::Refused(reason) => format!("{asked} was refused ({})", reason_text(reason)),
+        FinalDecision::Approved(origin, seq) => format!("{asked} was approved as {origin}:{seq}"),
+        FinalDecision::Refused(reason) => format!("{asked} was refused ({})", reason_text(reason)),
     }
 }
 

@@ -11,7 +11,7 @@ use super::chain::balance_after;
 use super::evidence::{Evidence, Executed, Exempt, Judged};
 use super::moments::{EntryTimes, TimeIndex};
 use super::violation::{action_content, content_text, executed_text, story_text};
-use super::{BalanceRead, History, Identity, Outcome, Rule, Story, Violation};
+use super::{BalanceRead, FinalDecision, History, RequestIdentity, Rule, Story, Violation};
 use crate::ledger::home::is_of_home;
 use crate::ledger::{Action, Entry, Operation, Reason};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq};
@@ -34,7 +34,7 @@ pub struct Witness<'a> {
     evidence: Evidence<'a>,
     exempt: &'a Exempt,
     /// The entries in the chain and the logs, by request. More than one for a request is a violation.
-    executed: BTreeMap<Identity, Vec<Executed>>,
+    executed: BTreeMap<RequestIdentity, Vec<Executed>>,
     /// Entries whose requests are in the history, ordered by home and seq.
     entries: Vec<EntryTimes>,
     moments: TimeIndex,
@@ -58,13 +58,13 @@ impl<'a> Witness<'a> {
         evidence.logs.iter_mut().for_each(|(home, log)| log.retain(|entry| entry.seq > chain.tip().watermark(*home)));
         let unsettled = evidence.logs.values().flatten().map(|entry| (None, *entry));
         let all = chain.entries().map(|(height, entry)| (Some(height), entry)).chain(unsettled);
-        let (mut executed, mut entries) = (BTreeMap::<Identity, Vec<Executed>>::new(), Vec::new());
+        let (mut executed, mut entries) = (BTreeMap::<RequestIdentity, Vec<Executed>>::new(), Vec::new());
         for (height, entry) in all {
             let (account, content) = action_content(&entry.operation.action);
             let identity = (account, entry.operation.id);
             executed.entry(identity).or_default().push((entry.origin, entry.seq, content, height));
             if let Some(story) = history.stories.get(&identity) {
-                let approval = Outcome::Approved(entry.origin, entry.seq);
+                let approval = FinalDecision::Approved(entry.origin, entry.seq);
                 let confirmed =
                     story.outcome.as_ref().filter(|(outcome, ..)| *outcome == approval).map(|(.., answered)| *answered);
                 entries.push(EntryTimes { entry, height, requested: story.first_asked(), confirmed });
@@ -73,7 +73,7 @@ impl<'a> Witness<'a> {
         entries.sort_by_key(|moment| (moment.entry.origin, moment.entry.seq));
         let moments = TimeIndex::new(&entries);
         let opened = history.stories.iter().filter_map(|((account, _), story)| match &story.outcome {
-            Some((Outcome::Approved(..), (to, Amount::ZERO), _)) if to == account => {
+            Some((FinalDecision::Approved(..), (to, Amount::ZERO), _)) if to == account => {
                 story.heights.iter().next().map(|(height, answered)| (*account, (*height, *answered)))
             }
             _ => None,
@@ -83,7 +83,7 @@ impl<'a> Witness<'a> {
     }
 
     /// Returns all entries that a request has become.
-    pub fn executed(&self, identity: &Identity) -> &[Executed] {
+    pub fn executed(&self, identity: &RequestIdentity) -> &[Executed] {
         self.executed.get(identity).map_or(&[], Vec::as_slice)
     }
 
@@ -107,7 +107,7 @@ impl<'a> Witness<'a> {
         Judged { violations, open: self.open.get() }
     }
 
-    fn violation(&self, rule: Rule, identity: &Identity, story: &Story) -> CheckResult {
+    fn violation(&self, rule: Rule, identity: &RequestIdentity, story: &Story) -> CheckResult {
         let there: Vec<_> = self.executed(identity).iter().map(|entry| executed_text(identity.0, entry)).collect();
         let there = if there.is_empty() { "not there".to_owned() } else { there.join(" and ") };
         let what = format!("{}; in chain and logs it is {there}", story_text(identity.0, story));
@@ -124,7 +124,7 @@ impl<'a> Witness<'a> {
         if !self.history.complete {
             return Vec::new();
         }
-        let not_asked = |(identity, executions): (&Identity, &Vec<Executed>)| {
+        let not_asked = |(identity, executions): (&RequestIdentity, &Vec<Executed>)| {
             let asked = self.history.stories.get(identity).map_or(&[][..], |story| &story.asked);
             let is_unrequested = |(origin, seq, content, _): &&Executed| {
                 let action = Action::of_parts(identity.0, content.0, content.1);
@@ -144,20 +144,20 @@ impl<'a> Witness<'a> {
 
     /// Checks that each approved request exists exactly once, as the reported entry; each refused one never; and each
     /// one without a known outcome at most once (R7, R10). A home with a lost store may lack unsettled entries.
-    fn r10_exactly_once(&self, identity: &Identity, story: &Story) -> CheckResult {
+    fn r10_exactly_once(&self, identity: &RequestIdentity, story: &Story) -> CheckResult {
         let executions = self.executed(identity);
         let destroyed = self.exempt.destroyed.contains(&identity.0.home());
         if executions.len() > 1 {
             return self.violation(Rule::AtMostOnce, identity, story);
         }
         match (&story.outcome, executions) {
-            (Some((Outcome::Approved(origin, seq), requested_content, _)), [(found, at, content, _)]) => {
+            (Some((FinalDecision::Approved(origin, seq), requested_content, _)), [(found, at, content, _)]) => {
                 let is_as_reported = (found, at, content) == (origin, seq, requested_content);
                 // The entry was lost with the store, and the client may have repeated the request.
                 let is_gone = destroyed && self.evidence.chain.entry(*origin, *seq).is_none();
                 if is_as_reported || is_gone { Ok(()) } else { self.violation(Rule::ApprovedOnce, identity, story) }
             }
-            (Some((Outcome::Approved(origin, seq), ..)), _) => {
+            (Some((FinalDecision::Approved(origin, seq), ..)), _) => {
                 // The chain has all entries up to a home's highest settled seq, except those lost with a store (R16).
                 let settled = self.evidence.chain.entry(*origin, *seq).is_some();
                 if !settled && destroyed {
@@ -169,7 +169,7 @@ impl<'a> Witness<'a> {
                 }
                 self.violation(Rule::ApprovedOnce, identity, story)
             }
-            (Some((Outcome::Refused(_), ..)), [_, ..]) if !destroyed => {
+            (Some((FinalDecision::Refused(_), ..)), [_, ..]) if !destroyed => {
                 self.violation(Rule::RefusedNever, identity, story)
             }
             _ => Ok(()),
@@ -180,7 +180,7 @@ impl<'a> Witness<'a> {
     ///
     /// If a majority have lost their stores, the last block may be gone: a home reports it as settled before any node
     /// has applied it.
-    fn r10_settled_at_the_reported_height(&self, identity: &Identity, story: &Story) -> CheckResult {
+    fn r10_settled_at_the_reported_height(&self, identity: &RequestIdentity, story: &Story) -> CheckResult {
         let found = self.executed(identity).first().and_then(|(.., height)| *height);
         let home = identity.0.home();
         let nodes = self.evidence.chain.tip().watermarks().len();
@@ -198,7 +198,7 @@ impl<'a> Witness<'a> {
     }
 
     /// Checks that a request was not executed if its only attempt was answered `expired` (R10).
-    fn r10_expired_requests_are_not_executed(&self, identity: &Identity, story: &Story) -> CheckResult {
+    fn r10_expired_requests_are_not_executed(&self, identity: &RequestIdentity, story: &Story) -> CheckResult {
         match story.expired {
             Some((_, 1)) if story.asked.len() == 1 && !self.executed(identity).is_empty() => {
                 self.violation(Rule::ExpiredNever, identity, story)
@@ -208,7 +208,7 @@ impl<'a> Witness<'a> {
     }
 
     /// Checks that a request was not executed if all answers were `busy` or `not ready` (R10).
-    fn r10_turned_away_requests_are_not_executed(&self, identity: &Identity, story: &Story) -> CheckResult {
+    fn r10_turned_away_requests_are_not_executed(&self, identity: &RequestIdentity, story: &Story) -> CheckResult {
         let always = !story.asked.is_empty() && story.turned_away == story.asked.len();
         if always && !self.executed(identity).is_empty() {
             return self.violation(Rule::TurnedAwayNever, identity, story);
@@ -217,7 +217,7 @@ impl<'a> Witness<'a> {
     }
 
     /// Checks that each conflict has another request with the same identity and other content (R10).
-    fn r10_conflicts_have_another_content(&self, identity: &Identity, story: &Story) -> CheckResult {
+    fn r10_conflicts_have_another_content(&self, identity: &RequestIdentity, story: &Story) -> CheckResult {
         let unexplained = story.conflicts.iter().find(|content| !story.has_other_content(**content));
         match unexplained.filter(|_| self.history.complete) {
             Some(content) => {
@@ -230,8 +230,8 @@ impl<'a> Witness<'a> {
     }
 
     /// Checks the reason of a refusal.
-    fn refusal_is_correct(&self, identity: &Identity, story: &Story) -> CheckResult {
-        let Some((Outcome::Refused(reason), (_, amount), answered)) = &story.outcome else { return Ok(()) };
+    fn refusal_is_correct(&self, identity: &RequestIdentity, story: &Story) -> CheckResult {
+        let Some((FinalDecision::Refused(reason), (_, amount), answered)) = &story.outcome else { return Ok(()) };
         let (account, asked) = (identity.0, story.first_asked());
         let possible = match reason {
             Reason::InsufficientFunds { height, spendable, not_heard } => {
@@ -275,7 +275,7 @@ impl<'a> Witness<'a> {
         }
     }
 
-    fn with_story(&self, identity: &Identity, what: &str) -> String {
+    fn with_story(&self, identity: &RequestIdentity, what: &str) -> String {
         let story = self.history.stories.get(identity).map(|story| story_text(identity.0, story));
         format!("{}; {what}", story.unwrap_or_default())
     }

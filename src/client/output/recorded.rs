@@ -1,13 +1,13 @@
 //! Records requests and answers of a client as lines of a history (docs/internals/client-history.md).
 
 use crate::client::error::{ClientError, Outcome};
-use crate::client::history::{Line, Told};
+use crate::client::history::{HistoryLine, Told};
 use crate::client::paying::receipt::Receipt;
 use crate::client::reading::reads::FromNode;
 use crate::wire::client::Balance;
 
 /// Returns the line of a transfer or an opening. `asked` is the request, and `result` its outcome at the time `ret`.
-pub fn outcome_line(asked: Line, ret: u64, result: &Result<Outcome, ClientError>) -> Line {
+pub fn outcome_line(asked: HistoryLine, ret: u64, result: &Result<Outcome, ClientError>) -> HistoryLine {
     match result {
         Ok(Outcome::Approved(approval)) => asked.approved(ret, (approval.origin, approval.seq), approval.height),
         Ok(Outcome::Refused(reason)) => asked.refused(ret, reason),
@@ -22,7 +22,7 @@ pub fn outcome_line(asked: Line, ret: u64, result: &Result<Outcome, ClientError>
 ///
 /// Refusals with a cause are recorded as unknown, because a history only has rules for refusals that depend on
 /// balances.
-pub fn receipt_line(asked: Line, ret: u64, result: &Result<Receipt, ClientError>) -> Line {
+pub fn receipt_line(asked: HistoryLine, ret: u64, result: &Result<Receipt, ClientError>) -> HistoryLine {
     match result {
         Ok(Receipt { cause: Some(_), .. }) => asked.told(ret, Told::Unknown),
         Ok(receipt) => outcome_line(asked, ret, &Ok(receipt.outcome.clone())),
@@ -31,7 +31,7 @@ pub fn receipt_line(asked: Line, ret: u64, result: &Result<Receipt, ClientError>
 }
 
 /// Returns the line of a read with its answer at the time `ret`.
-pub fn balance_line(asked: Line, ret: u64, result: &Result<FromNode<Balance>, ClientError>) -> Line {
+pub fn balance_line(asked: HistoryLine, ret: u64, result: &Result<FromNode<Balance>, ClientError>) -> HistoryLine {
     match result {
         Ok(FromNode { node, told: balance }) => asked.heard(ret, *node, balance.clone()),
         Err(_) => asked.told(ret, Told::Unknown),

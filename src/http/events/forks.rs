@@ -2,14 +2,14 @@
 
 use actix_web::http::StatusCode;
 
-use super::{Source, StreamSubject, of_another_bank};
+use super::{EventSource, StreamSubject, of_another_bank};
 use crate::http::answer::Problem;
 use crate::http::feed::READ_TIMEOUT;
 use crate::http::place::BankMark;
 use crate::types::{AccountId, Height};
 use crate::wire::client::StatementQuery;
 
-impl Source {
+impl EventSource {
     /// Returns the number of the event at a position, if this bank has the same events up to it.
     pub(super) async fn number_at(&self, position: u64, of: StreamSubject) -> Result<u64, Problem> {
         let streams = &self.server_state.streams;

@@ -33,8 +33,10 @@ pub use crate::ledger::{
     answers::Answers,
     compose::{Candidate, Composition, Logs, Value},
 };
+#[doc(hidden)]
+pub use crate::paxos::BlockVerdict as Verdict;
 #[doc(inline)]
 pub use crate::paxos::{
-    acceptor::{PrepareView, Verdict},
+    acceptor::{BlockVerdict, PrepareView},
     proposer::CollectionOutcome,
 };

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{LiaisonTimer, Roster, Serial, ShopMessage, SiteState, Steps, send};
 use crate::ledger::{Bank, Voters};
-use crate::paxos::roles::{HelloHeard, LinkChanged, Step};
+use crate::paxos::roles::{HelloHeard, LinkChanged, RoleStep};
 use crate::types::{Epoch, NodeId};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -99,7 +99,7 @@ impl OwnRoster {
         let is_first_change = self.version.count == self.published;
         self.version.count += 1;
         (*site, *changed) = (new, self.version.count);
-        is_first_change.then_some(Step::Own(LiaisonTimer::Publish)).into_iter().collect()
+        is_first_change.then_some(RoleStep::Own(LiaisonTimer::Publish)).into_iter().collect()
     }
 
     fn changes_since(&self, since: u64) -> ShopMessage {

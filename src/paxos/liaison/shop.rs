@@ -6,9 +6,9 @@ use super::view::ShopView;
 use super::{LiaisonTimer, Pull, Serial, Settle, Settled, ShopMessage, Steps, send};
 use crate::ledger::home::Demand;
 use crate::ledger::{ArrivalNumber, Lack};
-use crate::paxos::roles::{RoleMessage, Step, ToLiaison};
+use crate::paxos::roles::{RoleMessage, RoleStep, ToLiaison};
 use crate::paxos::{CollectionOutcome, Prepare};
-use crate::types::{Amount, Ballot, CollectionNumber, Epoch, Height, NodeId};
+use crate::types::{Ballot, CollectionNumber, Epoch, Height, NodeId};
 
 /// Number of settlements for an order that ask only the sites with its money: one opens the remote part, one brings the
 /// money, and one is in reserve.
@@ -63,8 +63,8 @@ struct OpenSettle {
 }
 
 /// Lets the ledger look at its orders again. It refuses none, and asks for the money that they lack by now.
-fn no_result() -> Step<LiaisonTimer> {
-    Step::Send(RoleMessage::DelegationDone(CollectionOutcome { began: 0, not_heard: None }))
+fn no_result() -> RoleStep<LiaisonTimer> {
+    RoleStep::Send(RoleMessage::DelegationDone(CollectionOutcome { began: 0, not_heard: None }))
 }
 
 impl ShopSide {
@@ -130,7 +130,7 @@ impl ShopSide {
             return Vec::new();
         }
         if self.view.has_only_old_voters() {
-            return vec![Step::Send(RoleMessage::Settle(demand.last()))];
+            return vec![RoleStep::Send(RoleMessage::Settle(demand.last()))];
         }
         match demand {
             Demand::OwnLog => self.offer().unwrap_or_else(|| self.ask(None)),
@@ -147,7 +147,10 @@ impl ShopSide {
         let ballot = self.ballot_for_offers()?;
         let prepare = Prepare { ballot, height: self.height.next(), collection: CollectionNumber::UNASKED };
         self.phase = ShopPhase::Offered;
-        Some(vec![Step::Send(RoleMessage::Delivered(ballot.node, prepare.into())), Step::Own(LiaisonTimer::Repeat)])
+        Some(vec![
+            RoleStep::Send(RoleMessage::Delivered(ballot.node, prepare.into())),
+            RoleStep::Own(LiaisonTimer::Repeat),
+        ])
     }
 
     /// Sends SETTLE in place of an offer that the proposer may have dropped.
@@ -173,13 +176,13 @@ impl ShopSide {
     }
 
     /// Sends PULL through the voter that gets the SETTLE, so that it reaches the giver before the PREPARE.
-    fn pull(&mut self, giver: NodeId, lacks: Vec<Lack>) -> Step<LiaisonTimer> {
-        if lacks.iter().any(|lack| lack.lacks > Amount::ZERO) {
+    fn pull(&mut self, giver: NodeId, lacks: Vec<Lack>) -> RoleStep<LiaisonTimer> {
+        if lacks.iter().any(Lack::is_urgent) {
             self.givers.insert(giver);
         }
         match self.contact().and_then(|contact| self.view.way_to(giver, contact)) {
             Some(voter) => send(voter, ShopMessage::Pull(Pull { by: self.me, giver, lacks })),
-            None => Step::Send(RoleMessage::Lacks(giver, lacks)),
+            None => RoleStep::Send(RoleMessage::Lacks(giver, lacks)),
         }
     }
 
@@ -208,13 +211,13 @@ impl ShopSide {
     fn end_if_applied(&mut self) -> Steps {
         match &self.phase {
             ShopPhase::Applying(height, outcome) if *height <= self.height => {
-                self.end(Step::Send(RoleMessage::DelegationDone(outcome.clone())))
+                self.end(RoleStep::Send(RoleMessage::DelegationDone(outcome.clone())))
             }
             _ => Vec::new(),
         }
     }
 
-    fn end(&mut self, result: Step<LiaisonTimer>) -> Steps {
+    fn end(&mut self, result: RoleStep<LiaisonTimer>) -> Steps {
         self.phase = ShopPhase::Quiet;
         vec![result]
     }
@@ -225,7 +228,7 @@ impl ShopSide {
             ShopPhase::Quiet => Vec::new(),
             ShopPhase::Offered => self.ask(None),
 
-            ShopPhase::Applying(height, _) => vec![Step::Send(RoleMessage::Gap(*height))],
+            ShopPhase::Applying(height, _) => vec![RoleStep::Send(RoleMessage::Gap(*height))],
             ShopPhase::Asking(open) => {
                 (open.silences, open.is_overdue) = (open.silences + 1, true);
                 let silent = open.voter.filter(|_| open.silences >= open.silences_max);
@@ -264,7 +267,7 @@ impl ShopSide {
 impl OpenSettle {
     fn send(&self) -> Steps {
         let Some(voter) = self.voter else { return Vec::new() };
-        vec![send(voter, ShopMessage::Settle(self.settle.clone())), Step::Own(LiaisonTimer::Repeat)]
+        vec![send(voter, ShopMessage::Settle(self.settle.clone())), RoleStep::Own(LiaisonTimer::Repeat)]
     }
 }
 

@@ -16,7 +16,7 @@ fn shop(version: u32) -> ShopSide {
 }
 
 fn sent(steps: Steps) -> Vec<RoleMessage> {
-    steps.into_iter().filter_map(|step| if let Step::Send(message) = step { Some(message) } else { None }).collect()
+    steps.into_iter().filter_map(|step| if let RoleStep::Send(message) = step { Some(message) } else { None }).collect()
 }
 
 fn settle(voter: &str, count: u64, only: Option<BTreeSet<NodeId>>) -> RoleMessage {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{LiaisonTimer, Roster, SHOP_PROTOCOL, ShopMessage, SiteState, Steps, send};
 use crate::ledger::voters::NODES_EVER_MAX;
-use crate::paxos::roles::{RoleMessage, Step};
+use crate::paxos::roles::{RoleMessage, RoleStep};
 use crate::types::NodeId;
 
 /// A site, as the voters describe it to a shop.
@@ -117,7 +117,7 @@ impl ShopView {
     pub(super) fn poll(&self) -> Steps {
         let request = |voter| ShopMessage::RosterRequest { has: self.rosters.get(voter).map(|roster| roster.version) };
         let requests = self.voters.intersection(&self.linked).map(|voter| send(*voter, request(voter)));
-        requests.chain([Step::Own(LiaisonTimer::Poll)]).collect()
+        requests.chain([RoleStep::Own(LiaisonTimer::Poll)]).collect()
     }
 
     /// Returns true if the shop has a link with a peer, unless that is a voter without a majority.
@@ -137,7 +137,7 @@ impl ShopView {
         }
         // Gains come first, so that the ledger is not cut off in between.
         reachable.sort_by_key(|(_, is_reachable)| !is_reachable);
-        vec![Step::Send(RoleMessage::Reachable(reachable)), Step::Send(RoleMessage::Relayed(relayed))]
+        vec![RoleStep::Send(RoleMessage::Reachable(reachable)), RoleStep::Send(RoleMessage::Relayed(relayed))]
     }
 }
 

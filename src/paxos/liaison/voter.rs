@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::roster::OwnRoster;
 use super::{Pull, Serial, Settle, Settled, ShopMessage, Steps, send};
 use crate::ledger::{Bank, Ticket};
-use crate::paxos::roles::{RoleMessage, Step, ToLiaison};
+use crate::paxos::roles::{RoleMessage, RoleStep, ToLiaison};
 use crate::types::{Epoch, Height, NodeId};
 
 /// The index of the tickets of shops. Their batches count from 1.
@@ -74,7 +74,7 @@ impl VoterSide {
         self.last_batch += 1;
         let ticket = Ticket { batch: self.last_batch, index: SHOP_INDEX };
         self.by_shop.insert(shop, LastSettle { number, ticket, answer: None });
-        steps.push(Step::Send(match only {
+        steps.push(RoleStep::Send(match only {
             Some(givers) => RoleMessage::Gather { ticket, shop, givers },
             None => RoleMessage::CollectFor(ticket),
         }));
@@ -91,7 +91,7 @@ impl VoterSide {
 
     fn forget(&mut self, shop: NodeId) -> Steps {
         let unanswered = self.by_shop.remove(&shop).filter(|last| last.answer.is_none());
-        unanswered.map(|last| Step::Send(RoleMessage::StopCollectingFor(last.ticket))).into_iter().collect()
+        unanswered.map(|last| RoleStep::Send(RoleMessage::StopCollectingFor(last.ticket))).into_iter().collect()
     }
 
     /// Passes on what a shop asks for its own accounts.

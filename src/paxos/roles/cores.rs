@@ -17,7 +17,7 @@ use crate::types::{Ballot, Height, NodeId};
 /// An action of a core, as its caller performs it.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "most steps are messages, and none is stored")]
-pub enum Step<T> {
+pub enum RoleStep<T> {
     /// A message for other roles.
     Send(RoleMessage),
     /// Work that stays with the role, such as a timer to start.
@@ -55,13 +55,13 @@ impl Acceptor {
 
 impl AcceptorAction {
     /// Returns the message to send, or the vote to watch.
-    pub fn into_step(self) -> Step<(Ballot, Height)> {
-        Step::Send(match self {
+    pub fn into_step(self) -> RoleStep<(Ballot, Height)> {
+        RoleStep::Send(match self {
             Self::Send(to, message) => RoleMessage::Transmit(to, message),
             Self::Overtaken(ballot, height) => RoleMessage::Overtaken(ballot, height),
             Self::Gap(height) => RoleMessage::Gap(height),
             Self::AskAgain(from, message) => RoleMessage::Delivered(from, message),
-            Self::Watch(ballot, height) => return Step::Own((ballot, height)),
+            Self::Watch(ballot, height) => return RoleStep::Own((ballot, height)),
         })
     }
 }
@@ -143,8 +143,8 @@ impl Proposer {
 
 impl ProposerAction {
     /// Returns the message to send, or the timer to start.
-    pub fn into_step(self) -> Step<ProposerTimer> {
-        Step::Send(match self {
+    pub fn into_step(self) -> RoleStep<ProposerTimer> {
+        RoleStep::Send(match self {
             Self::Send(to, message) => RoleMessage::Transmit(to, message),
             Self::Compose(collection, logs) => RoleMessage::Compose { collection, logs },
             Self::Offer(prepare) => RoleMessage::Delivered(prepare.ballot.node, Message::Prepare(prepare)),
@@ -153,7 +153,7 @@ impl ProposerAction {
             Self::Gathered(ticket, height) => RoleMessage::CollectedFor(ticket, height, None),
             Self::Gap(height) => RoleMessage::Gap(height),
             Self::Halt(reason) => RoleMessage::Halt(reason),
-            Self::Start(timer) => return Step::Own(timer),
+            Self::Start(timer) => return RoleStep::Own(timer),
         })
     }
 }
@@ -202,15 +202,15 @@ pub enum ReconcileTask {
 
 impl ReconcileAction {
     /// Returns the message to send, or the task to perform.
-    pub fn into_step(self) -> Step<ReconcileTask> {
-        Step::Send(match self {
+    pub fn into_step(self) -> RoleStep<ReconcileTask> {
+        RoleStep::Send(match self {
             Self::Send(to, message) => RoleMessage::Transmit(to, message),
             Self::Deliver(blocks) => RoleMessage::Fetched(blocks),
             Self::Compare(peer, height, tip) => RoleMessage::CompareTip(peer, height, tip),
             Self::Admitted => RoleMessage::Admitted,
             Self::Ready => RoleMessage::Ready,
-            Self::Serve(to, request) => return Step::Own(ReconcileTask::Serve(to, request)),
-            Self::Start(timer) => return Step::Own(ReconcileTask::Start(timer)),
+            Self::Serve(to, request) => return RoleStep::Own(ReconcileTask::Serve(to, request)),
+            Self::Start(timer) => return RoleStep::Own(ReconcileTask::Start(timer)),
         })
     }
 }

@@ -11,7 +11,7 @@ use crate::ledger::home::Demand;
 use crate::ledger::{ArrivalNumber, Block, Composition, Lack, Logs, Ticket};
 use crate::paxos::liaison::{Pull, RelayedSite, ShopMessage};
 use crate::paxos::message::Clocks;
-use crate::paxos::{Accept, CollectionOutcome, KnownOfYou, Message, Prepare, PrepareView, Verdict};
+use crate::paxos::{Accept, BlockVerdict, CollectionOutcome, KnownOfYou, Message, Prepare, PrepareView};
 use crate::types::{Ballot, CollectionNumber, Hash, Height, Incarnation, NodeId};
 
 /// A message from one role of a node to others.
@@ -180,7 +180,7 @@ pub enum Examined {
     /// PREPARE with the ledger's height, state and log.
     Prepare(NodeId, Prepare, PrepareView),
     /// ACCEPT with the result of the block check.
-    Accept(NodeId, Accept, Verdict),
+    Accept(NodeId, Accept, BlockVerdict),
 }
 
 impl Examined {

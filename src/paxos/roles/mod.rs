@@ -3,7 +3,7 @@
 //! - [`RoleMessage`]: everything that one role can tell others.
 //! - [`route()`]: turns a message into [`Mail`] for each role that receives it.
 //! - [`ToAcceptor`], [`ToLearner`] and so on: the mailbox of each role. A core takes its mail with `handle`.
-//! - [`Step`]: an action of a core as a message to send, or as work for its own actor.
+//! - [`RoleStep`]: an action of a core as a message to send, or as work for its own actor.
 //!
 //! The actors, the recorder of [`crate::node::testing`] and the model checker all use this module, so they cannot differ in
 //! their routing. Writes and reads of the store are not routed: they go to Persistence, with an address for the answer.
@@ -13,7 +13,9 @@ mod mail;
 mod message;
 mod route;
 
-pub use cores::{ReconcileTask, Step};
+#[doc(hidden)]
+pub use cores::RoleStep as Step;
+pub use cores::{ReconcileTask, RoleStep};
 pub use mail::{Mail, ToAcceptor, ToLearner, ToLedger, ToLiaison, ToLink, ToProposer, ToReconcile, ToRoot};
 pub use message::{Distance, Examine, Examined, HelloHeard, LinkChanged, RoleMessage};
 pub use route::route;

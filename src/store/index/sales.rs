@@ -29,7 +29,7 @@ impl ChainIndex {
     pub(super) fn find_payers(&self, query: &SaleQuery, unsettled: &Replacements) -> io::Result<Vec<PossiblePayer>> {
         let payers = once(query.to).chain(self.replacements.replaced_by(query.to, unsettled));
         let mut payers: Vec<_> = payers.map(|account| PossiblePayer { account, payee: None }).collect();
-        let others = once(query.from).filter(|_| query.is_of_any_shop).flat_map(|own| self.accounts_of_shops(own));
+        let others = query.is_of_any_shop.then_some(query.from).into_iter().flat_map(|own| self.accounts_of_shops(own));
         for payee in once(query.from).chain(others) {
             for payer in &mut payers {
                 payer.payee = (self.amount_paid(payer.account, payee, query.payment)? > Amount::ZERO).then_some(payee);

@@ -14,7 +14,7 @@ use tracing::warn;
 
 use super::{RedisAddress, RedisStore, text};
 use crate::store::check::{encode_epoch, other_epoch};
-use crate::store::record::{self, Identity, Kind};
+use crate::store::record::{self, Kind, StoreIdentity};
 use crate::store::redb::archive::Archive;
 use crate::store::redb::beside;
 use crate::store::{Head, Store, StoreError, Stream, Write, field};
@@ -303,6 +303,6 @@ fn archive_path(address: &RedisAddress, node: NodeId) -> Option<PathBuf> {
 
 /// Describes the owner of an identity for messages.
 fn describe_owner(identity: &[u8]) -> Result<String, StoreError> {
-    let Identity { node, bank, incarnation, .. } = record::decode(field::IDENTITY, Kind::Identity, identity)?;
+    let StoreIdentity { node, bank, incarnation, .. } = record::decode(field::IDENTITY, Kind::Identity, identity)?;
     Ok(format!("store {incarnation} of node {node} of bank {}", bank.short()))
 }

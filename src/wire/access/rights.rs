@@ -6,7 +6,9 @@ mod limits;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use self::accounts::Accounts;
+pub use self::accounts::GrantedAccounts;
+#[doc(hidden)]
+pub use self::accounts::GrantedAccounts as Accounts;
 use self::accounts::any_covers;
 pub use self::denial::Denial;
 use crate::ledger::Price;
@@ -38,12 +40,12 @@ pub struct Grants {
     /// The fingerprints of its tokens.
     pub tokens: BTreeSet<Fingerprint>,
     /// The accounts that it may read.
-    pub read: Vec<Accounts>,
+    pub read: Vec<GrantedAccounts>,
     /// The accounts that it may spend from and read.
-    pub debit: Vec<Accounts>,
+    pub debit: Vec<GrantedAccounts>,
     /// The accounts that it may open: see [`may_open`](Self::may_open). The list also carries the patterns of
     /// [`may_freeze`](Self::may_freeze), because released programs name all fields of this struct.
-    pub open: Vec<Accounts>,
+    pub open: Vec<GrantedAccounts>,
     /// The largest amount of one transfer. Zero if the limit is written in the unit of the bank: see
     /// [`most_in`](Self::most_in).
     pub most: Option<Amount>,
@@ -88,23 +90,23 @@ impl Grants {
     }
 
     /// Returns the accounts that the client may open.
-    pub fn may_open(&self) -> Vec<Accounts> {
+    pub fn may_open(&self) -> Vec<GrantedAccounts> {
         self.open.iter().filter(|accounts| !accounts.is_for_freezing()).cloned().collect()
     }
 
     /// Returns the accounts that the client may freeze, close and reopen even without [`freeze`](Self::freeze).
-    pub fn may_freeze(&self) -> Vec<Accounts> {
+    pub fn may_freeze(&self) -> Vec<GrantedAccounts> {
         self.open.iter().filter(|accounts| accounts.is_for_freezing()).cloned().collect()
     }
 
     /// Allows the client to freeze, close and reopen these accounts.
-    pub fn grant_freezing(&mut self, accounts: impl IntoIterator<Item = Accounts>) {
-        self.open.extend(accounts.into_iter().map(Accounts::for_freezing));
+    pub fn grant_freezing(&mut self, accounts: impl IntoIterator<Item = GrantedAccounts>) {
+        self.open.extend(accounts.into_iter().map(GrantedAccounts::for_freezing));
     }
 
     /// Returns the accounts that are excepted from all grants.
-    pub fn except(&self) -> &[Accounts] {
-        [&self.read, &self.debit, &self.open].into_iter().flatten().next().map_or(&[], Accounts::excepted)
+    pub fn except(&self) -> &[GrantedAccounts] {
+        [&self.read, &self.debit, &self.open].into_iter().flatten().next().map_or(&[], GrantedAccounts::excepted)
     }
 
     /// Returns true if the client may read this account. Assumes that the bank has no ordinary accounts, which are
@@ -134,7 +136,7 @@ impl Grants {
     /// Returns true if the client may read all accounts. Only such a client can read the chain, which cannot be shown
     /// in part.
     pub fn may_read_all(&self) -> bool {
-        self.read.iter().any(Accounts::is_all)
+        self.read.iter().any(GrantedAccounts::is_all)
     }
 
     /// Checks that the client may make this call, in a bank where each account with the name of a remote part is one.

@@ -4,7 +4,7 @@ use super::*;
 use crate::ledger::{Bank, Genesis, Wait};
 use crate::types::{FurtherUnit, Incarnation, UnitTable};
 
-fn accounts(texts: &[&str]) -> Vec<Accounts> {
+fn accounts(texts: &[&str]) -> Vec<GrantedAccounts> {
     texts.iter().map(|text| text.parse().unwrap()).collect()
 }
 
@@ -23,10 +23,10 @@ fn patterns_match_accounts_by_name_or_prefix() {
     assert!(granted(&["card*@A"], "card17@A") && granted(&["card*@*"], "card@B"));
     assert!(!granted(&["card*@A"], "card17@B") && !granted(&["card*@A"], "car@A"));
     for text in ["*@*", "card*@A", "card*@*", "*@B", "A", "shop@A"] {
-        assert_eq!(text.parse::<Accounts>().unwrap().to_string(), text);
+        assert_eq!(text.parse::<GrantedAccounts>().unwrap().to_string(), text);
     }
     for wrong in ["*", "card*", "", "@A", "shop@", "*-till@A", "ca*rd@A", "card**@A", "card*@A*", "a b@A"] {
-        assert!(wrong.parse::<Accounts>().is_err(), "{wrong}");
+        assert!(wrong.parse::<GrantedAccounts>().is_err(), "{wrong}");
     }
 }
 
@@ -40,7 +40,7 @@ fn s3_a_remote_part_counts_as_its_account_and_an_ordinary_account_as_itself() {
     ordinary.update(&Bank::new(&genesis(&["alice@A", "alice..A@B", "bob..A@B"])), 0);
     let granted = |text: &str, account: &str| {
         let except: Arc<[_]> = accounts(&["alice@A", "bob@A"]).into();
-        let all = "*@*".parse::<Accounts>().unwrap().except(except);
+        let all = "*@*".parse::<GrantedAccounts>().unwrap().except(except);
         let accounts = if text.is_empty() { vec![all] } else { accounts(&[text]) };
         any_covers(&accounts, account.parse().unwrap(), &ordinary)
     };

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AccountsPage, Balance, Condition, Failure, GenesisPage, Hold, HoldPage, Known, MemberStatus, Outcome, PaymentsPage,
-    Referred, ReportPage, SentMessage, SiteRemains, StatementPage, Status, TurnoverPage, Welcome,
+    AccountsPage, Balance, Condition, Failure, GenesisPage, Hold, HoldPage, Known, MemberStatus, PaymentsPage,
+    Referred, ReportPage, SentMessage, SiteRemains, StatementPage, Status, TransferOutcome, TurnoverPage, Welcome,
 };
 use crate::ledger::{Block, DebtsPage, Entry, Extras, Found, Operation, WholeBalance};
 use crate::types::{Amount, Height, NodeId, Seq, TransferId};
@@ -29,7 +29,7 @@ pub enum ReplyBody {
     /// Answer to [`CallBody::Hello`](super::CallBody::Hello).
     Welcome(Welcome),
     /// Answer to [`CallBody::Transfers`](super::CallBody::Transfers) and similar calls: some outcomes.
-    Outcomes(Vec<Outcome>),
+    Outcomes(Vec<TransferOutcome>),
     /// Answer to [`CallBody::Trace`](super::CallBody::Trace): a trace for each debit account that has used the id, as far as this node knows. For
     /// accounts of other homes, it knows the settled ones.
     Traces {

@@ -11,7 +11,7 @@ use paxos_banking::ledger::{
     AccountState, Action, Addition, Block, Cause, Change, Details, EntryFault, Extras, Genesis, Grounds, LEVEL_NEWEST,
     LogOffer, Operation, Reason, Refusal, Replacement, Run, Wait,
 };
-use paxos_banking::store::record::{Horizon, Identity, LogBatch, Peer, RefusedBatch};
+use paxos_banking::store::record::{Horizon, LogBatch, Peer, RefusedBatch, StoreIdentity};
 use paxos_banking::store::{Accepted, Head, Saved};
 use paxos_banking::types::{AccountId, Amount, Ballot, Epoch, Hash, Height, Incarnation, NodeId, Seq, TransferId};
 use proptest::collection::{btree_map, btree_set, vec};
@@ -261,8 +261,8 @@ pub fn refused_batch() -> impl Strategy<Value = RefusedBatch> {
 }
 
 /// Generates a stored identity.
-pub fn identity() -> impl Strategy<Value = Identity> {
-    (hash(), node(), incarnation()).prop_map(|(bank, node, incarnation)| Identity {
+pub fn identity() -> impl Strategy<Value = StoreIdentity> {
+    (hash(), node(), incarnation()).prop_map(|(bank, node, incarnation)| StoreIdentity {
         bank,
         node,
         incarnation,

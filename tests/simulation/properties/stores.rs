@@ -98,7 +98,7 @@ fn r11_a_lost_store_is_not_replaced(record: &Record, node: NodeId, head: &Head) 
 pub fn incarnation(record: &Record, node: NodeId) -> Option<Incarnation> {
     let name = paxos_banking::store::field::IDENTITY;
     let bytes = record.disks[&node].durable_field(name)?;
-    let identity: record::Identity = record::decode(name, Kind::Identity, &bytes).ok()?;
+    let identity: record::StoreIdentity = record::decode(name, Kind::Identity, &bytes).ok()?;
     Some(identity.incarnation)
 }
 

@@ -10,7 +10,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep_until};
 
 use super::{CARD, CUSTOMERS_A_SECOND, PRICE_FACTOR, PURCHASES, Till};
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::bench::RunBench;
 use crate::cli::bench::accounts::LoadAccounts;
 use crate::cli::bench::bank::{BankSettings, LocalBank};
@@ -29,7 +29,7 @@ struct Shopper {
     spent: u64,
 }
 
-pub(super) async fn measure(bench: &RunBench, sites: usize, report: &mut BenchReport) -> Result<(), Failure> {
+pub(super) async fn measure(bench: &RunBench, sites: usize, report: &mut BenchReport) -> Result<(), CommandFailure> {
     let settings = BankSettings { accounts: LoadAccounts::FEW, round_trip: ROUND_TRIP, ..bench.bank_settings(sites) };
     let mut bank = LocalBank::start(settings).await?;
     bank.client()?.name_voters(&[bank.id(0)].into(), TIMEOUT).await?;
@@ -61,7 +61,7 @@ pub(super) async fn measure(bench: &RunBench, sites: usize, report: &mut BenchRe
     Ok(())
 }
 
-async fn wait_for_tills(bank: &mut LocalBank, shops: &[usize]) -> Result<Vec<Till>, Failure> {
+async fn wait_for_tills(bank: &mut LocalBank, shops: &[usize]) -> Result<Vec<Till>, CommandFailure> {
     bank.wait_for_all(|status| {
         status.state == State::Ready && status.named_voters().is_some() && status.peers_up.len() == shops.len()
     })
@@ -75,7 +75,7 @@ async fn run_day(
     shops: &[usize],
     customers: &mut [Shopper],
     length: Duration,
-) -> Result<Vec<bool>, Failure> {
+) -> Result<Vec<bool>, CommandFailure> {
     let tills = wait_for_tills(bank, shops).await?;
     let approvals = try_join_all(customers.iter_mut().map(|customer| customer.buy(&tills, length))).await?;
     for shop in shops {
@@ -86,7 +86,7 @@ async fn run_day(
 
 impl Shopper {
     /// Makes the purchases of a day that the card covers. Returns whether each was approved.
-    async fn buy(&mut self, tills: &[Till], day: Duration) -> Result<Vec<bool>, Failure> {
+    async fn buy(&mut self, tills: &[Till], day: Duration) -> Result<Vec<bool>, CommandFailure> {
         let (pause, mut approvals) = (day / PURCHASES, Vec::new());
         let first = Instant::now() + pause.mul_f64(fraction(&mut self.entropy));
         let own = tills.iter().find(|till| self.is_regular && till.shop.home() == self.card.home());

@@ -13,7 +13,7 @@ use tokio::net::TcpListener;
 use super::NodesArgs;
 use crate::cli::node::flags::address;
 use crate::cli::node::listen;
-use crate::cli::{Failure, Finished, RedisLogin, Report};
+use crate::cli::{CommandFailure, Finished, RedisLogin, Report};
 use crate::store::StoreAddress;
 use crate::wire::client::CLIENT_PROTOCOL_VERSION;
 
@@ -146,7 +146,7 @@ impl Finding {
 }
 
 impl Doctor {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let mut findings = CheckResults::default();
         let version = env!("CARGO_PKG_VERSION");
         findings.ok("paxbank", format!("version {version}, speaks version {CLIENT_PROTOCOL_VERSION} with nodes"));
@@ -179,7 +179,7 @@ async fn check_port(at: &str, findings: &mut CheckResults) {
             findings.warning(at, "is free, and can be reached from other machines", advice);
         }
         Ok(_) => findings.ok(at, "is free to listen at"),
-        Err(Failure { message, .. }) => {
+        Err(CommandFailure { message, .. }) => {
             findings.problem(at, message.strip_prefix("--listen ").unwrap_or(&message), None);
         }
     }

@@ -12,7 +12,7 @@ use super::super::archive::VerifiedArchive;
 use super::super::feed::{ChainFollower, FollowError};
 use super::super::forks::{beyond_fork, lineage_for};
 use super::write_error;
-use crate::cli::{Failure, remark};
+use crate::cli::{CommandFailure, remark};
 use crate::client::Client;
 use crate::client::json::export::{block_line, growing_header, growing_line};
 use crate::ledger::{Block, Replay};
@@ -34,19 +34,19 @@ pub(super) struct GrowingFile<'a> {
 
 impl<'a> GrowingFile<'a> {
     /// Creates the file, or opens an existing one and verifies it.
-    pub(super) async fn open(path: &'a Path, client: &Client, within: Duration) -> Result<Self, Failure> {
+    pub(super) async fn open(path: &'a Path, client: &Client, within: Duration) -> Result<Self, CommandFailure> {
         let genesis = client.genesis(None, within).await?.told;
         let mut options = File::options();
         let file =
             options.read(true).append(true).create(true).open(path).map_err(|error| write_error(path, &error))?;
         if file.try_lock().is_err() {
-            return Err(Failure::usage(format!("{} is being written by another process", path.display())));
+            return Err(CommandFailure::usage(format!("{} is being written by another process", path.display())));
         }
         sync_name(path).map_err(|error| write_error(path, &error))?;
         let mut growing = Self { path, file, replay: Replay::new(&genesis), entries: 0 };
         let foreign = || {
             let shown = path.display();
-            Failure::usage(format!(
+            CommandFailure::usage(format!(
                 "{shown} is no file of this bank that paxbank export --follow began; give another name"
             ))
         };
@@ -91,13 +91,13 @@ impl<'a> GrowingFile<'a> {
         self.file.seek(SeekFrom::Start(0)).map(drop)
     }
 
-    fn write(&mut self, lines: &str) -> Result<(), Failure> {
+    fn write(&mut self, lines: &str) -> Result<(), CommandFailure> {
         let written = self.file.write_all(format!("{lines}\n").as_bytes()).and_then(|()| self.file.sync_data());
         written.map_err(|error| write_error(self.path, &error))
     }
 
     /// Appends new blocks until an error occurs. The future may be dropped at any time.
-    pub(super) async fn follow(&mut self, client: Client) -> Result<(), Failure> {
+    pub(super) async fn follow(&mut self, client: Client) -> Result<(), CommandFailure> {
         let mut feed = ChainFollower::new(client, self.replay.height().next(), Some(self.replay.tip()));
         let (mut pause, mut is_disconnected, mut is_reported) = (POLL_INTERVAL, false, false);
         loop {
@@ -125,11 +125,13 @@ impl<'a> GrowingFile<'a> {
         }
     }
 
-    fn add(&mut self, feed: &mut ChainFollower, blocks: &[Arc<Block>]) -> Result<(), Failure> {
+    fn add(&mut self, feed: &mut ChainFollower, blocks: &[Arc<Block>]) -> Result<(), CommandFailure> {
         let mut lines = Vec::with_capacity(blocks.len());
         for block in blocks {
             feed.step(block)?;
-            self.replay.advance(block).map_err(|what| Failure::damage(format!("block {}: {what}", block.height())))?;
+            self.replay
+                .advance(block)
+                .map_err(|what| CommandFailure::damage(format!("block {}: {what}", block.height())))?;
             self.entries += block.entry_count();
             lines.push(block_line(block));
         }
@@ -143,7 +145,7 @@ async fn check_continues(
     archive: &VerifiedArchive,
     client: &Client,
     within: Duration,
-) -> Result<(), Failure> {
+) -> Result<(), CommandFailure> {
     let (followed, height) = (archive.genesis.cluster(), archive.replay.height());
     let lineage = lineage_for(client, followed).await;
     match lineage.fork_of(followed) {
@@ -155,7 +157,7 @@ async fn check_continues(
                 false => Err(beyond_fork(shown, height, fork, "Keep the file, and give another name")),
             }
         }
-        None if followed != lineage.cluster() => Err(Failure::usage(format!(
+        None if followed != lineage.cluster() => Err(CommandFailure::usage(format!(
             "{shown} holds the chain of the bank {}, and the nodes are of the bank {}. If this one was restored \
              without --continue, it has a chain of its own: keep the file, and give another name",
             followed.short(),

@@ -11,7 +11,7 @@ use clap::Args;
 use super::outlet::{BatchCommand, Outlet};
 use super::position::{ChainPosition, PositionFile};
 use super::stdout::OutputFile;
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::commands::forks::beyond_fork;
 use crate::client::Client;
 use crate::client::json::event::{entries_of, payment_event};
@@ -91,7 +91,7 @@ pub(super) struct PaymentLines {
 
 impl LinesArgs {
     /// Opens the position file. Returns `None` without `--payments`.
-    pub(super) fn open(&self, position: Option<&Path>) -> Result<Option<LinesSetup>, Failure> {
+    pub(super) fn open(&self, position: Option<&Path>) -> Result<Option<LinesSetup>, CommandFailure> {
         if !self.payments {
             return Ok(None);
         }
@@ -99,7 +99,7 @@ impl LinesArgs {
         let outlet = match (self.exec.clone(), &file) {
             (Some(script), _) => Outlet::Command(BatchCommand { script, retries: self.after.is_none() }),
             (None, Some(_)) => OutputFile::open()
-                .map_err(|error| Failure::usage(format!("the output cannot be written: {error}")))?
+                .map_err(|error| CommandFailure::usage(format!("the output cannot be written: {error}")))?
                 .map_or(Outlet::Stream, Outlet::File),
             (None, None) => Outlet::Stream,
         };
@@ -125,7 +125,7 @@ impl LinesSetup {
         client: &Client,
         (first, parent): (Height, Option<Hash>),
         accounts: &[AccountId],
-    ) -> Result<PaymentLines, Failure> {
+    ) -> Result<PaymentLines, CommandFailure> {
         let mut position = ChainPosition::resume(self.stored, client, first, parent).await?;
         if let Some(line) = &self.after {
             (position.entry, position.hash) = ((line.entry as usize).saturating_add(1), None);
@@ -150,7 +150,7 @@ impl LinesSetup {
 
 impl PaymentLines {
     /// Fails if the position comes from a block after `end`, the last block that any node has.
-    pub(super) fn check_end(&self, end: Height) -> Result<(), Failure> {
+    pub(super) fn check_end(&self, end: Height) -> Result<(), CommandFailure> {
         match &self.unchecked {
             Some(line) if line.height > end => {
                 Err(line.is_foreign(&self.position, &format!("their chain ends with block {end}")))
@@ -165,7 +165,7 @@ impl PaymentLines {
         &mut self,
         block: &Block,
         left: &mut Option<u64>,
-    ) -> Result<ControlFlow<()>, Failure> {
+    ) -> Result<ControlFlow<()>, CommandFailure> {
         if let Some(line) = self.unchecked.take_if(|line| line.height == block.height())
             && self.position.webhook_id(block, line.entry as usize) != line.text
         {
@@ -194,7 +194,7 @@ impl PaymentLines {
     }
 
     /// Delivers the waiting lines, and only then records the position after them.
-    pub(super) async fn flush(&mut self) -> Result<(), Failure> {
+    pub(super) async fn flush(&mut self) -> Result<(), CommandFailure> {
         if !self.batch.is_empty() {
             self.outlet.deliver(&self.batch, self.delivered_line.as_deref()).await?;
             self.batch.clear();
@@ -205,12 +205,12 @@ impl PaymentLines {
 }
 
 impl PrintedLine {
-    fn is_foreign(&self, position: &ChainPosition, evidence: &str) -> Failure {
+    fn is_foreign(&self, position: &ChainPosition, evidence: &str) -> CommandFailure {
         if let Some(fork) = position.fork_below(self.height) {
             let advice = format!("Check those payments, and then leave out --after, and give --from {}", fork.next());
             return beyond_fork(&format!("The position {}", self.text), self.height, fork, &advice);
         }
-        Failure::usage(format!(
+        CommandFailure::usage(format!(
             "the position {} belongs to another bank than these nodes: {evidence}. A bank that was begun anew, or \
              restored without --continue, counts its blocks anew: leave out --after, and give --from 1",
             self.text

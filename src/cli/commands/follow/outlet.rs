@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::process::{CommandRun, input_file};
 use super::stdout::OutputFile;
-use crate::cli::{Failure, remark, say};
+use crate::cli::{CommandFailure, remark, say};
 
 /// Maximum number of lines that share one sync of a file, or one run of a command.
 const BATCH_LINES_MAX: usize = 1_000;
@@ -49,13 +49,13 @@ impl Outlet {
     }
 
     /// Returns when the receiver has these lines. `after` is the position of the line before them, if that is known.
-    pub(super) async fn deliver(&self, lines: &[String], after: Option<&str>) -> Result<(), Failure> {
+    pub(super) async fn deliver(&self, lines: &[String], after: Option<&str>) -> Result<(), CommandFailure> {
         let text = lines.join("\n");
         match self {
             Self::Stream => say(&text),
             Self::File(file) => {
                 say(&text);
-                file.sync().map_err(|error| Failure::usage(format!("the output cannot be synced: {error}")))?;
+                file.sync().map_err(|error| CommandFailure::usage(format!("the output cannot be synced: {error}")))?;
             }
             Self::Command(command) => command.deliver(&text, after).await?,
         }
@@ -64,7 +64,7 @@ impl Outlet {
 }
 
 impl BatchCommand {
-    async fn deliver(&self, text: &str, after: Option<&str>) -> Result<(), Failure> {
+    async fn deliver(&self, text: &str, after: Option<&str>) -> Result<(), CommandFailure> {
         let mut pause = RETRY_MIN;
         loop {
             let why = match self.run(text, after).await {
@@ -74,7 +74,7 @@ impl BatchCommand {
             };
             if !self.retries {
                 let message = format!("{why}; continue --after the last line that it has stored");
-                return Err(Failure { code: "command_failed", status: 1, message });
+                return Err(CommandFailure { code: "command_failed", status: 1, message });
             }
             remark(format_args!("{why}; later payments wait; retrying in {:.1} s", pause.as_secs_f64()));
             sleep(pause).await;

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::cli::commands::forks::{beyond_fork, lineage_for};
-use crate::cli::{Failure, remark};
+use crate::cli::{CommandFailure, remark};
 use crate::client::Client;
 use crate::ledger::{Block, Lineage};
 use crate::store::durable;
@@ -55,7 +55,7 @@ impl ChainPosition {
         client: &Client,
         height: Height,
         hash: Option<Hash>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, CommandFailure> {
         let (bank, old_ids_to) = (client.cluster().expect("a node has answered"), Some(Height(0)));
         let mut position =
             stored.unwrap_or(Self { bank, height, entry: 0, hash, old_ids_to, rejected: None, restored: None });
@@ -64,7 +64,7 @@ impl ChainPosition {
     }
 
     /// Checks that the position is one of this bank, or of a lost bank and not above its fork (B6).
-    pub(super) fn move_to_bank(&mut self, lineage: &Lineage) -> Result<(), Failure> {
+    pub(super) fn move_to_bank(&mut self, lineage: &Lineage) -> Result<(), CommandFailure> {
         let (bank, passed) = (lineage.cluster(), self.passed_height());
         match lineage.fork_of(self.bank) {
             None if self.bank == bank => {}
@@ -90,7 +90,7 @@ impl ChainPosition {
     }
 
     /// Fails if the position comes from a block after `end`, the last block that any node has.
-    pub(super) fn check_end(&self, end: Height) -> Result<(), Failure> {
+    pub(super) fn check_end(&self, end: Height) -> Result<(), CommandFailure> {
         let passed = self.passed_height();
         match self.hash.is_some() && end < passed {
             true => Err(another_bank(&format!("it has passed block {passed}, and their chain ends with block {end}"))),
@@ -99,7 +99,7 @@ impl ChainPosition {
     }
 
     /// Compares the next block of the chain with the position. Returns true if it may have entries to deliver.
-    pub(super) fn reach(&mut self, block: &Block) -> Result<bool, Failure> {
+    pub(super) fn reach(&mut self, block: &Block) -> Result<bool, CommandFailure> {
         let height = block.height();
         if height == self.passed_height() && *self.hash.get_or_insert(block.hash()) != block.hash() {
             return Err(another_bank(&format!("they have another block {height}")));
@@ -132,8 +132,8 @@ impl ChainPosition {
     }
 }
 
-fn another_bank(evidence: &str) -> Failure {
-    Failure::usage(format!(
+fn another_bank(evidence: &str) -> CommandFailure {
+    CommandFailure::usage(format!(
         "the file of --position belongs to another bank than these nodes: {evidence}. A bank that was begun anew, or \
          restored without --continue, counts its blocks anew: give a new file, and --from 1"
     ))
@@ -149,24 +149,26 @@ pub(super) struct PositionFile {
 
 impl PositionFile {
     /// Opens or creates the file. Returns its position, or `None` if it is new.
-    pub(super) fn open(path: &Path) -> Result<(Self, Option<ChainPosition>), Failure> {
+    pub(super) fn open(path: &Path) -> Result<(Self, Option<ChainPosition>), CommandFailure> {
         let (shown, cannot) = (path.display(), |error| file_error(path, &error));
         let file = File::options().read(true).write(true).create(true).truncate(false).open(path).map_err(cannot)?;
         if file.try_lock().is_err() {
-            return Err(Failure::usage(format!("{shown} is in use by another process; each receiver needs its own")));
+            return Err(CommandFailure::usage(format!(
+                "{shown} is in use by another process; each receiver needs its own"
+            )));
         }
         let position = read(&file, path)?;
         let length = usize::try_from(file.metadata().map_err(cannot)?.len()).unwrap_or_default().max(FILE_BYTES);
         Ok((Self { path: path.to_owned(), file, length }, position))
     }
 
-    pub(super) fn write(&mut self, position: &ChainPosition) -> Result<(), Failure> {
+    pub(super) fn write(&mut self, position: &ChainPosition) -> Result<(), CommandFailure> {
         let line = format!("{:1$}\n", crate::client::json::value(position).to_string(), self.length - 1);
         let written = self.file.rewind().and_then(|()| self.file.write_all(line.as_bytes()));
         written.map_err(|error| file_error(&self.path, &error))
     }
 
-    pub(super) fn sync(&self) -> Result<(), Failure> {
+    pub(super) fn sync(&self) -> Result<(), CommandFailure> {
         durable::sync(&self.path).map_err(|error| file_error(&self.path, &error))
     }
 
@@ -188,17 +190,21 @@ impl PositionFile {
 }
 
 /// Asks the sender with the position file `path` to skip the rejected payment `id`. The sender may be running.
-pub(super) fn request_skip(path: &Path, id: &str) -> Result<(), Failure> {
+pub(super) fn request_skip(path: &Path, id: &str) -> Result<(), CommandFailure> {
     let (shown, skip_path) = (path.display(), skip_path(path));
-    let file = File::open(path).map_err(|error| Failure::usage(format!("{shown} cannot be read: {error}")))?;
+    let file = File::open(path).map_err(|error| CommandFailure::usage(format!("{shown} cannot be read: {error}")))?;
     match read(&file, path)?.and_then(|position| position.rejected) {
         Some(rejected) if rejected == id => std::fs::write(&skip_path, format!("{id}\n"))
-            .map_err(|error| Failure::usage(format!("{} cannot be written: {error}", skip_path.display()))),
+            .map_err(|error| CommandFailure::usage(format!("{} cannot be written: {error}", skip_path.display()))),
         Some(other) => {
             let other = printable(&other);
-            Err(Failure::usage(format!("nothing is skipped: the sender of {shown} waits for another payment, {other}")))
+            Err(CommandFailure::usage(format!(
+                "nothing is skipped: the sender of {shown} waits for another payment, {other}"
+            )))
         }
-        None => Err(Failure::usage(format!("nothing is skipped: the sender of {shown} has no rejected payment"))),
+        None => {
+            Err(CommandFailure::usage(format!("nothing is skipped: the sender of {shown} has no rejected payment")))
+        }
     }
 }
 
@@ -209,9 +215,9 @@ fn skip_path(position: &Path) -> PathBuf {
 }
 
 /// Returns the position in a file, or `None` if the file is empty.
-fn read(file: &File, path: &Path) -> Result<Option<ChainPosition>, Failure> {
+fn read(file: &File, path: &Path) -> Result<Option<ChainPosition>, CommandFailure> {
     let foreign =
-        || Failure::usage(format!("{} is not a position of paxbank follow; give another name", path.display()));
+        || CommandFailure::usage(format!("{} is not a position of paxbank follow; give another name", path.display()));
     if file.metadata().map_err(|error| file_error(path, &error))?.len() > SAVED_BYTES_MAX {
         return Err(foreign());
     }
@@ -223,8 +229,8 @@ fn read(file: &File, path: &Path) -> Result<Option<ChainPosition>, Failure> {
     position.filter(|position| position.height > Height(0)).map(Some).ok_or_else(foreign)
 }
 
-fn file_error(path: &Path, error: &io::Error) -> Failure {
-    Failure::usage(format!("cannot keep the position in {}: {error}", path.display()))
+fn file_error(path: &Path, error: &io::Error) -> CommandFailure {
+    CommandFailure::usage(format!("cannot keep the position in {}: {error}", path.display()))
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use super::endpoint::{Endpoint, ResponseHead, parse_url};
 use super::headers::read_headers;
 use super::position::{ChainPosition, PositionFile, request_skip};
 use super::secrets::WebhookSecrets;
-use crate::cli::{Failure, Report, count, remark};
+use crate::cli::{CommandFailure, Report, count, remark};
 use crate::client::Client;
 use crate::client::json::event::{entries_of, payment_event};
 use crate::client::render::{action_text, details_text};
@@ -99,7 +99,7 @@ impl WebhookArgs {
     }
 
     /// Carries out `--skip`. Returns `None` without that flag.
-    pub(super) fn skip(&self) -> Result<Option<Report>, Failure> {
+    pub(super) fn skip(&self) -> Result<Option<Report>, CommandFailure> {
         let (Some(id), Some(path)) = (&self.skip, &self.position) else { return Ok(None) };
         request_skip(path, id)?;
         let human = format!("The sender skips {id}: at once if it runs, or else at its next start.");
@@ -107,13 +107,13 @@ impl WebhookArgs {
     }
 
     /// Reads the files of the flags. Returns `None` without `--post`.
-    pub(super) fn open(&self) -> Result<Option<WebhookSetup>, Failure> {
+    pub(super) fn open(&self) -> Result<Option<WebhookSetup>, CommandFailure> {
         let (Some(url), Some(secret_file), Some(path)) = (&self.post, &self.secret_file, &self.position) else {
             return Ok(None);
         };
-        let secrets = WebhookSecrets::read(secret_file).map_err(Failure::usage)?;
-        let headers = self.header_file.as_deref().map(read_headers).transpose().map_err(Failure::usage)?;
-        let endpoint = Endpoint::new(url.clone(), headers.unwrap_or_default()).map_err(Failure::usage)?;
+        let secrets = WebhookSecrets::read(secret_file).map_err(CommandFailure::usage)?;
+        let headers = self.header_file.as_deref().map(read_headers).transpose().map_err(CommandFailure::usage)?;
+        let endpoint = Endpoint::new(url.clone(), headers.unwrap_or_default()).map_err(CommandFailure::usage)?;
         let (file, stored) = PositionFile::open(path)?;
         let accounts = self.accounts.clone();
         Ok(Some(WebhookSetup { endpoint, secrets, accounts, file, stored, old_ids_to: self.old_ids_to.map(Height) }))
@@ -128,7 +128,12 @@ impl WebhookSetup {
 
     /// Checks that an earlier run was of the same bank, or else records the block `first`, with the hash of its
     /// parent if that is known.
-    pub(super) async fn begin(self, client: &Client, first: Height, parent: Option<Hash>) -> Result<Webhook, Failure> {
+    pub(super) async fn begin(
+        self,
+        client: &Client,
+        first: Height,
+        parent: Option<Hash>,
+    ) -> Result<Webhook, CommandFailure> {
         let Self { endpoint, secrets, accounts, mut file, stored, old_ids_to } = self;
         if stored.is_none() {
             file.forget_skip();
@@ -148,7 +153,7 @@ impl WebhookSetup {
 
 /// Returns the last block that release 0.4.0 may have sent. After a power failure, that is any block of the chain,
 /// whatever its `position` says.
-async fn last_block_of_old_sender(client: &Client, position: &ChainPosition) -> Result<Height, Failure> {
+async fn last_block_of_old_sender(client: &Client, position: &ChainPosition) -> Result<Height, CommandFailure> {
     // A node that does not answer may have had the block of the position.
     let height_of = |status: &Option<Status>| status.as_ref().map_or(position.height, |status| status.height);
     let last = client.status().await?.nodes.values().map(height_of).fold(position.passed_height(), Height::max);
@@ -161,13 +166,13 @@ async fn last_block_of_old_sender(client: &Client, position: &ChainPosition) -> 
 
 impl Webhook {
     /// Fails if the position comes from a block after `end`, the last block that any node has.
-    pub(super) fn check_end(&self, end: Height) -> Result<(), Failure> {
+    pub(super) fn check_end(&self, end: Height) -> Result<(), CommandFailure> {
         self.position.check_end(end)
     }
 
     /// Delivers the payments of the next block that an earlier run has not delivered. Of the block before the position,
     /// only the hash is checked.
-    pub(super) async fn deliver_block(&mut self, block: &Block) -> Result<(), Failure> {
+    pub(super) async fn deliver_block(&mut self, block: &Block) -> Result<(), CommandFailure> {
         if !self.position.reach(block)? {
             return self.file.write(&self.position);
         }
@@ -191,7 +196,7 @@ impl Webhook {
     }
 
     /// Sends one message until the receiver accepts it or wants no more, or the operator skips it.
-    async fn deliver(&mut self, message: &WebhookRequest) -> Result<(), Failure> {
+    async fn deliver(&mut self, message: &WebhookRequest) -> Result<(), CommandFailure> {
         let WebhookRequest { id, payment, .. } = message;
         let (name, mut backoff) = (self.endpoint.name().to_owned(), RETRY_MIN);
         while !self.file.is_skipped(id) {
@@ -207,7 +212,7 @@ impl Webhook {
             let (why, retry_after) = match response {
                 Ok(ResponseHead { status: 410, .. }) => {
                     let message = format!("{name} answers 410, so it wants no more payments; {id} is the next one");
-                    return Err(Failure { code: "gone", status: 1, message });
+                    return Err(CommandFailure { code: "gone", status: 1, message });
                 }
                 Ok(ResponseHead { status, retry_after }) => (status_text(status), retry_after),
                 Err(why) => (why, None),

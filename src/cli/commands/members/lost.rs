@@ -16,7 +16,7 @@ use crate::cli::commands::forks::lineage_for;
 use crate::cli::commands::survivors::StoreOpener;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::files::approvals::{self, LostApproval};
-use crate::cli::{Failure, Finished, RedisLogin, Report};
+use crate::cli::{CommandFailure, Finished, RedisLogin, Report};
 use crate::client::Client;
 use crate::client::json::EntryJson;
 use crate::ledger::Action;
@@ -57,9 +57,9 @@ pub(super) struct Lost {
 }
 
 impl Lost {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let (client, within) = (self.nodes.client()?, self.deadline.deadline);
-        let store = self.redis.log_in(self.store).map_err(Failure::usage)?;
+        let store = self.redis.log_in(self.store).map_err(CommandFailure::usage)?;
         let (losses, lost_at) = find_losses(&client, store, self.archive.as_slice(), within).await?;
         let lost: Vec<_> = losses.iter().filter_map(entry_json).collect();
         let table = rows::approvals(&losses, lost_at);
@@ -72,7 +72,7 @@ pub(in crate::cli) async fn own_lost_approvals(
     client: &Client,
     (node, store): (NodeId, StoreAddress),
     within: Duration,
-) -> Result<Vec<LostApproval>, Failure> {
+) -> Result<Vec<LostApproval>, CommandFailure> {
     let (mut losses, lost_at) = find_losses(client, store, &[], within).await?;
     losses.retain(|loss| matches!(loss, Loss::Entry(LostEntry { entry, .. }) if entry.origin == node));
     Ok(rows::approvals(&losses, lost_at))
@@ -84,7 +84,7 @@ async fn find_losses(
     store: StoreAddress,
     archives: &[PathBuf],
     within: Duration,
-) -> Result<(Vec<Loss>, Height), Failure> {
+) -> Result<(Vec<Loss>, Height), CommandFailure> {
     client.members(within).await?;
     let units = client.units_for_parsing(within).await?;
     let (mut losses, mut logs, mut lost_at) = (Vec::new(), Vec::new(), Height(u64::MAX));
@@ -95,11 +95,13 @@ async fn find_losses(
         let lineage = lineage_for(client, cluster).await;
         let fork = lineage.fork_of(cluster);
         if fork.is_none() && cluster != lineage.cluster() {
-            return Err(Failure::usage(format!("this store of {node} belongs to another bank")));
+            return Err(CommandFailure::usage(format!("this store of {node} belongs to another bank")));
         }
         let old = OldStore::read(&mut store, fork)?;
         let Some(end) = old.end(client, within).await? else {
-            return Err(Failure::usage(format!("the bank still uses this store of {node}: start the node with it")));
+            return Err(CommandFailure::usage(format!(
+                "the bank still uses this store of {node}: start the node with it"
+            )));
         };
         check_units(&old.units, &units)?;
         let is_lost = |loss: &Loss| !matches!(loss, Loss::Entry(lost) if end.includes(&lost.entry));
@@ -117,14 +119,14 @@ async fn find_losses(
 
 /// Fails if the lost bank got a unit above the fork that the restored one lacks. Accounts that are opened without their
 /// unit would count in another one for ever (U1).
-fn check_units(lost: &UnitTable, present: &UnitTable) -> Result<(), Failure> {
+fn check_units(lost: &UnitTable, present: &UnitTable) -> Result<(), CommandFailure> {
     let name = |unit: Unit| paxbank("unit").arg(format!("{}:{}", unit.name(), unit.decimals()));
     let command = match lost.further().iter().find(|further| !present.further().contains(further)) {
         _ if present.own().is_none() && !lost.own().is_none() => name(lost.own()),
         Some(FurtherUnit { word, unit, .. }) => name(*unit).option("for", word.pattern()),
         None => return Ok(()),
     };
-    Err(Failure::usage(format!("the lost bank had a unit that this one lacks; add it first: {command}")))
+    Err(CommandFailure::usage(format!("the lost bank had a unit that this one lacks; add it first: {command}")))
 }
 
 /// Returns an entry for programs, unless a home has made it to move money between the sites of an account.

@@ -7,7 +7,8 @@ use tokio::time::{Instant, sleep};
 
 use super::{INTERRUPTED, POLL_INTERVAL};
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
+use crate::client::members::RemarkLookup;
 use crate::client::{Client, ClientError, FromNode, MemberStatus};
 use crate::ledger::members::ENDED_STORE;
 use crate::types::NodeId;
@@ -27,7 +28,7 @@ pub(super) async fn is_returning(client: &Client, shop: NodeId, within: Duration
         if !outside && peer.store != Some(ENDED_STORE) {
             // An earlier command may have let it in.
             return peer.away_ms.is_none()
-                && client.remark_of(shop, &[REPEATING, NOT_REPEATED]).await.flatten().is_some();
+                && client.remark_of(shop, &[REPEATING, NOT_REPEATED]).await.into_text().is_some();
         }
         if peer.newcomer.is_some() || began.elapsed() > within {
             return peer.returns;
@@ -38,7 +39,7 @@ pub(super) async fn is_returning(client: &Client, shop: NodeId, within: Duration
 }
 
 /// Lets the shop in, and waits until it has repeated its approvals.
-pub(super) async fn bring_back(client: &Client, shop: NodeId, within: Duration) -> Result<Finished, Failure> {
+pub(super) async fn bring_back(client: &Client, shop: NodeId, within: Duration) -> Result<Finished, CommandFailure> {
     let admission = async {
         match client.member(shop).await {
             // The lost bank has added the shop above the fork.
@@ -63,8 +64,10 @@ async fn wait_for_approvals(client: &Client, shop: NodeId, within: Duration) -> 
     let began = Instant::now();
     loop {
         match client.remark_of(shop, &[REPEATING, NOT_REPEATED]).await {
-            Some(None) => return (0, "all that it had approved in the lost bank is settled in this one".to_owned()),
-            Some(Some(missing)) if missing.starts_with(NOT_REPEATED) => return (1, missing),
+            RemarkLookup::Absent => {
+                return (0, "all that it had approved in the lost bank is settled in this one".to_owned());
+            }
+            RemarkLookup::Present(missing) if missing.starts_with(NOT_REPEATED) => return (1, missing),
             _ if began.elapsed() > within => return (3, format!("{REPEATING}, as long as paxbank status says so")),
             _ => sleep(POLL_INTERVAL).await,
         }

@@ -3,13 +3,13 @@
 use serde_json::json;
 
 use super::{INTERRUPTED, Remove, confirm, loss_warning, stopped_following, unless_interrupted};
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::FromNode;
 use crate::types::UnitTable;
 use crate::wire::client::SiteRemains;
 
 impl Remove {
-    pub(super) async fn shut_out(self) -> Result<Finished, Failure> {
+    pub(super) async fn shut_out(self) -> Result<Finished, CommandFailure> {
         let (client, gone, heir, deadline) = (self.nodes.client()?, self.node, self.heir, self.deadline.deadline);
         if !self.yes {
             confirm(&loss_warning(gone), "Shut it out for good?")?;

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{DeadlineArgs, INTERRUPTED, NodesArgs};
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::FromNode;
 use crate::ledger::Election;
 use crate::types::{NodeId, nodes_text};
@@ -36,13 +36,13 @@ pub(super) struct NameVoters {
 }
 
 impl NameVoters {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let voters: BTreeSet<_> = self.voters.iter().copied().collect();
         if voters.len() < self.voters.len() {
-            return Err(Failure::usage("a voter is named twice; name each of them once"));
+            return Err(CommandFailure::usage("a voter is named twice; name each of them once"));
         }
         if !Election::is_valid_count(voters.len()) {
-            return Err(Failure::usage(format!("name 1, 3, 5 or 7 voters, not {}", voters.len())));
+            return Err(CommandFailure::usage(format!("name 1, 3, 5 or 7 voters, not {}", voters.len())));
         }
         let client = self.nodes.client()?;
         let FromNode { node, told } =

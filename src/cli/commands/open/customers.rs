@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use super::plan::Card;
 use super::spelling::Customer;
 use super::table::TableOpener;
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::client::{ClientError, NodeError};
 use crate::types::Amount;
 use crate::wire::client::{FailureCode, StatementQuery};
@@ -17,7 +17,7 @@ const SEARCH_INTERVAL: Duration = Duration::from_millis(200);
 
 impl TableOpener {
     /// Fails if an account may have been opened for another customer.
-    pub(super) async fn check_opening(&self, card: &Card<'_>) -> Result<(), Failure> {
+    pub(super) async fn check_opening(&self, card: &Card<'_>) -> Result<(), CommandFailure> {
         if self.are_same_customers {
             return Ok(());
         }
@@ -29,7 +29,7 @@ impl TableOpener {
                 Err(error) if !is_loaded || is_final(&error) => break Customer::Unknown,
                 Err(error) if began.elapsed() >= self.within => {
                     let message = format!("not sent: it exists, and its opening cannot be read yet: {error}");
-                    return Err(Failure { code: "not_sent", status: 3, message });
+                    return Err(CommandFailure { code: "not_sent", status: 3, message });
                 }
                 Err(_) => sleep(SEARCH_INTERVAL).await,
             }
@@ -43,7 +43,7 @@ impl TableOpener {
     }
 
     /// Fails if an earlier request for an account was made for another customer.
-    pub(super) fn check_customer(&self, card: &Card<'_>, customer: Customer) -> Result<(), Failure> {
+    pub(super) fn check_customer(&self, card: &Card<'_>, customer: Customer) -> Result<(), CommandFailure> {
         match customer {
             Customer::Other if !self.are_same_customers => {
                 Err(conflict(card, "belongs to a customer with another spelling"))
@@ -68,11 +68,11 @@ fn is_final(error: &ClientError) -> bool {
     !matches!(&**error, NodeError::Failed { failure, .. } if failure.code == FailureCode::UnknownAccount)
 }
 
-fn conflict(card: &Card<'_>, finding: &str) -> Failure {
+fn conflict(card: &Card<'_>, finding: &str) -> CommandFailure {
     let message = format!(
         "this account {finding} than {:?}; change the name in the row, such as by a customer number, \
          or give --same-customers if they are one",
         card.name
     );
-    Failure { code: "conflict", status: 2, message }
+    CommandFailure { code: "conflict", status: 2, message }
 }

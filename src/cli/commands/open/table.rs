@@ -21,7 +21,7 @@ use crate::cli::commands::run::{DoubtfulPayment, opened, progress, shown};
 use crate::cli::files::genesis_table::{GenesisTable, former_account};
 use crate::cli::files::table::TableOptions;
 use crate::cli::genesis::{renamed_json, report_reading};
-use crate::cli::{Failure, Finished, Report, remark};
+use crate::cli::{CommandFailure, Finished, Report, remark};
 use crate::client::json::OutcomeJson;
 use crate::client::render::{outcome_text, set_amount, set_unit};
 use crate::client::{Client, ClientError, Details, Outcome, Payment, Receipt};
@@ -70,7 +70,7 @@ struct RowResult {
     balance: Amount,
     opened: Option<Done>,
     loaded: Option<Done>,
-    failure: Option<Failure>,
+    failure: Option<CommandFailure>,
 }
 
 impl TableOpener {
@@ -89,7 +89,7 @@ impl TableOpener {
         file: &Path,
         options: &TableOptions,
         is_preview: bool,
-    ) -> Result<GenesisTable, Failure> {
+    ) -> Result<GenesisTable, CommandFailure> {
         let (input, shown) = (opened(file)?, shown(file));
         // The units of the bank determine how the balances are read.
         self.client.units_for_parsing(self.within).await?;
@@ -98,10 +98,10 @@ impl TableOpener {
         nodes.extend(self.client.heirs().into_keys());
         let mut given = self.home.into_iter().chain(self.from.map(|from| from.home()));
         if let Some(stranger) = given.find(|node| !nodes.contains(node)) {
-            return Err(Failure::usage(format!("the bank has no node {stranger}; correct --home or --from")));
+            return Err(CommandFailure::usage(format!("the bank has no node {stranger}; correct --home or --from")));
         }
         let table = GenesisTable::read_with_options(input, &nodes, self.home, options);
-        let table = table.map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
+        let table = table.map_err(|error| CommandFailure::usage(format!("{shown}, {error}")))?;
         if self.from.is_some() || !is_preview {
             self.check_payer(&table, &shown)?;
         }
@@ -112,7 +112,7 @@ impl TableOpener {
     }
 
     /// Fails if a card was loaded whose number a spreadsheet would round to one of the table.
-    async fn check_round_numbers(&self, table: &GenesisTable, file: &str) -> Result<(), Failure> {
+    async fn check_round_numbers(&self, table: &GenesisTable, file: &str) -> Result<(), CommandFailure> {
         let Some(from) = self.from else { return Ok(()) };
         for (number, card) in &table.doubtful {
             let balance = table.accounts().iter().find(|(account, _)| account == card).map(|(_, balance)| *balance);
@@ -126,11 +126,11 @@ impl TableOpener {
     }
 
     /// Checks that `--from` can pay all balances of the table.
-    fn check_payer(&self, table: &GenesisTable, file: &str) -> Result<(), Failure> {
+    fn check_payer(&self, table: &GenesisTable, file: &str) -> Result<(), CommandFailure> {
         let loaded = table.accounts().iter().filter(|(_, balance)| *balance > Amount::ZERO);
         let lacks_payer = |account: &AccountId| self.from.is_none_or(|from| Unit::of(from) != Unit::of(*account));
         let Some(account) = loaded.map(|(account, _)| *account).find(lacks_payer) else { return Ok(()) };
-        Err(Failure::usage(match self.from {
+        Err(CommandFailure::usage(match self.from {
             None => format!("{file} has balances; name the account that pays them in --from"),
             Some(from) => format!(
                 "{file}: {account} counts in another unit than {from}, which cannot load it; use one file and one \
@@ -167,13 +167,13 @@ impl TableOpener {
                 None if opened == Done::Before => self.check_opening(card).await?,
                 None => {}
             }
-            Ok::<_, Failure>(())
+            Ok::<_, CommandFailure>(())
         };
         let failure = steps.await.err();
         RowResult { failure, ..row }
     }
 
-    async fn open(&self, card: &Card<'_>) -> Result<Done, Failure> {
+    async fn open(&self, card: &Card<'_>) -> Result<Done, CommandFailure> {
         let account = card.account;
         // Only a settled account can receive money.
         let send = |id, left| self.client.open_account(Opening { id, account, wait: Wait::Settled }, None, left);
@@ -184,7 +184,7 @@ impl TableOpener {
         }
     }
 
-    async fn load(&self, from: AccountId, card: &Card<'_>, opened: Done) -> Result<Done, Failure> {
+    async fn load(&self, from: AccountId, card: &Card<'_>, opened: Done) -> Result<Done, CommandFailure> {
         let (to, amount, reference) = (card.account, card.balance, load_reference(card.account));
         // References are unique per payer, and an earlier run may have had another payer.
         if opened == Done::Before {
@@ -198,7 +198,7 @@ impl TableOpener {
                 Some(paid) if paid.height.0 > 0 || self.wait == Wait::Local => return Ok(Done::Before),
                 Some(paid) if paid.from != from => {
                     let message = format!("{} has loaded it, and that is not settled yet", paid.from);
-                    return Err(Failure { code: "not_settled", status: 4, message });
+                    return Err(CommandFailure { code: "not_settled", status: 4, message });
                 }
                 // An unsettled payment of this payer is repeated, to wait for its block.
                 _ => {}
@@ -210,14 +210,16 @@ impl TableOpener {
             async move { self.client.pay(&payment, self.wait, left).await }
         };
         let (id, receipt) = self.send(card, Action::Transfer { from, to, amount }, send).await?;
-        let with_payer =
-            |failure: Failure| Failure { message: format!("load from {from}: {}", failure.message), ..failure };
+        let with_payer = |failure: CommandFailure| CommandFailure {
+            message: format!("load from {from}: {}", failure.message),
+            ..failure
+        };
         check_approved((id, from), &receipt, self.wait).map_err(with_payer)?;
         Ok(if matches!(receipt.cause, Some(Cause::PaidBefore(_))) { Done::Before } else { Done::Now })
     }
 
     /// Returns the payment that has loaded a row before names could have a colon.
-    async fn find_former_load(&self, card: &Card<'_>) -> Result<Option<Referred>, Failure> {
+    async fn find_former_load(&self, card: &Card<'_>) -> Result<Option<Referred>, CommandFailure> {
         let former = former_account(card.account).filter(|_| card.balance > Amount::ZERO);
         let (Some(from), Some(former)) = (self.from, former) else { return Ok(None) };
         let _permit = self.searches.acquire().await;
@@ -227,7 +229,12 @@ impl TableOpener {
     }
 
     /// Returns the payment with which any payer has loaded an account. Fails if a node that may have one is silent.
-    async fn find_load(&self, reference: &str, first: NodeId, to: AccountId) -> Result<Option<Referred>, Failure> {
+    async fn find_load(
+        &self,
+        reference: &str,
+        first: NodeId,
+        to: AccountId,
+    ) -> Result<Option<Referred>, CommandFailure> {
         let _permit = self.searches.acquire().await;
         let load_in = |payments: Vec<Referred>| payments.into_iter().find(|paid| paid.to == to);
         // Every node knows all settled payments, so most searches ask a single node.
@@ -243,7 +250,7 @@ impl TableOpener {
         }
         let Some(node) = self.silent_homes.borrow().first().copied() else { return Ok(None) };
         let message = format!("not sent: node {node} does not answer, and may have loaded it in an earlier run");
-        Err(Failure { code: "not_sent", status: 3, message })
+        Err(CommandFailure { code: "not_sent", status: 3, message })
     }
 
     /// Sends a request with a new id, unless its home has failed to answer another one.
@@ -252,15 +259,15 @@ impl TableOpener {
         card: &Card<'_>,
         action: Action,
         send: impl Fn(TransferId, Duration) -> F,
-    ) -> Result<(TransferId, Receipt), Failure> {
+    ) -> Result<(TransferId, Receipt), CommandFailure> {
         let home = action.account().home();
         if self.silent_homes.borrow().contains(&home) {
             let message = format!("not sent: node {home} has not finished an earlier request in time");
-            return Err(Failure { code: "not_sent", status: 3, message });
+            return Err(CommandFailure { code: "not_sent", status: 3, message });
         }
         let id = Cell::new(self.client.new_id_with(home, |random| card.spelling.id_bits(random)));
         let result = self.client.send_with_valid_id((&id, false), action, self.within, send, |_| {}).await;
-        let result = result.map(|receipt| (id.get(), receipt)).map_err(Failure::from);
+        let result = result.map(|receipt| (id.get(), receipt)).map_err(CommandFailure::from);
         let is_silent = match &result {
             Ok((_, Receipt { outcome: Outcome::Approved(approval), .. })) => {
                 approval.height.is_none() && matches!(action, Action::Open { .. })
@@ -280,22 +287,24 @@ fn load_reference(account: impl Display) -> String {
 }
 
 /// Fails unless a request is approved, and settled if `wait` asks for that.
-fn check_approved((id, account): (TransferId, AccountId), receipt: &Receipt, wait: Wait) -> Result<(), Failure> {
+fn check_approved((id, account): (TransferId, AccountId), receipt: &Receipt, wait: Wait) -> Result<(), CommandFailure> {
     let message = || outcome_text(&OutcomeJson::of(id, receipt, account));
     match &receipt.outcome {
         Outcome::Approved(approval) if approval.height.is_some() || wait == Wait::Local => Ok(()),
-        Outcome::Approved(_) => {
-            Err(Failure { code: "not_settled", status: 4, message: format!("{}, and not settled in time", message()) })
-        }
-        Outcome::Refused(_) => Err(Failure { code: "refused", status: 1, message: message() }),
-        Outcome::Unknown(_) => Err(Failure { code: "unknown", status: 4, message: message() }),
+        Outcome::Approved(_) => Err(CommandFailure {
+            code: "not_settled",
+            status: 4,
+            message: format!("{}, and not settled in time", message()),
+        }),
+        Outcome::Refused(_) => Err(CommandFailure { code: "refused", status: 1, message: message() }),
+        Outcome::Unknown(_) => Err(CommandFailure { code: "unknown", status: 4, message: message() }),
     }
 }
 
-fn other_amount(account: AccountId, loaded: Amount) -> Failure {
+fn other_amount(account: AccountId, loaded: Amount) -> CommandFailure {
     let loaded = Unit::of(account).show(loaded);
     let message = format!("it was loaded before, with {loaded}; to change its balance, use paxbank transfer");
-    Failure { code: "conflict", status: 2, message }
+    CommandFailure { code: "conflict", status: 2, message }
 }
 
 impl RowResult {
@@ -304,7 +313,7 @@ impl RowResult {
         let mut json = json!({ "account": self.account, "opened": word(self.opened), "loaded": word(self.loaded) });
         set_amount(&mut json, "balance", self.balance);
         set_unit(&mut json, self.account);
-        if let Some(Failure { code, message, .. }) = &self.failure {
+        if let Some(CommandFailure { code, message, .. }) = &self.failure {
             json["error"] = json!({ "code": code, "message": message });
         }
         json
@@ -318,7 +327,7 @@ fn summary(rows: &[RowResult], table: &GenesisTable, payer: Option<AccountId>) -
     // All loads are in one unit, and the reader of the table has checked that their sum fits.
     let paid = Amount::new(loaded(Done::Now).map(|row| row.balance.units()).sum());
     let failures: Vec<_> = rows.iter().filter_map(|row| Some((row.account, row.failure.as_ref()?))).collect();
-    let line = |(account, failure): &(AccountId, &Failure)| format!("{account}  {}", failure.message);
+    let line = |(account, failure): &(AccountId, &CommandFailure)| format!("{account}  {}", failure.message);
     let mut lines: Vec<String> = failures.iter().take(FAILURES_SHOWN).map(line).collect();
     if failures.len() > FAILURES_SHOWN {
         lines.push(format!("and {} more; --output json lists all", failures.len() - FAILURES_SHOWN));

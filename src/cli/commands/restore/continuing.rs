@@ -9,7 +9,7 @@ use super::{ChainProgress, Restore};
 use crate::cli::commands::archive::ArchiveReader;
 use crate::cli::commands::export::PartialFile;
 use crate::cli::commands::survivors::StoreOpener;
-use crate::cli::{Failure, Report, remark};
+use crate::cli::{CommandFailure, Report, remark};
 use crate::client::json::export::{block_line, genesis_line};
 use crate::ledger::restore::continuation::Continuation;
 use crate::ledger::{Bank, Election, LEVEL_NEWEST};
@@ -18,10 +18,10 @@ use crate::types::{Height, NodeId, nodes_text};
 use crate::wire::wall_clock_ms;
 
 impl Restore {
-    pub(super) async fn continue_chain(&self) -> Result<Report, Failure> {
+    pub(super) async fn continue_chain(&self) -> Result<Report, CommandFailure> {
         let voters = self.voters()?;
         if self.out.symlink_metadata().is_ok() {
-            return Err(Failure::usage(format!("{} already exists; give another name", self.out.display())));
+            return Err(CommandFailure::usage(format!("{} already exists; give another name", self.out.display())));
         }
         let mut file = PartialFile::new(&self.out, false)?;
         let mut sources = self.open_sources()?;
@@ -45,7 +45,7 @@ impl Restore {
         let (earlier, now_ms) = (chain.cluster(), wall_clock_ms());
         let ending = chain.end(&votes, voters.clone(), now_ms, Entropy::from_os());
         if !ending.bank.is_conserved() {
-            return Err(Failure::damage("the balances of the sources do not add up to the bank's total"));
+            return Err(CommandFailure::damage("the balances of the sources do not add up to the bank's total"));
         }
         ending.blocks.iter().try_for_each(|block| file.line(&block_line(block)))?;
         file.overwrite_start(&genesis_line(&genesis, ending.bank.height(), ending.bank.level()))?;
@@ -53,16 +53,16 @@ impl Restore {
         Ok(report(&self.out, &sources, &ending, (earlier, &voters), now_ms))
     }
 
-    fn voters(&self) -> Result<BTreeSet<NodeId>, Failure> {
+    fn voters(&self) -> Result<BTreeSet<NodeId>, CommandFailure> {
         let voters: BTreeSet<_> = self.voters.iter().copied().collect();
         if voters.len() != self.voters.len() || !Election::is_valid_count(voters.len()) {
             let named = nodes_text(&self.voters);
-            return Err(Failure::usage(format!("--voters names {named}; give 1, 3, 5 or 7 different nodes")));
+            return Err(CommandFailure::usage(format!("--voters names {named}; give 1, 3, 5 or 7 different nodes")));
         }
         Ok(voters)
     }
 
-    fn open_sources(&self) -> Result<ChainSources, Failure> {
+    fn open_sources(&self) -> Result<ChainSources, CommandFailure> {
         let beside_out = std::path::absolute(&self.out).unwrap_or_else(|_| self.out.clone());
         let opener = StoreOpener { copies_in: beside_out.parent(), archives: &self.archives };
         let mut sources = Vec::new();
@@ -82,15 +82,15 @@ impl Restore {
     }
 }
 
-fn with_advice(failure: Failure) -> Failure {
+fn with_advice(failure: CommandFailure) -> CommandFailure {
     let advice = if failure.status == 5 { ". Nothing was written; give another copy, or leave it out" } else { "" };
-    Failure { message: format!("{}{advice}", failure.message), ..failure }
+    CommandFailure { message: format!("{}{advice}", failure.message), ..failure }
 }
 
-fn check_voters(voters: &BTreeSet<NodeId>, bank: &Bank) -> Result<(), Failure> {
+fn check_voters(voters: &BTreeSet<NodeId>, bank: &Bank) -> Result<(), CommandFailure> {
     let nodes: BTreeSet<_> = bank.nodes().collect();
     let Some(stranger) = voters.difference(&nodes).next() else { return Ok(()) };
-    Err(Failure::usage(format!(
+    Err(CommandFailure::usage(format!(
         "--voters names {stranger}, but the bank has the nodes {}; a new machine can take the name of a lost one",
         nodes_text(&nodes)
     )))

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tracing::info;
 
 use super::ChainProgress;
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::commands::archive::ArchiveReader;
 use crate::client::json::export::BlockLine;
 use crate::ledger::{Bank, Block, Change, Genesis, Restoration};
@@ -28,9 +28,10 @@ pub(in crate::cli) struct RestoredFile {
 }
 
 impl RestoredFile {
-    pub(in crate::cli) fn open(path: &Path) -> Result<Self, Failure> {
+    pub(in crate::cli) fn open(path: &Path) -> Result<Self, CommandFailure> {
         let (mut reader, name) = (ArchiveReader::of_file(path)?, path.display());
-        let mut last = last_block(path).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
+        let mut last =
+            last_block(path).map_err(|error| CommandFailure::usage(format!("cannot read {name}: {error}")))?;
         let announced = reader.announced();
         let is_whole = |last: &Arc<Block>| Some(last.height()) == announced;
         // The file may have another encoding. If it is damaged or cut, this names the line.
@@ -50,19 +51,19 @@ impl RestoredFile {
                 restoration: restoration.clone(),
             });
         }
-        Err(Failure::usage(format!(
+        Err(CommandFailure::usage(format!(
             "{name} is an export that does not end with a restore block; give the file that paxbank restore --continue \
              wrote"
         )))
     }
 
     /// Returns a reader of the blocks.
-    pub(in crate::cli) fn blocks(&self) -> Result<ArchiveReader<BufReader<File>>, Failure> {
+    pub(in crate::cli) fn blocks(&self) -> Result<ArchiveReader<BufReader<File>>, CommandFailure> {
         ArchiveReader::of_file(&self.path)
     }
 
     /// Computes the whole chain again.
-    pub(in crate::cli) async fn verify(&self) -> Result<(), Failure> {
+    pub(in crate::cli) async fn verify(&self) -> Result<(), CommandFailure> {
         let (mut reader, mut bank) = (self.blocks()?, Bank::new(&self.genesis));
         let mut progress = ChainProgress::new(Some(self.height));
         while let Some(block) = reader.next_block()? {

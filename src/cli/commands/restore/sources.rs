@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::BufReader;
 use std::sync::Arc;
 
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::commands::archive::ArchiveReader;
 use crate::cli::commands::survivors::OpenStore;
 use crate::ledger::restore::continuation::Continuation;
@@ -49,17 +49,17 @@ impl ChainSource {
         }
     }
 
-    fn next_block(&mut self) -> Result<Option<Arc<Block>>, Failure> {
+    fn next_block(&mut self) -> Result<Option<Arc<Block>>, CommandFailure> {
         match self {
             Self::Export(reader) => reader.next_block(),
             Self::Store(store) => store.next_block(),
         }
     }
 
-    fn damage(&self, what: &str) -> Failure {
+    fn damage(&self, what: &str) -> CommandFailure {
         match self {
             Self::Export(reader) => reader.damage(what),
-            Self::Store(store) => Failure::damage(format!("{}: {what}", store.name())),
+            Self::Store(store) => CommandFailure::damage(format!("{}: {what}", store.name())),
         }
     }
 }
@@ -68,8 +68,8 @@ impl ChainSource {
 pub(super) struct ChainSources(Vec<ChainSource>);
 
 impl ChainSources {
-    pub(super) fn new(sources: Vec<ChainSource>) -> Result<Self, Failure> {
-        let first = sources.first().ok_or_else(|| Failure::usage("no source holds anything"))?;
+    pub(super) fn new(sources: Vec<ChainSource>) -> Result<Self, CommandFailure> {
+        let first = sources.first().ok_or_else(|| CommandFailure::usage("no source holds anything"))?;
         if let Some(other) = sources.iter().find(|source| source.genesis().id() != first.genesis().id()) {
             return Err(different_banks(first, other));
         }
@@ -96,7 +96,7 @@ impl ChainSources {
     }
 
     /// Applies the next block to `chain`, and returns it. All sources that reach so far must have the same one.
-    pub(super) fn advance(&mut self, chain: &mut Continuation) -> Result<Option<Arc<Block>>, Failure> {
+    pub(super) fn advance(&mut self, chain: &mut Continuation) -> Result<Option<Arc<Block>>, CommandFailure> {
         let mut first: Option<(usize, Arc<Block>)> = None;
         for index in 0..self.0.len() {
             let Some(block) = self.0[index].next_block()? else { continue };
@@ -109,7 +109,7 @@ impl ChainSources {
                 Some((other, known)) if known.hash() != block.hash() => {
                     let (one, other) = (source.name(), self.0[*other].name());
                     let message = format!("{one} and {other} hold different blocks at height {height}: two histories");
-                    return Err(Failure::damage(message));
+                    return Err(CommandFailure::damage(message));
                 }
                 Some(_) => {}
             }
@@ -121,11 +121,11 @@ impl ChainSources {
     }
 
     /// Checks that all sources have the cluster id of the whole chain.
-    fn check_cluster(&self, chain: &Continuation) -> Result<(), Failure> {
+    fn check_cluster(&self, chain: &Continuation) -> Result<(), CommandFailure> {
         let Some(other) = self.iter().find(|source| source.cluster() != chain.cluster()) else { return Ok(()) };
         Err(match self.iter().find(|source| source.cluster() == chain.cluster()) {
             Some(one) => different_banks(one, other),
-            None => Failure::usage(format!(
+            None => CommandFailure::usage(format!(
                 "{} had not caught up with the restored bank {}; add the file from which that was started",
                 other.name(),
                 other.cluster().short()
@@ -134,8 +134,10 @@ impl ChainSources {
     }
 }
 
-fn different_banks(one: &ChainSource, other: &ChainSource) -> Failure {
+fn different_banks(one: &ChainSource, other: &ChainSource) -> CommandFailure {
     let why = if one.genesis().id() == other.genesis().id() { ", because of an earlier restore" } else { "" };
     let [one, other] = [one, other].map(|source| format!("{} (bank {})", source.name(), source.cluster().short()));
-    Failure::usage(format!("{one} and {other} belong to different banks{why}; give only the sources of the lost one"))
+    CommandFailure::usage(format!(
+        "{one} and {other} belong to different banks{why}; give only the sources of the lost one"
+    ))
 }

@@ -6,7 +6,7 @@ use super::corrected::total_note;
 use crate::cli::commands::long_reference::fit_reference;
 use crate::cli::commands::sending::{TypedAmount, parse_amount};
 use crate::cli::files::table::TableOptions;
-use crate::cli::files::triplets::{Line, Triplet};
+use crate::cli::files::triplets::{Triplet, TripletLine};
 use crate::client::{CheckedLeg, OneLeg, Payment};
 use crate::ledger::{Details, Manner, Price};
 use crate::types::{AccountId, Amount, NodeId, Unit};
@@ -66,7 +66,7 @@ impl LineFlags {
 
     /// Adds the amount and the reference of the flags to a line. Returns its further payers, or why it cannot be paid.
     /// Only the first line prints a warning about the amount.
-    pub(super) fn complete(&self, line: &mut Line, is_first: bool) -> Result<Vec<AccountId>, String> {
+    pub(super) fn complete(&self, line: &mut TripletLine, is_first: bool) -> Result<Vec<AccountId>, String> {
         let Triplet { from, to, amount } = &mut line.triplet;
         match &self.fill_to {
             Some(Some(total)) => {

@@ -5,9 +5,9 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use super::end::End;
-use crate::cli::{Failure, remark};
+use crate::cli::{CommandFailure, remark};
 use crate::client::Transfer;
-use crate::client::history::{Line, Told};
+use crate::client::history::{HistoryLine, Told};
 use crate::ledger::Grounds;
 use crate::store::durable::sync_name;
 
@@ -21,10 +21,10 @@ pub(super) struct HistoryWriter {
 }
 
 impl HistoryWriter {
-    pub(super) fn new(file: &Path, again: bool) -> Result<Self, Failure> {
+    pub(super) fn new(file: &Path, again: bool) -> Result<Self, CommandFailure> {
         let path = file.to_owned();
         let created = File::create_new(file).map_err(|error| {
-            Failure::usage(format!(
+            CommandFailure::usage(format!(
                 "{} cannot be made: {error}; a history is a new file, in a directory that is there",
                 path.display()
             ))
@@ -35,7 +35,7 @@ impl HistoryWriter {
     /// Writes a line at once, so that the call is recorded even if this process ends.
     pub(super) fn write(&mut self, transfer: Transfer, end: &End, (call, ret): (u64, u64)) {
         let Transfer(id, from, to, amount) = transfer;
-        let asked = Line { again: self.again, ..Line::transfer("run", call, id, from, (to, amount)) };
+        let asked = HistoryLine { again: self.again, ..HistoryLine::transfer("run", call, id, from, (to, amount)) };
         let line = match end {
             End::Held(_) => return,
             End::Approved(approval) => asked.approved(ret, (approval.origin, approval.seq), approval.height),

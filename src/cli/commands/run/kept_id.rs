@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::cli::{Failure, remark};
+use crate::cli::{CommandFailure, remark};
 use crate::store::durable::{create_new, sync};
 use crate::types::TransferId;
 use crate::types::text_file::SavedText;
@@ -27,11 +27,11 @@ impl KeptId {
     }
 
     /// Fails if a run of the file has not ended, unless `given` is the id of that run.
-    pub(super) fn check_can_begin(&self, given: Option<TransferId>) -> Result<(), Failure> {
+    pub(super) fn check_can_begin(&self, given: Option<TransferId>) -> Result<(), CommandFailure> {
         let text = match File::open(&self.path).and_then(SavedText::read) {
             Ok(saved) => saved.text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            Err(error) => return Err(Failure::usage(format!("cannot read {}: {error}", self.path.display()))),
+            Err(error) => return Err(CommandFailure::usage(format!("cannot read {}: {error}", self.path.display()))),
         };
         let (Self { shown, path }, kept) = (self, text.trim().parse::<TransferId>().ok());
         if kept.is_some() && kept == given {
@@ -41,7 +41,7 @@ impl KeptId {
             Some(run) => format!("to go on with it: --run-id {run}"),
             None => "to go on with it, give --run-id the id that it printed".to_owned(),
         };
-        Err(Failure::usage(format!(
+        Err(CommandFailure::usage(format!(
             "a run of {shown} has not ended, and lines of it may be paid; {advice}. If {shown} has new payments since then, \
              delete {} first",
             path.display()
@@ -49,7 +49,7 @@ impl KeptId {
     }
 
     /// Writes the id durably, before anything is sent. The run goes on if no file can be written there.
-    pub(super) fn keep(&self, run: TransferId) -> Result<(), Failure> {
+    pub(super) fn keep(&self, run: TransferId) -> Result<(), CommandFailure> {
         let written = match create_new(&self.path, &format!("{run}\n")) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                 self.check_can_begin(Some(run))?;

@@ -16,7 +16,7 @@ use super::repeats::{LineNumbers, Repeats};
 use super::rounded::DoubtfulPayment;
 use crate::cli::files::table::{ColumnUses, RoundNumber, TableOptions};
 use crate::cli::files::triplets::{Reader, Triplet, TripletError, TripletFault};
-use crate::cli::{Failure, remark};
+use crate::cli::{CommandFailure, remark};
 use crate::client::{CheckedLeg, Client, Payment, Transfer};
 use crate::ledger::level::program_for;
 use crate::ledger::voters::NODES_EVER_MAX;
@@ -91,18 +91,19 @@ impl Checked {
         shown: &str,
         options: TableOptions,
         flags: LineFlags,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, CommandFailure> {
         let (kept, repeats) = (BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX)), Repeats::new());
         let (homes, unfit, refund, references, doubtful, columns) = Default::default();
         let mut checked = Self { kept, count: 0, repeats, homes, unfit, refund, references, doubtful, columns, flags };
         let (input, options) = options
             .look_ahead(input, |input, options| Reader::with_options(input, options).find_decimal_marks())
-            .map_err(|error| Failure::usage(format!("{shown} cannot be read: {error}")))?;
+            .map_err(|error| CommandFailure::usage(format!("{shown} cannot be read: {error}")))?;
         let mut reader = Reader::with_options(input, options);
         while let Some(line) = reader.next() {
-            let mut line = line.map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
+            let mut line = line.map_err(|error| CommandFailure::usage(format!("{shown}, {error}")))?;
             let others = checked.flags.complete(&mut line, checked.count == 0);
-            let others = others.map_err(|why| Failure::usage(format!("{shown}, line {}: {why}", line.number)))?;
+            let others =
+                others.map_err(|why| CommandFailure::usage(format!("{shown}, line {}: {why}", line.number)))?;
             let details = line.details.unwrap_or_else(|error| {
                 checked.unfit.get_or_insert((line.number, error));
                 Details::default()
@@ -124,7 +125,7 @@ impl Checked {
         client: &Client,
         within: Duration,
         shown: &str,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CommandFailure> {
         for (number, Triplet { from, to, amount }) in &self.doubtful {
             let is_alike = &|paid: &Referred| (paid.from.whole(), paid.to, paid.amount) == (from.whole(), *to, *amount);
             let payment = DoubtfulPayment { number, home: from.home(), reference: &str::to_owned, is_alike };
@@ -152,7 +153,7 @@ impl Checked {
     /// Fails if the chain cannot record the details of all lines.
     ///
     /// `records_details` is true if the chain has room for references and notes. Error messages call the file `shown`.
-    pub(super) fn check_recordable(&mut self, records_details: bool, shown: &str) -> Result<(), Failure> {
+    pub(super) fn check_recordable(&mut self, records_details: bool, shown: &str) -> Result<(), CommandFailure> {
         let fault = if records_details {
             self.first_invalid_details().map_err(|error| temp_file_error(&error))?
         } else {
@@ -174,7 +175,7 @@ impl Checked {
         let Some((number, why)) = fault else { return Ok(()) };
         let line = usize::try_from(number).unwrap_or(usize::MAX);
         let error = TripletError { line, fault: TripletFault::Form(why) };
-        Err(Failure::usage(format!("{shown}, {error}")))
+        Err(CommandFailure::usage(format!("{shown}, {error}")))
     }
 
     /// Returns the first line whose details cannot be recorded, or whose reference its payer uses a second time, with
@@ -247,7 +248,7 @@ impl Checked {
         Err(TripletError { line, fault: TripletFault::UnknownAccount { account, known } })
     }
 
-    pub(super) fn into_lines(self, ids: Ids, records_details: bool) -> Result<TransferLines, Failure> {
+    pub(super) fn into_lines(self, ids: Ids, records_details: bool) -> Result<TransferLines, CommandFailure> {
         let lines = || {
             let mut kept = self.kept.into_inner().map_err(io::IntoInnerError::into_error)?;
             kept.rewind()?;
@@ -263,9 +264,9 @@ fn stored(kept: &mut impl Read) -> io::Result<(u64, Triplet, Details, Vec<Accoun
     Ok((number, Triplet { from, to, amount }, details, others))
 }
 
-fn temp_file_error(error: &io::Error) -> Failure {
+fn temp_file_error(error: &io::Error) -> CommandFailure {
     let directory = std::env::temp_dir();
-    Failure::usage(format!(
+    CommandFailure::usage(format!(
         "the lines cannot be kept in {}: {error}; nothing was sent. Make room there, or name another directory in TMPDIR",
         directory.display()
     ))

@@ -39,7 +39,7 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::files::approvals;
 use crate::cli::files::table::TableOptions;
 use crate::cli::signals::Signals;
-use crate::cli::{Failure, Finished, Output, count, remark};
+use crate::cli::{CommandFailure, Finished, Output, count, remark};
 use crate::client::{Client, ClockLead};
 use crate::ledger::LEVEL_WITH_EXTRAS;
 use crate::types::{Height, TransferId};
@@ -132,7 +132,7 @@ fn run_id(text: &str) -> Result<TransferId, String> {
 }
 
 impl RunFile {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let shown = shown(&self.file);
@@ -142,7 +142,7 @@ impl RunFile {
         client.units_for_parsing(within).await?;
         let peeked = approvals::peek(opened(&self.file)?);
         let (has_lost_approvals, input) =
-            peeked.map_err(|error| Failure::usage(format!("{shown} cannot be read: {error}")))?;
+            peeked.map_err(|error| CommandFailure::usage(format!("{shown} cannot be read: {error}")))?;
         if has_lost_approvals {
             return self.replay(&client, (input, &shown), output).await;
         }
@@ -151,7 +151,7 @@ impl RunFile {
         let mut nodes = client.nodes(within).await?;
         // Accounts keep the name of a home that has left the bank.
         nodes.extend(client.heirs().into_keys().map(|node| (node, None)));
-        checked.check_homes(&nodes).map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
+        checked.check_homes(&nodes).map_err(|error| CommandFailure::usage(format!("{shown}, {error}")))?;
         let records_details = may_hold_details(&client).await;
         checked.check_recordable(records_details, &shown)?;
         checked.check_round_numbers(&client, within, &shown).await?;
@@ -226,12 +226,12 @@ async fn new_id(client: &Client) -> TransferId {
     TransferId::from_parts(wall_clock_ms().saturating_add_signed(lead), client.new_id().into())
 }
 
-pub(super) fn opened(file: &Path) -> Result<Box<dyn Read>, Failure> {
+pub(super) fn opened(file: &Path) -> Result<Box<dyn Read>, CommandFailure> {
     if file.as_os_str() == "-" {
         return Ok(Box::new(std::io::stdin().lock()));
     }
     let opened = File::open(file);
-    let opened = opened.map_err(|error| Failure::usage(format!("cannot read {}: {error}", shown(file))))?;
+    let opened = opened.map_err(|error| CommandFailure::usage(format!("cannot read {}: {error}", shown(file))))?;
     Ok(Box::new(opened))
 }
 

@@ -11,7 +11,7 @@ use super::lines::TransferLine;
 use super::results::BUFFER_BYTES;
 use crate::cli::files::table::ColumnUses;
 use crate::cli::files::triplets::Triplet;
-use crate::cli::{Failure, Finished, Output, Printed, Report, print};
+use crate::cli::{CommandFailure, Finished, Output, Printed, Report, print};
 use crate::client::render::{set_amount, set_unit};
 use crate::ledger::Price;
 use crate::types::text::printable;
@@ -43,9 +43,12 @@ impl Preview {
     }
 
     /// Prints the use of each column, the lines, and their sum.
-    pub(super) fn show(mut self, lines: impl Iterator<Item = io::Result<TransferLine>>) -> Result<Finished, Failure> {
+    pub(super) fn show(
+        mut self,
+        lines: impl Iterator<Item = io::Result<TransferLine>>,
+    ) -> Result<Finished, CommandFailure> {
         for line in lines {
-            self.add(&line.map_err(|error| Failure::usage(format!("the lines cannot be read back: {error}")))?);
+            self.add(&line.map_err(|error| CommandFailure::usage(format!("the lines cannot be read back: {error}")))?);
         }
         if self.output == Output::Human {
             return Ok(Report { human: format!("{}{}", self.text, self.summary()), json: Value::Null }.into());

@@ -16,7 +16,7 @@ use self::report::{ReplayReport, RowEnd};
 use super::RunFile;
 use crate::cli::files::approvals::{self, ApprovalKind, LostApproval};
 use crate::cli::files::table::TableOptions;
-use crate::cli::{Failure, Finished, Output, remark};
+use crate::cli::{CommandFailure, Finished, Output, remark};
 use crate::client::{Client, HoldState};
 use crate::ledger::entry::EXPIRY_ID;
 use crate::ledger::split::refund_part_id;
@@ -53,15 +53,15 @@ impl RunFile {
         client: &Client,
         (input, shown): (impl Read, &str),
         output: Output,
-    ) -> Result<Finished, Failure> {
+    ) -> Result<Finished, CommandFailure> {
         // All flags are named, so that none is ignored by mistake. The order of the rows allows no window.
         let Self { together, dry_run, history, flags, table, deadline, file: _, window: _, run_id: _, nodes: _ } = self;
         if *together || history.is_some() || !flags.is_empty() || *table != TableOptions::default() {
-            return Err(Failure::usage(format!(
+            return Err(CommandFailure::usage(format!(
                 "{shown} lists lost approvals, which are made as they were; leave out the flags for lines and columns"
             )));
         }
-        let approvals = approvals::read(input).map_err(|what| Failure::usage(format!("{shown}, {what}")))?;
+        let approvals = approvals::read(input).map_err(|what| CommandFailure::usage(format!("{shown}, {what}")))?;
         if *dry_run {
             return Ok(report::preview(&approvals).into());
         }
@@ -80,7 +80,7 @@ pub(in crate::cli) async fn repeat_approvals(
     client: &Client,
     approvals: &[LostApproval],
     within: Duration,
-) -> Result<Vec<String>, Failure> {
+) -> Result<Vec<String>, CommandFailure> {
     let mut missing = Vec::new();
     make_all(client, approvals, within, |approval, end| missing.extend(end.complaint(approval))).await?;
     client.settle(None, within).await?;
@@ -92,7 +92,7 @@ async fn make_all(
     approvals: &[LostApproval],
     within: Duration,
     mut record: impl FnMut(&LostApproval, &RowEnd),
-) -> Result<(), Failure> {
+) -> Result<(), CommandFailure> {
     let approvals: &[_] = &approvals.iter().cloned().map(with_usable_id).collect::<Vec<_>>();
     let earlier = SinceLoss::find(client, approvals, within).await?;
     let ending_holds = approvals.iter().filter_map(|approval| approval.details.from_hold).collect();

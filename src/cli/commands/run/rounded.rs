@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::files::table::{DIGITS_KEPT, RoundNumber};
 use crate::client::Client;
 use crate::types::NodeId;
@@ -29,7 +29,7 @@ impl DoubtfulPayment<'_> {
         client: &Client,
         within: Duration,
         shown: &str,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CommandFailure> {
         let RoundNumber { line, digits } = self.number;
         let (kept, zeros) = digits.split_at(DIGITS_KEPT);
         let (width, mut node) = (zeros.len(), self.home);
@@ -48,7 +48,7 @@ impl DoubtfulPayment<'_> {
                 false => {}
                 true if number == *digits => break,
                 true => {
-                    return Err(Failure::usage(format!(
+                    return Err(CommandFailure::usage(format!(
                         "{shown}, line {line}: the same amount was paid for {number}, so a spreadsheet may have kept only \
                          15 digits of {digits:?}; write it as it was before, in a column with the format text, or \
                          '{digits} if it is right"

@@ -7,7 +7,7 @@ use super::forgotten::{ForgottenPayments, Next};
 use super::lines::{TransferLine, TransferLines};
 use super::results::Results;
 use super::sender::ResultSink as _;
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::files::triplets::Triplet;
 use crate::client::{Client, ClientError, Delivery, OrderError, Transfer};
 use crate::ledger::Wait;
@@ -20,20 +20,20 @@ pub(super) async fn all(
     client: &Client,
     lines: &mut TransferLines,
     within: Duration,
-) -> Result<Vec<TransferLine>, Failure> {
+) -> Result<Vec<TransferLine>, CommandFailure> {
     let read = lines.take(TOGETHER_MAX + 1).collect::<Result<Vec<TransferLine>, _>>();
-    let lines = read.map_err(|error| Failure::usage(format!("the lines cannot be read back: {error}")))?;
+    let lines = read.map_err(|error| CommandFailure::usage(format!("the lines cannot be read back: {error}")))?;
     if lines.len() > TOGETHER_MAX {
         let message =
             format!("--together: a file has up to {TOGETHER_MAX} lines that are paid together; nothing was sent");
-        return Err(Failure::usage(message));
+        return Err(CommandFailure::usage(message));
     }
     let legs: Vec<_> = lines.iter().map(|line| line.leg(0.into())).collect();
     client.check_group(&legs, within).await.map_err(|error| match error {
-        OrderError::Homes(first, other) => Failure::usage(format!(
+        OrderError::Homes(first, other) => CommandFailure::usage(format!(
             "--together: all payers have one home, and {first} and {other} have not; nothing was sent"
         )),
-        error => Failure::usage(format!("--together: {error}; nothing was sent")),
+        error => CommandFailure::usage(format!("--together: {error}; nothing was sent")),
     })?;
     Ok(lines)
 }
@@ -48,7 +48,7 @@ pub(super) async fn send(
     forgotten: &ForgottenPayments,
     (within, mut has_new_ids): (Duration, bool),
     results: &mut Results,
-) -> Result<bool, Failure> {
+) -> Result<bool, CommandFailure> {
     let mut ids: Vec<TransferId> = lines.iter().map(|line| forgotten.first_id(line)).collect();
     let (ids, ends) = loop {
         let legs: Vec<_> = lines.iter().zip(&ids).map(|(line, id)| line.leg(*id)).collect();
@@ -102,7 +102,7 @@ fn end_of_paid(next: Next) -> (TransferId, End) {
 
 /// Fails if a payer has used the reference of a line before, for a payment without the others. All ids are of this run,
 /// so only references can conflict.
-async fn check_references(client: &Client, lines: &[TransferLine], within: Duration) -> Result<(), Failure> {
+async fn check_references(client: &Client, lines: &[TransferLine], within: Duration) -> Result<(), CommandFailure> {
     for TransferLine { triplet, details, .. } in lines {
         let Some(reference) = &details.reference else { continue };
         let found = client.find_referred(reference, within).await?.found;
@@ -113,7 +113,7 @@ async fn check_references(client: &Client, lines: &[TransferLine], within: Durat
                 printable(reference),
                 paid.id
             );
-            return Err(Failure { code: "conflict", status: 2, message });
+            return Err(CommandFailure { code: "conflict", status: 2, message });
         }
     }
     Ok(())

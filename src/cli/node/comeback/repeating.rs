@@ -12,7 +12,7 @@ use tracing::{info, warn};
 use super::{Comeback, ComebackStage};
 use crate::actors::board::Remark;
 use crate::actors::client_connection::OwnClient;
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::certs::token::new_token;
 use crate::cli::commands::{own_lost_approvals, repeat_approvals};
 use crate::cli::files::approvals::LostApproval;
@@ -41,8 +41,8 @@ pub(in crate::cli::node) struct Repeater {
 }
 
 impl Repeater {
-    pub(super) fn new(comeback: Comeback) -> Result<Self, Failure> {
-        let token = new_token().map_err(Failure::usage)?;
+    pub(super) fn new(comeback: Comeback) -> Result<Self, CommandFailure> {
+        let token = new_token().map_err(CommandFailure::usage)?;
         let own_client = Arc::new(OwnClient::new(&token, comeback.record.stage == ComebackStage::Repeating));
         if let Some(height) = comeback.record.repeated_all_at {
             own_client.set_repeated_all_at(height);
@@ -55,7 +55,7 @@ impl Repeater {
     }
 
     /// Works on a thread of its own, because it reads a whole chain. Ends with the runtime of the node.
-    pub(in crate::cli::node) fn start(self, server: &Server, access: Option<&Access>) -> Result<(), Failure> {
+    pub(in crate::cli::node) fn start(self, server: &Server, access: Option<&Access>) -> Result<(), CommandFailure> {
         if self.comeback.record.stage == ComebackStage::Done {
             return Ok(());
         }
@@ -76,7 +76,7 @@ impl Repeater {
             });
         };
         let thread = std::thread::Builder::new().name("comeback".to_owned()).spawn(work);
-        thread.map(drop).map_err(|error| Failure::usage(format!("no thread can be started: {error}")))
+        thread.map(drop).map_err(|error| CommandFailure::usage(format!("no thread can be started: {error}")))
     }
 
     async fn run(mut self, client: &Client, status: &Recipient<Remark>) {
@@ -127,7 +127,7 @@ impl Repeater {
     }
 
     /// Returns the number of approvals that the bank still lacks.
-    async fn try_all(&mut self, client: &Client) -> Result<usize, Failure> {
+    async fn try_all(&mut self, client: &Client) -> Result<usize, CommandFailure> {
         let store = (self.comeback.node, StoreAddress::Redb(self.comeback.old_store()));
         let approvals = match &mut self.approvals {
             Some(approvals) => approvals,

@@ -56,6 +56,11 @@ impl Lack {
         Self { lacks: WHOLE_PART, ..self }
     }
 
+    /// Returns true if money is missing now. False for a reserve, and for requests to open a part.
+    pub(crate) fn is_urgent(&self) -> bool {
+        self.lacks > Amount::ZERO
+    }
+
     pub(super) fn is_for_whole_part(&self) -> bool {
         self.lacks == WHOLE_PART
     }

@@ -186,7 +186,7 @@ impl ChainIndex {
         };
         self.summaries.owners.resize(self.accounts.len(), None);
         // An ordinary account with the name of a remote part can still become one (S1).
-        self.summaries.owners[part as usize] = Some(owner).filter(|_| !whole.is_remote_part());
+        self.summaries.owners[part as usize] = (!whole.is_remote_part()).then_some(owner);
         Some(owner)
     }
 }

@@ -10,7 +10,7 @@ use crate::wire::access::ordinary::OrdinaryAccounts;
 
 /// A pattern for accounts, `NAME@HOME`. Either side can be `*` for all, and a name can end in `*`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Accounts {
+pub struct GrantedAccounts {
     pattern: AccountPattern,
     /// Exceptions: accounts that the pattern does not match.
     except: Arc<[Self]>,
@@ -24,7 +24,7 @@ pub struct Accounts {
     pub(super) gets_advances: bool,
 }
 
-impl FromStr for Accounts {
+impl FromStr for GrantedAccounts {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -34,13 +34,13 @@ impl FromStr for Accounts {
 }
 
 /// Writes the pattern as in an access file, without the exceptions.
-impl fmt::Display for Accounts {
+impl fmt::Display for GrantedAccounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.pattern.fmt(f)
     }
 }
 
-impl Accounts {
+impl GrantedAccounts {
     pub(super) fn for_freezing(self) -> Self {
         Self { is_for_freezing: true, ..self }
     }
@@ -79,6 +79,6 @@ impl Accounts {
     }
 }
 
-pub(super) fn any_covers(accounts: &[Accounts], account: AccountId, ordinary: &OrdinaryAccounts) -> bool {
+pub(super) fn any_covers(accounts: &[GrantedAccounts], account: AccountId, ordinary: &OrdinaryAccounts) -> bool {
     accounts.iter().any(|accounts| accounts.covers(account, ordinary))
 }

@@ -8,7 +8,7 @@ use paxos_banking::effect::Slot;
 use paxos_banking::ledger::{Block, Genesis};
 use paxos_banking::paxos::Message;
 use paxos_banking::store::Head;
-use paxos_banking::store::record::{self, Horizon, Identity, Kind, LogBatch, Peer, RefusedBatch};
+use paxos_banking::store::record::{self, Horizon, Kind, LogBatch, Peer, RefusedBatch, StoreIdentity};
 use paxos_banking::types::Epoch;
 use paxos_banking::wire::client::{Call, Reply};
 use paxos_banking::wire::frame::frame_of;
@@ -141,7 +141,7 @@ proptest! {
             check_round_trip::<Head>(bytes);
             check_round_trip::<LogBatch>(bytes);
             check_round_trip::<RefusedBatch>(bytes);
-            check_round_trip::<Identity>(bytes);
+            check_round_trip::<StoreIdentity>(bytes);
             check_round_trip::<Peer>(bytes);
             check_round_trip::<Horizon>(bytes);
             check_round_trip::<Epoch>(bytes);

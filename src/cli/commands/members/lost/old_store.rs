@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::rows::Loss;
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::commands::survivors::OpenStore;
 use crate::client::{Client, ClientError};
 use crate::ledger::{Bank, Change, Entry};
@@ -40,12 +40,12 @@ impl ChainEnd {
 
 impl OldStore {
     /// Reads and verifies a store. `fork` is the last block that a restore has kept of its bank.
-    pub(super) fn read(store: &mut OpenStore, fork: Option<Height>) -> Result<Self, Failure> {
+    pub(super) fn read(store: &mut OpenStore, fork: Option<Height>) -> Result<Self, CommandFailure> {
         let (node, mut bank) = (store.content.log.node, Bank::new(&store.content.genesis));
         let position = |bank: &Bank| ChainEnd { height: bank.height(), watermarks: bank.watermarks().clone() };
         let (mut common, mut has_left, mut settled) = (position(&bank), false, Vec::new());
         while let Some(block) = store.next_block()? {
-            let damage = |what| Failure::damage(format!("{}: block {}: {what}", store.name(), block.height()));
+            let damage = |what| CommandFailure::damage(format!("{}: block {}: {what}", store.name(), block.height()));
             bank.advance(bank.check(&block).map_err(damage)?);
             if fork.is_none_or(|fork| block.height() <= fork) {
                 (common, has_left) = (position(&bank), bank.members().heirs().contains_key(&node));

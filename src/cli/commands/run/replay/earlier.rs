@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::report::RowEnd;
-use crate::cli::Failure;
+use crate::cli::CommandFailure;
 use crate::cli::files::approvals::{ApprovalKind, LostApproval};
 use crate::client::{Client, Outcome, Receipt};
 use crate::ledger::home::is_of_home;
@@ -12,15 +12,15 @@ use crate::ledger::{AccountState, Action, Approval, Cause};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
 /// The id of a request, and its debit account or the account that it is about (R10).
-type Identity = (TransferId, AccountId);
+type ApprovalKey = (TransferId, AccountId);
 
 /// The facts about a table that the blocks since the loss show.
 #[derive(Default)]
 pub(super) struct SinceLoss {
     /// The entries of the rows that were made.
-    made: BTreeMap<Identity, MadeEntry>,
+    made: BTreeMap<ApprovalKey, MadeEntry>,
     /// The rows that must not be made any more, with the reason.
-    overruled: BTreeMap<Identity, &'static str>,
+    overruled: BTreeMap<ApprovalKey, &'static str>,
 }
 
 struct MadeEntry {
@@ -29,13 +29,13 @@ struct MadeEntry {
 }
 
 /// Returns the identity of each part of a row.
-fn identities(row: &LostApproval) -> impl Iterator<Item = Identity> {
+fn identities(row: &LostApproval) -> impl Iterator<Item = ApprovalKey> {
     row.parts.iter().map(|part| (row.id, part.from))
 }
 
 impl SinceLoss {
     /// Settles all logs, and searches the chain. Fails unless all sites of the rows take part.
-    pub(super) async fn find(client: &Client, rows: &[LostApproval], within: Duration) -> Result<Self, Failure> {
+    pub(super) async fn find(client: &Client, rows: &[LostApproval], within: Duration) -> Result<Self, CommandFailure> {
         let mut earlier = Self::default();
         let Some(lost_at) = rows.iter().map(|row| row.lost_at).min() else { return Ok(earlier) };
         let settled = client.settle(None, within).await?;
@@ -126,13 +126,13 @@ async fn check_sites(
     rows: &[LostApproval],
     not_heard: &BTreeSet<NodeId>,
     within: Duration,
-) -> Result<(), Failure> {
+) -> Result<(), CommandFailure> {
     let (nodes, heirs) = (client.nodes(within).await?, client.heirs());
     for account in rows.iter().filter(|row| row.kind != ApprovalKind::Supply).map(LostApproval::from) {
         let site = heirs.get(&account.home()).copied().unwrap_or(account.home());
         if !nodes.contains_key(&site) {
             let advice = "add it, or delete its rows; nothing was sent";
-            return Err(Failure::usage(format!(
+            return Err(CommandFailure::usage(format!(
                 "this bank has no node {site}, which decides about {account}: {advice}"
             )));
         }
@@ -140,7 +140,7 @@ async fn check_sites(
             let message = format!(
                 "{site} decides about {account}, and takes no part in settlements: bring it back, or remove it; nothing was sent"
             );
-            return Err(Failure { code: "not_ready", status: 3, message });
+            return Err(CommandFailure { code: "not_ready", status: 3, message });
         }
     }
     Ok(())
