@@ -74,6 +74,7 @@ pub use output::render;
 #[doc(hidden)]
 pub use paying::cancelling::{Decision, decision};
 pub use paying::hold_state::HoldState;
+#[cfg(feature = "http")]
 pub(crate) use paying::keys;
 pub(crate) use paying::leg::CheckedLeg;
 pub use paying::leg::{OneLeg, OrderError};

@@ -55,6 +55,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
+use futures_util::future::LocalBoxFuture;
 
 pub(super) use shell::converse;
 
@@ -135,50 +136,54 @@ impl BankCommand {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime =
             runtime.map_err(|error| CommandFailure::usage(format!("this process cannot use the network: {error}")))?;
-        let finished = runtime.block_on(async {
-            match self {
-                Self::Transfer(command) => command.run().await,
-                Self::Hold(command) => command.run().await,
-                Self::Release(command) => command.run().await,
-                Self::Holds(command) => command.run(output).await,
-                Self::Open(command) => command.run().await,
-                Self::Replace(command) => command.run().await,
-                Self::Freeze(command) => command.run(AccountState::Frozen).await,
-                Self::Close(command) => command.run(AccountState::Closed).await,
-                Self::Reopen(command) => command.run(AccountState::Open).await,
-                Self::Outcome(command) => command.run().await,
-                Self::Cancel(command) => command.run().await,
-                Self::Balance(command) => command.run().await,
-                Self::Debts(command) => command.run(output).await,
-                Self::Accounts(command) => command.run(output).await,
-                Self::Payments(command) => command.run(output).await,
-                Self::Statement(command) => command.run(output).await,
-                Self::Report(command) => command.run(output).await,
-                Self::Find(command) => command.run().await,
-                Self::Log(command) => command.run(output).await,
-                Self::Chain(command) => command.run(output).await,
-                Self::Follow(command) => command.run().await,
-                Self::Settle(command) => command.run().await,
-                Self::Drain(command) => command.run().await,
-                Self::Upgrade(command) => command.run().await,
-                Self::Unit(command) => command.run().await,
-                Self::Supply(command) => command.run().await,
-                Self::Members(command) => command.run().await,
-                Self::Invite(command) => command.run().await,
-                Self::Status(command) => command.run().await,
-                Self::Run(command) => command.run(output).await,
-                Self::Verify(command) => command.run().await,
-                Self::Shell(command) => command.run(output).await,
-                Self::Export(command) => command.run(output).await,
-                Self::Import(command) => command.run().await,
-                Self::Restore(command) => command.run().await,
-                Self::CheckHistory(command) => command.run().await,
-                Self::Doctor(command) => command.run().await,
-            }
-        });
+        let finished = runtime.block_on(self.into_future(output));
         // Does not wait for name lookups that are still in progress.
         runtime.shutdown_background();
         finished
+    }
+
+    /// Returns the work of the command. Each has a future of its own: one for all would be a huge function, which is
+    /// slow to compile.
+    fn into_future(self, output: Output) -> LocalBoxFuture<'static, Result<Finished, CommandFailure>> {
+        match self {
+            Self::Transfer(command) => Box::pin(command.run()),
+            Self::Hold(command) => Box::pin(command.run()),
+            Self::Release(command) => Box::pin(command.run()),
+            Self::Holds(command) => Box::pin(command.run(output)),
+            Self::Open(command) => Box::pin(command.run()),
+            Self::Replace(command) => Box::pin(command.run()),
+            Self::Freeze(command) => Box::pin(command.run(AccountState::Frozen)),
+            Self::Close(command) => Box::pin(command.run(AccountState::Closed)),
+            Self::Reopen(command) => Box::pin(command.run(AccountState::Open)),
+            Self::Outcome(command) => Box::pin(command.run()),
+            Self::Cancel(command) => Box::pin(command.run()),
+            Self::Balance(command) => Box::pin(command.run()),
+            Self::Debts(command) => Box::pin(command.run(output)),
+            Self::Accounts(command) => Box::pin(command.run(output)),
+            Self::Payments(command) => Box::pin(command.run(output)),
+            Self::Statement(command) => Box::pin(command.run(output)),
+            Self::Report(command) => Box::pin(command.run(output)),
+            Self::Find(command) => Box::pin(command.run()),
+            Self::Log(command) => Box::pin(command.run(output)),
+            Self::Chain(command) => Box::pin(command.run(output)),
+            Self::Follow(command) => Box::pin(command.run()),
+            Self::Settle(command) => Box::pin(command.run()),
+            Self::Drain(command) => Box::pin(command.run()),
+            Self::Upgrade(command) => Box::pin(command.run()),
+            Self::Unit(command) => Box::pin(command.run()),
+            Self::Supply(command) => Box::pin(command.run()),
+            Self::Members(command) => Box::pin(command.run()),
+            Self::Invite(command) => Box::pin(command.run()),
+            Self::Status(command) => Box::pin(command.run()),
+            Self::Run(command) => Box::pin(command.run(output)),
+            Self::Verify(command) => Box::pin(command.run()),
+            Self::Shell(command) => Box::pin(command.run(output)),
+            Self::Export(command) => Box::pin(command.run(output)),
+            Self::Import(command) => Box::pin(command.run()),
+            Self::Restore(command) => Box::pin(command.run()),
+            Self::CheckHistory(command) => Box::pin(command.run()),
+            Self::Doctor(command) => Box::pin(command.run()),
+        }
     }
 }
 

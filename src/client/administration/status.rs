@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, timeout_at};
 
@@ -208,12 +209,14 @@ impl Client {
     }
 
     /// Returns the time by which `home` accepts ids now, if it reports that.
-    pub(crate) async fn clock_for_ids(&self, home: NodeId) -> Option<u64> {
-        // Use the connection over which ids were sent. Other connections get the wall clock of the home.
-        match self.try_once(home, Instant::now() + STATUS_WITHIN, CallBody::Status).await {
-            Ok(ReplyBody::Status(status)) => status.clock_ms,
-            _ => None,
-        }
+    pub(crate) fn clock_for_ids(&self, home: NodeId) -> BoxFuture<'_, Option<u64>> {
+        Box::pin(async move {
+            // Use the connection over which ids were sent. Other connections get the wall clock of the home.
+            match self.try_once(home, Instant::now() + STATUS_WITHIN, CallBody::Status).await {
+                Ok(ReplyBody::Status(status)) => status.clock_ms,
+                _ => None,
+            }
+        })
     }
 
     /// Returns the last messages that a node has sent to its peers, after the number `after`.

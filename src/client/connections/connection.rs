@@ -162,7 +162,7 @@ impl NodeConnection {
             // This machine was suspended, so the node's clock is ahead of the estimate. Without a new reading, the node
             // would refuse requests before their deadline.
             let _guard = self.clock_refresh.lock().await;
-            if locked(&self.steady).has_slept() && !Box::pin(self.read_clock()).await {
+            if locked(&self.steady).has_slept() && !self.read_clock().await {
                 let why = "this machine was suspended, and the node does not report its clock".to_owned();
                 self.close(Arc::new(NodeError::Broken { node: self.node(), why }));
             }
@@ -179,13 +179,15 @@ impl NodeConnection {
     }
 
     /// Reads the node's clock again. Returns false if the node does not answer.
-    async fn read_clock(&self) -> bool {
-        let began = Instant::now();
-        let Some(ReplyBody::Welcome(welcome)) = self.ask_best_effort(greeting(None), CLOCK_WITHIN).await else {
-            return false;
-        };
-        locked(&self.steady).learn(SteadyReading::new(welcome.steady_ms, began));
-        true
+    fn read_clock(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            let began = Instant::now();
+            let Some(ReplyBody::Welcome(welcome)) = self.ask_best_effort(greeting(None), CLOCK_WITHIN).await else {
+                return false;
+            };
+            locked(&self.steady).learn(SteadyReading::new(welcome.steady_ms, began));
+            true
+        })
     }
 
     /// Sends a call whose answer is not essential. A slow answer is no reason to close the connection.

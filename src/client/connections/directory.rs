@@ -266,46 +266,49 @@ impl Directory {
         if let Some(connection) = self.live(wanted) {
             return Ok(connection);
         }
-        // Boxed, because this large future would be a part of every call's, which are copied.
-        Box::pin(self.connect(wanted, until)).await
+        self.connect(wanted, until).await
     }
 
-    async fn connect(&self, wanted: Option<NodeId>, until: Instant) -> Result<Arc<NodeConnection>, NotFound> {
-        let search = locked(&self.searches).entry(wanted).or_default().clone();
-        let Ok(_guard) = timeout_at(until, search.lock()).await else {
-            let error = wanted.map_or_else(no_address, |node| NodeError::Silent { node });
-            return Err(NotFound { error: Arc::new(error), is_permanent: false });
-        };
-        if let Some(connection) = self.live(wanted) {
-            return Ok(connection);
-        }
-        let homes = self.homes();
-        let Some(node) = wanted else { return self.search(None, BTreeSet::new(), None, until).await };
-        let found = match homes.get(&node) {
-            // All voters were asked, so a search would find nothing more.
-            Some(Some(address)) if is_dial_out(address) => {
-                self.open(address, Some(node), until).await.map_err(|error| NotFound {
-                    is_permanent: matches!(error, NodeError::Version { .. }),
-                    error: Arc::new(error),
-                })
+    /// Opens a connection. Boxed, because this large future would be a part of every call's, which are copied.
+    fn connect(&self, wanted: Option<NodeId>, until: Instant) -> BoxFuture<'_, Result<Arc<NodeConnection>, NotFound>> {
+        Box::pin(async move {
+            let search = locked(&self.searches).entry(wanted).or_default().clone();
+            let Ok(_guard) = timeout_at(until, search.lock()).await else {
+                let error = wanted.map_or_else(no_address, |node| NodeError::Silent { node });
+                return Err(NotFound { error: Arc::new(error), is_permanent: false });
+            };
+            if let Some(connection) = self.live(wanted) {
+                return Ok(connection);
             }
-            Some(Some(address)) => match self.open(address, Some(node), until).await {
-                Ok(connection) => Ok(connection),
-                Err(error) => self.search(wanted, [address.clone()].into(), Some(error), until).await,
-            },
-            _ => self.search(wanted, BTreeSet::new(), None, until).await,
-        };
-        // During the search, another node may have reported that `node` has left the bank.
-        let heir = self.serving_node(node);
-        if heir != node {
-            return self.connection(Some(heir), until).await;
-        }
-        // Call a node unknown only after the search has asked all nodes: one that is behind may not know a new node.
-        let homes = self.homes();
-        if found.is_err() && !homes.is_empty() && !homes.contains_key(&node) {
-            return Err(unknown_node(node, &homes));
-        }
-        found
+            let homes = self.homes();
+            let Some(node) = wanted else { return self.search(None, BTreeSet::new(), None, until).await };
+            let found = match homes.get(&node) {
+                // All voters were asked, so a search would find nothing more.
+                Some(Some(address)) if is_dial_out(address) => {
+                    self.open(address, Some(node), until).await.map_err(|error| NotFound {
+                        is_permanent: matches!(error, NodeError::Version { .. }),
+                        error: Arc::new(error),
+                    })
+                }
+                Some(Some(address)) => match self.open(address, Some(node), until).await {
+                    Ok(connection) => Ok(connection),
+                    Err(error) => self.search(wanted, [address.clone()].into(), Some(error), until).await,
+                },
+                _ => self.search(wanted, BTreeSet::new(), None, until).await,
+            };
+            // During the search, another node may have reported that `node` has left the bank.
+            let heir = self.serving_node(node);
+            if heir != node {
+                return self.connection(Some(heir), until).await;
+            }
+            // Call a node unknown only after the search has asked all nodes: one that is behind may not know a new
+            // node.
+            let homes = self.homes();
+            if found.is_err() && !homes.is_empty() && !homes.contains_key(&node) {
+                return Err(unknown_node(node, &homes));
+            }
+            found
+        })
     }
 
     /// Resolves the name in an address.

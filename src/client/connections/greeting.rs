@@ -10,7 +10,8 @@ use tokio::io::BufReader;
 use super::connection::{REPLY_LIMITS, locked};
 use crate::client::error::NodeError;
 use crate::ledger::Fork;
-use crate::types::{FurtherUnit, NodeId, codec};
+use crate::types::codec::{self, DecodeError};
+use crate::types::{FurtherUnit, NodeId};
 use crate::wire::access::tls::{self, Shown};
 use crate::wire::access::{Identity, Party};
 use crate::wire::client::{
@@ -141,7 +142,7 @@ impl Greeter {
             (_, error) => unreachable(explain_missing_welcome(&error)),
         })?;
         if let Some(wanted) = forward_to
-            && let Ok(Forwarded { forwarded, .. }) = codec::decode(&frame)
+            && let Ok(Forwarded { forwarded, .. }) = decode_forwarded(&frame)
             && hops > 0
         {
             let stream = reader.into_inner().into_tcp(writer).map_err(|error| unreachable(error.to_string()))?;
@@ -149,7 +150,7 @@ impl Greeter {
             return Box::pin(self.greet_within(hops - 1, address, stream.into(), next)).await;
         }
         let ReplyFrame { told, further_units: further, earlier, voters, bound_to, .. } =
-            codec::decode(&frame).map_err(|error| unreachable(explain_missing_welcome(&error.into())))?;
+            decode_reply(&frame).map_err(|error| unreachable(explain_missing_welcome(&error.into())))?;
         let welcome = match told {
             ReplyBody::Welcome(welcome) if common_version(welcome.version, welcome.newest).is_some() => welcome,
             ReplyBody::Welcome(Welcome { version: theirs, .. }) => {
@@ -171,6 +172,18 @@ impl Greeter {
             )),
         }
     }
+}
+
+/// Decodes outside of the async function, so that the generic decoder is not compiled again in each program.
+#[inline(never)]
+fn decode_reply(frame: &[u8]) -> Result<ReplyFrame, DecodeError> {
+    codec::decode(frame)
+}
+
+/// Like [`decode_reply`], for the answer of a node that forwards the connection.
+#[inline(never)]
+fn decode_forwarded(frame: &[u8]) -> Result<Forwarded, DecodeError> {
+    codec::decode(frame)
 }
 
 fn is_tls_error(error: &io::Error) -> bool {

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -40,18 +41,20 @@ impl Client {
     }
 
     /// Records the height of a settled approval once a voter has it, so that later reads show the payment.
-    pub(in crate::client) async fn confirm_height(&self, height: Height) {
-        let until = Instant::now() + CONFIRMED_WITHIN;
-        let wait_for = |voter| async move {
-            while let Ok(ReplyBody::Status(status)) = self.try_once(voter, until, CallBody::Status).await {
-                self.record_height_of(voter, status.height);
-                if self.seen() >= height {
-                    break;
+    pub(in crate::client) fn confirm_height(&self, height: Height) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let until = Instant::now() + CONFIRMED_WITHIN;
+            let wait_for = |voter| async move {
+                while let Ok(ReplyBody::Status(status)) = self.try_once(voter, until, CallBody::Status).await {
+                    self.record_height_of(voter, status.height);
+                    if self.seen() >= height {
+                        break;
+                    }
+                    sleep(CONFIRM_INTERVAL).await;
                 }
-                sleep(CONFIRM_INTERVAL).await;
-            }
-        };
-        let mut voters: FuturesUnordered<_> = self.directory.voters().into_iter().map(wait_for).collect();
-        while self.seen() < height && matches!(timeout_at(until, voters.next()).await, Ok(Some(()))) {}
+            };
+            let mut voters: FuturesUnordered<_> = self.directory.voters().into_iter().map(wait_for).collect();
+            while self.seen() < height && matches!(timeout_at(until, voters.next()).await, Ok(Some(()))) {}
+        })
     }
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::mem::discriminant;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 
 use super::payments::interrupted;
@@ -293,27 +294,29 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Conflict`] if the id was used for something else than `asked`.
-    pub(crate) async fn resolve_if_expired(
+    pub(crate) fn resolve_if_expired(
         &self,
         receipt: Receipt,
         (id, account): (TransferId, AccountId),
         asked: Option<Action>,
         deadline: Duration,
-    ) -> Result<Receipt, ClientError> {
-        if !has_expired(&receipt) {
-            return Ok(receipt);
-        }
-        let (payer, ids_from_ms) = (Payer::Part(account), self.ids_from_ms(account.home()).await);
-        let Ok(findings) = self.find_forgotten(id, account, deadline).await else { return Ok(receipt) };
-        if let Some(approved) = findings.approval_of(payer) {
-            let found = findings.of(account).map(Found::action);
-            let is_same = asked.is_none_or(|asked| found.is_some_and(|found| is_same_request(&asked, &found)));
-            return if is_same { Ok(approved) } else { Err(ClientError::Conflict(id)) };
-        }
-        if !self.is_absent(&findings, account) {
-            return Ok(Receipt { ids_from_ms, ..receipt });
-        }
-        Ok(Receipt { payer: receipt.payer, ids_from_ms, ..self.never_executed() })
+    ) -> BoxFuture<'_, Result<Receipt, ClientError>> {
+        Box::pin(async move {
+            if !has_expired(&receipt) {
+                return Ok(receipt);
+            }
+            let (payer, ids_from_ms) = (Payer::Part(account), self.ids_from_ms(account.home()).await);
+            let Ok(findings) = self.find_forgotten(id, account, deadline).await else { return Ok(receipt) };
+            if let Some(approved) = findings.approval_of(payer) {
+                let found = findings.of(account).map(Found::action);
+                let is_same = asked.is_none_or(|asked| found.is_some_and(|found| is_same_request(&asked, &found)));
+                return if is_same { Ok(approved) } else { Err(ClientError::Conflict(id)) };
+            }
+            if !self.is_absent(&findings, account) {
+                return Ok(Receipt { ids_from_ms, ..receipt });
+            }
+            Ok(Receipt { payer: receipt.payer, ids_from_ms, ..self.never_executed() })
+        })
     }
 
     /// Searches the chain for an id that the home of `part` has forgotten. This may take longer than `deadline`.

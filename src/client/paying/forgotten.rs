@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+
 use super::leg::CheckedLeg;
 use crate::client::error::{Unknown, Why};
 use crate::client::{Client, ClientError, Details, Findings, Outcome, Payment, Receipt, Transfer};
@@ -12,20 +14,22 @@ use crate::types::{AccountId, Amount, TransferId, sum};
 
 impl Client {
     /// Looks up the parts of an approved leg with a list, if its receipt lacks some.
-    pub(super) async fn complete_parts(
-        &self,
-        leg: &CheckedLeg,
+    pub(super) fn complete_parts<'a>(
+        &'a self,
+        leg: &'a CheckedLeg,
         receipt: Receipt,
         within: Duration,
-    ) -> Result<Receipt, ClientError> {
-        let leg = receipt.payer.map_or_else(|| leg.clone(), |part| leg.at_site_of(part));
-        let found = self.find_in_chain(&leg, receipt.id.unwrap_or(leg.id()), within).await?;
-        if !found.is_approved() {
-            return Ok(found);
-        }
-        // The receipt may be that of any one entry.
-        let Receipt { outcome, paid, parts, refunded, .. } = found;
-        Ok(Receipt { outcome, paid, parts, refunded: refunded.max(receipt.refunded), ..receipt })
+    ) -> BoxFuture<'a, Result<Receipt, ClientError>> {
+        Box::pin(async move {
+            let leg = receipt.payer.map_or_else(|| leg.clone(), |part| leg.at_site_of(part));
+            let found = self.find_in_chain(&leg, receipt.id.unwrap_or(leg.id()), within).await?;
+            if !found.is_approved() {
+                return Ok(found);
+            }
+            // The receipt may be that of any one entry.
+            let Receipt { outcome, paid, parts, refunded, .. } = found;
+            Ok(Receipt { outcome, paid, parts, refunded: refunded.max(receipt.refunded), ..receipt })
+        })
     }
 
     /// Returns the receipt of a leg that is known to be made, and whose id has expired.
@@ -40,48 +44,50 @@ impl Client {
     ///
     /// The outcome is never [`Why::Expired`]. Callers would search again, for a payment of the whole price, and take
     /// the payment of a part for a conflict.
-    pub(in crate::client) async fn find_in_chain(
-        &self,
-        leg: &CheckedLeg,
+    pub(in crate::client) fn find_in_chain<'a>(
+        &'a self,
+        leg: &'a CheckedLeg,
         id: TransferId,
         within: Duration,
-    ) -> Result<Receipt, ClientError> {
-        let Payment { from, amount, .. } = leg.payment;
-        let unknown = |last| Receipt::from(Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last } }));
-        let ids_from_ms = self.ids_from_ms(from.home()).await;
-        let mut entries = Vec::new();
-        // The entries of a refund have one payer, and an id each.
-        for index in 0..if leg.is_refund() { leg.transfers().count() } else { 1 } {
-            let findings = match self.find_forgotten(refund_part_id(id, index), from, within).await {
-                Ok(findings) => findings,
-                Err(error) => return Ok(unknown(error.node_error())),
+    ) -> BoxFuture<'a, Result<Receipt, ClientError>> {
+        Box::pin(async move {
+            let Payment { from, amount, .. } = leg.payment;
+            let unknown = |last| Receipt::from(Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last } }));
+            let ids_from_ms = self.ids_from_ms(from.home()).await;
+            let mut entries = Vec::new();
+            // The entries of a refund have one payer, and an id each.
+            for index in 0..if leg.is_refund() { leg.transfers().count() } else { 1 } {
+                let findings = match self.find_forgotten(refund_part_id(id, index), from, within).await {
+                    Ok(findings) => findings,
+                    Err(error) => return Ok(unknown(error.node_error())),
+                };
+                let found = approved_entries(leg, &findings);
+                if found.is_empty() && !self.is_absent(&findings, from) {
+                    return Ok(Receipt { ids_from_ms, ..unknown(findings.not_heard.into_values().next()) });
+                }
+                let is_over = found.is_empty();
+                entries.extend(found);
+                if is_over || sum(entries.iter().map(|found| found.amount)) >= amount {
+                    break;
+                }
+            }
+            let Some(&Verdict::Approved(approval)) = entries.first().map(|found| &found.verdict) else {
+                return Ok(Receipt { ids_from_ms, ..self.never_executed() });
             };
-            let found = approved_entries(leg, &findings);
-            if found.is_empty() && !self.is_absent(&findings, from) {
-                return Ok(Receipt { ids_from_ms, ..unknown(findings.not_heard.into_values().next()) });
+            let is_asked = |found: &Found| leg.transfers().any(|Transfer(_, _, to, _)| to == found.to);
+            let is_same_kind = is_same_kind(&leg.payment.details, &entries[0]);
+            let paid = sum(entries.iter().map(|found| found.amount));
+            if !is_same_kind || !entries.iter().all(is_asked) || paid > amount || paid < amount && !leg.may_pay_less() {
+                return Err(ClientError::Conflict(id));
             }
-            let is_over = found.is_empty();
-            entries.extend(found);
-            if is_over || sum(entries.iter().map(|found| found.amount)) >= amount {
-                break;
-            }
-        }
-        let Some(&Verdict::Approved(approval)) = entries.first().map(|found| &found.verdict) else {
-            return Ok(Receipt { ids_from_ms, ..self.never_executed() });
-        };
-        let is_asked = |found: &Found| leg.transfers().any(|Transfer(_, _, to, _)| to == found.to);
-        let is_same_kind = is_same_kind(&leg.payment.details, &entries[0]);
-        let paid = sum(entries.iter().map(|found| found.amount));
-        if !is_same_kind || !entries.iter().all(is_asked) || paid > amount || paid < amount && !leg.may_pay_less() {
-            return Err(ClientError::Conflict(id));
-        }
-        let paying = entries.iter().enumerate().filter(|(index, found)| found.amount > Amount::ZERO || *index == 0);
-        let parts = paying.map(|(_, found)| PaymentPart::new(found.from, found.to, found.amount));
-        let parts = parts.filter(|_| !leg.others.is_empty()).collect();
-        let refunded = entries.iter().filter_map(|found| found.refunded).reduce(|one, other| sum([one, other]));
-        let payer = Some(entries[0].from).filter(|payer| !leg.payers().any(|named| named == *payer));
-        let receipt = Receipt::from(Outcome::Approved(approval)).for_request(id);
-        Ok(Receipt { payer, paid: Some(paid), parts, refunded, ..receipt })
+            let paying = entries.iter().enumerate().filter(|(index, found)| found.amount > Amount::ZERO || *index == 0);
+            let parts = paying.map(|(_, found)| PaymentPart::new(found.from, found.to, found.amount));
+            let parts = parts.filter(|_| !leg.others.is_empty()).collect();
+            let refunded = entries.iter().filter_map(|found| found.refunded).reduce(|one, other| sum([one, other]));
+            let payer = Some(entries[0].from).filter(|payer| !leg.payers().any(|named| named == *payer));
+            let receipt = Receipt::from(Outcome::Approved(approval)).for_request(id);
+            Ok(Receipt { payer, paid: Some(paid), parts, refunded, ..receipt })
+        })
     }
 }
 

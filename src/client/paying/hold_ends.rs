@@ -23,7 +23,7 @@ impl Client {
             let site = payment.from.home();
             let clock_ms = match clocks.get(&site) {
                 Some(clock_ms) => *clock_ms,
-                None => Box::pin(self.clock_for_ids(site)).await,
+                None => self.clock_for_ids(site).await,
             };
             clocks.insert(site, clock_ms);
             receipt.site_clock_ms = clock_ms.filter(|clock_ms| until_ms <= *clock_ms);

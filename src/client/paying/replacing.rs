@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+
 use super::holds::{LOOKUP_WITHIN, default_end, is_approved_hold};
 use super::leg::CheckedLeg;
 use super::payments::interrupted;
@@ -16,26 +18,28 @@ use crate::wire::wall_clock_ms;
 
 impl Client {
     /// Sends the release of `old` and the new hold to the site of the hold's payers.
-    pub(super) async fn replace_hold(
-        &self,
+    pub(super) fn replace_hold<'a>(
+        &'a self,
         old: TransferId,
-        hold: &CheckedLeg,
+        hold: &'a CheckedLeg,
         delivery: Delivery,
-    ) -> Result<Receipt, ClientError> {
-        let Payment { id, from, to, ref details, .. } = hold.payment;
-        // A retry under a new id must be recognized by both legs (L7).
-        let reference = details.reference.clone().filter(|_| !details.reference_kind.is_payment());
-        let named = Details { reference, ..Details::default() }.naming(ReferenceKind::Release);
-        let payment = Payment::new(release_id(id), from, to, Amount::ZERO).with(named).out_of(old);
-        let manner = Manner { pays_part: false, ..hold.manner };
-        let group = [CheckedLeg { payment, price: Price::Fixed, manner, ..hold.clone() }, hold.clone()];
-        let mut receipts = self.deliver_as_named(&group, Delivery { together: true, ..delivery }).await;
-        let mut next = || receipts.pop().unwrap_or_else(|| Ok(interrupted(id)));
-        match next()? {
-            // The release has the real cause.
-            Receipt { cause: Some(Cause::Together), .. } => next(),
-            receipt => Ok(receipt),
-        }
+    ) -> BoxFuture<'a, Result<Receipt, ClientError>> {
+        Box::pin(async move {
+            let Payment { id, from, to, ref details, .. } = hold.payment;
+            // A retry under a new id must be recognized by both legs (L7).
+            let reference = details.reference.clone().filter(|_| !details.reference_kind.is_payment());
+            let named = Details { reference, ..Details::default() }.naming(ReferenceKind::Release);
+            let payment = Payment::new(release_id(id), from, to, Amount::ZERO).with(named).out_of(old);
+            let manner = Manner { pays_part: false, ..hold.manner };
+            let group = [CheckedLeg { payment, price: Price::Fixed, manner, ..hold.clone() }, hold.clone()];
+            let mut receipts = self.deliver_as_named(&group, Delivery { together: true, ..delivery }).await;
+            let mut next = || receipts.pop().unwrap_or_else(|| Ok(interrupted(id)));
+            match next()? {
+                // The release has the real cause.
+                Receipt { cause: Some(Cause::Together), .. } => next(),
+                receipt => Ok(receipt),
+            }
+        })
     }
 
     /// Completes the details of a hold that replaces `old`. It keeps the old end time and note unless it has its own.

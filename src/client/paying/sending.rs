@@ -5,14 +5,15 @@
 //! 3. `transfers.rs` sends the legs to their sites, and retries.
 //! 4. This file completes the receipts: with the refunds of earlier payments, and with what the sites have forgotten.
 //!
-//! Rare steps are boxed. A future is as large as its largest step, and each order copies it.
+//! Rare steps return a [`BoxFuture`]. A future is as large as its largest step, and each order copies it. And the body
+//! of an async function is compiled in each program that awaits it, while a boxed one is compiled once, in the library.
 
 use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use tokio::time::{Instant, timeout};
 
 use super::cancelling::has_expired;
@@ -189,11 +190,18 @@ impl Client {
         if !needs_bank(leg) {
             return leg.check(|payer| self.new_id_for(payer));
         }
-        Box::pin(async {
+        self.check_leg_with_bank(leg, within).await
+    }
+
+    fn check_leg_with_bank<'a>(
+        &'a self,
+        leg: &'a OneLeg,
+        within: Duration,
+    ) -> BoxFuture<'a, Result<CheckedLeg, OrderError>> {
+        Box::pin(async move {
             let leg = &*self.with_payers_of_hold(leg, within).await;
             self.complete_leg(leg, leg.check(|payer| self.new_id_for(payer))?, false, within).await
         })
-        .await
     }
 
     /// Checks the legs of a batch or a group.
@@ -280,15 +288,15 @@ impl Client {
     /// Has each leg decided by its site. The results have the order of `legs`.
     pub(crate) async fn send_legs(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<Result<Receipt, ClientError>> {
         let mut results = match legs {
-            [_, _, ..] if delivery.together => Box::pin(self.route_group(legs, delivery)).await,
-            _ if legs.iter().any(CheckedLeg::has_choice_of_site) => Box::pin(self.route_legs(legs, delivery)).await,
+            [_, _, ..] if delivery.together => self.route_group(legs, delivery).await,
+            _ if legs.iter().any(CheckedLeg::has_choice_of_site) => self.route_legs(legs, delivery).await,
             _ => self.deliver(legs, delivery).await,
         };
         for (leg, result) in legs.iter().zip(&mut results) {
             if let Ok(receipt) = result
                 && receipt.lacks_parts_of(leg)
             {
-                *result = Box::pin(self.complete_parts(leg, receipt.clone(), delivery.left())).await;
+                *result = self.complete_parts(leg, receipt.clone(), delivery.left()).await;
             }
             result.iter_mut().for_each(|receipt| receipt.add_amounts(leg));
         }
@@ -298,7 +306,7 @@ impl Client {
     /// Sends each leg to the site of its payers, and adds what the client can find out about earlier payments.
     pub(crate) async fn deliver(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<Result<Receipt, ClientError>> {
         if let [hold @ CheckedLeg { instead_of: Some(old), .. }] = legs {
-            return vec![Box::pin(self.replace_hold(*old, hold, delivery)).await];
+            return vec![self.replace_hold(*old, hold, delivery).await];
         }
         self.deliver_as_named(legs, delivery).await
     }
@@ -320,7 +328,7 @@ impl Client {
         self.describe_passed_ends(legs, &mut results).await;
         for (leg, result) in legs.iter().zip(&mut results).filter(|_| delivery.is_enforced) {
             if !leg.is_told_by_action() && result.as_ref().is_ok_and(has_expired) {
-                *result = Box::pin(self.find_in_chain(leg, leg.id(), delivery.left())).await;
+                *result = self.find_in_chain(leg, leg.id(), delivery.left()).await;
             }
         }
         results
@@ -353,19 +361,21 @@ impl Client {
             if ids_left == 0 || !is_time_rejected(&result, left()) {
                 return self.resolve_request(result?, id.get(), order, left()).await;
             }
-            let (renewed, clocks) = Box::pin(self.renew_id(id.get())).await;
+            let (renewed, clocks) = self.renew_id(id.get()).await;
             report_clocks(&clocks);
             id.set(renewed);
         }
     }
 
     /// Reads the clocks of the nodes, and returns them with an id that replaces a rejected one.
-    async fn renew_id(&self, id: TransferId) -> (TransferId, BTreeMap<NodeId, ClockLead>) {
-        let report = timeout(CLOCKS_WITHIN, self.status()).await;
-        let clocks = report.map_or_else(|_| BTreeMap::new(), |report| report.unwrap_or_default().clocks);
-        // By the clock of the home that rejected the id. For a payment out of a hold, that may be another site. Only the
-        // time changes, because the other bits may have a meaning to the caller.
-        (self.directory.clocks.generate_id(None, id.into()), clocks)
+    fn renew_id(&self, id: TransferId) -> BoxFuture<'_, (TransferId, BTreeMap<NodeId, ClockLead>)> {
+        Box::pin(async move {
+            let report = timeout(CLOCKS_WITHIN, self.status()).await;
+            let clocks = report.map_or_else(|_| BTreeMap::new(), |report| report.unwrap_or_default().clocks);
+            // By the clock of the home that rejected the id. For a payment out of a hold, that may be another site.
+            // Only the time changes, because the other bits may have a meaning to the caller.
+            (self.directory.clocks.generate_id(None, id.into()), clocks)
+        })
     }
 
     /// Finds the outcome of a request whose site has forgotten its id. Returns any other receipt unchanged.
@@ -378,7 +388,7 @@ impl Client {
     ) -> Result<Receipt, ClientError> {
         let payer = receipt.payer.unwrap_or(asked.account());
         if has_expired(&receipt) {
-            receipt = Box::pin(self.resolve_if_expired(receipt, (id, payer), Some(asked), within)).await?;
+            receipt = self.resolve_if_expired(receipt, (id, payer), Some(asked), within).await?;
         }
         let amount = matches!(asked, Action::Transfer { .. } | Action::Hold { .. }).then(|| asked.parts().2);
         Ok(Receipt { amount: receipt.amount.or(amount.filter(|_| receipt.is_approved())), ..receipt })

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use tokio::time::Instant;
 
 use super::transfers::AccountRequest;
@@ -106,34 +106,36 @@ impl Client {
         self.change_state((account, part), change).await
     }
 
-    pub(super) async fn change_state(
-        &self,
+    pub(super) fn change_state<'a>(
+        &'a self,
         (account, part): (AccountId, Option<AccountId>),
-        change: StateChange<'_>,
-    ) -> Result<Receipt, ClientError> {
-        let StateChange { id, state, .. } = change;
-        // A first reopening reports a freeze that remains in its cause.
-        let may_repeat_id = self.sent_id(id).is_some() && !state.is_open();
-        let part = match part {
-            None if state != AccountState::Closed => self.part_at_bound_site(account, change.skip_at()).await,
-            part => part,
-        };
-        let mut receipt = match (part, state) {
-            (Some(part), _) => {
-                // The home refuses an account that does not exist.
-                let is_other = part != account && self.is_other_account(part, change.skip_at()).await;
-                self.set_part(if is_other { account } else { part }, change).await?
+        change: StateChange<'a>,
+    ) -> BoxFuture<'a, Result<Receipt, ClientError>> {
+        Box::pin(async move {
+            let StateChange { id, state, .. } = change;
+            // A first reopening reports a freeze that remains in its cause.
+            let may_repeat_id = self.sent_id(id).is_some() && !state.is_open();
+            let part = match part {
+                None if state != AccountState::Closed => self.part_at_bound_site(account, change.skip_at()).await,
+                part => part,
+            };
+            let mut receipt = match (part, state) {
+                (Some(part), _) => {
+                    // The home refuses an account that does not exist.
+                    let is_other = part != account && self.is_other_account(part, change.skip_at()).await;
+                    self.set_part(if is_other { account } else { part }, change).await?
+                }
+                (None, AccountState::Frozen) if !account.is_remote_part() => self.freeze(account, change).await?,
+                (None, AccountState::Open) if !account.is_remote_part() => self.reopen(account, change).await?,
+                (None, _) => self.set_part(account, change).await?,
+            };
+            if let Outcome::Approved(Approval { origin, .. }) = receipt.outcome
+                && (may_repeat_id || receipt.id.is_some_and(|first| first != id))
+            {
+                receipt.state = self.present_state(account.whole(), origin).await;
             }
-            (None, AccountState::Frozen) if !account.is_remote_part() => self.freeze(account, change).await?,
-            (None, AccountState::Open) if !account.is_remote_part() => self.reopen(account, change).await?,
-            (None, _) => self.set_part(account, change).await?,
-        };
-        if let Outcome::Approved(Approval { origin, .. }) = receipt.outcome
-            && (may_repeat_id || receipt.id.is_some_and(|first| first != id))
-        {
-            receipt.state = self.present_state(account.whole(), origin).await;
-        }
-        Ok(receipt)
+            Ok(receipt)
+        })
     }
 
     /// Returns the part of an account at the only site that takes the orders of this client, if it has one (T4).

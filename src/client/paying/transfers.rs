@@ -213,7 +213,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         }
         drop(in_flight);
         if self.wait == Wait::Settled && self.reported > self.client.seen() {
-            Box::pin(self.client.confirm_height(self.reported)).await;
+            self.client.confirm_height(self.reported).await;
         }
         self.finish()
     }

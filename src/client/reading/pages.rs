@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use crate::client::Client;
@@ -101,34 +102,40 @@ impl ChainPages {
     /// # Errors
     /// [`ClientError`]. The call can be repeated for the same page.
     pub async fn next(&mut self) -> Result<Option<Vec<Arc<Block>>>, ClientError> {
-        let Some(from) = self.next else { return Ok(None) };
-        let to = self.last.unwrap_or(Height(u64::MAX));
-        if from > to {
-            return Ok(None);
-        }
-        let ask = CallBody::Chain { from, to };
-        let (node, response) = match self.node {
-            Some(node) => self.client.ask(Some(node), false, self.page_within, |_| ask.clone()).await?,
-            None => self.ask_any_node(ask).await?,
-        };
-        let ReplyBody::Chain { height, blocks } = response else {
-            return Err(self.client.unexpected_response(node, "its chain"));
-        };
-        self.node = Some(node);
-        self.height = Some(height);
-        self.client.record_height_of(node, height);
-        let mut next = from;
-        for block in &blocks {
-            if block.height() != next || next > to {
-                return Err(self.client.unexpected_response(node, "blocks in order"));
+        self.boxed_next().await
+    }
+
+    fn boxed_next(&mut self) -> BoxFuture<'_, Result<Option<Vec<Arc<Block>>>, ClientError>> {
+        Box::pin(async move {
+            let Some(from) = self.next else { return Ok(None) };
+            let to = self.last.unwrap_or(Height(u64::MAX));
+            if from > to {
+                return Ok(None);
             }
-            next = next.next();
-        }
-        if blocks.is_empty() && from <= height.min(to) {
-            return Err(self.client.unexpected_response(node, "blocks that it has"));
-        }
-        self.next = (next <= to && !blocks.is_empty()).then_some(next);
-        Ok(Some(blocks).filter(|blocks| !blocks.is_empty()))
+            let ask = CallBody::Chain { from, to };
+            let (node, response) = match self.node {
+                Some(node) => self.client.ask(Some(node), false, self.page_within, |_| ask.clone()).await?,
+                None => self.ask_any_node(ask).await?,
+            };
+            let ReplyBody::Chain { height, blocks } = response else {
+                return Err(self.client.unexpected_response(node, "its chain"));
+            };
+            self.node = Some(node);
+            self.height = Some(height);
+            self.client.record_height_of(node, height);
+            let mut next = from;
+            for block in &blocks {
+                if block.height() != next || next > to {
+                    return Err(self.client.unexpected_response(node, "blocks in order"));
+                }
+                next = next.next();
+            }
+            if blocks.is_empty() && from <= height.min(to) {
+                return Err(self.client.unexpected_response(node, "blocks that it has"));
+            }
+            self.next = (next <= to && !blocks.is_empty()).then_some(next);
+            Ok(Some(blocks).filter(|blocks| !blocks.is_empty()))
+        })
     }
 
     /// Asks any node. If its chain is lower than the greatest height that this client has seen, asks each other node

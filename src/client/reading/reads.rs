@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -91,14 +92,25 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn genesis(&self, node: Option<NodeId>, deadline: Duration) -> Result<FromNode<Genesis>, ClientError> {
-        let until = moment_after(Instant::now(), deadline);
-        let (node, response) = self.ask(node, node.is_none(), deadline, |_| CallBody::Genesis { after: None }).await?;
-        let rest = move |after| async move {
-            let left = until.saturating_duration_since(Instant::now());
-            self.ask(Some(node), false, left, |_| CallBody::Genesis { after }).await.map(|(_, response)| response)
-        };
-        let genesis = self.whole_genesis(node, response, rest).await?;
-        Ok(FromNode { node, told: genesis })
+        self.boxed_genesis(node, deadline).await
+    }
+
+    fn boxed_genesis(
+        &self,
+        node: Option<NodeId>,
+        deadline: Duration,
+    ) -> BoxFuture<'_, Result<FromNode<Genesis>, ClientError>> {
+        Box::pin(async move {
+            let until = moment_after(Instant::now(), deadline);
+            let (node, response) =
+                self.ask(node, node.is_none(), deadline, |_| CallBody::Genesis { after: None }).await?;
+            let rest = move |after| async move {
+                let left = until.saturating_duration_since(Instant::now());
+                self.ask(Some(node), false, left, |_| CallBody::Genesis { after }).await.map(|(_, response)| response)
+            };
+            let genesis = self.whole_genesis(node, response, rest).await?;
+            Ok(FromNode { node, told: genesis })
+        })
     }
 
     /// Completes a genesis after its first page. `ask` requests the page that follows an account.
@@ -137,16 +149,26 @@ impl Client {
         node: Option<NodeId>,
         deadline: Duration,
     ) -> Result<FromNode<(Height, BTreeSet<NodeId>)>, ClientError> {
-        let ask = |within| CallBody::Settle { within_ms: millis(within) };
-        let until = moment_after(Instant::now(), deadline);
-        let first = if node.is_some() { node } else { self.able_node(deadline).await };
-        let left = until.saturating_duration_since(Instant::now());
-        let (node, response) = self.ask_with_attempt_limit(first, node.is_none(), left, left, ask).await?;
-        let ReplyBody::Settled { height, not_heard } = response else {
-            return Err(self.unexpected_response(node, "a height"));
-        };
-        self.record_height_of(node, height);
-        Ok(FromNode { node, told: (height, not_heard) })
+        self.boxed_settle(node, deadline).await
+    }
+
+    fn boxed_settle(
+        &self,
+        node: Option<NodeId>,
+        deadline: Duration,
+    ) -> BoxFuture<'_, Result<FromNode<(Height, BTreeSet<NodeId>)>, ClientError>> {
+        Box::pin(async move {
+            let ask = |within| CallBody::Settle { within_ms: millis(within) };
+            let until = moment_after(Instant::now(), deadline);
+            let first = if node.is_some() { node } else { self.able_node(deadline).await };
+            let left = until.saturating_duration_since(Instant::now());
+            let (node, response) = self.ask_with_attempt_limit(first, node.is_none(), left, left, ask).await?;
+            let ReplyBody::Settled { height, not_heard } = response else {
+                return Err(self.unexpected_response(node, "a height"));
+            };
+            self.record_height_of(node, height);
+            Ok(FromNode { node, told: (height, not_heard) })
+        })
     }
 
     /// Makes a node give the money of shared accounts to the other sites, and accept none until it restarts.

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::stream::iter;
 use tokio::time::Instant;
 
@@ -41,92 +42,97 @@ impl CheckedLeg {
 
 impl Client {
     /// Makes independent legs. The sites are surveyed once for all of them.
-    pub(in crate::client) async fn route_legs(
-        &self,
-        legs: &[CheckedLeg],
+    pub(in crate::client) fn route_legs<'a>(
+        &'a self,
+        legs: &'a [CheckedLeg],
         delivery: Delivery,
-    ) -> Vec<Result<Receipt, ClientError>> {
-        let patience = self.patience(delivery.left());
-        let requests_of = |leg: &CheckedLeg| self.site_requests(leg, leg.site_request_kind(), delivery);
-        let by_payer: Vec<_> = legs.iter().map(requests_of).collect();
-        if by_payer.iter().all(Vec::is_empty) {
-            return self.deliver(legs, delivery).await;
-        }
-        let survey = &self.survey_for(&by_payer.concat(), patience).await;
-        let requests: &Vec<_> = &by_payer.iter().map(|requests| self.best_known(requests, survey)).collect();
-        // Thousands of legs may need further questions. Those that come late do without.
-        let patience_until = |end: Instant| patience.min(end.saturating_duration_since(Instant::now()));
-        let routed_by = Instant::now() + patience.max(delivery.left() / 2);
-        let route = |index: usize| async move {
-            match requests[index] {
-                Some(request) => self.route(request, survey, patience_until(routed_by)).await,
-                None => Route::To(legs[index].payment.from),
+    ) -> BoxFuture<'a, Vec<Result<Receipt, ClientError>>> {
+        Box::pin(async move {
+            let patience = self.patience(delivery.left());
+            let requests_of = |leg: &CheckedLeg| self.site_requests(leg, leg.site_request_kind(), delivery);
+            let by_payer: Vec<_> = legs.iter().map(requests_of).collect();
+            if by_payer.iter().all(Vec::is_empty) {
+                return self.deliver(legs, delivery).await;
             }
-        };
-        let routes: Vec<_> = iter(0..legs.len()).map(route).buffered(INQUIRIES_MAX).collect().await;
-        let mut routed = Vec::new();
-        for ((leg, request), route) in legs.iter().zip(requests).zip(&routes) {
-            if let Route::To(part) = route {
-                routed.push(if request.is_some() { leg.at_site_of(*part) } else { leg.clone() });
-            }
-        }
-        let mut results = self.deliver(&routed, delivery).await.into_iter();
-        let concluded_by = Instant::now() + patience;
-        let conclude = move |(index, route): (usize, Route)| {
-            let leg = &legs[index];
-            let (part, result) = match route {
-                Route::To(part) => (Some(part), results.next().unwrap_or_else(|| Ok(interrupted(leg.id())))),
-                Route::Ended(result) => (None, *result),
-            };
-            async move {
-                let Some(request) = requests[index] else { return result };
-                let mut result = result;
-                if let Some(part) = part {
-                    result = self.or_as_named(leg, (part, result), delivery).await;
-                    result = self.conclude(request, survey, (part, result), patience_until(concluded_by)).await;
+            let survey = &self.survey_for(&by_payer.concat(), patience).await;
+            let requests: &Vec<_> = &by_payer.iter().map(|requests| self.best_known(requests, survey)).collect();
+            // Thousands of legs may need further questions. Those that come late do without.
+            let patience_until = |end: Instant| patience.min(end.saturating_duration_since(Instant::now()));
+            let routed_by = Instant::now() + patience.max(delivery.left() / 2);
+            let route = |index: usize| async move {
+                match requests[index] {
+                    Some(request) => self.route(request, survey, patience_until(routed_by)).await,
+                    None => Route::To(legs[index].payment.from),
                 }
-                // A hold names its site at each try.
-                let is_news = |payer: &AccountId| request.kind != SiteRequestKind::Hold || *payer != leg.payment.from;
-                result.map(|receipt| Receipt { payer: receipt.payer.filter(is_news), ..receipt })
+            };
+            let routes: Vec<_> = iter(0..legs.len()).map(route).buffered(INQUIRIES_MAX).collect().await;
+            let mut routed = Vec::new();
+            for ((leg, request), route) in legs.iter().zip(requests).zip(&routes) {
+                if let Route::To(part) = route {
+                    routed.push(if request.is_some() { leg.at_site_of(*part) } else { leg.clone() });
+                }
             }
-        };
-        iter(routes.into_iter().enumerate()).map(conclude).buffered(INQUIRIES_MAX).collect().await
+            let mut results = self.deliver(&routed, delivery).await.into_iter();
+            let concluded_by = Instant::now() + patience;
+            let conclude = move |(index, route): (usize, Route)| {
+                let leg = &legs[index];
+                let (part, result) = match route {
+                    Route::To(part) => (Some(part), results.next().unwrap_or_else(|| Ok(interrupted(leg.id())))),
+                    Route::Ended(result) => (None, *result),
+                };
+                async move {
+                    let Some(request) = requests[index] else { return result };
+                    let mut result = result;
+                    if let Some(part) = part {
+                        result = self.or_as_named(leg, (part, result), delivery).await;
+                        result = self.conclude(request, survey, (part, result), patience_until(concluded_by)).await;
+                    }
+                    // A hold names its site at each try.
+                    let is_news =
+                        |payer: &AccountId| request.kind != SiteRequestKind::Hold || *payer != leg.payment.from;
+                    result.map(|receipt| Receipt { payer: receipt.payer.filter(is_news), ..receipt })
+                }
+            };
+            iter(routes.into_iter().enumerate()).map(conclude).buffered(INQUIRIES_MAX).collect().await
+        })
     }
 
     /// Makes a group. A site knows all its ids or none, so the leg with the first home by name stands for all.
-    pub(in crate::client) async fn route_group(
-        &self,
-        legs: &[CheckedLeg],
+    pub(in crate::client) fn route_group<'a>(
+        &'a self,
+        legs: &'a [CheckedLeg],
         delivery: Delivery,
-    ) -> Vec<Result<Receipt, ClientError>> {
-        let first_home = |position: &usize| legs[*position].payers().map(|payer| payer.whole().home()).min();
-        let lead = (0..legs.len()).min_by_key(first_home).unwrap_or_default();
-        let requests =
-            self.site_requests(&legs[lead], is_group_at_site(legs).then_some(SiteRequestKind::Order), delivery);
-        if requests.is_empty() {
-            return self.deliver(legs, delivery).await;
-        }
-        let patience = self.patience(delivery.left());
-        let survey = self.survey_for(&requests, patience).await;
-        let request = self.best_known(&requests, &survey).unwrap_or(requests[0]);
-        let first = match self.route(request, &survey, patience).await {
-            Route::To(part) => {
-                let routed: Vec<_> = legs.iter().map(|leg| leg.at_site_of(part)).collect();
-                let results = self.deliver(&routed, delivery).await.into_iter().zip(&routed);
-                let results: Vec<_> = results.map(|(result, leg)| Ok(result?.or_by(leg.payment.from))).collect();
-                let first = self.conclude(request, &survey, (part, results[lead].clone()), patience).await;
-                if first == results[lead] {
-                    return results;
-                }
-                first
+    ) -> BoxFuture<'a, Vec<Result<Receipt, ClientError>>> {
+        Box::pin(async move {
+            let first_home = |position: &usize| legs[*position].payers().map(|payer| payer.whole().home()).min();
+            let lead = (0..legs.len()).min_by_key(first_home).unwrap_or_default();
+            let requests =
+                self.site_requests(&legs[lead], is_group_at_site(legs).then_some(SiteRequestKind::Order), delivery);
+            if requests.is_empty() {
+                return self.deliver(legs, delivery).await;
             }
-            Route::Ended(result) => *result,
-        };
-        let mut results = Vec::new();
-        for leg in legs {
-            results.push(self.like_first(leg, &first, delivery.left()).await);
-        }
-        results
+            let patience = self.patience(delivery.left());
+            let survey = self.survey_for(&requests, patience).await;
+            let request = self.best_known(&requests, &survey).unwrap_or(requests[0]);
+            let first = match self.route(request, &survey, patience).await {
+                Route::To(part) => {
+                    let routed: Vec<_> = legs.iter().map(|leg| leg.at_site_of(part)).collect();
+                    let results = self.deliver(&routed, delivery).await.into_iter().zip(&routed);
+                    let results: Vec<_> = results.map(|(result, leg)| Ok(result?.or_by(leg.payment.from))).collect();
+                    let first = self.conclude(request, &survey, (part, results[lead].clone()), patience).await;
+                    if first == results[lead] {
+                        return results;
+                    }
+                    first
+                }
+                Route::Ended(result) => *result,
+            };
+            let mut results = Vec::new();
+            for leg in legs {
+                results.push(self.like_first(leg, &first, delivery.left()).await);
+            }
+            results
+        })
     }
 
     /// Returns the result of a leg of a group, given that of the leading leg, which did not come from the group's site.

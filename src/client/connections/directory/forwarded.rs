@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use futures_util::future::{Either, select};
+use futures_util::future::{BoxFuture, Either, select};
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -39,7 +39,7 @@ impl Directory {
         until: Instant,
     ) -> Opened {
         let Some(node) = expected.filter(|_| !self.is_given(address)) else { return direct.await };
-        let (mut direct, forwarded) = (pin!(direct), || Box::pin(self.forwarded(node, address, until)));
+        let (mut direct, forwarded) = (pin!(direct), || self.forwarded(node, address, until));
         match timeout(HEAD_START, &mut direct).await {
             Ok(Ok(connection)) => Ok(connection),
             Ok(Err(error)) => forwarded().await.unwrap_or(Err(error)),
@@ -71,19 +71,21 @@ impl Directory {
     }
 
     /// Tries the gateways in turn. One that is silent does not hold up the next.
-    async fn forwarded(&self, node: NodeId, address: &str, until: Instant) -> Option<Opened> {
-        let (mut gateways, mut attempts) = (self.gateways(node).into_iter(), FuturesUnordered::new());
-        loop {
-            attempts.extend(gateways.next().map(|gateway| self.through(gateway, node, address, until)));
-            match timeout(HEAD_START, attempts.next()).await {
-                Ok(Some(Some(Ok(connection)))) => return Some(Ok(connection)),
-                Ok(Some(Some(Err(error @ NodeError::Version { .. })))) if is_dial_out(address) => {
-                    return Some(Err(error));
+    fn forwarded<'a>(&'a self, node: NodeId, address: &'a str, until: Instant) -> BoxFuture<'a, Option<Opened>> {
+        Box::pin(async move {
+            let (mut gateways, mut attempts) = (self.gateways(node).into_iter(), FuturesUnordered::new());
+            loop {
+                attempts.extend(gateways.next().map(|gateway| self.through(gateway, node, address, until)));
+                match timeout(HEAD_START, attempts.next()).await {
+                    Ok(Some(Some(Ok(connection)))) => return Some(Ok(connection)),
+                    Ok(Some(Some(Err(error @ NodeError::Version { .. })))) if is_dial_out(address) => {
+                        return Some(Err(error));
+                    }
+                    Ok(None) => return None,
+                    Ok(Some(_)) | Err(_) => {}
                 }
-                Ok(None) => return None,
-                Ok(Some(_)) | Err(_) => {}
             }
-        }
+        })
     }
 
     async fn through(
