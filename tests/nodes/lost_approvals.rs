@@ -136,9 +136,10 @@ async fn r19_a_lost_id_is_unknown_until_its_row_is_repeated_with_its_time() {
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     all_succeed(&bank, &["open card@C", "transfer C card@C 50"]).await;
     cut_off(&bank).await;
+    // The reference raises the format level to one at which entries have times.
+    let invoice = id_of(&bank, "transfer card@C C 10 --reference R-1").await;
     let sale = id_of(&bank, "transfer card@C C 30").await;
     let time = succeeds(&bank, &format!("outcome {sale} card@C --at C")).await["time_ms"].clone();
-    let invoice = id_of(&bank, "transfer card@C C 10 --reference R-1").await;
     succeeds(&bank, &format!("transfer C card@C 4 --for {invoice}")).await;
     lose_store(&mut bank).await;
     succeeds(&bank, "members remove C --heir B --yes --deadline 50s").await;
