@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 /// The size of a manual that a developer finishes in an evening.
 const MANUAL_BYTES_MAX: usize = 230_000;
 const README_BYTES_MAX: usize = 8_000;
+const PAGES_AT_THE_TOP: [&str; 4] = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"];
 /// Terms of the internals. The glossary has the words that users' pages use for them.
 const INTERNAL_TERMS: [&str; 8] =
     ["purse", "purses", "a share", "its share", "shares of", "own node", "incarnation", "watermark"];
@@ -88,7 +89,7 @@ fn the_manual_is_short() {
 #[test]
 fn each_link_leads_somewhere() {
     let mut broken = Vec::new();
-    for page in files(Path::new("docs"), "md").into_iter().chain(["README.md".into(), "CHANGELOG.md".into()]) {
+    for page in files(Path::new("docs"), "md").into_iter().chain(PAGES_AT_THE_TOP.map(PathBuf::from)) {
         for link in links(&page) {
             let (file, anchor) = link.split_once('#').unwrap_or((&link, ""));
             let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
