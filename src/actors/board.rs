@@ -104,7 +104,9 @@ impl Handler<BankSummary> for Board {
         for (node, newest) in newest {
             self.peer_versions.entry(node).or_insert(newest);
         }
-        (self.dials, self.status.voteless, self.money) = (dials, voteless, Some(money));
+        self.dials = dials;
+        self.status.voteless = voteless;
+        self.money = Some(money);
         self.status.homes.retain(|node, _| !heirs.contains_key(node) || *node == self.status.node);
         self.down_since.retain(|node, _| !heirs.contains_key(node));
         self.status.heirs = heirs;
@@ -279,7 +281,8 @@ impl Board {
         match event {
             Happened::Started { admitted, height, tip } => {
                 status.state = if admitted { State::Zombie } else { State::Baby };
-                (status.height, status.tip) = (height, tip);
+                status.height = height;
+                status.tip = tip;
             }
             Happened::Admitted if status.state == State::Baby => status.state = State::Zombie,
             Happened::Ready if status.state != State::Stopped => status.state = State::Ready,
@@ -306,7 +309,8 @@ impl Board {
                 }
             }
             Happened::Applied(block) => {
-                (status.height, status.tip) = (block.height(), block.hash());
+                status.height = block.height();
+                status.tip = block.hash();
                 if let (Some(totals), Some(change)) = (&mut self.money, block.change()) {
                     // The Ledger has checked the block.
                     let _ = totals.apply(change);

@@ -280,7 +280,8 @@ impl ClientConnection {
     /// Sets what a voter says of a client whose connection it forwards.
     #[must_use]
     pub(crate) fn forwarded_from(mut self, client: ForwardedClient) -> Self {
-        (self.from, self.vouched) = (client.address, client.token);
+        self.from = client.address;
+        self.vouched = client.token;
         self
     }
 
@@ -467,7 +468,7 @@ impl Handler<Answers> for ClientConnection {
         if let Some(slot) = slot {
             let repeated = answers.take_repeated();
             if !repeated.is_empty() && self.pulse.newest_version() >= ORDERS {
-                return self.answer_with_refunds((slot, answers), repeated, ctx);
+                return self.answer_with_refunds(slot, answers, repeated, ctx);
             }
             self.add_outcomes(slot, &answers, &RefundSums::new());
         }

@@ -95,7 +95,8 @@ impl Counts {
     }
 
     fn record_latency(&self, wait: Wait, count: usize, latency: Duration) {
-        let (count, us) = (count as u64, u64::try_from(latency.as_micros()).unwrap_or(u64::MAX));
+        let count = count as u64;
+        let us = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX);
         let Latencies { within, longer, sum_us } = &self.latencies[wait_index(wait)];
         let bucket = LATENCIES_MS.iter().position(|bound| us <= bound * 1_000);
         add(bucket.map_or(longer, |bucket| &within[bucket]), count);

@@ -132,7 +132,8 @@ impl RoundTripTimer {
     /// is already on its way to a far peer.
     pub(super) fn on_send(&mut self, message: &Message) -> bool {
         let Some(question) = PeerRequest::of(message) else { return true };
-        let (now, is_far) = (Instant::now(), self.is_far());
+        let now = Instant::now();
+        let is_far = self.is_far();
         // All RECONCILE_REQUESTs are equal, and each is answered in turn. Matching an answer with an older request
         // would make a far peer look near.
         let is_reconcile = question == PeerRequest::Reconcile;

@@ -218,7 +218,8 @@ impl IndexActor {
             self.add_blocks(blocks, Duration::ZERO, ctx);
         } else if !std::mem::replace(&mut self.is_timer_running, true) {
             ctx.run_later(BATCH_DELAY_MAX, |actor, ctx| {
-                (actor.is_timer_running, actor.is_due) = (false, true);
+                actor.is_timer_running = false;
+                actor.is_due = true;
                 actor.feed_next(ctx);
             });
         }
@@ -256,7 +257,10 @@ impl IndexActor {
         let added = thread.add(blocks).into_actor(self);
         ctx.spawn(added.map(move |reached: Result<Reached, _>, actor, ctx| {
             match reached.unwrap_or_else(|_| Err(thread_ended())) {
-                Ok(height) => (actor.indexed, actor.pause) = (Some(height), RETRY_DELAY),
+                Ok(height) => {
+                    actor.indexed = Some(height);
+                    actor.pause = RETRY_DELAY;
+                }
                 Err(reason) => actor.record_failure(reason, ctx),
             }
             actor.count_paid_twice();

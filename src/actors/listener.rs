@@ -153,11 +153,13 @@ impl ListenerActor {
 ///
 /// Clients before their `hello` have a share of the connections. Beyond that share, these are disconnected first.
 fn longest_idle<T: Ord>(quiet: impl Iterator<Item = (u64, bool, T)>, clients_max: usize) -> Option<u64> {
-    let (mut clients, mut strangers) = (Vec::new(), Vec::new());
+    let mut clients = Vec::new();
+    let mut strangers = Vec::new();
     for (number, greeted, since) in quiet {
         if greeted { &mut clients } else { &mut strangers }.push((since, number));
     }
-    let (client, stranger) = (clients.into_iter().min(), strangers.iter().min().map(|(_, number)| *number));
+    let client = clients.into_iter().min();
+    let stranger = strangers.iter().min().map(|(_, number)| *number);
     match client {
         Some((_, client)) if strangers.len() <= clients_max / STRANGERS_ONE_IN => Some(client),
         client => stranger.or(client.map(|(_, client)| client)),

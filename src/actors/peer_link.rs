@@ -72,7 +72,6 @@ impl PeerLinkActor {
         heartbeat: Duration,
     ) -> Self {
         let outbox = Outbox::new(neighbours.clone(), own);
-        let (lines, round_trips, probe_sent_at, outside) = Default::default();
         Self {
             me,
             epoch,
@@ -83,11 +82,11 @@ impl PeerLinkActor {
             shop_network: None,
             outbox,
             heartbeat,
-            lines,
-            round_trips,
-            probe_sent_at,
+            lines: LogLimiter::default(),
+            round_trips: RoundTripTimer::default(),
+            probe_sent_at: None,
             probes_due: 0,
-            outside,
+            outside: None,
         }
     }
 
@@ -215,7 +214,8 @@ impl Handler<Connected> for PeerLinkActor {
 
     fn handle(&mut self, Connected(connected): Connected, _: &mut Context<Self>) {
         self.round_trips.forget();
-        (self.probe_sent_at, self.probes_due) = (None, 0);
+        self.probe_sent_at = None;
+        self.probes_due = 0;
         self.report_distance(None);
         let effects = self.core.on_connection(connected);
         self.run(effects);

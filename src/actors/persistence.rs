@@ -231,7 +231,8 @@ impl PersistenceActor {
     /// Sends the current write to the store. A repeated write is identical to the first one (R13).
     fn write(&mut self, ctx: &mut Context<Self>) {
         let Some(UnderWay { plan, .. }) = &self.under_way else { return };
-        let (written, began) = (self.store.write(plan.clone()).into_actor(self), Instant::now());
+        let written = self.store.write(plan.clone()).into_actor(self);
+        let began = Instant::now();
         ctx.spawn(written.map(move |result, actor, ctx| match result {
             Ok(()) => {
                 actor.failures = 0;
@@ -355,7 +356,8 @@ impl Handler<Persist> for PersistenceActor {
             }
             return;
         }
-        let (urgency, requests) = (persist.urgency, persist.records.iter().map(Record::requests).sum::<usize>());
+        let urgency = persist.urgency;
+        let requests = persist.records.iter().map(Record::requests).sum::<usize>();
         self.waiting.push(persist);
         if urgency == Urgency::Later {
             return self.put_off(ctx);

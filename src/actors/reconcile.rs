@@ -83,17 +83,16 @@ impl ReconcileActor {
         timing: ReconcileTiming,
     ) -> Self {
         let outbox = Outbox::new(neighbours.clone(), own);
-        let (timers, mending, distances, portion) = Default::default();
         Self {
             core,
             neighbours,
             outbox,
             timing,
-            timers,
+            timers: BTreeMap::new(),
             ahead: None,
-            mending,
-            distances,
-            portion,
+            mending: BlockRepair::default(),
+            distances: Distances::default(),
+            portion: Portion::default(),
             start_delay: Duration::ZERO,
         }
     }

@@ -46,6 +46,7 @@ impl SteadyClock {
 #[cfg(target_os = "linux")]
 fn since_boot_ms() -> u64 {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    let (seconds, nanoseconds) = (now.tv_sec.try_into().unwrap_or(0), u64::try_from(now.tv_nsec).unwrap_or(0));
+    let seconds = now.tv_sec.try_into().unwrap_or(0);
+    let nanoseconds = u64::try_from(now.tv_nsec).unwrap_or(0);
     u64::saturating_mul(seconds, 1_000) + nanoseconds / 1_000_000
 }

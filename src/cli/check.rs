@@ -187,7 +187,8 @@ fn compare(audits: &[Audit]) -> Result<(), CommandFailure> {
     // Chains that agree with the longest one also agree with each other.
     let Some(longest) = audits.iter().max_by_key(|audit| audit.hashes.len()) else { return Ok(()) };
     for audit in audits {
-        let (one, other) = (audit.node.min(longest.node), audit.node.max(longest.node));
+        let one = audit.node.min(longest.node);
+        let other = audit.node.max(longest.node);
         if audit.genesis != longest.genesis {
             let message =
                 format!("{one} and {other} belong to different banks; keep each in its own directory or database");
@@ -206,7 +207,8 @@ fn report(audits: &[Audit]) -> Report {
     let mut human = String::new();
     let mut nodes = serde_json::Map::new();
     for audit in audits {
-        let (bank, log) = (&audit.home.bank, audit.home.log.len());
+        let bank = &audit.home.bank;
+        let log = audit.home.log.len();
         let balances: Vec<_> = bank
             .balances()
             .iter()

@@ -99,7 +99,8 @@ impl RunDemo {
             })?),
         };
         let directory = self.keep.clone().or_else(|| temporary.as_ref().map(|made| made.path().to_owned()));
-        let (system, exit_at_once) = (actix_rt::System::new(), Cell::new(false));
+        let system = actix_rt::System::new();
+        let exit_at_once = Cell::new(false);
         let ended = system.block_on(self.serve(&directory.unwrap_or_default(), output, &exit_at_once));
         if exit_at_once.get() {
             // Dropping it would wait for the writes of a store.

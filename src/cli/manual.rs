@@ -80,7 +80,8 @@ impl Manual {
 fn page(command: Command) -> Result<String, CommandFailure> {
     let examples = command.get_before_long_help().map(ToString::to_string).unwrap_or_default();
     let notes = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
-    let (has_arguments, has_commands) = (command.get_arguments().next().is_some(), command.has_subcommands());
+    let has_arguments = command.get_arguments().next().is_some();
+    let has_commands = command.has_subcommands();
     let man = Man::new(command).source(concat!("paxbank ", env!("CARGO_PKG_VERSION")));
     let mut page = Vec::new();
     let rendered = (|| {

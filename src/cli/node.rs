@@ -67,9 +67,11 @@ impl RunNode {
         let mut flags = self.flags;
         log::to_stderr(flags.log_format == LogFormat::Json, Level::INFO)?;
         sockets::raise_files_limit();
-        let (mut previous, mut keep_alive) = (PreviousRun::default(), None);
+        let mut previous = PreviousRun::default();
+        let mut keep_alive = None;
         loop {
-            let (system, exit_at_once) = (actix_rt::System::new(), Cell::new(false));
+            let system = actix_rt::System::new();
+            let exit_at_once = Cell::new(false);
             let ended = system.block_on(serve(flags.clone(), previous.clone(), keep_alive.take(), &exit_at_once));
             if exit_at_once.get() {
                 // Dropping the system would wait for the store.
@@ -140,7 +142,8 @@ async fn serve(
 ) -> Result<NodeEnd, CommandFailure> {
     // Signals during the start also end the node.
     let mut signals = Signals::new()?;
-    let (id, can_return) = (flags.id, matches!(flags.store(), Ok(StoreAddress::Redb(_))));
+    let id = flags.id;
+    let can_return = matches!(flags.store(), Ok(StoreAddress::Redb(_)));
     let mut start = Box::pin(start(flags, previous));
     let (server, http) = tokio::select! {
         biased;
@@ -154,12 +157,14 @@ async fn serve(
         started = &mut start => started?,
     };
     drop(keep_alive);
-    until_signal((server, http), can_return, signals, exit_at_once).await
+    until_signal(server, http, can_return, signals, exit_at_once).await
 }
 
 async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Option<Served>), CommandFailure> {
     flags.check_addresses()?;
-    let (peers, origin, store) = (flags.peers()?, flags.origin()?, flags.store()?);
+    let peers = flags.peers()?;
+    let origin = flags.origin()?;
+    let store = flags.store()?;
     // Listen first. A second process of the same node fails here, before it takes the store from the first one.
     let mut peer_listeners = listen(flags.peer_listen(), "--peer-listen").await?;
     let mut client_listeners = listen(&flags.client_listen, "--client-listen").await?;
@@ -171,10 +176,13 @@ async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, O
         warn_if_exposed(&peer_listeners)?;
         warn_if_exposed(&client_listeners)?;
     }
-    let (peer_listener, client_listener) = (peer_listeners.remove(0), client_listeners.remove(0));
+    let peer_listener = peer_listeners.remove(0);
+    let client_listener = client_listeners.remove(0);
     let client_address = (!flags.dial_out).then(|| flags.advertised(&client_listener)).transpose()?;
     let address = flags.redis.log_in(store).map_err(CommandFailure::usage)?;
-    let (id, cluster, configured_bank) = (flags.id, origin.cluster(), origin.describe());
+    let id = flags.id;
+    let cluster = origin.cluster();
+    let configured_bank = origin.describe();
     let cannot_start = |error: &StoreError| add_configured_bank(cannot_start(error), error, &configured_bank);
     let disk = address.directory().cloned();
     let mut store =
@@ -268,7 +276,9 @@ impl NodeFlags {
     /// Returns the facts about the bank that these settings add to the genesis. `named` are the peers with an address.
     fn others<'a>(&self, genesis: &Genesis, named: impl Iterator<Item = &'a NodeId>, met: BTreeSet<NodeId>) -> Others {
         let names = named.copied().filter(|peer| self.dial_out || !genesis.nodes().contains(peer)).collect();
-        let (never_came, no_new_bank, dials_out) = (self.never_came(), self.no_new_bank, self.dial_out);
+        let never_came = self.never_came();
+        let no_new_bank = self.no_new_bank;
+        let dials_out = self.dial_out;
         Others { never_came, no_new_bank, dials_out, ..Others::new(names, met, LISTEN_FIRST) }
     }
 
@@ -307,7 +317,8 @@ fn warn_of_another_store(address: &StoreAddress, id: NodeId) {
     let files = files(directory).unwrap_or_default();
     let names: Vec<_> = files.iter().filter_map(|file| file.file_stem()?.to_str()).collect();
     if !names.is_empty() && !names.contains(&id.as_str()) {
-        let (directory, others) = (directory.display(), names.join(", "));
+        let directory = directory.display();
+        let others = names.join(", ");
         warn!("{directory} holds the store of {others}, and none of {id}: a new, empty one is made there for {id}");
     }
 }
@@ -332,7 +343,8 @@ async fn until_outdated(server: &Server, can_return: bool) -> (BTreeSet<NodeId>,
 /// process has taken the store, this process ends by itself. A supervisor may start it again, and it then takes the
 /// store back from a process that was started by mistake.
 async fn until_signal(
-    (server, http): (Server, Option<Served>),
+    server: Server,
+    http: Option<Served>,
     can_return: bool,
     mut signals: Signals,
     exit_at_once: &Cell<bool>,

@@ -102,7 +102,8 @@ fn read_password(file: &Path) -> Result<String, String> {
     let shown = file.display();
     let cannot = |why: String| format!("the password file {shown} cannot be read: {why}; check its path");
     let opened = File::open(file).map_err(|error| cannot(error.to_string()))?;
-    let (mut lines, mut password) = (TextReader::new(opened, PASSWORD_BYTES_MAX), None);
+    let mut lines = TextReader::new(opened, PASSWORD_BYTES_MAX);
+    let mut password = None;
     while let Some(line) = lines.next_line().map_err(|error| cannot(error.to_string()))? {
         let text = line.text().map_err(|error| cannot(error.to_string()))?;
         if !text.is_empty() && password.replace(text.to_owned()).is_some() {

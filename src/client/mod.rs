@@ -296,7 +296,8 @@ impl Client {
     /// Returns two of these accounts that have different homes. The heir of a node that has left the bank is the home
     /// of that node's accounts, too.
     pub(crate) async fn find_two_homes(&self, accounts: &[AccountId], deadline: Duration) -> Option<[AccountId; 2]> {
-        let (first, home) = (*accounts.first()?, |account: AccountId| self.directory.serving_node(account.home()));
+        let first = *accounts.first()?;
+        let home = |account: AccountId| self.directory.serving_node(account.home());
         let find_other = || accounts.iter().copied().find(|account| home(*account) != home(first));
         let other = find_other()?;
         // This client may not know yet that a node has left. It learns that when it searches for the node.

@@ -55,8 +55,9 @@ pub(super) async fn open_account(
     request: HttpRequest,
     account: Body<NewAccount>,
 ) -> Result<HttpResponse, Problem> {
-    let (NewAccount { account, id, reference }, wait, within) =
-        (account.0, settling.wait.map_or(Wait::Settled, Wait::from), settling.within_ms.0);
+    let NewAccount { account, id, reference } = account.0;
+    let wait = settling.wait.map_or(Wait::Settled, Wait::from);
+    let within = settling.within_ms.0;
     let (id, reference) = names_of(&request, id, reference.as_deref())?;
     let open = move |client: Borrowed| async move {
         let id = id.unwrap_or_else(|| client.new_id_for(account));
@@ -244,7 +245,9 @@ async fn statement_page(
     if !(1..=STATEMENT_PAGE_MAX as u64).contains(&count) {
         return Err(Problem::usage(format!("count is 1 to {STATEMENT_PAGE_MAX}")));
     }
-    (query.from_ms, query.before, query.count) = (from_ms.0, before.map(|before| before.0), count);
+    query.from_ms = from_ms.0;
+    query.before = before.map(|before| before.0);
+    query.count = count;
     query.to_ms = to_ms.map_or(u64::MAX, |to_ms| to_ms.0);
     let (heard, unsettled) = match (unsettled, query.before) {
         (true, None) => {
@@ -260,7 +263,8 @@ async fn statement_page(
             (client.statement_page(&query, within_ms.0).await?, None)
         }
     };
-    let (node, page) = (heard.node, heard.told);
+    let node = heard.node;
+    let page = heard.told;
     let forms = |entries: &[StatementEntry]| -> Vec<_> {
         entries.iter().take(STATEMENT_PAGE_MAX).map(|entry| StatementEntryJson::new(page.account, entry)).collect()
     };

@@ -102,11 +102,10 @@ pub(super) async fn make_transfers(
         return Err(Problem::usage(format!("transfers[{index}]: {limit}; nothing is paid")));
     }
     let terms = (wait.into(), within_ms.left(&request));
-    let outcomes =
-        match caller.run_to_completion(move |client| pay(client, transfers, (keys, together), terms)).await?? {
-            ListResult::Done(outcomes) => outcomes,
-            ListResult::KeyUsed(outcomes) => return Ok(HttpResponse::Conflict().json(BatchOutcomes { outcomes })),
-        };
+    let outcomes = match caller.run_to_completion(move |client| pay(client, transfers, keys, together, terms)).await?? {
+        ListResult::Done(outcomes) => outcomes,
+        ListResult::KeyUsed(outcomes) => return Ok(HttpResponse::Conflict().json(BatchOutcomes { outcomes })),
+    };
     // A group has a single result, so the first status that is not 200 describes all of its payments.
     let status = outcomes.iter().filter(|_| together).map(status_of).find(|status| *status != StatusCode::OK);
     let count = outcomes.len();
@@ -130,7 +129,8 @@ async fn check_all(
     delivery: Delivery,
 ) -> Result<ListResult<Vec<Sendable<CheckedLeg>>>, Problem> {
     check_units(client, &transfers).await?;
-    let (mut legs, mut rejected) = (Vec::with_capacity(transfers.len()), Vec::new());
+    let mut legs = Vec::with_capacity(transfers.len());
+    let mut rejected = Vec::new();
     for (new, index) in transfers.into_iter().zip(0..) {
         match new.into_leg(keys.last().map(|key| key.at(index)).as_ref(), client) {
             Ok(leg) => legs.push(leg),
@@ -153,7 +153,8 @@ async fn check_all(
 async fn pay(
     client: Borrowed,
     transfers: Vec<NewPayment>,
-    (keys, together): (Vec<Key>, bool),
+    keys: Vec<Key>,
+    together: bool,
     (wait, within): (Wait, Duration),
 ) -> Result<ListResult<Vec<OutcomeJson>>, Problem> {
     let delivery = Delivery::new(wait, within).together(together);

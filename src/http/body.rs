@@ -38,7 +38,8 @@ impl<T: DeserializeOwned + 'static> FromRequest for Body<T> {
     type Future = LocalBoxFuture<'static, Result<Self, Problem>>;
 
     fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
-        let (readable, bytes) = (check_content_type(request), Bytes::from_request(request, payload));
+        let readable = check_content_type(request);
+        let bytes = Bytes::from_request(request, payload);
         async move {
             readable?;
             let late = || format!("the body did not come within {BODY_WITHIN:?}; nothing was done: send it again");

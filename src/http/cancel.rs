@@ -52,7 +52,9 @@ pub(super) async fn cancel_transfer(
     payer: Body<PayerBody>,
 ) -> Result<HttpResponse, Problem> {
     let PayerBody { from, at } = payer.0;
-    let (id, payers, within) = (*id, payments::payers(&from, at)?, timeout.within_ms.0);
+    let id = *id;
+    let payers = payments::payers(&from, at)?;
+    let within = timeout.within_ms.0;
     let cancel = move |client: Borrowed| async move {
         for account in from.iter() {
             check_cancellable(&client, id, account, within).await?;
@@ -63,7 +65,7 @@ pub(super) async fn cancel_transfer(
             _ => client.search_id(id, payers[0], within.min(LOOKUP_WITHIN)).await.ok(),
         };
         let named = payers[0].account().unwrap_or(from.first());
-        Ok::<_, Problem>(OutcomeJson::of_cancelling(&client, (id, named, &payers), &receipt, findings.as_ref()).await)
+        Ok::<_, Problem>(OutcomeJson::of_cancelling(&client, id, named, &payers, &receipt, findings.as_ref()).await)
     };
     let outcome = caller.run_to_completion(cancel).await??;
     let status = match outcome.outcome {

@@ -76,7 +76,8 @@ pub(super) async fn get_blocks(
     params: web::Query<Blocks>,
 ) -> Result<web::Json<ChainPage>, Problem> {
     let Blocks { from, within_ms } = params.into_inner();
-    let (client, from) = (caller.client().await?, Height(from.0));
+    let client = caller.client().await?;
+    let from = Height(from.0);
     let mut pages = client.chain(None, from, None, within_ms.0);
     let found = limit_entries(pages.next().await?.unwrap_or_default());
     let height = pages.height().unwrap_or_default();
@@ -101,7 +102,9 @@ pub(super) async fn get_block(
     height: web::Path<NumberParam>,
     timeout: web::Query<TimeoutParams>,
 ) -> Result<web::Json<BlockJson>, Problem> {
-    let (client, height, within) = (caller.client().await?, Height(height.0), timeout.within_ms.0);
+    let client = caller.client().await?;
+    let height = Height(height.0);
+    let within = timeout.within_ms.0;
     if height == Height(0) {
         return Ok(web::Json(BlockJson::from(&client.genesis(None, within).await?.told)));
     }

@@ -45,7 +45,8 @@ impl Clients {
     /// Admits a caller that has a token of this bank, or needs none. The node that decides a request checks the
     /// caller's rights.
     pub(super) fn admit(self: &Arc<Self>, token: Option<&str>) -> Result<HttpCaller, Problem> {
-        let (clients, token) = (self.clone(), token.map(Box::<str>::from));
+        let clients = self.clone();
+        let token = token.map(Box::<str>::from);
         match &self.access {
             None => Ok(HttpCaller { clients, token: None }),
             Some(access) => {

@@ -257,7 +257,8 @@ impl EventSource {
         if end <= last {
             return Ok(NewEntries::NoneUpTo { height });
         }
-        (query.before, query.count) = (Some(end + 1), end - last);
+        query.before = Some(end + 1);
+        query.count = end - last;
         let client = self.caller.client().await?;
         let page = client.statement_page(&query, READ_TIMEOUT).await?.told;
         let form = |entry: &crate::client::StatementEntry| {
@@ -276,7 +277,8 @@ impl EventSource {
     ///
     /// A node that was cut off may learn of an event later than the client that names it.
     async fn has_event(&self, last: u64, of: StreamSubject) -> Result<bool, Problem> {
-        let (streams, began) = (&self.server_state.streams, Instant::now());
+        let streams = &self.server_state.streams;
+        let began = Instant::now();
         loop {
             let newest = match of {
                 StreamSubject::Blocks => streams.feed.height().await?,
@@ -364,7 +366,8 @@ impl OpenStream {
             match found {
                 Ok(found) => {
                     if let Some((last, _)) = found.last() {
-                        (self.last, self.is_known) = (*last, true);
+                        self.last = *last;
+                        self.is_known = true;
                         let position = self.position();
                         self.ready.extend(found.into_iter().map(|(_, event)| event).chain([position]));
                     }

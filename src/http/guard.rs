@@ -95,7 +95,8 @@ impl Drop for AuditedRequest {
         if self.what.starts_with("GET /page/") && self.status == Some(StatusCode::OK) && !self.has_account_data {
             return;
         }
-        let (from, status) = (self.from.map(|from| from.to_string()), self.status.map(|status| status.as_u16()));
+        let from = self.from.map(|from| from.to_string());
+        let status = self.status.map(|status| status.as_u16());
         info!(target: AUDIT, from, shown = self.shown, call = self.what, status, "HTTP");
     }
 }

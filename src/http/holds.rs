@@ -107,26 +107,26 @@ pub(super) async fn hold_money(
     )]
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
     check_unambiguous(&caller, once(&amount)).await?;
-    let (key, has_reference) =
-        (Key::of_any_age(&request)?, reference.as_deref().is_some_and(|text| !text.trim().is_empty()));
-    let (refund_of, from_hold, to_at, fill_to, all) = Default::default();
-    let (to, amount) = (to.into(), Some(amount));
+    let key = Key::of_any_age(&request)?;
+    let has_reference = reference.as_deref().is_some_and(|text| !text.trim().is_empty());
+    let to = to.into();
+    let amount = Some(amount);
     let payment = NewPayment {
         from,
         at,
         to,
-        to_at,
+        to_at: None,
         amount,
         unit,
         id,
         reference,
         note,
-        refund_of,
-        from_hold,
+        refund_of: None,
+        from_hold: None,
         up_to,
         alone,
-        fill_to,
-        all,
+        fill_to: None,
+        all: false,
     };
     let hold = move |client: Borrowed| async move {
         check_units(&client, std::slice::from_ref(&payment)).await?;
@@ -163,7 +163,8 @@ async fn hold_with_key(
     until: Instant,
 ) -> Result<OutcomeJson, Problem> {
     let left = || until.saturating_duration_since(Instant::now());
-    let (payer, mut id) = (hold.from.first(), hold.id);
+    let payer = hold.from.first();
+    let mut id = hold.id;
     if id.is_none() {
         // The first try may have come before the bank had that level.
         let record = Details { reference: Some(reference_for(key, "hold").into()), ..Details::default() };
@@ -200,13 +201,14 @@ enum KeyRecord {
 /// The bank records the key as the reference of an entry that pays nothing. Each retry finds
 /// that entry, and derives the same id from it.
 async fn id_for_key(client: &Client, key: &str, hold: &OneLeg, within: Duration) -> Result<KeyRecord, Problem> {
-    let (from, to) = (hold.from.first(), hold.to.first());
+    let from = hold.from.first();
+    let to = hold.to.first();
     let action = Action::Hold { from, to, amount: hold.amount };
     let manner = Manner { pays_part: false, ..hold.manner };
     let mut record = OneLeg { site: hold.site, manner, ..OneLeg::new(from.into(), to.into(), Amount::ZERO) };
     record.add_texts(Details::new(&reference_for(key, "hold"), "", None));
     let outcome = match sendable(&record, client.check_leg(&record, within).await, client)? {
-        Ok(leg) => send_checked(client, (&CheckedLeg { is_record: true, ..leg }, false), Wait::Local, within).await?,
+        Ok(leg) => send_checked(client, &CheckedLeg { is_record: true, ..leg }, false, Wait::Local, within).await?,
         Err(outcome) => *outcome,
     };
     let id = id_at(outcome.id, 0);
@@ -257,14 +259,14 @@ pub(super) async fn release_hold(
     timeout: web::Query<TimeoutParams>,
     ends: Body<HoldAccounts>,
 ) -> Result<HttpResponse, Problem> {
-    let (HoldAccounts { from, to, at: site, reference }, until) = (ends.0, Instant::now() + timeout.within_ms.0);
-    let (hold, key) = (*hold, Key::of_any_age(&request)?);
+    let HoldAccounts { from, to, at: site, reference } = ends.0;
+    let until = Instant::now() + timeout.within_ms.0;
+    let hold = *hold;
+    let key = Key::of_any_age(&request)?;
     let (_, reference) = names_of(&request, None, reference.as_deref())?;
     let release = move |client: Borrowed| async move {
-        let (manner, details) = (
-            Manner { is_alone: site.is_some(), ..Manner::default() },
-            Details { reference, ..Details::default() }.out_of(hold),
-        );
+        let manner = Manner { is_alone: site.is_some(), ..Manner::default() };
+        let details = Details { reference, ..Details::default() }.out_of(hold);
         let leg = OneLeg { site, manner, details, ..OneLeg::new(from, to.into(), Amount::ZERO) };
         let release = async |id| send(&client, &OneLeg { id, ..leg.clone() }, Wait::Local, until).await;
         let outcome = release(key.as_ref().map(|key| key.release_id(hold))).await?;
@@ -331,7 +333,8 @@ pub(super) async fn get_holds(
     account: web::Path<AccountId>,
     params: web::Query<HoldsParams>,
 ) -> Result<web::Json<AccountHolds>, Problem> {
-    let (after, count) = (params.after.as_deref().map(parse_next).transpose()?, params.count.unwrap_or(HOLDS_TOLD_MAX));
+    let after = params.after.as_deref().map(parse_next).transpose()?;
+    let count = params.count.unwrap_or(HOLDS_TOLD_MAX);
     if !(1..=HOLDS_TOLD_MAX).contains(&count) {
         return Err(Problem::usage(format!("count is 1 to {HOLDS_TOLD_MAX}")));
     }

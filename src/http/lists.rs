@@ -100,7 +100,7 @@ pub(super) async fn list_accounts(
     let all = conditions.query()?;
     let query = AccountsQuery { after, seen: Height(seen.0), count: check_count(count.unwrap_or(all.count))?, ..all };
     let client = caller.client().await?;
-    check_in_chain(&client, ("seen", query.seen), within_ms.0).await?;
+    check_in_chain(&client, "seen", query.seen, within_ms.0).await?;
     let FromNode { node, told: page } = client.list_accounts(&query, within_ms.0).await?;
     let accounts = page.accounts.iter().map(ListedAccountJson::from).collect();
     let incomplete = GapsJson::of(node, page.gaps.as_ref());
@@ -234,21 +234,24 @@ pub(super) async fn list_payments(
     let Queries(conditions, PaymentPaging { before, count, within_ms }) = params;
     let before = before.map(|before| before.parse()).transpose();
     let before = before.map_err(|error: CursorError| Problem::usage(format!("before: {error}")))?;
-    let (within, all) = (within_ms.0, conditions.query()?);
+    let within = within_ms.0;
+    let all = conditions.query()?;
     let query = PaymentsQuery { before, count: check_count(count.unwrap_or(all.count))?, ..all };
     let client = caller.client().await?;
     if let Some(PaymentCursor { height, .. }) = query.before {
-        check_in_chain(&client, ("before", height), within).await?;
+        check_in_chain(&client, "before", height, within).await?;
     }
     let FromNode { node, told: page } = client.list_payments(&query, within).await?;
-    let (payments, next) = (page.payments.iter().map(ListedPaymentJson::from).collect(), page.next);
-    let (incomplete, next) = (GapsJson::of(node, page.gaps.as_ref()), next.map(|next| next.to_string()));
+    let payments = page.payments.iter().map(ListedPaymentJson::from).collect();
+    let next = page.next;
+    let incomplete = GapsJson::of(node, page.gaps.as_ref());
+    let next = next.map(|next| next.to_string());
     Ok(web::Json(PaymentList { height: page.height, node, incomplete, payments, next }))
 }
 
 /// Rejects a parameter that names a block which no node has, such as one from before a restore. A retry would never
 /// succeed.
-async fn check_in_chain(client: &Client, (name, height): (&str, Height), within: Duration) -> Result<(), Problem> {
+async fn check_in_chain(client: &Client, name: &str, height: Height, within: Duration) -> Result<(), Problem> {
     match client.lacks_block(height, within).await {
         true => {
             Err(Problem::not_found("unknown_block", format!("{name}: there is no block {height}; begin without it")))

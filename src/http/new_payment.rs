@@ -175,7 +175,8 @@ pub(super) fn unsent(
     (outcome, code): (OutcomeCode, &str),
     why: String,
 ) -> Box<OutcomeJson> {
-    let (from, to) = (leg.from.first(), leg.to.first());
+    let from = leg.from.first();
+    let to = leg.to.first();
     let id = leg.id.unwrap_or_else(|| client.new_id_for(from));
     let outcome =
         OutcomeJson::without_entry(id, outcome, ReasonJson::new(code, Some(why))).moving(from, to, leg.amount);

@@ -148,11 +148,13 @@ pub(super) async fn supply(
     timeout: web::Query<TimeoutParams>,
     new: Body<NewSupply>,
 ) -> Result<web::Json<SupplyTotal>, Problem> {
-    let (NewSupply { total, account }, within) = (new.0, timeout.within_ms.0);
+    let NewSupply { total, account } = new.0;
+    let within = timeout.within_ms.0;
     check_unambiguous(&caller, once(&total)).await?;
     let total = total.amount;
     let reply = caller.client().await?.supply(account, total, within).await.map_err(not_possible)?;
-    let (total_text, unit) = (Digits(total), UnitJson::further_of(account));
+    let total_text = Digits(total);
+    let unit = UnitJson::further_of(account);
     Ok(web::Json(SupplyTotal { total, total_text, unit, account, height: reply.told, node: reply.node }))
 }
 

@@ -124,7 +124,7 @@ impl Now {
 /// Reads the data of [`BankSnapshot`]. If a part does not arrive in time, the next call reads all of it again.
 async fn read(client: &Client, of: Vec<NodeProgress>, before: BankSnapshot, can_read_all: bool) -> BankSnapshot {
     let tip = of.iter().map(|(_, _, height, _)| *height).max().unwrap_or_default();
-    let replies = join_all(of.iter().map(|(node, state, ..)| query_node(client, (*node, *state), can_read_all))).await;
+    let replies = join_all(of.iter().map(|(node, state, ..)| query_node(client, *node, *state, can_read_all))).await;
     let mut complete = true;
     let mut shown = BankSnapshot { blocks: before.blocks, ..BankSnapshot::default() };
     for ((node, ..), NodeReplies { messages, log, balance }) in of.iter().zip(replies) {
@@ -158,7 +158,7 @@ struct NodeReplies {
 }
 
 /// Asks a node for the messages that it sent, its log, and the balance of its own account.
-async fn query_node(client: &Client, (node, state): (NodeId, State), can_read_all: bool) -> NodeReplies {
+async fn query_node(client: &Client, node: NodeId, state: State, can_read_all: bool) -> NodeReplies {
     let sent = client.sent_by(node, 0, WITHIN);
     if !can_read_all {
         return NodeReplies { messages: sent.await.ok(), log: Some(Vec::new()), balance: Ok(None) };

@@ -49,7 +49,8 @@ pub(super) async fn make_transfer(
     waiting: web::Query<WaitParams>,
     payment: Body<NewPayment>,
 ) -> Result<HttpResponse, Problem> {
-    let (WaitParams { wait, within_ms }, key) = (waiting.into_inner(), Key::of(&request)?);
+    let WaitParams { wait, within_ms } = waiting.into_inner();
+    let key = Key::of(&request)?;
     let until = Instant::now() + within_ms.left(&request);
     check_unambiguous(&caller, payment.0.units().into_iter()).await?;
     // Other payments may search the chain, which would delay the questions of a shared client.
@@ -82,7 +83,7 @@ pub(super) fn json_response(status: StatusCode, body: &impl Serialize, outcomes:
 pub(super) async fn send(client: &Client, asked: &OneLeg, wait: Wait, until: Instant) -> Result<OutcomeJson, Problem> {
     let left = || until.saturating_duration_since(Instant::now());
     match sendable(asked, client.check_leg(asked, left()).await, client)? {
-        Ok(leg) => send_checked(client, (&leg, asked.id.is_some()), wait, left()).await,
+        Ok(leg) => send_checked(client, &leg, asked.id.is_some(), wait, left()).await,
         Err(outcome) => Ok(*outcome),
     }
 }
@@ -90,12 +91,13 @@ pub(super) async fn send(client: &Client, asked: &OneLeg, wait: Wait, until: Ins
 /// Like [`send`], for a leg that is checked.
 pub(super) async fn send_checked(
     client: &Client,
-    (leg, has_own_id): (&CheckedLeg, bool),
+    leg: &CheckedLeg,
+    has_own_id: bool,
     wait: Wait,
     within: Duration,
 ) -> Result<OutcomeJson, Problem> {
     let send = |id, left| async move { client.send_one(&leg.with_id(id), Delivery::new(wait, left)).await };
-    Ok(send_until_decided(client, (leg.id(), has_own_id), asked(leg), (wait, within), send).await?.of_leg(leg))
+    Ok(send_until_decided(client, (leg.id(), has_own_id), asked(leg), wait, within, send).await?.of_leg(leg))
 }
 
 /// An action to decide, and its details.
@@ -111,11 +113,12 @@ pub(super) async fn send_until_decided<F: Future<Output = Result<Receipt, Client
     client: &Client,
     (id, is_given): (TransferId, bool),
     asked: AskedAction<'_>,
-    (wait, within): (Wait, Duration),
+    wait: Wait,
+    within: Duration,
     send: impl Fn(TransferId, Duration) -> F,
 ) -> Result<OutcomeJson, Problem> {
     let id = Cell::new(id);
-    match client.send_with_valid_id((&id, is_given), asked.0, within, send, |_| {}).await {
+    match client.send_with_valid_id(&id, is_given, asked.0, within, send, |_| {}).await {
         Err(error @ ClientError::NoNode(_)) => Err(Problem::no_home(asked.0.account(), &error)),
         result => Ok(outcome_of_receipt(id.get(), asked, wait, result)?),
     }
@@ -154,8 +157,8 @@ pub(super) fn too_early(id: TransferId, error: ClientError) -> Result<OutcomeJso
 }
 
 fn conflict(id: TransferId, action: &Action, has_reference: bool) -> String {
-    let (from, what) =
-        (action.account(), if matches!(action, Action::Transfer { .. }) { "payment" } else { "request" });
+    let from = action.account();
+    let what = if matches!(action, Action::Transfer { .. }) { "payment" } else { "request" };
     match has_reference {
         true => format!(
             "the id {id}, or the reference, was used before by {from} for another {what}; an Idempotency-Key that is not \

@@ -70,8 +70,14 @@ impl PartialEq for Login {
 
 impl ClientPool {
     pub(super) fn new(nodes_at: Vec<String>, own_node: OwnNode) -> Arc<Self> {
-        let (idle, shared, seen) = Default::default();
-        Arc::new(Self { nodes_at, own_node, idle, shared, permits: Semaphore::new(OWN_CLIENTS_MAX).into(), seen })
+        Arc::new(Self {
+            nodes_at,
+            own_node,
+            idle: Mutex::default(),
+            shared: Mutex::default(),
+            permits: Semaphore::new(OWN_CLIENTS_MAX).into(),
+            seen: Arc::default(),
+        })
     }
 
     /// Waits until a read may have a client.
@@ -95,7 +101,8 @@ impl ClientPool {
         {
             return self.lend(login, permit);
         }
-        let (mut shared, now) = (locked(&self.shared), Instant::now());
+        let mut shared = locked(&self.shared);
+        let now = Instant::now();
         shared.retain(|pooled| now - pooled.last_use < IDLE_MAX);
         let client = match shared.iter().position(|pooled| pooled.login == login) {
             Some(position) => shared.swap_remove(position).client,

@@ -129,10 +129,10 @@ async fn change_state(
         let given = (id.unwrap_or_else(|| client.new_id_for(part.unwrap_or(account))), id.is_some());
         let reference = details.reference.as_deref();
         let send = |id, left| match successor {
-            Some(new) => client.replace_account((id, reference), (account, part), new, wait, left).left_future(),
-            None => client.set_state_of((id, reference), (account, part), state, wait, left).right_future(),
+            Some(new) => client.replace_account(id, reference, (account, part), new, wait, left).left_future(),
+            None => client.set_state_of(id, reference, (account, part), state, wait, left).right_future(),
         };
-        send_until_decided(&client, given, (action, Some(&details)), (wait, within_ms.0), send).await
+        send_until_decided(&client, given, (action, Some(&details)), wait, within_ms.0, send).await
     };
     let outcome = caller.run_to_completion(set).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))

@@ -83,7 +83,9 @@ pub(super) async fn download_accounts(
     params: Queries<AccountConditions, TableParams>,
 ) -> Result<HttpResponse, Problem> {
     let Queries(conditions, table) = params;
-    let (caller, (dialect, _), within) = (Rc::new(caller), table.form()?, table.within_ms.0);
+    let caller = Rc::new(caller);
+    let (dialect, _) = table.form()?;
+    let within = table.within_ms.0;
     let fetch = move |query: AccountsQuery| {
         let caller = caller.clone();
         async move {
@@ -112,10 +114,13 @@ pub(super) async fn download_payments(
     params: Queries<PaymentConditions, TableParams>,
 ) -> Result<HttpResponse, Problem> {
     let Queries(conditions, table) = params;
-    let (caller, (dialect, zone), within) = (Rc::new(caller), table.form()?, table.within_ms.0);
+    let caller = Rc::new(caller);
+    let (dialect, zone) = table.form()?;
+    let within = table.within_ms.0;
     let header = dialect.payments_header(&zone);
     let fetch = move |query: PaymentsQuery| {
-        let (caller, zone) = (caller.clone(), zone.clone());
+        let caller = caller.clone();
+        let zone = zone.clone();
         async move {
             let FromNode { node, told: page } = caller.client().await?.list_payments(&query, within).await?;
             let rows = lines(page.payments.iter().map(|payment| dialect.payment_row(payment, &zone)));

@@ -151,7 +151,8 @@ impl Stage {
         let limits = HomeLimits { settle_at_entries: None, ..HomeLimits::default() };
         let mut timing = Timing { settle_age: None, ..Timing::default() };
         timing.proposer.grace = None;
-        let (mut entropy, wire) = (Entropy::from_os(), Rc::<RefCell<Wire>>::default());
+        let mut entropy = Entropy::from_os();
+        let wire = Rc::<RefCell<Wire>>::default();
         let recorder = wire.clone();
         let tap = Box::new(move |message: &Outgoing| recorder.borrow_mut().pass(message));
         let config = ClusterConfig { genesis: genesis.clone(), limits, timing, store: StoreAddress::Memory };
@@ -164,10 +165,8 @@ impl Stage {
     async fn play(&mut self, event: TourEvent) -> Result<TourStep, ClusterError> {
         let paid = match event {
             TourEvent::Begin => None,
-            TourEvent::Pay(from, to, amount) => Some(self.pay((from, to, amount), None).await?),
-            TourEvent::PayWhileDying(from, to, amount, victim) => {
-                Some(self.pay((from, to, amount), Some(victim)).await?)
-            }
+            TourEvent::Pay(from, to, amount) => Some(self.pay(from, to, amount, None).await?),
+            TourEvent::PayWhileDying(from, to, amount, victim) => Some(self.pay(from, to, amount, Some(victim)).await?),
             TourEvent::Revive(node) => {
                 self.cluster.revive(node.parse().expect("a node's name")).await?;
                 self.cluster.complete().await?;
@@ -193,16 +192,20 @@ impl Stage {
 
     async fn pay(
         &mut self,
-        (from, to, amount): (&str, &str, u64),
+        from: &str,
+        to: &str,
+        amount: u64,
         victim: Option<&str>,
     ) -> Result<TourPayment, ClusterError> {
         let [from, to]: [AccountId; 2] = [from, to].map(|account| account.parse().expect("an account"));
-        let (id, amount) = (TransferId::from_parts(wall_clock_ms(), self.entropy.wide()), Amount::new(amount));
+        let id = TransferId::from_parts(wall_clock_ms(), self.entropy.wide());
+        let amount = Amount::new(amount);
         let answer = self.cluster.transfer(Request { id, from, to, amount, wait: Wait::Local });
         let answer = match victim {
             None => answer.await?,
             Some(victim) => {
-                let (victim, triggered) = (victim.parse().expect("a node's name"), Rc::<Notify>::default());
+                let victim = victim.parse().expect("a node's name");
+                let triggered = Rc::<Notify>::default();
                 self.wire.borrow_mut().trap = Some((victim, triggered.clone()));
                 let answer = tokio::task::spawn_local(answer);
                 triggered.notified().await;
@@ -242,7 +245,8 @@ async fn played() -> Result<web::Bytes, Problem> {
         tracing::subscriber::with_default(NoSubscriber::default(), || {
             let played = actix_rt::System::new().block_on(async {
                 let played = async {
-                    let (mut stage, mut steps) = (Stage::set().await?, Vec::new());
+                    let mut stage = Stage::set().await?;
+                    let mut steps = Vec::new();
                     for event in SCRIPT {
                         steps.push(stage.play(event).await?);
                     }

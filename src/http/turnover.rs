@@ -122,13 +122,16 @@ pub(super) async fn get_turnover(
     caller: HttpCaller,
     params: Queries<TurnoverParams, TimeoutParams>,
 ) -> Result<web::Json<TurnoverResponse>, Problem> {
-    let (query, client) = (params.0.query()?, caller.client().await?);
+    let query = params.0.query()?;
+    let client = caller.client().await?;
     let FromNode { node, told: page } = client.turnover(&query, params.1.within_ms.0).await?;
     let units = client.units(params.1.within_ms.0).await?;
     let json = |period: usize, site, word: Option<UnitWord>, sums: Turnover| {
         let further = units.further().iter().find(|further| Some(further.word) == word);
-        let (from_ms, unit) = (query.edges_ms[period], further.and_then(|further| UnitJson::new(further.unit)));
-        let ([amount, amount_text], [refunded, refunded_text]) = (sum(sums.amount), sum(sums.refunded));
+        let from_ms = query.edges_ms[period];
+        let unit = further.and_then(|further| UnitJson::new(further.unit));
+        let [amount, amount_text] = sum(sums.amount);
+        let [refunded, refunded_text] = sum(sums.refunded);
         let Turnover { payments, unsettled, refunds, .. } = sums;
         TurnoverLineJson {
             from_ms,
@@ -165,7 +168,8 @@ impl TurnoverParams {
             },
             (Some(_), Some(_)) => return Err(Problem::usage("give either account or name")),
         };
-        let (zone, to_ms) = (time_zone(self.zone.as_deref())?, self.to_ms.0);
+        let zone = time_zone(self.zone.as_deref())?;
+        let to_ms = self.to_ms.0;
         let next = |start_ms: &u64| self.by.next_start(*start_ms, &zone).filter(|next_ms| *next_ms < to_ms);
         let edges_ms = std::iter::successors(Some(self.from_ms.0), next).take(PERIODS_MAX + 1).chain([to_ms]).collect();
         let query = TurnoverQuery { edges_ms, of, by_site: self.by == TurnoverBy::Site, unsettled: self.unsettled };

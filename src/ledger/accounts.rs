@@ -293,7 +293,8 @@ impl<V> Accounts<V> {
     /// Creates an empty table with room for this number of accounts, and some more.
     pub(crate) fn with_room_for(count: usize) -> Self {
         let capacity = slots::capacity_for(count);
-        let (by_place, by_hash) = (Vec::with_capacity(capacity), Slots::with_capacity(capacity));
+        let by_place = Vec::with_capacity(capacity);
+        let by_hash = Slots::with_capacity(capacity);
         let names = Arc::new(AccountNames { by_place, by_hash, ..AccountNames::default() });
         Self { names, values: Vec::with_capacity(capacity), ..Self::new() }
     }

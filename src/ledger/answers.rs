@@ -107,7 +107,8 @@ impl Answers {
     /// Adds the approval of an earlier payment.
     pub fn push_paid_before(&mut self, number: u64, approval: Approval, paid: TransferId) {
         self.len += 1;
-        let (answer, cause) = (Answer::Approved(approval), Some(Cause::PaidBefore(paid)));
+        let answer = Answer::Approved(approval);
+        let cause = Some(Cause::PaidBefore(paid));
         self.runs.push(AnswerRun { number, count: 1, answer, cause });
     }
 

@@ -236,8 +236,10 @@ fn try_build(
 ) -> Result<(Composition, Option<Delta>), FailedGroup> {
     let mut left_out = BTreeSet::new();
     let quotas = quotas(bank, offers, block_bytes_max);
-    let (mut trial, mut rejected) = (Trial::new(bank, quotas.iter().sum()), BTreeMap::new());
-    let (mut runs, mut extras) = (Vec::new(), Vec::new());
+    let mut trial = Trial::new(bank, quotas.iter().sum());
+    let mut rejected = BTreeMap::new();
+    let mut runs = Vec::new();
+    let mut extras = Vec::new();
     for (offer, quota) in offers.iter().zip(quotas) {
         let Offer { origin, first, operations, .. } = *offer;
         if quota < operations.len() {

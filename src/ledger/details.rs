@@ -180,7 +180,8 @@ impl Details {
             (self.reference_kind, self.order_key, self.successor, self.paid_to) = Default::default();
         }
         if level < LEVEL_FIFTH {
-            (self.debt, self.replaces) = (None, None);
+            self.debt = None;
+            self.replaces = None;
         }
         if level < LEVEL_WITH_UNIT {
             (self.until_ms, self.from_hold, self.together) = Default::default();
@@ -212,8 +213,8 @@ impl Details {
     /// Returns an upper bound of the encoded length.
     pub(super) fn bytes_bound(&self) -> usize {
         let length = |text: &Option<Box<str>>| text.as_ref().map_or(0, |text| text.len());
-        let (terms, mark) =
-            (if self.has_terms() { 40 } else { 0 }, NodeMark::of(self).map_or(0, NodeMark::bytes_bound));
+        let terms = if self.has_terms() { 40 } else { 0 };
+        let mark = NodeMark::of(self).map_or(0, NodeMark::bytes_bound);
         let keys = StoredKeys::of(self).map_or(0, |keys| 4 + keys.bytes_bound());
         24 + length(&self.reference) + length(&self.note) + terms + mark + keys
     }

@@ -217,7 +217,8 @@ impl Operation {
             from.row(5)?;
             let kind = from.number()?.try_into().ok()?;
             let id = u128::from_be_bytes(from.bytes()?).into();
-            let (one, other) = (AccountId::from_text(from.text()?)?, AccountId::from_text(from.text()?)?);
+            let one = AccountId::from_text(from.text()?)?;
+            let other = AccountId::from_text(from.text()?)?;
             let amount = Amount::new(from.number()?);
             match kind {
                 KIND_TRANSFER => Some(Self { id, action: Action::Transfer { from: one, to: other, amount } }),
@@ -239,7 +240,8 @@ impl Operation {
 
     /// Adds id, kind, accounts and amount to a hash.
     pub(crate) fn hash_into(&self, hasher: &mut Hasher) {
-        let (id, [account, payee]) = (self.id.to_bytes(), self.action.accounts());
+        let id = self.id.to_bytes();
+        let [account, payee] = self.action.accounts();
         account.hash_into(hasher.padded(&id, id.len()).number(self.action.kind().into()));
         match self.action {
             Action::Transfer { .. } | Action::Hold { .. } => payee.hash_into(hasher),

@@ -168,7 +168,8 @@ impl Extras {
     pub fn drop_front(&mut self, mut count: usize, next: Seq) {
         while let Some((segment, _)) = self.times.front_mut() {
             let taken = count.min(*segment as usize);
-            (count, self.timed) = (count - taken, self.timed - taken);
+            count -= taken;
+            self.timed -= taken;
             *segment -= u32::try_from(taken).unwrap_or(0);
             if *segment > 0 {
                 break;

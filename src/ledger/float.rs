@@ -71,7 +71,8 @@ impl FromStr for Float {
 
     fn from_str(text: &str) -> Result<Self, FloatError> {
         let (account, limit) = text.split_once('=').ok_or(FloatError::Form)?;
-        let (account, limit): (AccountId, _) = (account.trim().parse()?, limit.trim());
+        let account: AccountId = account.trim().parse()?;
+        let limit = limit.trim();
         if account.is_remote_part() {
             return Err(FloatError::Share);
         }
@@ -125,8 +126,19 @@ pub struct DebtsPage {
 impl DebtsPage {
     /// Returns the only page of a float to which nobody owes anything, as a chain has it.
     pub fn new(float: AccountId, height: Height, balance: Amount) -> Self {
-        let (is_current, limit, owed, debtors, advanced, repaid, debts, next) = Default::default();
-        Self { float, height, is_current, balance, limit, owed, debtors, advanced, repaid, debts, next }
+        Self {
+            float,
+            height,
+            is_current: false,
+            balance,
+            limit: None,
+            owed: Amount::ZERO,
+            debtors: 0,
+            advanced: Amount::ZERO,
+            repaid: Amount::ZERO,
+            debts: Vec::new(),
+            next: None,
+        }
     }
 }
 

@@ -65,13 +65,12 @@ impl From<Described> for Leg {
     fn from(mut payment: Described) -> Self {
         // The order says which legs are a group.
         payment.details.together = 0;
-        let (others, price, manner, allowance) = Default::default();
         Self {
             payment,
-            others,
-            price,
-            manner,
-            allowance,
+            others: Vec::new(),
+            price: Price::default(),
+            manner: Manner::default(),
+            allowance: Allowance::default(),
             tells_balance: false,
             is_record: false,
             key_questions: Vec::new(),

@@ -195,8 +195,15 @@ pub struct Member {
 
 impl Member {
     fn new(incarnation: Incarnation) -> Self {
-        let (since, joined, lost_after, horizon, before, address) = Default::default();
-        Self { incarnation, since, joined, lost_after, horizon, before, address }
+        Self {
+            incarnation,
+            since: Height::default(),
+            joined: Height::default(),
+            lost_after: Seq::default(),
+            horizon: None,
+            before: BTreeSet::new(),
+            address: None,
+        }
     }
 
     fn has_or_had(&self, incarnation: Incarnation) -> bool {
@@ -366,7 +373,8 @@ impl Members {
         next.voteless = None;
         next.voters.remove(&change.node);
         next.left_at.0.extend(self.voters().map(|_| (change.node, height)));
-        let (node, above) = (change.heir, change.horizon);
+        let node = change.heir;
+        let above = change.horizon;
         next.heirs.insert(change.node, Heir { node, above });
         // The heir also gets the accounts that the node had inherited itself.
         for heir in next.heirs.values_mut().filter(|heir| heir.node == change.node) {
@@ -385,9 +393,11 @@ impl Members {
         let lost_after = at_restore.filter(|last| watermark_after(*last) == lost_after).unwrap_or(lost_after);
         // If no node knows the incarnation of the lost store, 0 stands for it.
         let mut ended = before.as_ref().map_or_else(|| [Incarnation(0)].into(), |member| member.before.clone());
-        let (joined, address) = (self.joined(change.node), before.as_ref().and_then(|member| member.address.clone()));
+        let joined = self.joined(change.node);
+        let address = before.as_ref().and_then(|member| member.address.clone());
         ended.extend(before.map(|member| member.incarnation));
-        let (incarnation, horizon) = (change.incarnation, Some(change.horizon));
+        let incarnation = change.incarnation;
+        let horizon = Some(change.horizon);
         let member = Member { incarnation, since: height, joined, lost_after, horizon, before: ended, address };
         next.nodes.insert(change.node, member);
         Some(next)

@@ -261,7 +261,8 @@ impl Order {
 
 fn check_leg(leg: &Leg, is_group_alone: bool) -> Result<(), FormError> {
     let Described { request: first, details, .. } = &leg.payment;
-    let (is_refund, is_list) = (details.refund_of.is_some(), !leg.others.is_empty());
+    let is_refund = details.refund_of.is_some();
+    let is_list = !leg.others.is_empty();
     // The account that the list names, and the one that all its transfers share.
     let sides = |one: &Request| if is_refund { (one.to, one.from) } else { (one.from, one.to) };
     let requests = || leg.parts().map(|part| &part.request);

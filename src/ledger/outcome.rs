@@ -56,7 +56,7 @@ impl From<Refusal> for RefusalRecord {
 impl From<RefusalRecord> for Refusal {
     fn from(record: RefusalRecord) -> Self {
         let RefusalRecord { id, from, to, amount, reason, cause, is_hold, from_hold } = record;
-        let action = refused_action((from, to, amount), is_hold, (&reason, cause.as_ref()));
+        let action = refused_action(from, to, amount, is_hold, &reason, cause.as_ref());
         Self { id, action, from_hold, grounds: Grounds { reason, cause } }
     }
 }

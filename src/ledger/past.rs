@@ -33,7 +33,8 @@ impl Used {
     /// Returns the use by an unsettled entry.
     pub fn new(seq: Seq, operation: &Operation, details: &Details) -> Self {
         let (from, to, amount) = operation.parts();
-        let (refund_of, source) = (details.refunded_payment(amount), Source::of(details, amount));
+        let refund_of = details.refunded_payment(amount);
+        let source = Source::of(details, amount);
         Self { id: operation.id, from, to, amount, seq, height: None, total: amount, refund_of, source }
     }
 

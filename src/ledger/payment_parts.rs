@@ -34,7 +34,8 @@ impl RefundRelabeler {
         details: Option<&Details>,
     ) -> Option<(TransferId, Details)> {
         let details = details.filter(|details| details.refund_of.is_some())?;
-        let (id, from) = (operation.id, operation.account());
+        let id = operation.id;
+        let from = operation.account();
         match &mut self.latest {
             Some(refund) if refund.from == from && id == refund_part_id(refund.id, refund.entries) => {
                 refund.entries += 1;
@@ -57,7 +58,8 @@ pub(crate) fn parts_around(
     extras: &Extras,
 ) -> Vec<PaymentPart> {
     let (Some(own), Some(group)) = (operation_at(seq), extras.group_of(seq)) else { return Vec::new() };
-    let (mut refunds, mut entries) = (RefundRelabeler::default(), Vec::new());
+    let mut refunds = RefundRelabeler::default();
+    let mut entries = Vec::new();
     for (at, operation) in group.filter_map(|at| Some((at, operation_at(at)?))) {
         let (Action::Transfer { from, to, amount } | Action::Hold { from, to, amount }) = operation.action else {
             continue;

@@ -127,7 +127,7 @@ impl Trace {
     fn action_of(&self, is_hold: bool, cause: Option<&Cause>) -> Action {
         let Self { from, to, amount, .. } = *self;
         match &self.verdict {
-            Verdict::Refused(reason) => refused_action((from, to, amount), is_hold, (reason, cause)),
+            Verdict::Refused(reason) => refused_action(from, to, amount, is_hold, reason, cause),
             _ if is_hold => Action::Hold { from, to, amount },
             Verdict::Approved(_) | Verdict::Pending => Action::of_parts(from, to, amount),
         }
@@ -205,11 +205,14 @@ impl Found {
 
     /// Returns the same refusal for clients that may not know the balance of the payer.
     pub(crate) fn withheld(mut self) -> Self {
-        let (height, spendable, not_heard) = Default::default();
         self.trace.verdict = Verdict::Refused(match self.action() {
             // The reason is the request itself. Without it, the request would read as another action.
             Action::Transfer { from, to, .. } if from == to => Reason::SameAccount,
-            _ => Reason::InsufficientFunds { height, spendable, not_heard },
+            _ => Reason::InsufficientFunds {
+                height: Default::default(),
+                spendable: Default::default(),
+                not_heard: Default::default(),
+            },
         });
         self.because(Some(Cause::Withheld))
     }
@@ -262,9 +265,12 @@ fn reason<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Reason, D::Error
 ///
 /// A payment from an account to itself has the parts of a state change, or of an opening. Its refusal tells them apart.
 pub(super) fn refused_action(
-    (from, to, amount): (AccountId, AccountId, Amount),
+    from: AccountId,
+    to: AccountId,
+    amount: Amount,
     is_hold: bool,
-    (reason, cause): (&Reason, Option<&Cause>),
+    reason: &Reason,
+    cause: Option<&Cause>,
 ) -> Action {
     let is_payment = matches!(reason, Reason::SameAccount | Reason::AmountZero)
         || matches!(cause, Some(Cause::Together | Cause::TooLate));

@@ -114,7 +114,8 @@ impl Restored {
             }
         }
         for account in self.accounts_outside(nodes) {
-            let (name, gone) = (account.name(), account.home());
+            let name = account.name();
+            let gone = account.home();
             let names = [name.to_owned(), format!("{name:.15}.{gone}")];
             let new = self.move_account(account, bank.home_of(account), names, self.renamed.len());
             self.renamed.insert(account, new);

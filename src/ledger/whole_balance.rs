@@ -83,7 +83,8 @@ impl PartBalance {
 impl WholeBalance {
     /// Adds up the parts of an account.
     pub fn new(account: AccountId, height: Height, state: AccountState, parts: Vec<PartBalance>) -> Self {
-        let (total, held) = (sum(parts.iter().map(|part| part.amount)), sum(parts.iter().map(|part| part.held)));
+        let total = sum(parts.iter().map(|part| part.amount));
+        let held = sum(parts.iter().map(|part| part.held));
         let owed = sum(parts.iter().map(|part| part.owed));
         Self { account, height, total, held, owed, state, parts, not_heard: BTreeSet::new() }
     }

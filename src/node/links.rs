@@ -45,7 +45,8 @@ impl LinkStarter {
         peer: NodeId,
         core: Link,
     ) -> Addr<PeerLinkActor> {
-        let (own, network) = (context.address().recipient(), self.network.clone());
+        let own = context.address().recipient();
+        let network = self.network.clone();
         let actor = PeerLinkActor::new((self.me, self.epoch, peer), core, neighbours, network, own, self.heartbeat);
         context.run(actor.with_shop_network(self.shop_network.clone()))
     }

@@ -80,8 +80,14 @@ pub struct NodeConfig {
 impl NodeConfig {
     /// Creates a configuration with default limits and times.
     pub fn new(id: NodeId, genesis: Genesis) -> Self {
-        let (limits, timing) = (HomeLimits::default(), Timing::default());
-        Self { id, genesis, limits, timing, force_admission: false, client_address: None }
+        Self {
+            id,
+            genesis,
+            limits: HomeLimits::default(),
+            timing: Timing::default(),
+            force_admission: false,
+            client_address: None,
+        }
     }
 
     /// Returns the other nodes of the genesis.
@@ -262,7 +268,8 @@ impl Node {
         };
         let recovered = store.recover(options).await?;
         let Recovered { fresh, admitted, ref home, .. } = recovered;
-        let (height, log) = (home.bank.height(), home.log.len());
+        let height = home.bank.height();
+        let log = home.log.len();
         let kind = if admitted { "zombie" } else { "baby" };
         info!(node = %config.id, kind, fresh, height = height.0, log, epoch = recovered.epoch.number, "starting");
         if fresh {
@@ -270,7 +277,7 @@ impl Node {
         }
         let what = Happened::Started { admitted, height, tip: home.bank.tip() };
         events.do_send(NodeEvent { node: config.id, what });
-        wiring::wire((config, others), recovered, store, (network, shop_network), entropy, events)
+        wiring::wire(config, others, recovered, store, (network, shop_network), entropy, events)
     }
 
     /// Returns the node's name.
@@ -348,7 +355,8 @@ impl Node {
     /// Like [`Node::transfer`].
     #[doc(hidden)]
     pub fn ask(&self, order: Order) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
-        let (id, ledger) = (self.id, self.ledger.clone());
+        let id = self.id;
+        let ledger = self.ledger.clone();
         async move {
             let (reply_to, answer) = oneshot::channel();
             let reply_to = AnswerReceiver(Some(reply_to)).start().recipient();
@@ -394,7 +402,8 @@ impl Node {
     /// [`NotRunning`] if the node has stopped. The inner result has errors of the store.
     pub async fn blocks(&self, from: Height, to: Height, bytes_max: usize) -> Result<BlocksRead, NotRunning> {
         let (reply_to, blocks) = oneshot::channel();
-        let (request, reader) = (BlocksRequest { from, to }, BlocksReader::Blocks(reply_to));
+        let request = BlocksRequest { from, to };
+        let reader = BlocksReader::Blocks(reply_to);
         let read = ReadBlocks { request, bytes_max, reader };
         self.persistence.send(read).await.map_err(|_| NotRunning(self.id))?;
         blocks.await.map_err(|_| NotRunning(self.id))

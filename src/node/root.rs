@@ -70,23 +70,21 @@ pub(super) struct WhenLetIn(pub(super) oneshot::Sender<BTreeSet<NodeId>>);
 
 impl Root {
     pub(super) fn new(id: NodeId, roles: Vec<Recipient<Stop>>, links: Links, events: Recipient<NodeEvent>) -> Self {
-        let (voters, linked, halting, needs_restart, waiting, met, asks_strangers) = Default::default();
-        let (tells_links, untold, restart_timer) = Default::default();
         Self {
             id,
-            voters,
+            voters: BTreeSet::new(),
             roles,
             links,
             events,
-            linked,
-            halting,
-            needs_restart,
-            waiting,
-            met,
-            asks_strangers,
-            tells_links,
-            untold,
-            restart_timer,
+            linked: BTreeSet::new(),
+            halting: None,
+            needs_restart: false,
+            waiting: Vec::new(),
+            met: BTreeSet::new(),
+            asks_strangers: false,
+            tells_links: false,
+            untold: None,
+            restart_timer: None,
             shop_network: None,
             grows: false,
         }

@@ -130,7 +130,8 @@ impl Server {
         let ServerConfig { mut node, store, peer_listener, client_listener, peers, network } = config;
         let addresses = LocalAddresses::of(&peer_listener, &client_listener, &more)?;
         let peers_at = addresses.advertise(&mut node);
-        let (id, genesis) = (node.id, Arc::new(node.genesis.clone()));
+        let id = node.id;
+        let genesis = Arc::new(node.genesis.clone());
         info!(node = %id, store = store.describe(), "using this store");
         let index = store.index_place().map(|path| IndexActor::new(path, genesis.clone()));
         let index_health = index.as_ref().ok().map(IndexActor::health);
@@ -166,7 +167,8 @@ impl Server {
         let mut ports = node.client_ports(board.clone().recipient());
         if let Some(ports) = Arc::get_mut(&mut ports) {
             ports.newcomers = Some(network.clone().recipient());
-            (ports.network, ports.ordinary) = (Some(network.clone().recipient()), ordinary);
+            ports.network = Some(network.clone().recipient());
+            ports.ordinary = ordinary;
             ports.own_client = more.own_client;
             ports.calls = Some(network.clone().recipient());
             ports.peer_floats = Some(board.clone().recipient());
@@ -189,7 +191,9 @@ impl Server {
         board.do_send(WhenGrown(listener.clone().recipient()));
         network.do_send(ServeCalls(listener.clone().recipient()));
         addresses.log(id);
-        let (index, peer_address, client_address) = (index.ok(), addresses.peer, addresses.client);
+        let index = index.ok();
+        let peer_address = addresses.peer;
+        let client_address = addresses.client;
         Ok(Self {
             node,
             board,
@@ -449,7 +453,9 @@ fn attachment(node: &Node, genesis: Arc<Genesis>, peers_at: String, board: &Addr
     let BankSummary { nodes, voters, addresses, has_joined, changed, dials, .. } = node.summary().clone();
     let earlier = node.earlier.clone().unwrap_or_default();
     let restore = AfterRestore { earlier, root: node.root.clone().recipient(), board: board.clone().recipient() };
-    let (incarnation, root, board) = (node.incarnation(), node.acquainted(), board.clone().recipient());
+    let incarnation = node.incarnation();
+    let root = node.acquainted();
+    let board = board.clone().recipient();
     let bank =
         OwnBank { genesis, nodes, voters, addresses, peers_at, has_joined, incarnation, changed, root, board, restore };
     AttachTo { ports: node.links().clone(), shop_ports: node.shop_links().clone(), dials, bank }

@@ -50,7 +50,8 @@ impl SimulatedListener {
     /// # Errors
     /// The index cannot be created.
     pub fn start_for(node: &Node, genesis: Arc<Genesis>, board: &Addr<Board>) -> io::Result<Addr<Self>> {
-        let (folder, filter) = (TempDir::new()?, ReferenceFilter::default());
+        let folder = TempDir::new()?;
+        let filter = ReferenceFilter::default();
         let index = IndexThread::spawn(folder.path().join("index"), genesis.clone(), filter.clone())?;
         block_on(index.open((Height(0), genesis.id()), Vec::new()))?;
         let ports = node.client_ports(board.clone().recipient());
@@ -85,7 +86,8 @@ impl Handler<AcceptConnection> for SimulatedListener {
     type Result = ();
 
     fn handle(&mut self, AcceptConnection(stream): AcceptConnection, ctx: &mut Context<Self>) {
-        let (socket, own) = (Socket::Simulated(stream), ctx.address());
+        let socket = Socket::Simulated(stream);
+        let own = ctx.address();
         let connection = ClientConnection::over(self.service.clone(), socket, 0, own.clone().recipient());
         // A new index is built by its first question, which the filter must not answer.
         let filter = if self.index.reached() > Height(0) { self.filter.clone() } else { ReferenceFilter::default() };
@@ -98,7 +100,8 @@ impl Handler<ReadPast> for SimulatedListener {
     type Result = ();
 
     fn handle(&mut self, ReadPast { question, durable }: ReadPast, ctx: &mut Context<Self>) {
-        let (node, indexed) = (self.node.clone(), self.index.reached());
+        let node = self.node.clone();
+        let indexed = self.index.reached();
         let needed = durable.unwrap_or_default().max(question.seen());
         let missing = async move {
             // A new index is built up to the present.
@@ -139,7 +142,8 @@ fn block_on(answer: oneshot::Receiver<Result<Height, String>>) -> io::Result<Hei
             self.0.unpark();
         }
     }
-    let (waker, mut answer) = (Arc::new(Unpark(thread::current())).into(), pin!(tokio::task::unconstrained(answer)));
+    let waker = Arc::new(Unpark(thread::current())).into();
+    let mut answer = pin!(tokio::task::unconstrained(answer));
     loop {
         match answer.as_mut().poll(&mut task::Context::from_waker(&waker)) {
             task::Poll::Ready(answer) => return answer.map_err(io::Error::other)?.map_err(io::Error::other),

@@ -62,8 +62,10 @@ impl Start {
         recovered: Recovered,
     ) -> Result<(Self, NewHome, Journal), StoreError> {
         let Recovered { epoch, incarnation, made_for, promise, peers: known_peers, journal, .. } = recovered;
-        let (mut home, mut extras) = (recovered.home, recovered.extras);
-        let (me, bank) = (config.id, home.bank.clone());
+        let mut home = recovered.home;
+        let mut extras = recovered.extras;
+        let me = config.id;
+        let bank = home.bank.clone();
         let is_member = bank.nodes().any(|node| node == me);
         if !is_member {
             // Approvals that no block contains are lost when a node leaves the bank (R18).
@@ -211,7 +213,8 @@ impl Start {
         context: Context<LearnerActor>,
         neighbours: Arc<dyn Neighbours>,
     ) -> Addr<LearnerActor> {
-        let (height, tip) = (self.bank.height(), self.bank.tip());
+        let height = self.bank.height();
+        let tip = self.bank.tip();
         let core = Learner::new(self.peers(), self.bank.voters(), height, tip, self.slot.as_ref());
         let core = core.with_unapplied_max(self.config.limits.unapplied_max);
         context.run(LearnerActor::new(core, neighbours))
@@ -223,7 +226,8 @@ impl Start {
         neighbours: Arc<dyn Neighbours>,
         entropy: Entropy,
     ) -> Addr<ProposerActor> {
-        let (voters, height) = (self.bank.voters(), self.bank.height());
+        let voters = self.bank.voters();
+        let height = self.bank.height();
         let core = Proposer::new(self.me, self.peers(), voters, height, self.promise, self.epoch);
         context.run(ProposerActor::new(core, neighbours, self.config.timing.proposer, entropy))
     }
@@ -237,7 +241,8 @@ impl Start {
         // Nodes outside this chain may also know this node with another store.
         let asked: BTreeSet<_> =
             self.peers().filter(|peer| self.links_to(*peer)).chain(self.strangers.iter().copied()).collect();
-        let (end, force) = ((self.bank.height(), self.bank.tip()), self.config.force_admission);
+        let end = (self.bank.height(), self.bank.tip());
+        let force = self.config.force_admission;
         let core = Reconcile::new(self.incarnation, asked, self.bank.voters(), self.admitted, force, end);
         let core = core.of_bank(self.me, &self.bank).with_absent_peers(self.others.never_came.clone());
         let core = core.only_by_block(self.others.no_new_bank);
@@ -261,7 +266,8 @@ impl Start {
     }
 
     fn link_starter(&self, network: Recipient<Outgoing>) -> LinkStarter {
-        let (shop_network, heartbeat) = (self.shop_network.clone(), self.config.timing.heartbeat);
+        let shop_network = self.shop_network.clone();
+        let heartbeat = self.config.timing.heartbeat;
         LinkStarter { me: self.me, epoch: self.epoch, network, shop_network, heartbeat }
     }
 
@@ -305,7 +311,8 @@ fn level_read_by_all(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Pee
 /// Returns the summary of the bank. Its nodes include this one, which may not belong to the bank yet.
 fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> BankSummary {
     let nodes: BTreeSet<_> = bank.nodes().chain([me]).collect();
-    let (members, belonged) = (bank.members(), bank.watermarks().contains_key(&me));
+    let members = bank.members();
+    let belonged = bank.watermarks().contains_key(&me);
     let linked = bank.watermarks().keys().copied().filter(|peer| *peer != me);
     let dials = linked.filter(|peer| members.dials(me, *peer, belonged)).collect();
     let mut added: Vec<_> = members.added().collect();
@@ -318,8 +325,10 @@ fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> B
     // A node that has left is not called. If it starts again, it connects by itself.
     let addresses =
         nodes.iter().filter_map(|node| Some((*node, members.nodes().get(node)?.address.clone()?))).collect();
-    let (voteless, voters) = (bank.voteless(), members.voters().cloned().unwrap_or_default());
-    let (has_joined, changed) = (belonged, members.changed());
+    let voteless = bank.voteless();
+    let voters = members.voters().cloned().unwrap_or_default();
+    let has_joined = belonged;
+    let changed = members.changed();
     let founds_alone = match members.restored_founders() {
         Some(founders) => founders.contains(&me) && !nodes.is_subset(founders),
         None => !voters.is_empty() && !added.is_empty() && belonged && !added.contains(&me),

@@ -54,7 +54,8 @@ struct Addresses {
 
 /// Creates the roles of a node, connects them, and starts them.
 pub(super) fn wire(
-    (config, others): (NodeConfig, Others),
+    config: NodeConfig,
+    others: Others,
     recovered: Recovered,
     store: Box<dyn StoreHost>,
     (network, shop_network): (Recipient<Outgoing>, Option<Recipient<ToShopNetwork>>),

@@ -180,7 +180,8 @@ impl Acceptor {
 
     /// Handles ACCEPT: votes, or answers with the reason against it.
     pub fn on_accept(&mut self, from: NodeId, accept: Accept, verdict: BlockVerdict) -> Effects {
-        let (ballot, height) = (accept.ballot, accept.block.height());
+        let ballot = accept.ballot;
+        let height = accept.block.height();
         if !self.votes {
             return Vec::new();
         }

@@ -132,23 +132,21 @@ impl Link {
     /// Returns the link of `own` to `peer`, whose incarnation may be known.
     pub fn new(own: NodeIdentity, peer: NodeId, votes: bool, height: Height, incarnation: Option<Incarnation>) -> Self {
         let known = KnownOfYou { incarnation, ..KnownOfYou::default() };
-        let (version, connected, greeted, silent, gone) = (PROTOCOL_VERSION, false, None, 0, false);
-        let (level, members) = (LEVEL_FIRST, Members::default());
         Self {
             own,
             votes,
             height,
-            level,
-            members,
+            level: LEVEL_FIRST,
+            members: Members::default(),
             lacks_restore: false,
             is_limited: false,
             peer_members_height: Height(0),
             peer,
-            connected,
-            version,
-            greeted,
-            silent,
-            gone,
+            connected: false,
+            version: PROTOCOL_VERSION,
+            greeted: None,
+            silent: 0,
+            gone: false,
             refused: None,
             known,
             newest: 0,
@@ -210,7 +208,8 @@ impl Link {
         let Some(store) = store else { return Vec::new() };
         let was_up = self.is_up();
         self.set_peer_store(store);
-        (self.greeted, self.refused) = (None, None);
+        self.greeted = None;
+        self.refused = None;
         was_up.then_some(act(LinkAction::Down)).into_iter().collect()
     }
 
@@ -251,7 +250,8 @@ impl Link {
         self.refused = None;
         self.silent = 0;
         let was_up = self.is_up();
-        (self.greeted, self.gone) = (None, false);
+        self.greeted = None;
+        self.gone = false;
         let down = was_up.then_some(act(LinkAction::Down));
         down.into_iter().chain(self.send_hello()).collect()
     }
@@ -422,7 +422,8 @@ impl Link {
     /// Every process raises the epoch of its store. So the other process has taken the store over, or the store was
     /// rolled back (R13). If a rollback only lost approvals that no peer had seen, this is the only sign of it.
     fn overtaken(&self, hello: &Hello) -> Option<Effect<LinkAction>> {
-        let (own, known) = (self.own.epoch, hello.known.epoch?);
+        let own = self.own.epoch;
+        let known = hello.known.epoch?;
         let overtaken = known != own && known.number >= own.number;
         overtaken.then_some(Effect::Halt(HaltReason::Overtaken {
             peer: self.peer,

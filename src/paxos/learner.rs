@@ -154,7 +154,8 @@ impl Learner {
             if (vote.height, vote.ballot) >= (height, ballot) {
                 return Vec::new();
             }
-            (*vote, *voters) = (accepted, BTreeSet::new());
+            *vote = accepted;
+            *voters = BTreeSet::new();
         }
         voters.insert(from);
         match self.voters.are_enough(&*voters) {
@@ -199,7 +200,8 @@ impl Learner {
     /// Handles a new durable block. If this node has proposed it, sends it to all peers that have not voted for it.
     pub fn on_applied(&mut self, block: &Arc<Block>) -> Actions {
         let height = block.height();
-        (self.height, self.tip) = (height, block.hash());
+        self.height = height;
+        self.tip = block.hash();
         self.handed = self.handed.max(self.height);
         self.unapplied = self.unapplied.saturating_sub(block.entry_count());
         let mut actions = self.apply_early_commit();
@@ -244,7 +246,8 @@ impl Learner {
 
 /// Returns the action that sends COMMIT to a peer.
 fn send_commit(peer: NodeId, chosen: &Block, block: Option<Arc<Block>>) -> LearnerAction {
-    let (height, hash) = (chosen.height(), chosen.hash());
+    let height = chosen.height();
+    let hash = chosen.hash();
     LearnerAction::Send(peer, Message::Commit(Commit { height, hash, block }))
 }
 

@@ -178,7 +178,9 @@ impl Reconcile {
         if self.joins {
             // The store may be from a time when this node belonged to the bank. It has no vote now, so one answer is
             // enough to fetch the chain.
-            (self.standing, self.named, self.voters) = (Standing::Baby, None, 1.into());
+            self.standing = Standing::Baby;
+            self.named = None;
+            self.voters = 1.into();
         }
         self.voters = match members.voters() {
             Some(named) if !self.joins => Voters::named(named),
@@ -296,7 +298,9 @@ impl Reconcile {
     pub fn on_link(&mut self, from: NodeId, up: bool) -> Effects {
         let needs_answers = self.needs_answers();
         let Some(peer) = self.peers.get_mut(&from) else { return Vec::new() };
-        (peer.up, peer.ack, peer.failed) = (up, None, false);
+        peer.up = up;
+        peer.ack = None;
+        peer.failed = false;
         if up {
             return if needs_answers { vec![self.request(from)] } else { Vec::new() };
         }
@@ -351,7 +355,8 @@ impl Reconcile {
     /// Handles R_BLOCKS_RESP. Ignores all of its blocks if one of them is invalid.
     pub fn on_blocks(&mut self, from: NodeId, response: BlocksResponse) -> Effects {
         let Some(peer) = self.peers.get_mut(&from) else { return Vec::new() };
-        let (was_requested, ack) = (std::mem::take(&mut peer.has_open_request), peer.ack);
+        let was_requested = std::mem::take(&mut peer.has_open_request);
+        let ack = peer.ack;
         let awaited = self.fetch.as_ref().is_some_and(|fetch| fetch.from == from && fetch.awaited);
         let late = was_requested && self.needs_answers();
         if !awaited && !late {
@@ -387,7 +392,8 @@ impl Reconcile {
 
     /// Handles a new durable block, which can come from any source.
     pub fn on_applied(&mut self, height: Height, tip: Hash) -> Effects {
-        (self.height, self.tip) = (height, tip);
+        self.height = height;
+        self.tip = tip;
         self.wanted = self.wanted.max(height);
         self.progress = true;
         match &mut self.fetch {
@@ -428,7 +434,8 @@ impl Reconcile {
             return None;
         }
         let request = BlocksRequest { from: known.next(), to: fetch.target };
-        (fetch.awaited, fetch.parts) = (true, 0);
+        fetch.awaited = true;
+        fetch.parts = 0;
         let from = fetch.from;
         if let Some(peer) = self.peers.get_mut(&from) {
             peer.has_open_request = true;
@@ -484,7 +491,8 @@ impl Reconcile {
     /// A node that serves clients asks sites without a vote only when it tries again. Otherwise each block that reaches
     /// one site late would cost all others a message (V5).
     fn request_heights(&mut self) -> Effects {
-        let (voters, is_ready) = (self.voters, self.standing == Standing::Ready);
+        let voters = self.voters;
+        let is_ready = self.standing == Standing::Ready;
         self.request_heights_of(|peer| !is_ready || !voters.is_site(peer))
     }
 
@@ -494,7 +502,8 @@ impl Reconcile {
             return Vec::new();
         }
         for peer in self.peers.values_mut() {
-            (peer.ack, peer.failed) = (None, false);
+            peer.ack = None;
+            peer.failed = false;
         }
         let up = self.peers.iter().filter(|(node, peer)| peer.up && matches(**node));
         let mut effects: Effects = up.map(|(node, _)| self.request(*node)).collect();
@@ -506,7 +515,8 @@ impl Reconcile {
     /// reconciliation.
     fn review(&mut self) -> Effects {
         let heard = self.peers.iter().filter(|(_, peer)| peer.ack.is_some()).map(|(node, _)| node);
-        let (heard, own) = (self.voters.count(heard), usize::from(self.has_vote));
+        let heard = self.voters.count(heard);
+        let own = usize::from(self.has_vote);
         // A baby has no vote and can read any chain. At its height, the bank may have nodes that have left since.
         let is_enough = heard + own >= self.voters.majority() || self.standing == Standing::Baby && heard > 0;
         // V5: the voters that this node knows may be gone. A block is chosen, whoever sends it.

@@ -67,7 +67,8 @@ pub(super) fn stored_genesis(
     identity: &StoreIdentity,
     head: &Head,
 ) -> Result<Genesis, StoreError> {
-    let (key, first) = (Stream::Chain.key(0), store.read(Stream::Chain, 0, 0, 0)?);
+    let key = Stream::Chain.key(0);
+    let first = store.read(Stream::Chain, 0, 0, 0)?;
     let (_, bytes) = first.first().ok_or_else(|| StoreError::missing(&*key))?;
     let genesis: Genesis = record::decode(&key, Kind::Genesis, bytes)?;
     // A store of a restored bank holds the restore block, or is still catching up (B3).

@@ -70,7 +70,8 @@ impl StoreThread {
     /// [`StoreError::Open`] if the system cannot create a thread.
     pub fn spawn(store: Box<dyn Store>) -> Result<Self, StoreError> {
         let (jobs, queue) = mpsc::channel::<Job>();
-        let (path, damaged) = (store.describe(), store.damaged_blocks());
+        let path = store.describe();
+        let damaged = store.damaged_blocks();
         let (notify_closed, closed) = oneshot::channel();
         let pace = Pace::new();
         let shared = pace.clone();
@@ -159,15 +160,22 @@ impl BackgroundWorker {
     /// Lets the store do a part of its background work, such as moving old blocks to an archive.
     fn do_background_work(&mut self) {
         match self.store.tidy() {
-            Ok(more) => (self.has_work, self.failures) = (more, 0),
+            Ok(more) => {
+                self.has_work = more;
+                self.failures = 0;
+            }
             Err(error) if error.may_be_retried() => {
                 self.failures += 1;
                 if self.failures.is_power_of_two() {
                     warn!(%error, attempt = self.failures, "could not move settled blocks out of the store");
                 }
-                (self.has_work, self.skip_calls) = (false, PAUSE_MAX.min(1 << self.failures.min(16)));
+                self.has_work = false;
+                self.skip_calls = PAUSE_MAX.min(1 << self.failures.min(16));
             }
-            Err(error) => (self.has_work, self.fault) = (false, Some(error)),
+            Err(error) => {
+                self.has_work = false;
+                self.fault = Some(error);
+            }
         }
     }
 }
@@ -186,7 +194,8 @@ impl StoreHost for StoreThread {
     }
 
     fn close(&mut self) -> LocalBoxFuture<'static, ()> {
-        (self.jobs, self.thread) = (None, None);
+        self.jobs = None;
+        self.thread = None;
         let closed = self.closed.take();
         Box::pin(async move {
             if let Some(closed) = closed {

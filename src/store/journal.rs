@@ -279,7 +279,8 @@ impl Journal {
                 self.head.horizons = self.horizons.len() as u64;
             }
             Record::Peer { node, incarnation, newest } => {
-                let (name, peer) = (peer_field(node), Peer { incarnation, newest });
+                let name = peer_field(node);
+                let peer = Peer { incarnation, newest };
                 let bytes = record::encode(&name, Kind::Peer, &peer);
                 draft.fields.insert(name, Some(Payload::Encoded(bytes)));
                 self.peers.insert(node, peer);
@@ -347,7 +348,8 @@ impl Journal {
         let mut appends = Vec::new();
         for block in blocks {
             let id = block.height().0;
-            let (after, bytes) = (Some(id - 1), Payload::Block(block));
+            let after = Some(id - 1);
+            let bytes = Payload::Block(block);
             appends.push(Append { stream: Stream::Chain, after, id, bytes });
         }
         // Entries and refusals that the same write would trim are not written.
@@ -376,7 +378,8 @@ impl Journal {
                 let last = self.head.state_last;
                 self.head.saved = Some(Saved { height, first: *first, last });
                 trims.push((Stream::State, *first));
-                (*current, *first) = (std::mem::take(next), last + 1);
+                *current = std::mem::take(next);
+                *first = last + 1;
             }
         }
         if self.head.log_first != before.log_first {

@@ -275,7 +275,8 @@ impl Store for MemoryStore {
         bytes_max: usize,
     ) -> Result<Vec<(u64, Vec<u8>)>, StoreError> {
         let state = self.disk.state();
-        let (mut found, mut total) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut total = 0;
         if from > to {
             return Ok(found);
         }

@@ -74,7 +74,9 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
     let mut stored = store.fields()?;
     let fresh = is_new(store, &stored)?;
     if fresh {
-        let (bank, node, incarnation) = (start.genesis.cluster(), start.me, start.incarnation);
+        let bank = start.genesis.cluster();
+        let node = start.me;
+        let incarnation = start.incarnation;
         let identity = StoreIdentity { bank, node, incarnation, made_for: LEVEL_NEWEST };
         store.write(&creation_write(&identity, &start.genesis, epoch))?;
         stored = store.fields()?;
@@ -310,7 +312,8 @@ impl StoredFields {
 
 /// Returns the unsettled entries, which begin at the watermark + 1, and their details.
 pub(super) fn load_log(store: &mut dyn Store, head: &Head) -> Result<(Vec<Operation>, Extras), StoreError> {
-    let (mut log, mut log_extras) = (Vec::<Operation>::new(), Extras::default());
+    let mut log = Vec::<Operation>::new();
+    let mut log_extras = Extras::default();
     let mut next = head.log_first.0;
     for_each_record(store, Stream::Log, 0, |id, bytes| {
         let key = Stream::Log.key(id);

@@ -261,8 +261,8 @@ impl RedbStore {
             // The database can only be opened again when the folding thread has closed it.
             self.finish_folding();
         }
-        let (unfolded, blocks) =
-            (UnfoldedSegments([self.frozen.as_deref(), Some(&self.current)]), self.blocks.as_ref());
+        let unfolded = UnfoldedSegments([self.frozen.as_deref(), Some(&self.current)]);
+        let blocks = self.blocks.as_ref();
         self.database.run(to_error, |open| action(&MergedView { unfolded, blocks, database: &open.snapshot()? }))
     }
 

@@ -103,8 +103,10 @@ impl RedisStore {
 
     fn connect(address: RedisAddress, node: NodeId, is_read_only: bool) -> Result<Self, StoreError> {
         let keys = PREFIXES.map(|prefix| format!("{prefix}{node}"));
-        let (connection, warned, unconfirmed_epoch) = (None, is_read_only, None);
-        let mut store = Self { address, node, keys, connection, warned, unconfirmed_epoch, is_read_only, replicas: 0 };
+        let connection = None;
+        let warned = is_read_only;
+        let mut store =
+            Self { address, node, keys, connection, warned, unconfirmed_epoch: None, is_read_only, replicas: 0 };
         let mut connection = store.new_connection()?;
         connection.check_log_persists(&store.address, &mut store.warned)?;
         store.connection = Some(connection);

@@ -81,7 +81,8 @@ impl<'a> ChainReplay<'a> {
         replay.read_from = Progress { height: tail, own: tail_seq, entries: bank.entries() };
         // Always read the block at the checkpoint's height, to compare its hash.
         replay.next = checkpoint.at.tail.next().min(bank.height()).max(Height(1));
-        (replay.parent, replay.bank) = (None, bank);
+        replay.parent = None;
+        replay.bank = bank;
         Ok(replay)
     }
 
@@ -163,7 +164,8 @@ impl<'a> ChainReplay<'a> {
             *entries = entries.saturating_sub(block.entry_count() as u64);
         }
         self.bank.learn_ids(block);
-        (self.parent, self.next) = (Some(block.hash()), height.next());
+        self.parent = Some(block.hash());
+        self.next = height.next();
         if let Some(run) = block.run_of(self.me).filter(|run| run.first > self.read_from.own) {
             // Above the checkpoint, `Bank::check` has verified this.
             let last = run.last();
@@ -195,7 +197,8 @@ impl<'a> ChainReplay<'a> {
 
     /// Compares the computed state with the checkpoint at its height.
     fn compare(&self, stored: &StoredCheckpoint) -> Result<(), StoreError> {
-        let (mut found, tail) = (stored.checkpoint.clone(), (stored.checkpoint.at.tail_seq, stored.checkpoint.at.tail));
+        let mut found = stored.checkpoint.clone();
+        let tail = (stored.checkpoint.at.tail_seq, stored.checkpoint.at.tail);
         let computed = Checkpoint::parts(&self.bank, self.memory, &self.settled_at, tail, usize::MAX);
         let mut computed = Checkpoint::joined(computed).expect("all parts are of one checkpoint");
         computed.balances.clear();
@@ -231,7 +234,8 @@ fn load_checkpoint(
     genesis: &Genesis,
 ) -> Result<Option<StoredCheckpoint>, StoreError> {
     let mut next = head.saved.map_or(1, |saved| saved.first);
-    let (mut parts, mut balances) = (Vec::new(), AccountsBuilder::default());
+    let mut parts = Vec::new();
+    let mut balances = AccountsBuilder::default();
     for_each_record(store, Stream::State, 0, |id, bytes| {
         let key = Stream::State.key(id);
         if id < next && parts.is_empty() {

@@ -34,11 +34,13 @@ impl Survivor {
         }
         let StoredFields { identity, head, slot: vote, .. } = StoredFields::load(&stored)?;
         let genesis = stored_genesis(&mut *store, &identity, &head)?;
-        let ((operations, extras), node) = (load_log(&mut *store, &head)?, identity.node);
+        let (operations, extras) = load_log(&mut *store, &head)?;
+        let node = identity.node;
         let entry = |(operation, seq)| Entry { origin: node, seq: Seq(seq), operation };
         let entries = operations.into_iter().zip(head.log_first.0..).map(entry).collect();
         let log = SurvivingLog { node, height: head.height, last: head.log_last, entries, extras };
-        let (incarnation, tip) = (identity.incarnation, head.tip);
+        let incarnation = identity.incarnation;
+        let tip = head.tip;
         Ok(Self { genesis, incarnation, vote, log, store, tip, unread: Height(1), page: VecDeque::new() })
     }
 

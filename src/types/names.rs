@@ -126,7 +126,8 @@ impl AccountId {
 
     /// Creates an account from parts of valid names. Returns `None` if the name is too long.
     pub(super) fn of_parts(parts: &[&str], home: NodeId) -> Option<Self> {
-        let (mut name, mut length) = ([0; PART_NAME_BYTES_MAX], 0);
+        let mut name = [0; PART_NAME_BYTES_MAX];
+        let mut length = 0;
         for part in parts {
             name.get_mut(length..length + part.len())?.copy_from_slice(part.as_bytes());
             length += part.len();
@@ -197,7 +198,8 @@ impl AccountId {
     /// Writes the account with the bytes that serde gives it.
     #[inline]
     pub(crate) fn write(&self, to: &mut ValueWriter<'_>) {
-        let (name, home) = (self.name.len(), self.home.0.len());
+        let name = self.name.len();
+        let home = self.home.0.len();
         if name == home && self.name.0.starts_with(&self.home.0.0) {
             return append_padded(to.text_of(home), &self.home.0.0, home);
         }
@@ -250,7 +252,8 @@ impl Serialize for AccountId {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         // Equals `Display`, but is quicker: this runs for each transfer that a client sends. Names are copied with
         // their padding, because copies of a constant length are quick.
-        let (name, home) = (self.name.as_bytes(), self.home.as_bytes());
+        let name = self.name.as_bytes();
+        let home = self.home.as_bytes();
         let mut text = [0; PART_NAME_BYTES_MAX + 1 + NODE_NAME_BYTES_MAX];
         text[..PART_NAME_BYTES_MAX].copy_from_slice(&self.name.0);
         let mut length = name.len();

@@ -110,8 +110,16 @@ impl<R: Read> TextReader<R> {
     /// Returns a reader of `input` that accepts lines of at most `line_bytes_max` bytes. It reads only when a line is
     /// requested.
     pub fn new(input: R, line_bytes_max: usize) -> Self {
-        let (buffer, pending) = (Vec::new(), Vec::new());
-        Self { input, line_bytes_max, encoding: None, buffer, start: 0, pending, after_return: false, number: 0 }
+        Self {
+            input,
+            line_bytes_max,
+            encoding: None,
+            buffer: Vec::new(),
+            start: 0,
+            pending: Vec::new(),
+            after_return: false,
+            number: 0,
+        }
     }
 
     /// Returns the next line, or `None` at the end.

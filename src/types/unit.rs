@@ -127,7 +127,8 @@ impl Unit {
 
     /// Formats a number of smallest parts with the decimals of the unit.
     fn decimal(self, parts: u128) -> String {
-        let (whole, rest) = (parts / u128::from(self.parts()), parts % u128::from(self.parts()));
+        let whole = parts / u128::from(self.parts());
+        let rest = parts % u128::from(self.parts());
         match usize::from(self.decimals) {
             0 => whole.to_string(),
             width => {

@@ -154,7 +154,8 @@ impl Transfer {
     fn read(from: &mut ValueReader<'_>) -> Option<Self> {
         from.row(4)?;
         let id = u128::from_be_bytes(from.bytes()?).into();
-        let (debited, credited) = (AccountId::from_text(from.text()?)?, AccountId::from_text(from.text()?)?);
+        let debited = AccountId::from_text(from.text()?)?;
+        let credited = AccountId::from_text(from.text()?)?;
         Some(Self(id, debited, credited, Amount::new(from.number()?)))
     }
 

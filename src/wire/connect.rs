@@ -78,7 +78,8 @@ pub async fn connect_any(addresses: &[SocketAddr], each: Duration) -> io::Result
 }
 
 async fn first_to_answer(addresses: &[SocketAddr], each: Duration) -> io::Result<TcpStream> {
-    let (mut waiting, mut attempts) = (addresses.iter().copied(), FuturesUnordered::new());
+    let mut waiting = addresses.iter().copied();
+    let mut attempts = FuturesUnordered::new();
     let mut last = io::Error::new(ErrorKind::NotFound, "no address is left to try");
     loop {
         let is_last = match waiting.next() {

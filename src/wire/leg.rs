@@ -72,7 +72,8 @@ impl CallBody {
                 up_to,
                 alone,
             } => {
-                let (transfers, details) = (transfers.clone(), details.clone());
+                let transfers = transfers.clone();
+                let details = details.clone();
                 let leg = CallLeg { transfers, details, price, up_to, alone, record: false };
                 (wait, within_ms, until_ms, CallLeg { record: leg.has_form_of_record() && !alone, ..leg })
             }

@@ -222,8 +222,18 @@ impl ListedPayment {
 
     /// Returns a payment of the first block without details, at the time in its id.
     pub fn new(id: TransferId, from: AccountId, to: AccountId, amount: Amount) -> Self {
-        let (at, details, refunded, is_unsettled) = Default::default();
-        Self { id, from, at, to, amount, height: Height(1), time_ms: id.unix_ms(), details, refunded, is_unsettled }
+        Self {
+            id,
+            from,
+            at: None,
+            to,
+            amount,
+            height: Height(1),
+            time_ms: id.unix_ms(),
+            details: Details::default(),
+            refunded: None,
+            is_unsettled: false,
+        }
     }
 }
 
@@ -302,7 +312,8 @@ impl FromStr for PaymentCursor {
     fn from_str(text: &str) -> Result<Self, CursorError> {
         let mut parts = text.splitn(3, '-');
         let mut number = || parts.next().and_then(|text| text.parse().ok()).ok_or(CursorError);
-        let (height, position) = (Height(number()?), number()?);
+        let height = Height(number()?);
+        let position = number()?;
         Ok(CursorRecord(height, position, parts.next().map(str::parse).transpose().map_err(|_| CursorError)?).into())
     }
 }

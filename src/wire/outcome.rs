@@ -177,8 +177,10 @@ impl TransferOutcome {
     pub(super) fn read_all(from: &mut ValueReader<'_>) -> Option<Vec<Self>> {
         from.rows(6, |from| {
             from.row(5)?;
-            let (index, kind) = (from.number()?.try_into().ok()?, u8::try_from(from.number()?).ok()?.try_into().ok()?);
-            let (seq, height) = (from.optional()?.map(Seq), from.optional()?.map(Height));
+            let index = from.number()?.try_into().ok()?;
+            let kind = u8::try_from(from.number()?).ok()?.try_into().ok()?;
+            let seq = from.optional()?.map(Seq);
+            let height = from.optional()?.map(Height);
             from.nothing().map(|()| Self { index, kind, seq, height, more: None })
         })
     }

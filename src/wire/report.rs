@@ -111,7 +111,9 @@ impl PeriodSums {
 
     /// Adds a credit, or a debit if `amount` is negative.
     pub(crate) fn book(&mut self, period_ms: &Range<u64>, time_ms: u64, amount: i128, booking: Booking) {
-        let (none, credits, debits) = (Self::default(), amount.max(0), (-amount).max(0));
+        let none = Self::default();
+        let credits = amount.max(0);
+        let debits = (-amount).max(0);
         let booked = match booking {
             _ if time_ms < period_ms.start => Self { before: amount, ..none },
             _ if time_ms >= period_ms.end => return,

@@ -38,8 +38,9 @@ pub struct StatementQuery {
 impl StatementQuery {
     /// Returns a query for all entries of an account, the newest first.
     pub fn new(account: AccountId) -> Self {
-        let (from_ms, to_ms, count) = (0, u64::MAX, STATEMENT_PAGE_MAX as u64);
-        Self { account, from_ms, to_ms, before: None, count, seen: Height(0), is_whole: false, unsettled_at: None }
+        let to_ms = u64::MAX;
+        let count = STATEMENT_PAGE_MAX as u64;
+        Self { account, from_ms: 0, to_ms, before: None, count, seen: Height(0), is_whole: false, unsettled_at: None }
     }
 }
 
@@ -170,20 +171,19 @@ impl Referred {
 impl StatementEntry {
     /// Returns the opening of an account with the balance 0 at genesis.
     pub fn new(number: u64) -> Self {
-        let (height, nothing) = (Height(0), Amount::ZERO);
-        let (time_ms, id, other, details, site, is_unsettled) = Default::default();
+        let nothing = Amount::ZERO;
         Self {
             number,
-            height,
-            time_ms,
-            id,
-            other,
+            height: Height(0),
+            time_ms: None,
+            id: None,
+            other: None,
             credit: nothing,
             debit: nothing,
             balance: nothing,
-            details,
-            site,
-            is_unsettled,
+            details: None,
+            site: None,
+            is_unsettled: false,
         }
     }
 }

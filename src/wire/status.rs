@@ -199,13 +199,22 @@ fn is_zero(level: &u8) -> bool {
 impl Levels {
     /// Returns the levels of a chain with this format level.
     pub fn new(chain: u8, read: BTreeMap<NodeId, u8>) -> Self {
-        let (further_units, floats, voters) = Default::default();
-        Self { chain, read, rises_to: 0, unit: Unit::NONE, total: None, further_units, floats, voters }
+        Self {
+            chain,
+            read,
+            rises_to: 0,
+            unit: Unit::NONE,
+            total: None,
+            further_units: Vec::new(),
+            floats: Vec::new(),
+            voters: BTreeSet::new(),
+        }
     }
 
     /// Sets the units and their totals.
     pub fn set_totals(&mut self, totals: &Totals) {
-        (self.unit, self.total) = (totals.units().own(), Some(totals.own()));
+        self.unit = totals.units().own();
+        self.total = Some(totals.own());
         self.further_units = totals.further().map(|(further, total)| (further, Some(total))).collect();
     }
 

@@ -144,7 +144,8 @@ impl Absences {
 
     fn set(&mut self, peer: NodeId, closed_at: Option<Height>) {
         let contact = self.contacts.entry(peer).or_default();
-        (contact.heard_ms, contact.closed_at) = (wall_clock_ms(), closed_at);
+        contact.heard_ms = wall_clock_ms();
+        contact.closed_at = closed_at;
         self.saved_ms = None;
     }
 

@@ -71,7 +71,8 @@ impl Stores {
     /// Adds the known stores of a peer to its status.
     pub(super) fn describe(&self, peer: &NodeId, is_up: bool, seen: &mut PeerStatus) {
         if let Some((store, secured)) = self.let_in.get(peer) {
-            (seen.store, seen.secured) = (Some(*store), is_up && *secured);
+            seen.store = Some(*store);
+            seen.secured = is_up && *secured;
         }
         let newcomer = self.newcomers.get(peer).filter(|(_, shown)| shown.elapsed() < SHOWN_FOR);
         seen.newcomer = newcomer.map(|(incarnation, _)| *incarnation);

@@ -110,7 +110,8 @@ impl Service {
         let height = self.check_exists(account, seen).await?;
         let count = usize::try_from(count).unwrap_or(usize::MAX).clamp(1, HOLDS_TOLD_MAX);
         // An extra hold shows whether there is a next page.
-        let (mut holds, mut batch_len) = (Vec::new(), count + 1);
+        let mut holds = Vec::new();
+        let mut batch_len = count + 1;
         loop {
             let (reply_to, batch) = oneshot::channel();
             let read = ReadHoldsAfter { account, after, count: batch_len, reply_to };
@@ -149,7 +150,8 @@ impl Service {
         if let Err(failure) = self.check_ready().await {
             return failure;
         }
-        let (home, mut message) = (account.whole().home(), format!("there is no account {account} at height {height}"));
+        let home = account.whole().home();
+        let mut message = format!("there is no account {account} at height {height}");
         let status = self.board_status().await.ok().filter(|_| home != self.node);
         if status.as_ref().is_some_and(|status| status.waiting_sites().contains(&home)) {
             message = format!("{message}; {}, and may open it", waiting_text(&[home].into()));

@@ -61,8 +61,15 @@ impl CallAudit {
             AuditLine::About(subject) => Some(printable(&subject.to_string())),
         };
         let open = route.ids().map(Some).collect();
-        let (approved, refused, paid_before) = Default::default();
-        Some(Self { identity, call, about, open, approved, refused, paid_before })
+        Some(Self {
+            identity,
+            call,
+            about,
+            open,
+            approved: String::new(),
+            refused: String::new(),
+            paid_before: String::new(),
+        })
     }
 
     /// Records the outcome of the request with this index.

@@ -203,7 +203,7 @@ impl Caller {
         let (rights, name) = identify(&credentials, authentication)?;
         // `identify` has rejected unknown clients.
         let grants = rights.clients.get(&name).ok_or_else(|| unknown_client(name))?;
-        let allowed = credentials.restrictions().check((name, credentials.node()), access.ordinary(), ask);
+        let allowed = credentials.restrictions().check(name, credentials.node(), access.ordinary(), ask);
         allowed
             .and_then(|()| allow(grants, access.ordinary()))
             .map_err(|what| failure(FailureCode::BadCall, format!("{name} {what}")))

@@ -197,7 +197,8 @@ impl ClientConnection {
         ctx: &mut Context<Self>,
     ) -> u32 {
         self.last_slot = self.last_slot.wrapping_add(1);
-        let (slot, until) = (self.last_slot, Instant::now() + within);
+        let slot = self.last_slot;
+        let until = Instant::now() + within;
         let call = OpenCall {
             tag,
             open: count,

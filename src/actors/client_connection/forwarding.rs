@@ -92,7 +92,8 @@ impl Forwarding {
         pulse.set_forwarded();
         to.send(&frame_of(&self.answer)).await?;
         let mut client = from.into_tcp(to)?;
-        let ((from_client, to_client), (from_peer, mut to_peer)) = (client.split(), self.peer.split());
+        let (from_client, to_client) = client.split();
+        let (from_peer, mut to_peer) = self.peer.split();
         let calls = async {
             copy(from_client, &mut to_peer, &pulse).await?;
             // A client that has closed its side may still read.

@@ -20,7 +20,8 @@ impl Service {
         if !self.ports.is_limited || !is_change() {
             return Ok(());
         }
-        let (node, voters) = (self.node, nodes_text(&self.ports.voters));
+        let node = self.node;
+        let voters = nodes_text(&self.ports.voters);
         let text = match ask {
             CallBody::Remove { node: leaving, .. } if *leaving == node => {
                 format!("{node} is a limited site, and runs: stop it first, or add --stolen")
@@ -49,7 +50,8 @@ impl Service {
     /// Removes a site without a vote, although it may run.
     pub(super) async fn shut_out(&self, node: NodeId, heir: NodeId, within: Duration) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
-        let (members, status) = (self.read_members().await?, self.status().await?);
+        let members = self.read_members().await?;
+        let status = self.status().await?;
         if !members.heirs().contains_key(&node) {
             let view = self.view(&members, &status).await;
             view.may_shut_out(node, heir).map_err(|objection| refusal(&view, node, objection))?;

@@ -38,7 +38,8 @@ impl Service {
 
     /// Lists all nodes, as this node sees them.
     pub(super) async fn members(&self) -> Result<ReplyBody, Failure> {
-        let (members, status) = (self.read_members().await?, self.status().await?);
+        let members = self.read_members().await?;
+        let status = self.status().await?;
         let member = |node: &NodeId| {
             let since = members.nodes().get(node).map_or(Height(0), |member| member.since);
             let mut peer = status.peers.get(node).copied().unwrap_or_default();
@@ -75,7 +76,7 @@ impl Service {
         within: Duration,
         client_version: u32,
     ) -> Result<ReplyBody, Failure> {
-        Ok(ReplyBody::Added { height: self.admit_store((node, store), within, client_version, false).await? })
+        Ok(ReplyBody::Added { height: self.admit_store(node, store, within, client_version, false).await? })
     }
 
     /// Gives a node this new store in place of its lost one, if that is possible.
@@ -86,23 +87,26 @@ impl Service {
         within: Duration,
         client_version: u32,
     ) -> Result<ReplyBody, Failure> {
-        Ok(ReplyBody::Replaced { height: self.admit_store((node, store), within, client_version, true).await? })
+        Ok(ReplyBody::Replaced { height: self.admit_store(node, store, within, client_version, true).await? })
     }
 
     async fn admit_store(
         &self,
-        (node, incarnation): (NodeId, Incarnation),
+        node: NodeId,
+        incarnation: Incarnation,
         within: Duration,
         client_version: u32,
         replaces: bool,
     ) -> Result<Height, Failure> {
         let until = Instant::now() + within;
         self.check_ready().await?;
-        let (members, status) = (self.read_members().await?, self.status().await?);
+        let members = self.read_members().await?;
+        let status = self.status().await?;
         if members.store_of(node) == Some(incarnation) {
             return Ok(status.height);
         }
-        let (view, known) = (self.view(&members, &status).await, self.known_stores(&status));
+        let view = self.view(&members, &status).await;
+        let known = self.known_stores(&status);
         let allowed = if replaces { view.may_replace(node, incarnation) } else { view.may_add(node, incarnation) };
         allowed.map_err(|objection| refusal(&view, node, objection))?;
         self.make_room_for_members(&[node].into(), within, client_version).await?;
@@ -147,11 +151,13 @@ impl Service {
     pub(super) async fn name_voters(&self, voters: BTreeSet<NodeId>, within: Duration) -> Result<ReplyBody, Failure> {
         let until = Instant::now() + within;
         self.check_ready().await?;
-        let (members, status) = (self.read_members().await?, self.status().await?);
+        let members = self.read_members().await?;
+        let status = self.status().await?;
         if members.voters() == Some(&voters) {
             return Ok(ReplyBody::Settled { height: status.height, not_heard: BTreeSet::new() });
         }
-        let (view, election) = (self.view(&members, &status).await, Election::new(voters, self.known_stores(&status)));
+        let view = self.view(&members, &status).await;
+        let election = Election::new(voters, self.known_stores(&status));
         view.may_elect(&election).map_err(|objection| refusal(&view, self.node, objection))?;
         self.upgrade(&BTreeSet::new(), within, KNOWS_VOTERS).await?;
         let left = until.saturating_duration_since(Instant::now());
@@ -179,13 +185,15 @@ impl Service {
         client_version: u32,
     ) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
-        let (members, status) = (self.read_members().await?, self.status().await?);
+        let members = self.read_members().await?;
+        let status = self.status().await?;
         if members.heirs().contains_key(&node) {
             return removal_response(node, heir, &members, status.height);
         }
         let view = self.view(&members, &status).await;
         view.may_remove(node, heir).map_err(|objection| refusal(&view, node, objection))?;
-        let (until, known) = (Instant::now() + within, self.known_stores(&status));
+        let until = Instant::now() + within;
+        let known = self.known_stores(&status);
         self.make_room_for_members(&[node].into(), within, client_version).await?;
         loop {
             let left = until.saturating_duration_since(Instant::now());

@@ -124,7 +124,8 @@ impl Service {
 
 fn remove_extended_units(levels: &mut Levels, client_version: u32) {
     if levels.unit.is_extended() {
-        (levels.unit, levels.total) = (Unit::NONE, None);
+        levels.unit = Unit::NONE;
+        levels.total = None;
     }
     levels.further_units.retain(|(further, _)| uses_further_unit(client_version, further.unit));
 }

@@ -46,7 +46,9 @@ impl ClientConnection {
     /// Reads the first frame of an open connection, which decides whether this node serves or forwards it.
     fn begin(&mut self, socket: Socket, ctx: &mut Context<Self>) {
         let (mut from, to) = socket.into_split();
-        let (ports, places, pulse) = (self.service.ports.clone(), self.forwards.clone(), self.pulse.clone());
+        let ports = self.service.ports.clone();
+        let places = self.forwards.clone();
+        let pulse = self.pulse.clone();
         let forwarder = Forwarder { caller: self.caller.clone(), client: self.from, ports, places };
         let begun = async move {
             let first = read_first_frame(&mut from).await;
@@ -75,10 +77,12 @@ impl ClientConnection {
         let answerer = || {
             // Room for all questions in the window.
             let (queue, asked) = mpsc::channel(WINDOW / QUESTION);
-            let (service, statements) = (self.service.clone(), self.statements.clone());
+            let service = self.service.clone();
+            let statements = self.statements.clone();
             (queue, Answerer { service, clock: self.clock.clone(), statements, asked, replies: replies.clone() })
         };
-        let ((recalls, of_recalls), (others, of_others)) = (answerer(), answerer());
+        let (recalls, of_recalls) = answerer();
+        let (others, of_others) = answerer();
         self.answerers = Some([of_recalls, of_others].map(|answerer| Task::spawn(answerer.run())));
         self.questions = Some(QuestionQueues { recalls, others });
         self.listen(reader, ctx);

@@ -38,7 +38,7 @@ pub(super) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
             (read_payments(transfers, details, wait, Deadline(until_ms)), within(within_ms))
         }
         CallBody::Order { wait, within_ms, until_ms, legs, together, balance } => {
-            let legs = read_legs(legs, (wait, Deadline(until_ms)), balance);
+            let legs = read_legs(legs, wait, Deadline(until_ms), balance);
             (legs.map(|legs| Order::Legs { together: together && legs.len() > 1, legs }), within(within_ms))
         }
         CallBody::Open { id, account, wait, within_ms } => {
@@ -86,7 +86,7 @@ fn read_payments(
     Ok(Order::Legs { legs, together })
 }
 
-fn read_legs(legs: Vec<CallLeg>, (wait, until): (Wait, Deadline), tells_balance: bool) -> Result<Vec<Leg>, Failure> {
+fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: bool) -> Result<Vec<Leg>, Failure> {
     check_count(legs.iter().map(|leg| leg.transfers.len()).sum())?;
     let read_leg = |leg: CallLeg| {
         let is_record = leg.record && leg.has_form_of_record();
@@ -98,13 +98,13 @@ fn read_legs(legs: Vec<CallLeg>, (wait, until): (Wait, Deadline), tells_balance:
         });
         let payment = parts.next().filter(|_| transfers.len() <= PAYERS_MAX);
         let payment = payment.ok_or_else(|| bad_call(format!("a payment has 1 to {PAYERS_MAX} payers")))?;
-        let (manner, allowance) = (Manner { pays_part: up_to, is_alone: alone }, Allowance::default());
+        let manner = Manner { pays_part: up_to, is_alone: alone };
         Ok(Leg {
             payment,
             others: parts.collect(),
             price,
             manner,
-            allowance,
+            allowance: Allowance::default(),
             tells_balance,
             is_record,
             key_questions: Vec::new(),
@@ -177,8 +177,9 @@ impl ClientConnection {
         }
         if self.service.needs_preparation(&order) {
             self.queued.push_back(QueuedOrder { slot, order: None });
-            let (service, index, version) =
-                (self.service.clone(), self.statements.clone(), self.pulse.newest_version());
+            let service = self.service.clone();
+            let index = self.statements.clone();
+            let version = self.pulse.newest_version();
             let mut prepared = Box::pin(async move { service.prepare(&index, order, version).await });
             // Most preparations wait for nothing.
             if let Some(prepared) = prepared.as_mut().now_or_never() {
@@ -199,7 +200,8 @@ impl ClientConnection {
             Ok(Prepared::Ready(order)) => self.queued[position].order = Some(order),
             Ok(Prepared::AwaitsSettlement(order, settlement)) => {
                 self.queued.remove(position);
-                let (service, index) = (self.service.clone(), self.statements.clone());
+                let service = self.service.clone();
+                let index = self.statements.clone();
                 let settled = async move { service.settle_for(&index, order, settlement).await };
                 ctx.spawn(settled.into_actor(self).map(move |order, actor, ctx| actor.submit_late(slot, order, ctx)));
             }

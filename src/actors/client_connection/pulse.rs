@@ -26,13 +26,14 @@ pub(crate) struct Pulse {
 impl Pulse {
     /// Returns the activity of a new connection.
     pub(super) fn new() -> Self {
-        let (greeted, newest, token, last_active) =
-            (Cell::new(false), Cell::new(0), Cell::new(None), Cell::new(Instant::now()));
+        let greeted = Cell::new(false);
+        let token = Cell::new(None);
+        let last_active = Cell::new(Instant::now());
         Self {
             window: Arc::new(Semaphore::new(WINDOW)),
             greeted,
             forwarded: Cell::new(false),
-            newest,
+            newest: Cell::new(0),
             token,
             last_active,
         }

@@ -283,10 +283,19 @@ impl Service {
     async fn welcome(&self) -> Result<ReplyBody, Failure> {
         let Status { state, homes, heirs, levels, .. } = self.board_status().await?;
         let unit = levels.map(|levels| levels.unit).filter(|unit| state == State::Ready || !unit.is_none());
-        let (node, cluster) = (self.node, self.genesis.cluster());
-        let (version, newest) = (CLIENT_PROTOCOL_VERSION, CLIENT_PROTOCOL_NEWEST);
+        let node = self.node;
+        let cluster = self.genesis.cluster();
         let steady_ms = self.ports.steady.now().0;
-        Ok(ReplyBody::Welcome(Welcome { version, newest, steady_ms, node, cluster, homes, heirs, unit }))
+        Ok(ReplyBody::Welcome(Welcome {
+            version: CLIENT_PROTOCOL_VERSION,
+            newest: CLIENT_PROTOCOL_NEWEST,
+            steady_ms,
+            node,
+            cluster,
+            homes,
+            heirs,
+            unit,
+        }))
     }
 
     pub(super) async fn board_status(&self) -> Result<Status, Failure> {
@@ -378,10 +387,8 @@ impl Service {
             .partition(|node| **node == self.node || status.peers_up.contains(node));
         let mut explanation = String::new();
         if !voters.are_enough(reachable.iter().copied()) {
-            let (count, unreachable) = (
-                reachable.len() + unreachable.len(),
-                unreachable.iter().map(|node| node.as_str()).collect::<Vec<_>>().join(", "),
-            );
+            let count = reachable.len() + unreachable.len();
+            let unreachable = unreachable.iter().map(|node| node.as_str()).collect::<Vec<_>>().join(", ");
             explanation = format!(
                 ": {} of {count} nodes must take part, and this node cannot reach {unreachable}",
                 voters.majority()
@@ -408,7 +415,8 @@ impl Service {
 
     async fn chain(&self, from: Height, to: Height) -> Result<ReplyBody, Failure> {
         let height = self.head().await?.height;
-        let (from, to) = (from.max(Height(1)), to.min(height));
+        let from = from.max(Height(1));
+        let to = to.min(height);
         let blocks = if from > to { Vec::new() } else { self.blocks(from, to).await? };
         Ok(ReplyBody::Chain { height, blocks })
     }
@@ -416,7 +424,8 @@ impl Service {
     /// Reads about a page of blocks, beginning with `from`. The chain must have them.
     pub(super) async fn blocks(&self, from: Height, to: Height) -> Result<Vec<Arc<Block>>, Failure> {
         let (reply_to, blocks) = oneshot::channel();
-        let (request, reader) = (BlocksRequest { from, to }, BlocksReader::Blocks(reply_to));
+        let request = BlocksRequest { from, to };
+        let reader = BlocksReader::Blocks(reply_to);
         let read = ReadBlocks { request, bytes_max: CHAIN_PAGE_BYTES, reader };
         self.ports.blocks.send(read).await.map_err(|_| stopped())?;
         await_reply(blocks, PATIENCE).await?.map_err(|error| match error {

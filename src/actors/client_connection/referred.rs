@@ -22,7 +22,8 @@ impl Answerer {
         reads: Reads,
         client_version: u32,
     ) -> Result<ReplyBody, Failure> {
-        let (knows_logs, home) = (client_version >= REFERS_TO_LOGS, AccountId::of_node(self.service.node));
+        let knows_logs = client_version >= REFERS_TO_LOGS;
+        let home = AccountId::of_node(self.service.node);
         let mut tries = 3;
         loop {
             let height = self.service.account(home).await?.height;
@@ -76,8 +77,12 @@ struct Unsettled {
 impl Service {
     /// Searches the log of this home.
     async fn referred_in_log(&self, reference: &str, reads: &Reads) -> Result<Unsettled, Failure> {
-        let (mut found, mut refunds, mut hidden) = (Vec::new(), BTreeMap::<_, Amount>::new(), None);
-        let (mut from, wanted, mut relabeler) = (Seq(0), canonical(reference), RefundRelabeler::default());
+        let mut found = Vec::new();
+        let mut refunds = BTreeMap::<_, Amount>::new();
+        let mut hidden = None;
+        let mut from = Seq(0);
+        let wanted = canonical(reference);
+        let mut relabeler = RefundRelabeler::default();
         loop {
             let (entries, extras) = self.log_page(from).await?;
             let Some(last) = entries.last() else { break };
@@ -96,9 +101,11 @@ impl Service {
                 if details.reference.as_deref().is_none_or(|used| canonical(used) != wanted) {
                     continue;
                 }
-                let (details, time_ms) = (details.clone(), time_ms.unwrap_or_else(|| id.unix_ms()));
-                let (height, refunded, named) = (Height(0), Some(Amount::ZERO), Vec::new());
-                let entry = Referred { id, from, to, amount, height, time_ms, details, refunded, named };
+                let details = details.clone();
+                let time_ms = time_ms.unwrap_or_else(|| id.unix_ms());
+                let refunded = Some(Amount::ZERO);
+                let entry =
+                    Referred { id, from, to, amount, height: Height(0), time_ms, details, refunded, named: Vec::new() };
                 if !reads.has_right_to(from) && !reads.has_right_to(to) {
                     hidden = Some(entry);
                 } else if hidden.as_ref().is_none_or(|hidden| !entry.only_names_payer_of(hidden)) {

@@ -132,6 +132,7 @@ fn assign_payers(leg: &mut Leg, payers: &[Vec<PossiblePayer>]) {
     // A hold and its charge have one entry.
     let mut parts = parts.into_iter().take(if leg.payment.details.has_terms() { 1 } else { usize::MAX });
     if let Some(first) = parts.next() {
-        (leg.payment, leg.others) = (first, parts.collect());
+        leg.payment = first;
+        leg.others = parts.collect();
     }
 }

@@ -25,8 +25,10 @@ impl ClientConnection {
 
     /// Prepares the repeated order of an open call, and sends it to the Ledger.
     pub(super) fn take_repeated(&self, slot: u32, mut order: Order, repetition: Repetition, ctx: &mut Context<Self>) {
-        let (service, index) = (self.service.clone(), self.statements.clone());
-        let (reads, version) = (self.caller.reads(), self.pulse.newest_version());
+        let service = self.service.clone();
+        let index = self.statements.clone();
+        let reads = self.caller.reads();
+        let version = self.pulse.newest_version();
         let prepared = async move {
             let lost_up_to = service.read_members().await?.lost_up_to(service.node);
             if order.identities().all(|(_, id)| Some(id) <= lost_up_to) {

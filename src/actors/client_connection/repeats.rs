@@ -25,11 +25,13 @@ impl ClientConnection {
     /// Sends answers after the index has reported the refunds of the `repeated` entries.
     pub(super) fn answer_with_refunds(
         &self,
-        (slot, answers): (u32, Answers),
+        slot: u32,
+        answers: Answers,
         repeated: Vec<(u64, RepeatedEntry)>,
         ctx: &mut Context<Self>,
     ) {
-        let (service, index) = (self.service.clone(), self.statements.clone());
+        let service = self.service.clone();
+        let index = self.statements.clone();
         let sums = async move { service.refund_sums(&index, repeated).await };
         ctx.spawn(sums.into_actor(self).map(move |sums, actor, _| {
             actor.add_outcomes(slot, &answers, &sums);

@@ -88,7 +88,8 @@ impl Service {
 
     async fn search_span(&self, id: TransferId, first: Height, last: Height) -> Result<Vec<Found>, Failure> {
         let mut span = self.searches.spans().get(&first).copied().unwrap_or(IdSpan::new(first));
-        let (mut from, mut found) = (span.start_for(id), Vec::new());
+        let mut from = span.start_for(id);
+        let mut found = Vec::new();
         while from <= last {
             let blocks = self.blocks(from, last).await?;
             let Some(newest) = blocks.last() else { break };

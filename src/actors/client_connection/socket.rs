@@ -115,7 +115,8 @@ pub(super) struct FrameWriter {
 impl FrameWriter {
     /// Returns a writer, and the sender of its outcomes. `answers` has the answers to questions.
     pub(super) fn new(to: WriteHalf, answers: mpsc::Receiver<Vec<u8>>, pulse: Rc<Pulse>) -> (Self, Outcomes) {
-        let (socket, queue) = (Rc::new(to), Rc::<Queue>::default());
+        let socket = Rc::new(to);
+        let queue = Rc::<Queue>::default();
         let (waiting, outcomes) = mpsc::channel(OUTCOMES_MAX);
         let sender = Outcomes { socket: socket.clone(), waiting, queue: queue.clone(), pulse: pulse.clone() };
         (Self { socket, outcomes, answers, queue, pulse }, sender)

@@ -30,7 +30,7 @@ impl Answerer {
                 Err(failure(FailureCode::NotReady, message))
             }
             ReportCursor { height, log: Some(first), .. } => {
-                self.service.unsettled_report(&call, (height, first), reads).await.map(ReplyBody::Report)
+                self.service.unsettled_report(&call, height, first, reads).await.map(ReplyBody::Report)
             }
             cursor => self.scan(Scan::report(call, cursor, Box::new(reads.clone())), height).await,
         }
@@ -77,13 +77,16 @@ impl Service {
     async fn unsettled_report(
         &self,
         call: &ReportCall,
-        (height, first): (Height, Seq),
+        height: Height,
+        first: Seq,
         reads: &Reads,
     ) -> Result<ReportPage, Failure> {
-        let (mut lines, mut has_advances) = (BTreeMap::<_, PeriodSums>::new(), false);
+        let mut lines = BTreeMap::<_, PeriodSums>::new();
+        let mut has_advances = false;
         let mut next = ReportCursor { height, ..ReportCursor::default() };
         // The entries of a page are consecutive, and each has two lines at most.
-        let (mut entries, count) = (BTreeMap::new(), REPORT_PAGE_MAX / 2);
+        let mut entries = BTreeMap::new();
+        let count = REPORT_PAGE_MAX / 2;
         let visit = |seq, operation: Operation, time_ms, details: Option<&Details>| {
             let is_debt = details.is_some_and(|details| details.debt.is_some());
             entries.insert(seq, (operation.action, time_ms, is_debt));
@@ -95,8 +98,8 @@ impl Service {
         for (action, time_ms, is_debt) in entries.into_values() {
             let Action::Transfer { from, to, amount } = action else { continue };
             let [payer, payee] = [from, to].map(|part| self.ports.ordinary.whole_of(part));
-            let (amount, booking) =
-                (i128::from(amount.units()), if is_debt { Booking::Debt } else { Booking::Unsettled });
+            let amount = i128::from(amount.units());
+            let booking = if is_debt { Booking::Debt } else { Booking::Unsettled };
             has_advances |= is_debt;
             for (whole, part, amount) in [(payer, from, -amount), (payee, to, amount)] {
                 if payer != payee && call.covers(whole) && reads.may_read(whole) && reads.may_read(part) {
@@ -119,7 +122,9 @@ impl Service {
         query: &TurnoverQuery,
         reads: &Reads,
     ) -> Result<(), Failure> {
-        let (height, ordinary, mut counter) = (page.height, &self.ports.ordinary, PaymentCounter::default());
+        let height = page.height;
+        let ordinary = &self.ports.ordinary;
+        let mut counter = PaymentCounter::default();
         let visit = |_, Operation { id, action }, time_ms, details: Option<&Details>| {
             let (Action::Transfer { from, to, amount }, Some(period)) = (action, query.period_of(time_ms)) else {
                 return;

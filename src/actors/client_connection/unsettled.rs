@@ -39,7 +39,8 @@ impl Answerer {
         query: &PaymentsQuery,
         reads: Reads,
     ) -> Result<PaymentsPage, Failure> {
-        let (node, ordinary) = (self.service.node, &self.service.ports.ordinary);
+        let node = self.service.node;
+        let ordinary = &self.service.ports.ordinary;
         let (height, before) = match query.before {
             Some(PaymentCursor { point: CursorPoint::InLog { node: site, .. }, .. }) if site != node => {
                 return Err(failure(FailureCode::NotHome, format!("the position is in the log of {site}; ask it")));
@@ -50,7 +51,8 @@ impl Answerer {
             }
             None => (self.service.chain_height().await?, Seq(u64::MAX)),
         };
-        let (filter, count) = (PaymentFilter::new(query), page_len(query.count));
+        let filter = PaymentFilter::new(query);
+        let count = page_len(query.count);
         let pick = |Operation { id, action }: Operation, time_ms, details: Option<&Details>| {
             let Action::Transfer { from: debited, to: credited, amount } = action else { return None };
             let details = filter.covers(time_ms, amount).then(|| details.cloned().unwrap_or_default());
@@ -98,10 +100,12 @@ impl Service {
                 },
                 _ => return None,
             };
-            let (site, details) = ((part != account).then(|| part.home()), details.cloned());
+            let site = (part != account).then(|| part.home());
+            let details = details.cloned();
             Some(StatementEntry { time_ms: Some(time_ms), id: Some(id), details, site, is_unsettled: true, ..entry })
         };
-        let (before, count) = (Seq(query.before.unwrap_or(u64::MAX)), page_len(query.count));
+        let before = Seq(query.before.unwrap_or(u64::MAX));
+        let count = page_len(query.count);
         let found = self.newest_own_entries(LogWindow { height, before, count }, pick).await?;
         let next = found.keys().next().filter(|_| found.len() == count).map(|seq| seq.0);
         Ok(StatementPage { entries: found.into_values().rev().collect(), next, ..StatementPage::new(account, height) })
@@ -142,7 +146,8 @@ impl Service {
             }
         };
         // The log is read first. An entry that leaves it in the meantime is in one of the blocks.
-        let (mut from, mut in_log) = (wanted.start, Vec::new());
+        let mut from = wanted.start;
+        let mut in_log = Vec::new();
         while from < wanted.end {
             let (entries, extras) = self.log_page(from).await?;
             let Some(last) = entries.last() else { break };
@@ -152,7 +157,8 @@ impl Service {
                 visit(*entry, time_ms, extras.details(entry.seq));
             }
         }
-        let (mut passed, end) = (height, self.chain_height().await?);
+        let mut passed = height;
+        let end = self.chain_height().await?;
         check_distance(height, end)?;
         while passed < end {
             let blocks = self.blocks(passed.next(), end).await?;

@@ -110,7 +110,8 @@ impl Service {
 
     /// Returns true if the chain may rise to a level by itself, and all nodes read that level.
     pub(super) async fn can_rise_to(&self, level: u8) -> Result<bool, Failure> {
-        let (nodes, status) = (self.nodes(&self.read_members().await?), self.status().await?);
+        let nodes = self.nodes(&self.read_members().await?);
+        let status = self.status().await?;
         Ok(self.ports.rises_to >= level && self.check_nodes_read(level, &nodes, levels(&status)?, &[].into()).is_ok())
     }
 
@@ -158,7 +159,8 @@ impl Service {
     /// Nodes that join later do not know how the bank began, and never raise the level for an order. So the levels up
     /// to 4 come together. A higher one comes only if it is needed, because clients of release 0.4.0 cannot read it.
     async fn level_to_rise_to(&self, needed: u8, most: u8) -> Result<u8, Failure> {
-        let (nodes, status) = (self.nodes(&self.read_members().await?), self.status().await?);
+        let nodes = self.nodes(&self.read_members().await?);
+        let status = self.status().await?;
         let levels = levels(&status)?;
         let read_by_all = nodes.iter().map(|node| levels.read.get(node).copied().unwrap_or(LEVEL_FIRST));
         Ok(read_by_all.chain([most, levels.rises_to]).fold(LEVEL_FOURTH, Ord::min).max(needed))
@@ -167,7 +169,8 @@ impl Service {
     /// Waits until all nodes have reported the levels that they read. If one is missing, the failure names it and is
     /// final.
     async fn wait_until_nodes_read(&self, level: u8, what: &str) -> Result<(), Failure> {
-        let (nodes, until) = (self.nodes(&self.read_members().await?), Instant::now() + LEVELS_REPORTED_WITHIN);
+        let nodes = self.nodes(&self.read_members().await?);
+        let until = Instant::now() + LEVELS_REPORTED_WITHIN;
         loop {
             let status = self.status().await?;
             match self.check_nodes_read(level, &nodes, levels(&status)?, &BTreeSet::new()) {
@@ -272,7 +275,8 @@ impl Service {
             Some(actual) if actual == total => Ok(ReplyBody::Settled { height, not_heard }),
             Some(actual) if actual > total => {
                 let unit = levels.units().of(to);
-                let (actual, total) = (unit.show(actual), unit.show(total));
+                let actual = unit.show(actual);
+                let total = unit.show(total);
                 let message = format!(
                     "the total is already {actual}, which is more than {total}; to take money out, pay it into an \
                      account of yours"
@@ -331,8 +335,8 @@ impl Service {
         let reply = self.answer(ask).await?;
         // The log may be ahead of the chain (L12).
         if let ReplyBody::Entries { entries, extras } = &reply {
-            let (first, operations) = (Seq(1), entries.iter().map(|LogEntry(_, operation)| *operation).collect());
-            let level = level_of(&Run { origin: self.node, first, operations }, extras);
+            let operations = entries.iter().map(|LogEntry(_, operation)| *operation).collect();
+            let level = level_of(&Run { origin: self.node, first: Seq(1), operations }, extras);
             check_client_reads("this node's log", level, client_version)?;
         }
         Ok(reply)

@@ -102,7 +102,9 @@ impl Handler<ReadAccount> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, ReadAccount { account, reply_to }: ReadAccount, _: &mut Context<Self>) {
-        let (bank, spendable, state) = (self.core.bank(), self.core.spendable(account), self.core.state_of(account));
+        let bank = self.core.bank();
+        let spendable = self.core.spendable(account);
+        let state = self.core.state_of(account);
         let view = AccountView { height: bank.height(), settled: bank.balance(account), spendable, state };
         self.reply_to_reader(reply_to, view, 1);
     }
@@ -164,7 +166,8 @@ impl Handler<ReadLog> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, ReadLog { from, count, reply_to }: ReadLog, _: &mut Context<Self>) {
-        let (entries, extras) = (self.core.log_from(from, count), self.core.extras_from(from, count));
+        let entries = self.core.log_from(from, count);
+        let extras = self.core.extras_from(from, count);
         let size = 1 + entries.len() / ENTRIES;
         self.reply_to_reader(reply_to, (entries, extras), size);
     }

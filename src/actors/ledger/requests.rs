@@ -124,7 +124,7 @@ impl Handler<SubmitOrder> for LedgerActor {
         match order {
             // Clients send thousands of these, so they take turns.
             Order::Transfers(requests, until) => {
-                self.turns.push(batch, (requests, until), reply_to);
+                self.turns.push(batch, requests, until, reply_to);
                 self.decide_with_others(ctx);
             }
             order => {

@@ -50,7 +50,8 @@ impl Handler<ReadUndrained> for LedgerActor {
     type Result = Option<String>;
 
     fn handle(&mut self, _: ReadUndrained, _: &mut Context<Self>) -> Option<String> {
-        let (left, units) = (self.core.undrained(), self.core.bank().units());
+        let left = self.core.undrained();
+        let units = self.core.bank().units();
         let named = left.iter().take(NAMED_MAX);
         let named = named.map(|(account, amount)| format!("{} of {account}", units.of(*account).show(*amount)));
         let more = (left.len() > NAMED_MAX).then(|| format!("and money of {} more accounts", left.len() - NAMED_MAX));

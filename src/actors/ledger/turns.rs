@@ -123,12 +123,7 @@ impl Default for Turns {
 impl Turns {
     /// Queues the transfers of a call behind the earlier ones of its client. If the client has no queue yet, the size
     /// of this call determines whether it counts as a client with small calls.
-    pub(super) fn push(
-        &mut self,
-        batch: u64,
-        (requests, until): (Vec<Request>, Deadline),
-        reply_to: Recipient<Answers>,
-    ) {
+    pub(super) fn push(&mut self, batch: u64, requests: Vec<Request>, until: Deadline, reply_to: Recipient<Answers>) {
         let count = requests.len();
         self.undecided += count;
         self.left = self.left.max(self.undecided.saturating_sub(UNDECIDED_MAX));
@@ -310,11 +305,12 @@ mod tests {
         };
         turns.push(
             1,
-            (submit(&recorder, &[(1, "B", 1); SMALL_CALL_MAX + 1]).requests, Deadline::NEVER),
+            submit(&recorder, &[(1, "B", 1); SMALL_CALL_MAX + 1]).requests,
+            Deadline::NEVER,
             recorder.recipient(),
         );
         assert_eq!(next(&mut turns), LONG_TURN);
-        turns.push(2, (submit(&recorder, &[(2, "B", 1)]).requests, Deadline::NEVER), recorder.recipient_named("B"));
+        turns.push(2, submit(&recorder, &[(2, "B", 1)]).requests, Deadline::NEVER, recorder.recipient_named("B"));
         let recent: Vec<usize> = (0..RECENT_TURNS).map(|_| next(&mut turns)).collect();
         assert_eq!(recent, [TURN; RECENT_TURNS as usize]);
         assert_eq!(next(&mut turns), LONG_TURN);
@@ -324,14 +320,14 @@ mod tests {
     async fn large_calls_wait_for_the_store_while_there_are_small_calls() {
         let (mut turns, recorder) = (Turns::default(), Recorder::new(tokio::time::pause));
         let requests = |count: usize| submit(&recorder, &vec![(1, "B", 1); count]).requests;
-        turns.push(1, (requests(10 * TURN), Deadline::NEVER), recorder.recipient());
+        turns.push(1, requests(10 * TURN), Deadline::NEVER, recorder.recipient());
         turns.decided(UNWRITTEN_MAX);
         let next = |turns: &mut Turns| {
             turns.begin();
             decided(turns)
         };
         assert_eq!(next(&mut turns), [1; LONG_TURN], "nobody else is there");
-        turns.push(2, (requests(1), Deadline::NEVER), recorder.recipient_named("C"));
+        turns.push(2, requests(1), Deadline::NEVER, recorder.recipient_named("C"));
         assert_eq!((next(&mut turns), turns.can_resume()), (vec![2], false));
         turns.written(1, Duration::from_millis(1));
         assert!(turns.can_resume());
@@ -346,7 +342,7 @@ mod tests {
         turns.decided(100 * UNWRITTEN_PER_MS as usize);
         assert!(next(&mut turns).is_empty());
         // The limit of undecided requests goes first, so that they cannot fill the memory.
-        turns.push(3, (requests(UNDECIDED_MAX), Deadline::NEVER), recorder.recipient_named("B"));
+        turns.push(3, requests(UNDECIDED_MAX), Deadline::NEVER, recorder.recipient_named("B"));
         assert!(turns.can_resume());
     }
 
@@ -356,16 +352,16 @@ mod tests {
         let recorder = Recorder::new(tokio::time::pause);
         let requests =
             |ids: std::ops::Range<u128>| submit(&recorder, &ids.map(|id| (id, "B", 1)).collect::<Vec<_>>()).requests;
-        turns.push(1, (requests(0..1_000), Deadline::NEVER), recorder.recipient());
-        turns.push(2, (requests(1_000..1_100), Deadline::NEVER), recorder.recipient_named("B"));
-        turns.push(3, (requests(2_000..2_001), Deadline::NEVER), recorder.recipient_named("C"));
+        turns.push(1, requests(0..1_000), Deadline::NEVER, recorder.recipient());
+        turns.push(2, requests(1_000..1_100), Deadline::NEVER, recorder.recipient_named("B"));
+        turns.push(3, requests(2_000..2_001), Deadline::NEVER, recorder.recipient_named("C"));
         turns.left = 150;
         assert_eq!(decided(&mut turns), [vec![2; 22], vec![1; 128]].concat());
         turns.left = TURN;
         assert_eq!(decided(&mut turns), [vec![2; 78], vec![3], vec![1; TURN - 79]].concat());
         let rest = 1_000 - 128 - (TURN - 79);
         assert_eq!((turns.undecided, turns.small_clients, turns.clients.len()), (rest, 0, 1));
-        turns.push(4, (requests(3_000..3_010), Deadline::NEVER), recorder.recipient());
+        turns.push(4, requests(3_000..3_010), Deadline::NEVER, recorder.recipient());
         let mut take = |of: &Recipient<Answers>, batches: &[u64]| {
             turns.take_all_of(of, |batch| batches.contains(&batch)).iter().flat_map(Undecided::requests).count()
         };
@@ -380,10 +376,9 @@ mod tests {
         let (mut turns, recorder) = (Turns::default(), Recorder::new(tokio::time::pause));
         let requests = |count: usize| submit(&recorder, &vec![(1, "B", 1); count]).requests;
         // Three large calls of one client, and small calls of another one with about as many transfers.
-        (1..=3).for_each(|batch| turns.push(batch, (requests(1_000), Deadline::NEVER), recorder.recipient()));
-        turns.push(0, (requests(SMALL_CALL_MAX + 1), Deadline::NEVER), recorder.recipient_named("B"));
-        (101..=1_000)
-            .for_each(|batch| turns.push(batch, (requests(1), Deadline::NEVER), recorder.recipient_named("B")));
+        (1..=3).for_each(|batch| turns.push(batch, requests(1_000), Deadline::NEVER, recorder.recipient()));
+        turns.push(0, requests(SMALL_CALL_MAX + 1), Deadline::NEVER, recorder.recipient_named("B"));
+        (101..=1_000).for_each(|batch| turns.push(batch, requests(1), Deadline::NEVER, recorder.recipient_named("B")));
         turns.left = usize::MAX;
         let decided = decided(&mut turns);
         let of_b: Vec<u64> = std::iter::repeat_n(0, SMALL_CALL_MAX + 1).chain(101..=1_000).collect();

@@ -67,10 +67,11 @@ pub(super) async fn serve(
             accepted = accept(&listener, "peer", &mut lines) => accepted,
         };
         number += 1;
-        let (network, place) = (network.clone(), openings.place(number));
+        let network = network.clone();
+        let place = openings.place(number);
         let access = access.clone();
         let task = connections.spawn_local(async move {
-            let Some((who, ended)) = answer((stream, from), &network, access.as_ref(), timing, place).await else {
+            let Some((who, ended)) = answer(stream, from, &network, access.as_ref(), timing, place).await else {
                 return;
             };
             let what = Some(brief(&ended.to_string(), REASON_MAX));
@@ -89,7 +90,8 @@ pub(super) async fn serve(
 /// Serves a connection that another node made. Returns who that was, and why the connection ended, unless it has
 /// done its errand.
 async fn answer(
-    (stream, from): (TcpStream, SocketAddr),
+    stream: TcpStream,
+    from: SocketAddr,
     network: &Addr<TcpNetwork>,
     access: Option<&Access>,
     timing: NetworkTiming,

@@ -118,7 +118,8 @@ impl Connection {
 
     /// Connects with a peer, and checks its certificate. Without `with_tls`, `access` must allow plain connections.
     pub(super) async fn dial(
-        (peer, address): (NodeId, &str),
+        peer: NodeId,
+        address: &str,
         access: Option<&Access>,
         with_tls: bool,
         timing: NetworkTiming,
@@ -267,7 +268,7 @@ impl Connection {
         network.do_send(ConnectionReport { who: peer.to_string(), what: None, serious: false, dialled: false });
         let ended = tokio::select! {
             biased;
-            ended = receive(from, peer, (port, shop_port), network, &timing) => ended.or_farewell(),
+            ended = receive(from, peer, port, shop_port, network, &timing) => ended.or_farewell(),
             ended = transmit(to, waiting, &timing) => ended,
             () = wait_until_revoked(access, shown) => Ended::Unwelcome,
         };

@@ -68,7 +68,8 @@ pub(super) struct Dialler {
 
 impl Dialler {
     pub(super) async fn run(mut self) {
-        let (mut failures, is_first) = (0, matches!(self.turn, Turn::First | Turn::FirstUnlessLinked));
+        let mut failures = 0;
+        let is_first = matches!(self.turn, Turn::First | Turn::FirstUnlessLinked);
         for attempt in 0.. {
             if !is_first {
                 sleep(ISOLATION_CHECK_INTERVAL).await;
@@ -124,7 +125,8 @@ impl Dialler {
     /// until a certificate is renewed.
     async fn exchange_until_secured(&self, plain: Greeted, access: &Access) -> Result<Greeted, Ended> {
         let mut exchange = pin!(self.exchange_messages(plain));
-        let (mut delay, mut is_logged) = (TLS_RETRY_MIN, false);
+        let mut delay = TLS_RETRY_MIN;
+        let mut is_logged = false;
         loop {
             tokio::select! {
                 ended = &mut exchange => return Err(ended),
@@ -159,8 +161,7 @@ impl Dialler {
     /// Connects, with TLS if `access` is given, and exchanges HELLOs.
     async fn open(&self, access: Option<&Access>) -> Result<Greeted, Ended> {
         let Self { peer, address, port, timing, .. } = self;
-        let mut connection =
-            Connection::dial((*peer, address), self.access.as_ref(), access.is_some(), *timing).await?;
+        let mut connection = Connection::dial(*peer, address, self.access.as_ref(), access.is_some(), *timing).await?;
         let introduction = port.introduce.send(Introduce).await.map_err(|_| Ended::Stopping)?;
         connection.send_hello(introduction.hello, self.joins_at.as_deref()).await?;
         let (hello, _) = connection.read_hello().await.map_err(|ended| match (ended, access) {

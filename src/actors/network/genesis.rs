@@ -39,11 +39,13 @@ enum GenesisFrame {
 /// The id proves the genesis. That of a restored bank only rules out mistakes, but no other genesis leads to its restore
 /// block, without which no node is admitted (B2, B3).
 pub(crate) async fn fetch_genesis(
-    (me, cluster): (NodeId, Hash),
-    (peer, address): (NodeId, &str),
+    me: NodeId,
+    cluster: Hash,
+    peer: NodeId,
+    address: &str,
     access: Option<&Access>,
 ) -> Result<(Genesis, VoterAddresses), NotFetched> {
-    let mut connection = Connection::dial((peer, address), access, true, NetworkTiming::default()).await?;
+    let mut connection = Connection::dial(peer, address, access, true, NetworkTiming::default()).await?;
     connection.send(&Errand::GenesisRequest { node: me, cluster }).await?;
     let mut all = Vec::new();
     let voters = loop {

@@ -42,8 +42,15 @@ pub(super) struct Queued {
 
 impl SendQueue {
     pub(super) fn new(peer: NodeId, queue: mpsc::Sender<Queued>) -> Self {
-        let (shown, held, held_bytes) = Default::default();
-        Self { peer, queue, bulky: BulkyPermits::new(), shown, held, held_bytes, involved_until: Instant::now() }
+        Self {
+            peer,
+            queue,
+            bulky: BulkyPermits::new(),
+            shown: ShownBlocks::default(),
+            held: Vec::new(),
+            held_bytes: 0,
+            involved_until: Instant::now(),
+        }
     }
 
     /// Queues a message, and shows it to `record`. Returns false if the queue is full, or still has a bulky message of

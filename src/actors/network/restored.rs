@@ -67,7 +67,8 @@ impl TcpNetwork {
     pub(super) fn refusal_of_lost(&self, node: NodeId, cluster: Hash) -> Option<String> {
         let bank = self.bank.as_ref()?;
         let fork = bank.restore.earlier.iter().find(|fork| fork.cluster == cluster)?.height;
-        let (lost, restored) = (cluster.short(), bank.genesis.cluster());
+        let lost = cluster.short();
+        let restored = bank.genesis.cluster();
         Some(format!("{RESTORED} as {restored} after block {fork}, and {node} belongs to bank {lost}, the lost one"))
     }
 }
@@ -99,7 +100,8 @@ impl Handler<MetRestored> for TcpNetwork {
         let why = format!("{refusal}, says {peer}. Its sales would never be settled. {advice}");
         bank.restore.root.do_send(Halt(HaltReason::Store(why)));
         let Some(reply_to) = self.returned.take() else { return };
-        let (genesis, incarnation) = (bank.genesis.clone(), Incarnation(self.entropy.number()));
+        let genesis = bank.genesis.clone();
+        let incarnation = Incarnation(self.entropy.number());
         let peer_address = bank.peers_at.clone();
         let request = ReturnRequest { node: self.me, cluster: genesis.cluster(), store: incarnation, peer_address };
         let voters = bank.voters.iter().flat_map(|voter| self.addresses_of(*voter).into_iter().map(|at| (*voter, at)));
@@ -144,7 +146,7 @@ impl ReturnRequest {
     async fn repeat(self, (voter, address): (NodeId, String), access: Option<Access>, timing: NetworkTiming) -> Hash {
         loop {
             let reply = async {
-                let mut connection = Connection::dial((voter, &address), access.as_ref(), true, timing).await?;
+                let mut connection = Connection::dial(voter, &address, access.as_ref(), true, timing).await?;
                 connection.send(&Errand::Return(self.clone())).await?;
                 connection.read().await
             };

@@ -29,7 +29,8 @@ impl PersistenceActor {
     /// data.
     #[must_use]
     pub fn watching_for(mut self, home: Recipient<StoreMissing>, alone: bool) -> Self {
-        (self.search.home, self.search.alone) = (Some(home), alone);
+        self.search.home = Some(home);
+        self.search.alone = alone;
         self
     }
 
@@ -40,7 +41,8 @@ impl PersistenceActor {
         }
         let missing = self.store.missing().into_actor(self);
         ctx.spawn(missing.map(|missing, actor, _| {
-            let (halted, search) = (actor.halted, &mut actor.search);
+            let halted = actor.halted;
+            let search = &mut actor.search;
             search.under_way = false;
             if halted || (missing.is_none() && search.missing.is_none()) {
                 return;

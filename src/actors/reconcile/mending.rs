@@ -21,7 +21,8 @@ impl BlockRepair {
     /// Returns the next request and the peer to send it to, or `None` if no block is damaged.
     pub(super) fn ask(&mut self, peers: &[NodeId]) -> Option<(NodeId, BlocksRequest)> {
         self.asked = self.damaged.next();
-        let (height, peer) = (self.asked?, *peers.get(self.turn % peers.len().max(1))?);
+        let height = self.asked?;
+        let peer = *peers.get(self.turn % peers.len().max(1))?;
         self.turn += 1;
         Some((peer, BlocksRequest { from: height, to: height }))
     }

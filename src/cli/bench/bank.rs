@@ -124,7 +124,9 @@ impl LocalBank {
         index: usize,
     ) -> Result<NodeProcess, CommandFailure> {
         let addresses: Vec<_> = self._ports.iter().map(Port::address).collect::<Result<_, _>>().map_err(no_port)?;
-        let (id, client_address, keys) = (ids[index], addresses[2 * index + 1].clone(), self.path().join(KEYS));
+        let id = ids[index];
+        let client_address = addresses[2 * index + 1].clone();
+        let keys = self.path().join(KEYS);
         let mut arguments = vec!["node".to_owned()];
         let mut flag = |name: &str, value: String| arguments.extend([format!("--{name}"), value]);
         flag("id", id.to_string());
@@ -318,7 +320,8 @@ impl LocalBank {
 
     /// Waits until the index of a node has read its file, and answers.
     pub(super) async fn until_indexed(&self, index: usize) -> Result<(), CommandFailure> {
-        let (client, account) = (self.client_of(index)?, AccountId::of_node(self.id(index)));
+        let client = self.client_of(index)?;
+        let account = AccountId::of_node(self.id(index));
         let until = Instant::now() + TIMEOUT;
         // The client would pause longer and longer between the tries of one call.
         while client.balance_at(account, 0, 10 * POLL).await.is_err() {

@@ -39,7 +39,9 @@ impl CoinAccounts {
         let empty = |index: usize| {
             AccountId::new("empty", bank.id(index)).map_err(|error| CommandFailure::usage(error.to_string()))
         };
-        let (here, there, rich) = (empty(0)?, empty(1)?, AccountId::of_node(bank.id(1)));
+        let here = empty(0)?;
+        let there = empty(1)?;
+        let rich = AccountId::of_node(bank.id(1));
         Ok(Self { client: bank.client()?, nodes: bank.len(), bank: Some(bank), here, there, rich })
     }
 
@@ -49,7 +51,8 @@ impl CoinAccounts {
             let addresses = text.split(',').map(str::trim).take(count);
             Client::with_optional_identity(addresses, ClientOptions::default(), identity.clone())
         };
-        let (client, first) = (client_at(usize::MAX)?, client_at(1)?);
+        let client = client_at(usize::MAX)?;
+        let first = client_at(1)?;
         let response = first.genesis(None, WITHIN).await?;
         let rich = response
             .told
@@ -69,7 +72,8 @@ impl CoinAccounts {
                 other => Err(CommandFailure::usage(format!("{account} was not opened: {other:?}"))),
             }
         };
-        let (here, there) = (open(response.node).await?, open(rich.home()).await?);
+        let here = open(response.node).await?;
+        let there = open(rich.home()).await?;
         let nodes = response.told.nodes().len();
         Ok(Self { bank: None, here, there, rich: *rich, nodes, client })
     }
@@ -94,11 +98,14 @@ pub(super) async fn rounds(
     let mut began = Instant::now();
     let mut before = Usage::default();
     let mut own = own_cpu();
-    let (mut warm, start) = (false, Instant::now());
+    let mut warm = false;
+    let start = Instant::now();
     while start.elapsed() < WARM_UP + bench.seconds() {
         if !warm && start.elapsed() > WARM_UP {
             before = Usage::of(&running).with_writes(&client).await;
-            (warm, began, own) = (true, Instant::now(), own_cpu());
+            warm = true;
+            began = Instant::now();
+            own = own_cpu();
             calls.reset();
         }
         let taken = transfer(&client, here, there).await?;
@@ -112,7 +119,9 @@ pub(super) async fn rounds(
             }
         }
     }
-    let (nodes, own, during) = (Usage::of(&running), own_cpu() - own, began.elapsed());
+    let nodes = Usage::of(&running);
+    let own = own_cpu() - own;
+    let during = began.elapsed();
     let nodes = nodes.with_writes(&client).await.since(&before);
     let (round_trips, syncs) = if workload == Workload::Shortage { (2, 1) } else { (3, 3) };
     report.load(&Measured {

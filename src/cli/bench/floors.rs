@@ -55,7 +55,8 @@ fn median(mut times: Vec<Duration>) -> Duration {
 fn sync(directory: &Path, bytes: usize) -> std::io::Result<Duration> {
     let mut file = tempfile::tempfile_in(directory)?;
     let content = vec![0x5a; bytes];
-    let (began, mut times) = (now(), Vec::new());
+    let began = now();
+    let mut times = Vec::new();
     while times.len() < TIMES_MIN || began.elapsed() < MEASURE {
         let start = now();
         file.write_all(&content)?;
@@ -76,7 +77,9 @@ async fn round_trip(bytes: usize) -> std::io::Result<Duration> {
         let mut received = vec![0; bytes];
         while back.read_exact(&mut received).await.is_ok() && back.write_all(&[1]).await.is_ok() {}
     });
-    let (began, mut times, mut one) = (now(), Vec::new(), [0; 1]);
+    let began = now();
+    let mut times = Vec::new();
+    let mut one = [0; 1];
     while times.len() < TIMES_MIN || began.elapsed() < MEASURE {
         let start = now();
         out.write_all(&content).await?;

@@ -50,7 +50,9 @@ pub(super) struct Encoded {
 impl Encoded {
     /// Encodes at least one account.
     pub(super) fn new(accounts: &[AccountId]) -> Self {
-        let (mut bytes, mut ends, mut id_header) = (Vec::new(), Vec::with_capacity(accounts.len()), Vec::new());
+        let mut bytes = Vec::new();
+        let mut ends = Vec::with_capacity(accounts.len());
+        let mut id_header = Vec::new();
         for account in accounts {
             codec::encode_into(&mut bytes, account);
             ends.push(bytes.len());
@@ -151,8 +153,9 @@ impl Frames {
     }
 
     fn call_without_transfers(&mut self) -> CallBody {
-        let (wait, within_ms, transfers) =
-            (self.wait, u64::try_from(WITHIN.as_millis()).unwrap_or(u64::MAX), Vec::new());
+        let wait = self.wait;
+        let within_ms = u64::try_from(WITHIN.as_millis()).unwrap_or(u64::MAX);
+        let transfers = Vec::new();
         if !self.has_references {
             return CallBody::Transfers { wait, within_ms, transfers };
         }
@@ -175,7 +178,8 @@ impl Frames {
 
     fn two_accounts(&mut self) -> (usize, usize) {
         let count = self.accounts.len();
-        let (from, to) = (self.random_index(self.debits), self.random_index(count));
+        let from = self.random_index(self.debits);
+        let to = self.random_index(count);
         (from, if from == to { (to + 1) % count } else { to })
     }
 

@@ -33,11 +33,13 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
     let mut rates = [Vec::new(), Vec::new()];
     for turn in 0..2 * TURNS {
         let phase = Rc::new(Cell::new(LoadPhase::WarmUp));
-        let mut demand = target.homes[0].demand(bench, Wait::Local, (1, callers));
+        let mut demand = target.homes[0].demand(bench, Wait::Local, 1, callers);
         demand.http.take_if(|_| turn % 2 == 0);
         let began = tokio::task::spawn_local({
-            let (address, ids, phase, mut entropy) =
-                (target.homes[0].address.clone(), ids.clone(), phase.clone(), entropy.split());
+            let address = target.homes[0].address.clone();
+            let ids = ids.clone();
+            let phase = phase.clone();
+            let mut entropy = entropy.split();
             async move { load::run(&address, &demand, &ids, &mut entropy, &phase).await.map(|tally| tally.approved) }
         });
         sleep(WARM_UP).await;

@@ -27,7 +27,7 @@ pub(super) async fn run(
     phase: &Cell<LoadPhase>,
 ) -> Result<Tally, CommandFailure> {
     let tally = RefCell::new(Tally::new());
-    let caller = |_| call(address, (load, Frames::new(load, ids.clone(), entropy.split())), phase, &tally);
+    let caller = |_| call(address, load, Frames::new(load, ids.clone(), entropy.split()), phase, &tally);
     try_join_all((0..load.callers).map(caller)).await.map_err(|error| unreachable(address, &error))?;
     Ok(tally.into_inner())
 }
@@ -35,7 +35,8 @@ pub(super) async fn run(
 /// Sends one request after the other, until the load is over.
 async fn call(
     address: &str,
-    (load, mut payments): (&LoadSpec, Frames),
+    load: &LoadSpec,
+    mut payments: Frames,
     phase: &Cell<LoadPhase>,
     tally: &RefCell<Tally>,
 ) -> io::Result<()> {
@@ -44,14 +45,16 @@ async fn call(
     let route = if load.batch == 1 { "transfers" } else { "batches" };
     let query = if load.wait == Wait::Settled { "?wait=settled" } else { "" };
     let head = format!("POST /v1/{route}{query} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\n");
-    let (mut body, mut bytes) = (Vec::new(), Vec::with_capacity(1 << 16));
+    let mut body = Vec::new();
+    let mut bytes = Vec::with_capacity(1 << 16);
     while phase.get() != LoadPhase::Over && load.calls_left.get() > 0 {
         load.calls_left.set(load.calls_left.get() - 1);
         append_body(&mut payments, load.batch, &mut body);
         bytes.clear();
         write!(bytes, "{head}Content-Length: {}\r\n\r\n", body.len())?;
         bytes.append(&mut body);
-        let (began, first_phase) = (Instant::now(), phase.get());
+        let began = Instant::now();
+        let first_phase = phase.get();
         stream.write_all(&bytes).await?;
         read_response(&mut stream, &mut bytes).await?;
         if !are_done(&bytes, load) {

@@ -61,8 +61,15 @@ pub(super) struct Tally {
 impl Tally {
     pub(super) fn new() -> Self {
         let calls = Histogram::new_with_bounds(1_000, 120_000_000_000, 3).expect("these bounds are good");
-        let (approved_ids, unknown_ids) = (Vec::new(), Vec::new());
-        Self { calls, approved: 0, not_approved: 0, pushed_back: 0, sample_refusal: None, approved_ids, unknown_ids }
+        Self {
+            calls,
+            approved: 0,
+            not_approved: 0,
+            pushed_back: 0,
+            sample_refusal: None,
+            approved_ids: Vec::new(),
+            unknown_ids: Vec::new(),
+        }
     }
 
     pub(super) fn add(&mut self, other: Self) {
@@ -94,11 +101,15 @@ pub(super) async fn run(
         let frames = Frames::new(demand, ids.clone(), entropy.split());
         let (stream, home) =
             greet(address, demand.identity.as_ref()).await.map_err(|error| unreachable(address, &error))?;
-        let (phase, calls_left, batch) = (phase.clone(), demand.calls_left.clone(), demand.batch);
+        let phase = phase.clone();
+        let calls_left = demand.calls_left.clone();
+        let batch = demand.batch;
         tasks.push(tokio::task::spawn_local(async move {
-            let (calls, tally) = ((0..callers).map(|_| None).collect(), Tally::new());
+            let calls = (0..callers).map(|_| None).collect();
             let spare = Vec::new();
-            CallerSocket { stream, home, frames, batch, calls, spare, tally, phase, calls_left }.drive().await
+            CallerSocket { stream, home, frames, batch, calls, spare, tally: Tally::new(), phase, calls_left }
+                .drive()
+                .await
         }));
     }
     let mut tally = Tally::new();
@@ -182,7 +193,9 @@ impl CallerSocket {
     }
 
     async fn exchange(&mut self) -> std::io::Result<()> {
-        let (mut replies, mut out, mut open) = (Replies::default(), Vec::new(), 0);
+        let mut replies = Replies::default();
+        let mut out = Vec::new();
+        let mut open = 0;
         for tag in 0..self.calls.len() {
             open += usize::from(self.ask(tag, &mut out));
         }
@@ -221,7 +234,9 @@ impl CallerSocket {
         frame.clear();
         let first_id = self.frames.append(tag as u64, &mut frame);
         out.extend(&frame);
-        let (began, phase, open) = (Instant::now(), self.phase.get(), self.batch);
+        let began = Instant::now();
+        let phase = self.phase.get();
+        let open = self.batch;
         let pending = PendingCall { first_id, frame, began, phase, open, busy: false, all_approved: true };
         self.calls[tag] = Some(pending);
         true
@@ -254,7 +269,8 @@ impl CallerSocket {
             return Ok(CallProgress::Part);
         }
         if pending.busy {
-            (pending.open, pending.busy) = (self.batch, false);
+            pending.open = self.batch;
+            pending.busy = false;
             self.tally.pushed_back += 1;
             return Ok(match &self.calls[tag] {
                 Some(pending) => CallProgress::Busy(&pending.frame),

@@ -266,7 +266,8 @@ impl RunBench {
         let has_index = matches!(self.store, BenchStore::Redb | BenchStore::Archive);
         let can_refer = has_index && self.batch.is_none_or(|batch| batch.get() <= DESCRIBED_MAX);
         if self.workloads.is_empty() && self.nodes.is_none() && can_refer {
-            (self.references, self.uuids) = (true, true);
+            self.references = true;
+            self.uuids = true;
             self.http |= cfg!(feature = "http") && !self.tls && !self.everywhere && !self.verify;
             let way = if self.http { "over HTTP" } else { "on the client port" };
             super::remark(format_args!("payments {way}, with UUIDs as names and references"));

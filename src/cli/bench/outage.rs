@@ -141,9 +141,9 @@ impl Shops {
     async fn run(&self, bank: &mut LocalBank, customers: usize) -> Result<FloatSums, CommandFailure> {
         let cards =
             try_join_all((0..customers).map(|number| self.tills[number % self.tills.len()].sell_card(number))).await?;
-        let (began, mut entropy) = (Instant::now(), Entropy::from_seed(1));
-        let shopping =
-            cards.iter().enumerate().map(|(number, card)| self.shop((number, *card), began, entropy.split()));
+        let began = Instant::now();
+        let mut entropy = Entropy::from_seed(1);
+        let shopping = cards.iter().enumerate().map(|(number, card)| self.shop(number, *card, began, entropy.split()));
         let (spent, ()) = tokio::try_join!(try_join_all(shopping), self.interrupt(bank, began))?;
         let overspent = spent.iter().map(|spent| spent.saturating_sub(CARD)).sum();
         let until = Instant::now() + TIMEOUT;
@@ -173,15 +173,19 @@ impl Shops {
     /// Makes the purchases of a customer. Returns the sum that she has spent.
     async fn shop(
         &self,
-        (number, card): (usize, AccountId),
+        number: usize,
+        card: AccountId,
         began: Instant,
         mut entropy: Entropy,
     ) -> Result<u64, CommandFailure> {
-        let (sites, pause, mut spent) = (self.tills.len(), self.third / PURCHASES, 0);
+        let sites = self.tills.len();
+        let pause = self.third / PURCHASES;
+        let mut spent = 0;
         let first = began + pause.mul_f64(fraction(&mut entropy));
         for purchase in 0..3 * PURCHASES {
             let further = usize::try_from(entropy.below(2) * (1 + entropy.below(sites as u64 - 1))).unwrap_or_default();
-            let (site, price) = ((number + further) % sites, PRICE_FACTOR * price(&mut entropy));
+            let site = (number + further) % sites;
+            let price = PRICE_FACTOR * price(&mut entropy);
             sleep_until(first + pause * purchase).await;
             let has_money = spent + price <= CARD;
             if self.sell(site, (card, purchase, price), has_money).await? {
@@ -205,7 +209,8 @@ impl Shops {
         };
         let began = Instant::now();
         let outcome = till.sell(card, order, price).await?;
-        let (took, is_approved) = (began.elapsed(), matches!(outcome, Outcome::Approved(_)));
+        let took = began.elapsed();
+        let is_approved = matches!(outcome, Outcome::Approved(_));
         if !is_counted {
             return Ok(is_approved);
         }
@@ -233,7 +238,8 @@ impl Shops {
         if !self.has_floats {
             return Ok(0);
         }
-        let (Till { client, shop }, mut after) = (&self.tills[site], None);
+        let Till { client, shop } = &self.tills[site];
+        let mut after = None;
         loop {
             let page = client.debts(float(shop.home()), after, DEBTS_AT_ONCE, TIMEOUT).await?.told;
             match (page.debts.iter().find(|debt| debt.account == part), page.next) {
@@ -257,9 +263,11 @@ impl Shops {
 
     #[allow(clippy::cast_precision_loss, reason = "figures for people")]
     fn report(&self, report: &mut BenchReport, FloatSums { advanced, repaid, owed: lost }: FloatSums) {
-        let (outage, sites) = (self.outage.borrow(), self.tills.len());
+        let outage = self.outage.borrow();
+        let sites = self.tills.len();
         let Outage { covered, approved, uncovered, ref answers, .. } = *outage;
-        let (served, at) = (approved as f64 / covered.max(1) as f64, |quantile| answers.value_at_quantile(quantile));
+        let served = approved as f64 / covered.max(1) as f64;
+        let at = |quantile| answers.value_at_quantile(quantile);
         let money = |cents: u64| format!("{}.{:02}", grouped(cents / 100), cents % 100);
         let floats = match self.has_floats {
             true => format!("advanced {}, repaid {}, lost {}", money(advanced), money(repaid), money(lost)),

@@ -83,7 +83,8 @@ impl BenchReport {
         let floor_rate = (batch * callers * homes) as f64 / floor.as_secs_f64();
         let per_transfer = |count: u64| count as f64 / (*transfers).max(1) as f64;
         let at = |quantile| Duration::from_nanos(calls.value_at_quantile(quantile));
-        let (nodes_cpu, callers_cpu) = (nodes.cpu.as_secs_f64() / seconds, own_cpu.as_secs_f64() / seconds);
+        let nodes_cpu = nodes.cpu.as_secs_f64() / seconds;
+        let callers_cpu = own_cpu.as_secs_f64() / seconds;
         if self.output == Output::Human {
             say(&format!(
                 "{:<9} {:<7} {:>12} {:>12} {:>9} {:>9} {:>9} {:>9} {:>6.0}% {:>6.0}% {:>8} {:>7.4} {:>7.0} {:>7.0} {:>9} {:>6.2}",

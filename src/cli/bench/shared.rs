@@ -84,7 +84,7 @@ pub(super) async fn customers(bench: &RunBench, report: &mut BenchReport) -> Res
             BankSettings { accounts: LoadAccounts::FEW, store, round_trip: ROUND_TRIP, ..bench.bank_settings(sites) };
         let bank = LocalBank::start(settings).await?;
         let tally = shop(bench, &bank, by).await?;
-        report_tally(report, (by, sites), &tally);
+        report_tally(report, by, sites, &tally);
     }
     Ok(())
 }
@@ -131,7 +131,8 @@ async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) 
         }
         _ => None,
     };
-    let (mut site_index, mut stays) = (0, exponential(&mut entropy, STAYS_AT_HOME));
+    let mut site_index = 0;
+    let mut stays = exponential(&mut entropy, STAYS_AT_HOME);
     // Customers begin at different days of the month.
     let mut month = u32::try_from(entropy.below(PAYMENTS_A_MONTH.into())).unwrap_or_default();
     let first = WAGE * u64::from(PAYMENTS_A_MONTH - month) / u64::from(PAYMENTS_A_MONTH);
@@ -234,11 +235,7 @@ pub(super) fn price(entropy: &mut Entropy) -> u64 {
 }
 
 #[allow(clippy::cast_precision_loss, reason = "figures for people")]
-fn report_tally(
-    report: &mut BenchReport,
-    (by, sites): (Decider, usize),
-    PaymentTally { answers, refused }: &PaymentTally,
-) {
+fn report_tally(report: &mut BenchReport, by: Decider, sites: usize, PaymentTally { answers, refused }: &PaymentTally) {
     let limit = u64::try_from(ROUND_TRIP.as_nanos()).unwrap_or(u64::MAX);
     let alone = answers.count_between(0, limit - 1) as f64 / answers.len() as f64;
     let at = |quantile| Duration::from_nanos(answers.value_at_quantile(quantile));

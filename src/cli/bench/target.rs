@@ -39,12 +39,14 @@ pub(super) struct TargetHome {
 impl TargetHome {
     /// Returns a node of a bank that this process has started. Callers use HTTP if the bank serves that.
     pub(super) fn of(bank: &LocalBank, index: usize) -> Self {
-        let (address, accounts) = (bank.address(index).to_owned(), Rc::new(Encoded::new(&bank.accounts_at(index))));
+        let address = bank.address(index).to_owned();
+        let accounts = Rc::new(Encoded::new(&bank.accounts_at(index)));
         Self { address, http: bank.http(), debits: accounts.len(), accounts, identity: bank.identity() }
     }
 
-    pub(super) fn demand(&self, bench: &RunBench, wait: Wait, (batch, callers): (usize, usize)) -> LoadSpec {
-        let (accounts, debits) = (self.accounts.clone(), self.debits);
+    pub(super) fn demand(&self, bench: &RunBench, wait: Wait, batch: usize, callers: usize) -> LoadSpec {
+        let accounts = self.accounts.clone();
+        let debits = self.debits;
         let calls_left = Rc::new(Cell::new(u64::MAX));
         LoadSpec {
             batch,
@@ -65,7 +67,8 @@ impl Target {
     /// Uses a number of homes in a bank that this process has started.
     pub(super) fn own(bank: LocalBank, homes: usize) -> Result<Self, CommandFailure> {
         let home = |index| TargetHome::of(&bank, index);
-        let (homes, nodes) = ((0..homes).map(home).collect(), bank.len());
+        let homes = (0..homes).map(home).collect();
+        let nodes = bank.len();
         Ok(Self { client: bank.client()?, bank: Some(bank), homes, nodes })
     }
 

@@ -52,12 +52,12 @@ pub(super) async fn compare(
     };
     for (batch, callers) in sizes {
         // Find the number of transfers for which TigerBeetle needs as long as this bank gets.
-        let probed = other.rate((batch, callers), batch * callers * 20).await?;
+        let probed = other.rate(batch, callers, batch * callers * 20).await?;
         let transfers = usize::try_from(probed * bench.seconds().as_secs()).unwrap_or(usize::MAX);
         let mut rates = [Vec::new(), Vec::new()];
         for _ in 0..TURNS {
             rates[0].push(rate(bench, &target, wait, (batch, callers)).await?);
-            rates[1].push(other.rate((batch, callers), transfers.max(batch * callers)).await?);
+            rates[1].push(other.rate(batch, callers, transfers.max(batch * callers)).await?);
         }
         let [ours, theirs] = rates.map(|mut rates| {
             rates.sort_unstable();
@@ -79,9 +79,13 @@ pub(super) async fn compare(
 
 /// Returns the transfers per second of this bank.
 async fn rate(bench: &RunBench, target: &Target, wait: Wait, size: (usize, usize)) -> Result<u64, CommandFailure> {
-    let (mut entropy, phase) = (Entropy::from_os(), Rc::new(Cell::new(LoadPhase::WarmUp)));
-    let (demand, ids) = (target.homes[0].demand(bench, wait, size), IdSequence::new(&mut entropy));
-    let (address, now) = (target.homes[0].address.clone(), phase.clone());
+    let mut entropy = Entropy::from_os();
+    let phase = Rc::new(Cell::new(LoadPhase::WarmUp));
+    let (batch, callers) = size;
+    let demand = target.homes[0].demand(bench, wait, batch, callers);
+    let ids = IdSequence::new(&mut entropy);
+    let address = target.homes[0].address.clone();
+    let now = phase.clone();
     let calls = tokio::task::spawn_local(async move { load::run(&address, &demand, &ids, &mut entropy, &now).await });
     sleep(WARM_UP).await;
     let began = Instant::now();
@@ -152,7 +156,7 @@ impl TigerBeetle {
     }
 
     /// Returns the transfers per second in TigerBeetle's own benchmark.
-    async fn rate(&self, (batch, callers): (usize, usize), transfers: usize) -> Result<u64, CommandFailure> {
+    async fn rate(&self, batch: usize, callers: usize, transfers: usize) -> Result<u64, CommandFailure> {
         let mut benchmark = Command::new(&self.program);
         benchmark.args(["benchmark", "--query-count=0", &format!("--addresses={}", self.addresses)]);
         benchmark.arg(format!("--account-count={}", self.accounts));

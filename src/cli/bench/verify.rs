@@ -27,7 +27,8 @@ struct Executed {
 
 impl Executed {
     fn new(tally: &Tally) -> Self {
-        let (mut calls, mut bits) = (BTreeMap::new(), 0);
+        let mut calls = BTreeMap::new();
+        let mut bits = 0;
         for (first, count) in tally.approved_ids.iter().chain(&tally.unknown_ids) {
             calls.insert(*first, (*count, bits));
             bits += usize::try_from(*count).unwrap_or(usize::MAX);
@@ -45,7 +46,8 @@ impl Executed {
     fn add(&mut self, id: u128) -> Result<(), CommandFailure> {
         let bit_index =
             self.bit_index(id).ok_or_else(|| CommandFailure::damage(format!("no caller sent the entry {id:032x}")))?;
-        let (word, bit) = (&mut self.bits[bit_index / 64], 1 << (bit_index % 64));
+        let word = &mut self.bits[bit_index / 64];
+        let bit = 1 << (bit_index % 64);
         if *word & bit != 0 {
             return Err(CommandFailure::damage(format!("the id {id:032x} is executed twice")));
         }

@@ -163,16 +163,20 @@ struct Callers {
 impl Callers {
     /// Starts the callers of each home. `size` is the number of transfers in a call, and the number of callers.
     fn start(bench: &RunBench, target: &Target, wait: Wait, size: (usize, usize)) -> Self {
-        let (mut entropy, phase) = (Entropy::from_os(), Rc::new(Cell::new(LoadPhase::WarmUp)));
+        let (batch, callers) = size;
+        let mut entropy = Entropy::from_os();
+        let phase = Rc::new(Cell::new(LoadPhase::WarmUp));
         let ids = IdSequence::new(&mut entropy);
-        let mut call = |home: &TargetHome, wait, size| {
-            let (demand, address) = (home.demand(bench, wait, size), home.address.clone());
-            let (ids, phase) = (ids.clone(), phase.clone());
+        let mut call = |home: &TargetHome, wait, batch, callers| {
+            let demand = home.demand(bench, wait, batch, callers);
+            let address = home.address.clone();
+            let ids = ids.clone();
+            let phase = phase.clone();
             let mut entropy = entropy.split();
             tokio::task::spawn_local(async move { load::run(&address, &demand, &ids, &mut entropy, &phase).await })
         };
-        let of_homes = target.homes.iter().map(|home| call(home, wait, size)).collect();
-        let beside = bench.beside.then(|| call(&target.homes[0], Wait::Local, (1, 1)));
+        let of_homes = target.homes.iter().map(|home| call(home, wait, batch, callers)).collect();
+        let beside = bench.beside.then(|| call(&target.homes[0], Wait::Local, 1, 1));
         Self { phase, of_homes, beside }
     }
 
@@ -181,10 +185,13 @@ impl Callers {
         sleep(WARM_UP).await;
         let processes = target.processes();
         let before = Usage::of(&processes).with_writes(&target.client).await;
-        let (own, began) = (own_cpu(), Instant::now());
+        let own = own_cpu();
+        let began = Instant::now();
         self.phase.set(LoadPhase::Measured);
         sleep(time).await;
-        let (nodes, own, during) = (Usage::of(&processes), own_cpu() - own, began.elapsed());
+        let nodes = Usage::of(&processes);
+        let own = own_cpu() - own;
+        let during = began.elapsed();
         (nodes.with_writes(&target.client).await.since(&before), own, during)
     }
 
@@ -222,9 +229,10 @@ fn check(tally: &Tally) -> Result<(), CommandFailure> {
 
 /// Sends a number of calls to the first home, and waits until all transfers are settled.
 async fn fill(bench: &RunBench, bank: &LocalBank, (calls, batch): (usize, usize)) -> Result<Tally, CommandFailure> {
-    let (mut entropy, phase) = (Entropy::from_os(), Rc::new(Cell::new(LoadPhase::Measured)));
+    let mut entropy = Entropy::from_os();
+    let phase = Rc::new(Cell::new(LoadPhase::Measured));
     let ids = IdSequence::new(&mut entropy);
-    let demand = TargetHome::of(bank, 0).demand(bench, Wait::Settled, (batch, BULK.1));
+    let demand = TargetHome::of(bank, 0).demand(bench, Wait::Settled, batch, BULK.1);
     demand.calls_left.set(calls as u64);
     let tally = load::run(bank.address(0), &demand, &ids, &mut entropy, &phase).await?;
     check(&tally)?;
@@ -241,7 +249,8 @@ pub(super) async fn restart(bench: &RunBench, report: &mut BenchReport) -> Resul
     let began = Instant::now();
     bank.launch(0)?;
     bank.until(0, |status| status.state == State::Ready).await?;
-    let (took, transfers) = (began.elapsed(), tally.approved);
+    let took = began.elapsed();
+    let transfers = tally.approved;
     // The index has its own table of all accounts.
     let indexed = match bench.store {
         BenchStore::Redb | BenchStore::Archive => Some(bank.until_indexed(0).await.map(|()| began.elapsed())?),
@@ -282,7 +291,8 @@ pub(super) async fn catch_up(bench: &RunBench, report: &mut BenchReport) -> Resu
     bank.until(2, |status| !status.peers_up.is_empty()).await?;
     let began = Instant::now();
     bank.until(2, |status| status.height >= ahead.height).await?;
-    let (took, transfers) = (began.elapsed(), tally.approved);
+    let took = began.elapsed();
+    let transfers = tally.approved;
     #[allow(clippy::cast_precision_loss, clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a figure")]
     let rate = (transfers as f64 / took.as_secs_f64()) as u64;
     report.add_result(
@@ -312,7 +322,8 @@ const PARTS: usize = 10;
 #[allow(clippy::cast_precision_loss, reason = "figures for people")]
 pub(super) async fn growth(bench: &RunBench, report: &mut BenchReport) -> Result<(), CommandFailure> {
     let mut bank = bench.bank_of_one(Workload::Growth).await?;
-    let (mut all, mut cpu) = (Tally::new(), Vec::new());
+    let mut all = Tally::new();
+    let mut cpu = Vec::new();
     let calls = bench.calls_to_fill(PARTS);
     for _ in 0..PARTS {
         let before = Usage::of(&bank.processes());
@@ -321,8 +332,10 @@ pub(super) async fn growth(bench: &RunBench, report: &mut BenchReport) -> Result
         cpu.push(used.as_secs_f64() * 1e6 / tally.approved as f64);
         all.add(tally);
     }
-    let (memory, redis) = (Usage::of(&bank.processes()).memory_bytes, bank.redis_memory());
-    let (part, disk) = (all.approved / PARTS as u64, directory_bytes(bank.path()));
+    let memory = Usage::of(&bank.processes()).memory_bytes;
+    let redis = bank.redis_memory();
+    let part = all.approved / PARTS as u64;
+    let disk = directory_bytes(bank.path());
     let each: Vec<String> = cpu.iter().map(|micros| format!("{micros:.2}")).collect();
     report.add_result(
         &format!(

@@ -100,7 +100,8 @@ impl Authority {
 
 /// Returns all PEM blocks with this label, including their first and last lines.
 pub(super) fn blocks(text: &str, label: &str) -> Vec<String> {
-    let (begin, end) = (format!("-----BEGIN {label}-----"), format!("-----END {label}-----"));
+    let begin = format!("-----BEGIN {label}-----");
+    let end = format!("-----END {label}-----");
     let mut found = Vec::new();
     let mut rest = text;
     while let Some((_, after)) = rest.split_once(&begin) {

@@ -74,7 +74,8 @@ impl Folder {
                 "{error}; give the folder that paxbank certs new has made, with the key of the authority in it"
             ))
         })?;
-        let (keys, trusted) = (blocks(&text, "PRIVATE KEY"), blocks(&text, "CERTIFICATE"));
+        let keys = blocks(&text, "PRIVATE KEY");
+        let trusted = blocks(&text, "CERTIFICATE");
         let mut pairs = keys.iter().zip(&trusted);
         let mut authority = || pairs.next().map(|(key, certificate)| Authority::read(key, certificate)).transpose();
         let signer = authority().map_err(wrong)?.ok_or_else(|| wrong("it holds no key and certificate".to_owned()))?;
@@ -171,7 +172,8 @@ impl Folder {
     fn issue_as(&mut self, party: Party, is_limited: bool, hosts: &[String]) -> Result<Made, String> {
         let hosts: Vec<_> = hosts.iter().map(|host| bare_host(host).to_owned()).collect();
         let signed = self.signer.sign(party, is_limited, &hosts)?;
-        let (file, party) = (self.file(&name(party)), party.uri(is_limited));
+        let file = self.file(&name(party));
+        let party = party.uri(is_limited);
         let hosts = if hosts.is_empty() { String::new() } else { format!("{HOSTS}{}\n", hosts.join(", ")) };
         let text = format!(
             "{party}, until {}. Whoever has this file is that party: keep it to yourself.\n{hosts}{}{}{}",
@@ -191,7 +193,8 @@ impl Folder {
     /// Returns the text of a node's identity file. Issues it, unless the folder has one that is valid for this role and
     /// these hosts.
     pub(super) fn node_identity(&mut self, node: NodeId, is_limited: bool, hosts: &[String]) -> Result<String, String> {
-        let (party, file) = (Party::Node(node), self.file(node.as_str()));
+        let party = Party::Node(node);
+        let file = self.file(node.as_str());
         let known = if file.exists() { self.parties(&[node.to_string()])?.remove(&party) } else { None };
         if known.is_none() {
             self.check_new([party].iter())?;
@@ -287,7 +290,8 @@ impl Folder {
             let is_its = |party: &str| party.split_once('/').is_some_and(|(_, of)| of == name);
             let fingerprints = issued.lines().filter_map(|line| {
                 let mut words = line.split_whitespace();
-                let (party, fingerprint) = (words.next()?, words.next()?.parse::<Fingerprint>().ok()?);
+                let party = words.next()?;
+                let fingerprint = words.next()?.parse::<Fingerprint>().ok()?;
                 is_its(party).then_some(fingerprint)
             });
             let found: Vec<_> = fingerprints.collect();

@@ -51,7 +51,8 @@ fn shown(file: &Path) -> Result<(String, Value), String> {
     if let Some(reminder) = identity.reminder() {
         remark(reminder);
     }
-    let (ends, party) = (day(ends), party.uri(identity.is_limited()));
+    let ends = day(ends);
+    let party = party.uri(identity.is_limited());
     let json = json!({ "file": file, "party": party, "ends": ends, "fingerprint": fingerprint.to_string() });
     Ok((format!("{}: {party}, until {ends}, {fingerprint}", file.display()), json))
 }
@@ -73,7 +74,8 @@ impl CheckAccess {
         let mut sites = serde_json::Map::new();
         for (site, SiteLimits { parts, daily, entries }) in &restrictions.sites {
             let parts: Vec<_> = parts.iter().map(ToString::to_string).collect();
-            let (money, accounts) = (daily.join(", "), parts.join(", "));
+            let money = daily.join(", ");
+            let accounts = parts.join(", ");
             lines.push(format!(
                 "site {site} may settle {entries} entries and [{money}] a day, with parts of [{accounts}]"
             ));
@@ -112,7 +114,8 @@ fn texts(accounts: &[GrantedAccounts]) -> Vec<String> {
 
 fn sentence(grants: &Grants) -> String {
     let Grants { read, debit, most, settle, members, supply, freeze, .. } = grants;
-    let (open, freezes) = (grants.may_open(), grants.may_freeze());
+    let open = grants.may_open();
+    let freezes = grants.may_freeze();
     let written = grants.written_most();
     let parts = most.filter(|parts| parts.units() > 0 || written.is_empty()).map(|parts| parts.to_string());
     let limits: Vec<&str> = parts.as_deref().into_iter().chain(written.iter().map(AsRef::as_ref)).collect();

@@ -97,7 +97,7 @@ impl ListAccounts {
             empty_text: csv.is_none().then_some("No account was found."),
             unsettled: None,
         };
-        list.print((output.into(), self.limit), fetch, AccountRows { csv, width: WIDTH_MAX }).await
+        list.print(output.into(), self.limit, fetch, AccountRows { csv, width: WIDTH_MAX }).await
     }
 }
 

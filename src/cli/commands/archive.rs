@@ -53,7 +53,8 @@ impl VerifiedArchive {
         mut each: impl FnMut(&Genesis, &Arc<Block>) -> Result<(), String>,
     ) -> Result<Self, CommandFailure> {
         let mut reader = ArchiveReader::new(name, input)?;
-        let (mut replay, mut entries) = (Replay::new(&reader.genesis), 0);
+        let mut replay = Replay::new(&reader.genesis);
+        let mut entries = 0;
         while let Some(block) = reader.next_block()? {
             replay.advance(&block).map_err(|what| reader.damage(&format!("block {}: {what}", block.height())))?;
             entries += block.entry_count();
@@ -95,8 +96,8 @@ impl<R: BufRead> ArchiveReader<R> {
     fn new(name: &str, input: R) -> Result<Self, CommandFailure> {
         let mut lines = FileLines { name: name.to_owned(), text: TextReader::new(input, LINE_BYTES_MAX) };
         let (genesis, announced) = lines.read_genesis()?;
-        let (cluster, height) = (genesis.id(), Height(0));
-        Ok(Self { lines, genesis, announced, cluster, height, line: 1, has_torn_end: false, is_over: false })
+        let cluster = genesis.id();
+        Ok(Self { lines, genesis, announced, cluster, height: Height(0), line: 1, has_torn_end: false, is_over: false })
     }
 
     pub(super) fn name(&self) -> &str {
@@ -128,7 +129,9 @@ impl<R: BufRead> ArchiveReader<R> {
         let Some(block) = self.next_line()? else {
             self.is_over = true;
             let Some(announced) = self.announced.filter(|height| *height != self.height) else { return Ok(None) };
-            let (name, line, here) = (self.name(), self.line + 1, self.height);
+            let name = self.name();
+            let line = self.line + 1;
+            let here = self.height;
             return Err(CommandFailure::damage(format!(
                 "{name}, line {line}: the file ends after block {here}, its first line says {announced}: it was cut"
             )));
@@ -214,7 +217,8 @@ impl<R: BufRead> FileLines<R> {
 impl FileLine<'_> {
     /// Fails if the first line is no header at all, or one of a later format. Such a file is not reported as damaged.
     fn check_format(&self) -> Result<(), CommandFailure> {
-        let (name, line) = (self.name, self.text.bytes());
+        let name = self.name;
+        let line = self.text.bytes();
         if !line.starts_with(HEADER) && serde_json::from_slice::<FormatLine>(line).is_err() {
             let message =
                 format!("{name} is no exported chain: its first line does not begin as one; was it exported?");

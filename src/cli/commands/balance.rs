@@ -103,8 +103,9 @@ pub(super) async fn warn_of_unknown(client: &Client, accounts: impl Iterator<Ite
 
 /// Returns the beginning of the answer: `A  can spend 70; settled 80 at height 2 (from node A)`.
 fn text(FromNode { node, told }: &FromNode<WholeBalance>, read: ReadLevel) -> String {
-    let (account, settled, height) =
-        (told.parts.first().map_or(told.account, |part| part.account), told.settled(), told.height);
+    let account = told.parts.first().map_or(told.account, |part| part.account);
+    let settled = told.settled();
+    let height = told.height;
     let can_spend = (told.state.is_open() && told.current_parts().next().is_some()).then(|| told.can_spend());
     let mut text = match (read, can_spend) {
         // The balance that the user asked for comes first.
@@ -125,7 +126,8 @@ fn text(FromNode { node, told }: &FromNode<WholeBalance>, read: ReadLevel) -> St
 
 /// Returns the total and the sites, if they add something: `; 30 in all, 4 of it held: 25 at A, 5 at B as of block 7`.
 fn total_text(balance: &WholeBalance, read: ReadLevel, form: &json::BalanceJson) -> String {
-    let (unit, sites) = (Unit::of(balance.account), || form.sites.iter());
+    let unit = Unit::of(balance.account);
+    let sites = || form.sites.iter();
     let is_outdated = read != ReadLevel::Settled && sites().any(|site| site.as_of.is_some());
     let has_sites = sites().count() > 1 || is_outdated;
     let mut text = String::new();

@@ -49,7 +49,9 @@ pub(in crate::cli) struct CancelTransfer {
 
 impl CancelTransfer {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
-        let (id, from, at) = (self.id, self.from.first(), self.at);
+        let id = self.id;
+        let from = self.from.first();
+        let at = self.at;
         let payers = Payer::of_list(&self.from, at).map_err(|error| CommandFailure::usage(error.to_string()))?;
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
@@ -72,13 +74,14 @@ impl CancelTransfer {
             CommandFailure { message, ..failure }
         })?;
         let findings = client.search_id(id, Payer::Any, LOOKUP_TIMEOUT).await.ok();
-        let outcome = json::OutcomeJson::of_cancelling(&client, (id, from, &payers), &receipt, findings.as_ref()).await;
+        let outcome = json::OutcomeJson::of_cancelling(&client, id, from, &payers, &receipt, findings.as_ref()).await;
         let uses = findings.iter().flat_map(|findings| &findings.found).filter(|found| !found.was_never_seen());
         let (own, others): (Vec<_>, Vec<_>) =
             uses.partition(|found| self.from.iter().any(|account| account.whole() == found.from.whole()));
         let other = others.into_iter().find(|found| !found.only_names_payer());
         if let (false, true, Some(other)) = (receipt.is_approved(), own.is_empty(), other) {
-            let (asked, account) = (request_text(&json::OutcomeJson::found(other)), other.from.whole());
+            let asked = request_text(&json::OutcomeJson::found(other));
+            let account = other.from.whole();
             let from = account_text(from);
             return Err(CommandFailure::usage(format!(
                 "no payment out of {from} has the id {id}, and none will: it is {asked}; to cancel that: {}",

@@ -88,7 +88,8 @@ impl CheckHistory {
             return Err(CommandFailure::usage(format!("--lost: this bank has no node {strange}")));
         }
         let exempt = Exempt { destroyed: self.lost.into_iter().collect(), ..Exempt::default() };
-        let (height, not_heard) = (found.chain.height(), found.not_heard.clone());
+        let height = found.chain.height();
+        let not_heard = found.not_heard.clone();
         let evidence = Evidence { chain: &found.chain, logs: found.logs, not_heard: found.not_heard };
         let witness = Witness::new(&history, evidence, &exempt);
         let summary = CheckedCounts::of(lines, &history, &witness, height, not_heard);
@@ -156,7 +157,8 @@ fn not_heard(node: NodeId, error: ClientError) -> Result<ClientError, CommandFai
 }
 
 async fn log(client: &Client, node: NodeId, within: Duration) -> Result<Vec<Entry>, ClientError> {
-    let (mut pages, mut log) = (client.log(node, within), Vec::new());
+    let mut pages = client.log(node, within);
+    let mut log = Vec::new();
     while let Some(page) = pages.next().await? {
         log.extend(page);
     }

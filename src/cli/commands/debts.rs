@@ -38,7 +38,8 @@ impl ShowDebts {
         let client = self.nodes.client()?;
         let page_after = |after| client.debts(self.float, after, LIST_PAGE_MAX, self.deadline.deadline);
         let mut page = page_after(None).await?;
-        let (unit, sums) = (Unit::of(self.float), json::value(&FloatJson::from(&page)));
+        let unit = Unit::of(self.float);
+        let sums = json::value(&FloatJson::from(&page));
         let fields = sums.as_object().into_iter().flatten();
         let head: Vec<(&str, Value)> = fields.map(|(name, value)| (name.as_str(), value.clone())).collect();
         let mut listing = Listing::begin(output.into(), &head, "debts");

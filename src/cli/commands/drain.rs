@@ -40,7 +40,8 @@ pub(in crate::cli) struct DrainCommand {
 
 impl DrainCommand {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
-        let (client, node) = (self.nodes.client()?, self.node);
+        let client = self.nodes.client()?;
+        let node = self.node;
         let consequence = format!(
             "{node} may still finish the drain in the next seconds, and then takes no money of shared accounts until it is \
              started again; otherwise it works as before. paxbank status shows if it is drained; before you stop it, run \
@@ -62,8 +63,8 @@ impl DrainCommand {
                 )
             }
         };
-        let (left, mut json) =
-            (client.remark_of(node, &[UNDRAINED]).await.into_text(), settled_json(height, &not_heard, node));
+        let left = client.remark_of(node, &[UNDRAINED]).await.into_text();
+        let mut json = settled_json(height, &not_heard, node);
         let Some(left) = left else { return Ok(Report { human, json }.into()) };
         let human = format!("{human}\n{node}: {left}");
         json["warning"] = left.into();

@@ -130,7 +130,9 @@ impl Export {
             _ = signals.next() => {}
             followed = growing.follow(client) => followed?,
         }
-        let (height, tip, entries) = (growing.replay.height(), growing.replay.tip(), growing.entries);
+        let height = growing.replay.height();
+        let tip = growing.replay.tip();
+        let entries = growing.entries;
         let human = format!("{}: {height} blocks with {entries} entries, tip {}", self.file.display(), tip.short());
         let json = json!({ "file": self.file.display().to_string(), "height": height, "tip": tip, "entries": entries });
         Ok(Report { human, json }.into())
@@ -149,9 +151,11 @@ impl Export {
         let mut approved = ApprovalCounts::new(genesis.nodes(), &report);
         write(&genesis_line(&genesis, last, level))?;
         let mut feed = ChainFollower::new(client.clone(), Height(1), Some(genesis.id()));
-        let (mut replay, mut entries) = (Replay::new(&genesis), 0);
+        let mut replay = Replay::new(&genesis);
+        let mut entries = 0;
         approved.observe(replay.bank());
-        let (mut last_progress, mut pause) = (Instant::now(), PAUSE_MIN);
+        let mut last_progress = Instant::now();
+        let mut pause = PAUSE_MIN;
         while replay.height() < last {
             let blocks = match feed.poll(Some(last)).await {
                 Ok(blocks) => blocks,
@@ -167,7 +171,8 @@ impl Export {
                 pause = (pause * 2).min(PAUSE_MAX);
                 continue;
             }
-            (last_progress, pause) = (Instant::now(), PAUSE_MIN);
+            last_progress = Instant::now();
+            pause = PAUSE_MIN;
             for block in &blocks {
                 feed.step(block)?;
                 replay
@@ -199,8 +204,10 @@ impl ExportedChain {
     fn report(&self, file: &Path) -> Report {
         let Self { replay, genesis, entries, unsettled } = self;
         let cluster = replay.bank().members().lineage().map_or(genesis.id(), Lineage::cluster);
-        let (height, tip) = (replay.height(), replay.tip());
-        let (shown, missing) = (file.display(), unsettled.lines());
+        let height = replay.height();
+        let tip = replay.tip();
+        let shown = file.display();
+        let missing = unsettled.lines();
         let human = format!("{shown}: {height} blocks with {entries} entries, tip {}{missing}", tip.short());
         let json = json!({
             "file": file.display().to_string(), "cluster": cluster, "height": height, "tip": tip,

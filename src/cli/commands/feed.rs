@@ -146,7 +146,9 @@ impl ChainFollower {
                 block.parent()
             )));
         }
-        (self.next, self.tip, self.stepped_at) = (height.next(), Some(block.hash()), Instant::now());
+        self.next = height.next();
+        self.tip = Some(block.hash());
+        self.stepped_at = Instant::now();
         Ok(())
     }
 }

@@ -41,7 +41,9 @@ pub(in crate::cli) struct Find {
 
 impl Find {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
-        let (client, reference, within) = (self.nodes.client()?, self.reference.trim(), self.deadline.deadline);
+        let client = self.nodes.client()?;
+        let reference = self.reference.trim();
+        let within = self.deadline.deadline;
         let findings = client.find_referred(reference, within).await?;
         let Findings { found, heard, not_heard, .. } = &findings;
         let mut human: Vec<_> = found.iter().map(|paid| line(paid) + &duplicate_text(&findings, paid)).collect();
@@ -93,7 +95,8 @@ fn duplicate_text(findings: &Findings<Referred>, paid: &Referred) -> String {
     let advice = left.map_or_else(
         || "this one is refunded".to_owned(),
         |left| {
-            let (typed, account) = (Unit::of(paid.from).typed(left), paid.from.whole());
+            let typed = Unit::of(paid.from).typed(left);
+            let account = paid.from.whole();
             let refund = paxbank("transfer").arg(paid.to).arg(account).arg(typed).option("for", paid.id);
             format!("to refund this one: {refund}")
         },

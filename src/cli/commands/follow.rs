@@ -188,7 +188,9 @@ impl Follow {
 
     async fn follow(&self, client: Client) -> Result<(), CommandFailure> {
         let (mut feed, first, mut destination) = self.begin(client).await?;
-        let (mut left, mut pause, mut is_disconnected) = (self.count.map(NonZeroU64::get), self.every, false);
+        let mut left = self.count.map(NonZeroU64::get);
+        let mut pause = self.every;
+        let mut is_disconnected = false;
         let mut is_wait_reported = false;
         loop {
             let blocks = match feed.poll(None).await {
@@ -249,7 +251,7 @@ impl Follow {
         let destination = match (setup, lines) {
             (Some(setup), _) => Destination::Webhook(Box::new(setup.begin(&client, first, tip).await?)),
             (None, Some(lines)) => {
-                Destination::PaymentLines(Box::new(lines.begin(&client, (first, tip), &self.webhook.accounts).await?))
+                Destination::PaymentLines(Box::new(lines.begin(&client, first, tip, &self.webhook.accounts).await?))
             }
             (None, None) => Destination::BlockLines,
         };

@@ -124,8 +124,7 @@ impl HoldMoney {
         let hold = OneLeg::new(self.from, self.to.into(), amount);
         let mut hold = OneLeg { id, site, manner, details, is_hold: true, instead_of, ..hold };
         hold.add_texts(Details::new(&self.reference, &self.note, None));
-        transfer::ask(&client, (hold, self.wait.into()), self.deadline.deadline, signals.next(), Typed::CommandLine)
-            .await
+        transfer::ask(&client, hold, self.wait.into(), self.deadline.deadline, signals.next(), Typed::CommandLine).await
     }
 }
 
@@ -154,11 +153,13 @@ impl Release {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let Self { id, account: accounts, release, ref reference, .. } = self;
         let may_be_retry = release.is_some() || !reference.is_empty();
-        let (client, within, account) = (self.nodes.client()?, self.deadline.deadline, accounts.first());
+        let client = self.nodes.client()?;
+        let within = self.deadline.deadline;
+        let account = accounts.first();
         let mut signals = Signals::new()?;
         let mut parties = None;
         for account in accounts.iter() {
-            parties = parties_of(&client, (id, account), may_be_retry, within).await?;
+            parties = parties_of(&client, id, account, may_be_retry, within).await?;
             if parties.is_some() {
                 break;
             }
@@ -172,7 +173,7 @@ impl Release {
         let details = Details::default().out_of(id);
         let mut leg = OneLeg { id: release, details, ..OneLeg::new(from, to.into(), Amount::ZERO) };
         leg.add_texts(Details::new(reference, "", None));
-        let ended = transfer::ask(&client, (leg, Wait::Local), within, signals.next(), Typed::CommandLine).await?;
+        let ended = transfer::ask(&client, leg, Wait::Local, within, signals.next(), Typed::CommandLine).await?;
         let is_refused = ended.report.as_ref().is_some_and(|report| report.json["reason"]["code"] == "not_held");
         if is_refused && release.is_none() { Err(not_held()) } else { Ok(ended) }
     }
@@ -181,7 +182,8 @@ impl Release {
 /// Returns the payer and the payee of a hold, of which `account` is one.
 async fn parties_of(
     client: &Client,
-    (id, account): (TransferId, AccountId),
+    id: TransferId,
+    account: AccountId,
     may_be_retry: bool,
     within: Duration,
 ) -> Result<Option<(AccountId, AccountId)>, CommandFailure> {
@@ -225,7 +227,8 @@ impl ShowHolds {
         let client = self.nodes.client()?;
         let page_after = |after| client.hold_page(self.account, after, PAGE, self.deadline.deadline);
         let FromNode { node, told: mut page } = page_after(None).await?;
-        let (height, mut not_heard) = (page.height, BTreeSet::new());
+        let height = page.height;
+        let mut not_heard = BTreeSet::new();
         let head = [("account", json!(self.account)), ("node", json!(node))];
         let mut listing = Listing::begin(output.into(), &head, "holds");
         loop {

@@ -170,7 +170,9 @@ fn finished(name: &str, archive: &VerifiedArchive, compared: Option<&Compared>) 
     let VerifiedArchive { genesis, replay, entries, .. } = archive;
     let bank = replay.bank();
     bank.units().speak();
-    let (height, tip, id) = (bank.height(), bank.tip(), genesis.cluster());
+    let height = bank.height();
+    let tip = bank.tip();
+    let id = genesis.cluster();
     let mut lines = vec![
         format!("{name}: intact, {height} blocks with {entries} entries, tip {}", tip.short()),
         format!("bank {id}"),

@@ -73,7 +73,8 @@ fn shop(text: &str) -> Result<(NodeId, Vec<String>), String> {
 
 impl Invite {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
-        let (name, client) = (self.shop.0, self.nodes.client()?);
+        let name = self.shop.0;
+        let client = self.nodes.client()?;
         let voters = self.voter_addresses(&client.direct_status().await?).map_err(CommandFailure::usage)?;
         let bank = client.cluster().ok_or_else(|| CommandFailure::usage("no node has named its bank; try again"))?;
         let file = PathBuf::from(format!("{name}.toml"));
@@ -82,7 +83,8 @@ impl Invite {
         self.check_hosts().map_err(CommandFailure::usage)?;
         let invitation =
             Invitation::new(file.clone(), &self.settings(bank, &voters, float)).map_err(CommandFailure::usage)?;
-        let (access, is_limited) = (self.folder.join(certs::ACCESS), !self.limits.unlimited);
+        let access = self.folder.join(certs::ACCESS);
+        let is_limited = !self.limits.unlimited;
         let sections = is_limited.then(|| self.limits.sections(&access, name, &units));
         let sections = sections.transpose().map_err(CommandFailure::usage)?;
         let identity =
@@ -95,7 +97,8 @@ impl Invite {
             let access = access.display();
             lines.push(format!("{access} has its limits and the rights of the till: copy that file to the voters."));
         }
-        let (start, add) = (paxbank("node --config").arg(file.display()), paxbank("members add").arg(name));
+        let start = paxbank("node --config").arg(file.display());
+        let add = paxbank("members add").arg(name);
         lines.push(format!("Take {name}.toml to the shop, and run there: {start}\nThen run here: {add}"));
         let json = json!({
             "invited": name, "file": file, "bank": bank, "voters": voters, "limited": is_limited, "token_file": token,
@@ -105,7 +108,8 @@ impl Invite {
 
     /// Checks that the bank can take the shop, and returns the addresses that it will dial.
     fn voter_addresses(&self, report: &StatusReport) -> Result<BTreeMap<NodeId, String>, String> {
-        let (name, statuses) = (self.shop.0, || report.nodes.values().flatten());
+        let name = self.shop.0;
+        let statuses = || report.nodes.values().flatten();
         let voters = report.voters().ok_or("a shop has no vote; name the voters first, with paxbank members voters")?;
         if voters.contains(&name) {
             return Err(format!("{name} is a voter; give the shop another name"));

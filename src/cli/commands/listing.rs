@@ -64,7 +64,8 @@ pub(super) struct UnsettledArgs {
 /// `unsettled` is the flag of the command, if it has one.
 pub(super) fn report_gaps(
     layout: ListFormat,
-    (node, gaps): (NodeId, Option<&Gaps>),
+    node: NodeId,
+    gaps: Option<&Gaps>,
     unsettled: Option<UnsettledArgs>,
 ) -> Option<(&'static str, Value)> {
     let gaps = gaps?;
@@ -112,13 +113,14 @@ impl PagedList {
     /// Prints all pages, up to the limit. `fetch` gets the cursor of the previous page and a number of rows.
     pub(super) async fn print<Form: RowForm, Cursor: Copy + Display>(
         self,
-        (layout, mut limit): (ListFormat, ListLimit),
+        layout: ListFormat,
+        mut limit: ListLimit,
         fetch: impl AsyncFn(Option<Cursor>, u64) -> Result<ListPage<Form::Row, Cursor>, ClientError>,
         mut form: Form,
     ) -> Result<Finished, CommandFailure> {
         let mut page = fetch(None, limit.page_len()).await?;
         let mut head = vec![("height", json!(page.height)), ("node", json!(page.node))];
-        head.extend(report_gaps(layout, (page.node, page.gaps.as_ref()), self.unsettled));
+        head.extend(report_gaps(layout, page.node, page.gaps.as_ref(), self.unsettled));
         let mut listing = Listing::begin(layout, &head, self.items);
         loop {
             let is_last = !limit.take(page.rows.len()) || page.next.is_none();

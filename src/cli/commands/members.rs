@@ -117,10 +117,12 @@ struct Remove {
 
 impl Remove {
     async fn run(self) -> Result<Finished, CommandFailure> {
-        let (client, gone, heir) = (self.nodes.client()?, self.node, self.heir);
+        let client = self.nodes.client()?;
+        let gone = self.node;
+        let heir = self.heir;
         let report = client.status().await?;
-        let (is_running, has_settled) =
-            (report.is_running(gone), report.last_heard(gone).is_some_and(|last| last.is_closed));
+        let is_running = report.is_running(gone);
+        let has_settled = report.last_heard(gone).is_some_and(|last| last.is_closed);
         if !self.yes {
             match is_running {
                 true => confirm(&format!("{gone} will leave for good."), "Remove it?")?,
@@ -189,8 +191,11 @@ struct Add {
 
 impl Add {
     async fn run(self) -> Result<Finished, CommandFailure> {
-        let (client, within) = (self.nodes.client()?, self.deadline.deadline);
-        let (mut lines, mut json, mut has_voters) = (Vec::new(), json!({}), false);
+        let client = self.nodes.client()?;
+        let within = self.deadline.deadline;
+        let mut lines = Vec::new();
+        let mut json = json!({});
+        let mut has_voters = false;
         for &new in &self.new {
             // If no node answers, the addition reports that.
             let report = client.direct_status().await.unwrap_or_default();
@@ -244,7 +249,8 @@ fn outgrown_clients(report: &StatusReport, new: NodeId) -> Option<(usize, &'stat
 /// Returns flags for the nodes with which the bank began. With them, a node that lost its store does not begin a new
 /// bank.
 async fn settings(client: &Client, within: Duration) -> Result<String, CommandFailure> {
-    let (members, report) = (client.members(within).await?.told, client.status().await?);
+    let members = client.members(within).await?.told;
+    let report = client.status().await?;
     let began = |member: &&MemberStatus| member.joined == Height(0) && !member.outside;
     let founders: Vec<_> = members.iter().filter(began).map(|member| member.node.as_str()).collect();
     let mut settings = option("founders", founders.join(","));
@@ -336,7 +342,8 @@ fn seconds(ms: u64) -> impl std::fmt::Display {
 
 impl Replace {
     async fn run(self) -> Result<Finished, CommandFailure> {
-        let (client, lost) = (self.nodes.client()?, self.node);
+        let client = self.nodes.client()?;
+        let lost = self.node;
         if returning::is_returning(&client, lost, self.deadline.deadline).await {
             return returning::bring_back(&client, lost, self.deadline.deadline).await;
         }

@@ -114,7 +114,8 @@ impl OpenAccount {
                 ))
             }
             AccountOrTable::Account(account) => {
-                let (client, mut signals) = (nodes.client()?, Signals::new()?);
+                let client = nodes.client()?;
+                let mut signals = Signals::new()?;
                 ask(
                     &client,
                     (id, account, wait.into()),
@@ -132,11 +133,20 @@ impl OpenAccount {
                 Err(CommandFailure::usage("--reference is for one account; a FILE can be repeated without it"))
             }
             AccountOrTable::Table(file) => {
-                let (client, silent_homes) = (nodes.client()?, RefCell::default());
+                let client = nodes.client()?;
                 let searches = Semaphore::new(SEARCHES_IN_FLIGHT);
-                let (wait, are_same_customers) = (wait.into(), same_customers);
-                let opener =
-                    TableOpener { client, from, home, wait, within, are_same_customers, silent_homes, searches };
+                let wait = wait.into();
+                let are_same_customers = same_customers;
+                let opener = TableOpener {
+                    client,
+                    from,
+                    home,
+                    wait,
+                    within,
+                    are_same_customers,
+                    silent_homes: RefCell::default(),
+                    searches,
+                };
                 let table = opener.read(&file, &table, dry_run).await?;
                 if dry_run { Ok(plan::preview(&table, from).into()) } else { Ok(opener.run(&table).await) }
             }
@@ -157,7 +167,7 @@ pub(super) async fn ask<T>(
     let sending = Sending { client, what: &what, action: Action::Open { account }, id, within, typed };
     let send = |id, within| client.open_account(Opening { id, account, wait }, reference, within);
     let (id, result) = sending.run(send, stop).await?;
-    let mut finished = finished(&what, (id, account, None), wait, result, typed)?;
+    let mut finished = finished(&what, id, account, None, wait, result, typed)?;
     if let Some(report) = finished.report.as_mut().filter(|report| report.json["outcome"] == "approved")
         && report.json["height"].is_null()
     {

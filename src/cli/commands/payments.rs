@@ -104,13 +104,14 @@ impl ListPayments {
             empty_text: csv.is_none().then_some("No payment was found."),
             unsettled: Some(self.unsettled),
         };
-        list.print((output.into(), self.limit), fetch, PaymentRows { csv, zone: &self.period.zone }).await
+        list.print(output.into(), self.limit, fetch, PaymentRows { csv, zone: &self.period.zone }).await
     }
 
     /// Returns the conditions as a query.
     async fn query(&self, client: &Client) -> Result<PaymentsQuery, CommandFailure> {
         let period = self.period.range()?;
-        let (all, account) = (PaymentsQuery::default(), self.account.or(self.payer).or(self.payee));
+        let all = PaymentsQuery::default();
+        let account = self.account.or(self.payer).or(self.payee);
         let read = async |bound: &Option<TypedAmount>, default: Amount| match bound.as_ref().or(self.amount.as_ref()) {
             Some(amount) => amount.read(client, account, self.deadline.deadline, pending::<()>()).await,
             None => Ok(default),
@@ -148,9 +149,11 @@ impl RowForm for PaymentRows<'_> {
             return dialect.payment_row(payment, self.zone.rules());
         }
         let ListedPayment { id, from, at, to, amount, time_ms, details, refunded, is_unsettled, .. } = payment;
-        let (time, what) = (self.zone.text(*time_ms), transfer_text(*from, *to, *amount));
+        let time = self.zone.text(*time_ms);
+        let what = transfer_text(*from, *to, *amount);
         let site = at.map(|site| format!(" at {site}")).unwrap_or_default();
-        let (details, refunds) = (details_text(Some(details)), refunds_text(*refunded, Unit::of(*from)));
+        let details = details_text(Some(details));
+        let refunds = refunds_text(*refunded, Unit::of(*from));
         format!("{time}  {what}{site}{details}{refunds}  id {id}{}", if *is_unsettled { "  unsettled" } else { "" })
     }
 

@@ -93,9 +93,11 @@ impl MakeReport {
             moved: self.moved,
         };
         let FromNode { node, told: report } = self.nodes.client()?.report(&query, self.deadline.deadline).await?;
-        let (from, to, height) = (&self.from.text, &self.to.text, report.height);
+        let from = &self.from.text;
+        let to = &self.to.text;
+        let height = report.height;
         let mut head = vec![("from", json!(from)), ("to", json!(to)), ("height", json!(height)), ("node", json!(node))];
-        head.extend(report_gaps(output.into(), (node, report.gaps.as_ref()), Some(self.unsettled)));
+        head.extend(report_gaps(output.into(), node, report.gaps.as_ref(), Some(self.unsettled)));
         match output {
             Output::Json if report.sites_off.is_empty() => {}
             Output::Json => head.push(("sites_off", json!(SiteOffJson::of_report(&report)))),

@@ -102,7 +102,8 @@ impl RestoreSource {
     fn of_store(name: &str, audit: Audit) -> Self {
         let Audit { node, genesis, home, hashes, extras, .. } = audit;
         let settled = home.bank.watermark(node);
-        let (last, seqs) = (settled.plus(home.log.len() as u64), (settled.next().0..).map(Seq));
+        let last = settled.plus(home.log.len() as u64);
+        let seqs = (settled.next().0..).map(Seq);
         let log = home.log.into_iter().zip(seqs).map(|(operation, seq)| Entry { origin: node, seq, operation });
         let log = Some(SurvivingLog { node, height: home.bank.height(), last, entries: log.collect(), extras });
         Self { name: format!("{name}, node {node}"), genesis, hashes, bank: home.bank, log }
@@ -149,7 +150,8 @@ impl Restore {
                 let file =
                     File::open(name).map_err(|error| CommandFailure::usage(format!("cannot read {name}: {error}")))?;
                 let VerifiedArchive { genesis, replay, .. } = VerifiedArchive::read(name, BufReader::new(file))?;
-                let (hashes, bank) = (replay.hashes().to_vec(), replay.bank().clone());
+                let hashes = replay.hashes().to_vec();
+                let bank = replay.bank().clone();
                 sources.push(RestoreSource { name: name.clone(), genesis, hashes, bank, log: None });
             }
         }
@@ -158,7 +160,8 @@ impl Restore {
         check_sources_agree(&sources, longest)?;
         self.check_trust(sources.iter().filter_map(|source| source.log.as_ref()), &longest.bank)?;
         let mut restored = restore(&sources, &longest.bank);
-        let (bank, founders) = (&longest.bank, self.founders(&longest.bank)?);
+        let bank = &longest.bank;
+        let founders = self.founders(&longest.bank)?;
         restored.rehome_accounts(bank, &bank.nodes().chain(self.with).collect());
         restored.park_accounts(&founders);
         let sites: BTreeSet<_> = bank.nodes().filter(|node| !founders.contains(node)).collect();
@@ -216,7 +219,8 @@ fn create_all(files: &[(PathBuf, String)]) -> Result<(), CommandFailure> {
 /// Fails if the sources belong to different banks, or have different histories.
 fn check_sources_agree(sources: &[RestoreSource], longest: &RestoreSource) -> Result<(), CommandFailure> {
     for source in sources {
-        let (one, other) = (&source.name, &longest.name);
+        let one = &source.name;
+        let other = &longest.name;
         if source.genesis != longest.genesis {
             return Err(CommandFailure::usage(format!("{one} and {other} belong to different banks")));
         }

@@ -66,7 +66,7 @@ impl Sending<'_> {
         };
         tokio::select! {
             biased;
-            result = self.client.send_with_valid_id((&id, self.id.is_some()), self.action, self.within, send, report_new_id) => Ok((id.get(), result)),
+            result = self.client.send_with_valid_id(&id, self.id.is_some(), self.action, self.within, send, report_new_id) => Ok((id.get(), result)),
             // The request may be in transit or executed, so the user must get its id.
             _ = stop => Ok((id.get(), Ok(outcome_after_interrupt(self.client, id.get())?.into()))),
         }
@@ -74,7 +74,8 @@ impl Sending<'_> {
 
     fn print_id(&self, id: TransferId, payer: Option<AccountId>) {
         if self.typed != Typed::Prompt {
-            let (what, outcome) = (self.what, look_up_command(id, payer));
+            let what = self.what;
+            let outcome = look_up_command(id, payer);
             remark(format_args!("sending {what} with the id {id}; to ask for it later: {outcome}"));
         }
     }

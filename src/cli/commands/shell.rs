@@ -96,7 +96,7 @@ impl Executor for BankExecutor {
             Command::Transfer { transfer: asked, settled } => {
                 let wait = if settled { Wait::Settled } else { Wait::Local };
                 let leg = OneLeg::new(asked.from.into(), asked.to.into(), asked.amount);
-                transfer::ask(&self.client, (leg, wait), self.within, stop.notified(), self.typed).await
+                transfer::ask(&self.client, leg, wait, self.within, stop.notified(), self.typed).await
             }
             Command::Open(account) => {
                 let opening = (None, account, Wait::Settled);
@@ -125,7 +125,9 @@ impl Executor for BankExecutor {
         if !self.names.lock().nodes.is_empty() || self.learning.swap(true, Ordering::Relaxed) {
             return;
         }
-        let (client, within, names) = (self.client.clone(), self.within, self.names.clone());
+        let client = self.client.clone();
+        let within = self.within;
+        let names = self.names.clone();
         let learning = self.learning.clone();
         tokio::spawn(async move {
             if let Ok(heard) = client.genesis(None, within).await {
@@ -141,7 +143,9 @@ impl Executor for BankExecutor {
 
 impl BankExecutor {
     async fn ask(&self, command: Command) -> Result<Finished, CommandFailure> {
-        let (client, within, layout) = (&self.client, self.within, self.layout);
+        let client = &self.client;
+        let within = self.within;
+        let layout = self.layout;
         match command {
             Command::Balance(account) => balance::ask(client, account, ReadLevel::Local, within).await,
             Command::Log(node) => log::show(client, node, within, layout).await,

@@ -109,7 +109,8 @@ impl StateArgs {
         state: AccountState,
         successor: Option<AccountId>,
     ) -> Result<Finished, CommandFailure> {
-        let (client, within) = (&self.nodes.client()?, self.deadline.deadline);
+        let client = &self.nodes.client()?;
+        let within = self.deadline.deadline;
         let part = self
             .at
             .map(|site| account.at(site))
@@ -125,8 +126,8 @@ impl StateArgs {
         let name = reference.as_deref();
         let send = |id, within| async move {
             match successor {
-                Some(new) => client.replace_account((id, name), (account, part), new, wait, within).await,
-                None => client.set_state_of((id, name), (account, part), state, wait, within).await,
+                Some(new) => client.replace_account(id, name, (account, part), new, wait, within).await,
+                None => client.set_state_of(id, name, (account, part), state, wait, within).await,
             }
         };
         let (id, result) = sending.run(send, signals.next()).await?;
@@ -137,7 +138,7 @@ impl StateArgs {
         }
         let present = result.as_ref().ok().and_then(|receipt| receipt.state).filter(|present| *present != state);
         let moved = successor.zip(result.as_ref().ok()).and_then(|(new, receipt)| successor_text(new, receipt));
-        let mut finished = finished(&what, (id, account, None), wait, result, Typed::CommandLine)?;
+        let mut finished = finished(&what, id, account, None, wait, result, Typed::CommandLine)?;
         let remark = present.map(|present| format!("Nothing has changed now: the account is {}.", present.name()));
         let remark =
             reach_text(&reach, account, state).filter(|_| remark.is_none() || reach.is_incomplete()).or(remark);

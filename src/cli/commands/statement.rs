@@ -125,7 +125,8 @@ impl ShowStatement {
         layout: ListFormat,
         csv: Option<Dialect>,
     ) -> Listing {
-        let (height, settled) = (told.height, told.settled.unwrap_or_default());
+        let height = told.height;
+        let settled = told.settled.unwrap_or_default();
         let day = |moment: &Option<Moment>| json!(moment.as_ref().map(|moment| &moment.text));
         let mut head = vec![
             ("account", json!(self.account)),
@@ -138,7 +139,7 @@ impl ShowStatement {
             ("holds", json!(holds.iter().map(json::HoldJson::from).collect::<Vec<_>>())),
         ];
         head.extend(json::UnitJson::further_of(self.account).map(|unit| ("unit", json!(unit))));
-        head.extend(report_gaps(layout, (*node, told.gaps.as_ref()), Some(self.unsettled)));
+        head.extend(report_gaps(layout, *node, told.gaps.as_ref(), Some(self.unsettled)));
         let mut listing = Listing::begin(layout, &head, "entries");
         if layout == ListFormat::Text {
             let end = self.period.to.as_ref().map_or(String::new(), |to| format!(" at the end of {}", to.text));
@@ -237,7 +238,8 @@ fn line(entry: &StatementEntry, balance: RunningBalance, unit: Unit, zone: &Zone
     };
     let other = entry.site.map_or_else(|| other.clone(), |site| format!("{other} at {site}"));
     let id = id.map(|id| id.to_string()).unwrap_or_default();
-    let (details, mark) = (details_text(details.as_ref()), if entry.is_unsettled { "  unsettled" } else { "" });
+    let details = details_text(details.as_ref());
+    let mark = if entry.is_unsettled { "  unsettled" } else { "" };
     let line = format!("{time:<19}  {credit:>12}  {debit:>12}  {balance:>12}  {other:<20}  {id}{details}{mark}");
     line.trim_end().to_owned()
 }

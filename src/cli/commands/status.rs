@@ -90,7 +90,8 @@ fn report(report: &StatusReport) -> Report {
 
 /// Names the voters, and counts the other sites. Those that are off have no row in the table, and are named here.
 fn roles(report: &StatusReport, voters: &BTreeSet<NodeId>) -> String {
-    let (sites, off) = (report.nodes.keys().filter(|node| !voters.contains(node)).count(), report.sites_off());
+    let sites = report.nodes.keys().filter(|node| !voters.contains(node)).count();
+    let off = report.sites_off();
     let names = if off.is_empty() { String::new() } else { format!(" ({})", nodes_text(&off)) };
     format!("voters: {}; sites without a vote: {} on, {} off{names}", nodes_text(voters), sites - off.len(), off.len())
 }

@@ -43,7 +43,8 @@ pub(in crate::cli) struct MakeMoney {
 
 impl MakeMoney {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
-        let (client, within) = (self.nodes.client()?, self.deadline.deadline);
+        let client = self.nodes.client()?;
+        let within = self.deadline.deadline;
         let total = self.total.read(&client, self.at, within, Signals::new()?.next()).await?;
         let consequence = "the money may still be created. Run the command again: it creates the money only once";
         let FromNode { node, told: height } =

@@ -56,7 +56,8 @@ impl StoreOpener<'_> {
     }
 
     fn open_redis(&self, address: &RedisAddress, node: NodeId) -> Result<OpenStore, CommandFailure> {
-        let (name, mut address) = (format!("{address}, node {node}"), address.clone());
+        let name = format!("{address}, node {node}");
+        let mut address = address.clone();
         let mut archives = self.archives.iter().map(|directory| directory.join(format!("{node}.archive")));
         let place = match archives.find(|archive| archive.exists()) {
             Some(archive) => {

@@ -155,7 +155,7 @@ impl MakeTransfer {
         if let Some(typed) = self.amount.or(self.fill_to) {
             leg.amount = typed.in_unit(unit)?;
         }
-        ask(&client, (leg, self.wait.into()), self.deadline.deadline, signals.next(), Typed::CommandLine).await
+        ask(&client, leg, self.wait.into(), self.deadline.deadline, signals.next(), Typed::CommandLine).await
     }
 }
 
@@ -175,15 +175,18 @@ pub(super) fn unsent(error: OrderError) -> CommandFailure {
 /// Sends an order with one leg to the site that decides it, and stops waiting after `stop`.
 pub(super) async fn ask<T>(
     client: &Client,
-    (asked, wait): (OneLeg, Wait),
+    asked: OneLeg,
+    wait: Wait,
     within: Duration,
     stop: impl Future<Output = T>,
     typed: Typed,
 ) -> Result<Finished, CommandFailure> {
-    let (given, order) = (asked.id, &client.check_leg(&asked, within).await.map_err(unsent)?);
+    let given = asked.id;
+    let order = &client.check_leg(&asked, within).await.map_err(unsent)?;
     let Payment { to, amount, ref details, .. } = order.payment;
     // Any site may make a payment with a reference, so the messages name the account.
-    let (action, is_order) = (order.action(), order.is_order_at_site());
+    let action = order.action();
+    let is_order = order.is_order_at_site();
     let from = action.account();
     // The first of several payers may have paid nothing, so an id is looked up without it.
     let only_payer = asked.from.others().is_empty().then_some(from);
@@ -224,7 +227,8 @@ pub(super) async fn ask<T>(
             return Err(CommandFailure { message, ..ClientError::Conflict(id).into() });
         }
         (Err(ClientError::Conflict(_)), Some(reference)) if given.is_none() => {
-            let (find, reference) = (paxbank("find").option("reference", reference), printable(reference));
+            let find = paxbank("find").option("reference", reference);
+            let reference = printable(reference);
             let message = format!("{from} has used the reference {reference} for another payment; to see it: {find}");
             return Err(CommandFailure { message, ..ClientError::Conflict(id).into() });
         }
@@ -257,7 +261,8 @@ fn paying_part(result: &Result<Receipt, ClientError>) -> Option<AccountId> {
 
 /// Returns a line for a reference that a site has paid in place of the account's home (S10).
 fn stand_in_warning(remote_part: AccountId) -> String {
-    let (site, home) = (remote_part.home(), remote_part.whole().home());
+    let site = remote_part.home();
+    let home = remote_part.whole().home();
     format!(
         "\n{site} paid in place of {home}. If {home} had approved this reference and not settled it, it is paid twice: \
          paxbank find --reference shows that when {home} is back."
@@ -279,7 +284,9 @@ async fn advice_on_missing(client: &Client, account: AccountId, within: Duration
 /// Returns the report on a request for people and programs, with its exit status.
 pub(super) fn finished(
     what: &str,
-    (id, from, site): (TransferId, AccountId, Option<NodeId>),
+    id: TransferId,
+    from: AccountId,
+    site: Option<NodeId>,
     wait: Wait,
     result: Result<Receipt, ClientError>,
     typed: Typed,
@@ -297,7 +304,8 @@ fn finished_for(
     typed: Typed,
 ) -> Result<Finished, CommandFailure> {
     let receipt = &result.map_err(|error| {
-        let (is_home, failure) = (matches!(error, ClientError::NoNode(_)), nothing_sent(error));
+        let is_home = matches!(error, ClientError::NoNode(_));
+        let failure = nothing_sent(error);
         let home = if is_home { format!("node {}: ", from.home()) } else { String::new() };
         CommandFailure { message: home + &failure.message, ..failure }
     })?;

@@ -54,7 +54,8 @@ pub(in crate::cli) struct NameUnit {
 
 impl NameUnit {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
-        let (client, within) = (self.nodes.client()?, self.deadline.deadline);
+        let client = self.nodes.client()?;
+        let within = self.deadline.deadline;
         let known = client.units(within).await?;
         let consequence = "the unit may still be set: paxbank unit shows that";
         let (what, FromNode { node, told: height }) = match (self.unit, self.accounts) {

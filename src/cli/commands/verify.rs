@@ -51,7 +51,8 @@ pub(super) async fn ask(client: &Client, within: Duration) -> Result<Finished, C
     let (geneses, missing) = geneses?;
     let nodes = geneses.values().next().map(|genesis| genesis.nodes().clone()).unwrap_or_default();
     let mut approved = ApprovalCounts::new(&nodes, &report.unwrap_or_default());
-    let (mut verified, mut not_heard) = (BTreeMap::new(), BTreeMap::new());
+    let mut verified = BTreeMap::new();
+    let mut not_heard = BTreeMap::new();
     for (node, error) in missing {
         match VerifyError::of(node, error) {
             VerifyError::Damage(failure) => return Err(failure),
@@ -142,7 +143,8 @@ fn finished(
     not_heard: &BTreeMap<NodeId, ClientError>,
     unsettled: Option<UnsettledCounts>,
 ) -> Report {
-    let (mut human, mut json) = (replays_text(verified), replays_json(verified));
+    let mut human = replays_text(verified);
+    let mut json = replays_json(verified);
     for (node, error) in not_heard {
         human.push_str(&format!("\n{node}  not heard: {error}"));
     }

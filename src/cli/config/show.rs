@@ -129,7 +129,8 @@ impl ShowConfig {
         if let Some(file) = file {
             // Nodes with the same id belong to the same bank.
             let bank = genesis_file::read(Path::new(file)).map_err(|error| CommandFailure::usage(error.to_string()))?;
-            let (id, accounts) = (bank.id(), bank.balances().len());
+            let id = bank.id();
+            let accounts = bank.balances().len();
             let line = write!(report.human, "\n\n{file}: bank {id}, {accounts} accounts, {} in all", bank.totals());
             line.expect("writing to a String does not fail");
             report.json["bank"] = json!({ "id": id, "nodes": bank.nodes(), "accounts": accounts });

@@ -169,7 +169,8 @@ pub(crate) fn with_withdrawn(path: &Path, text: &str, more: &[String]) -> Result
 
 fn whole(file: &TomlText<'_>) -> Result<AccessFile, AccessFileError> {
     let table = file.parse()?;
-    let (rights, restrictions) = (rights(file, &table)?, restrictions::read(file, &table)?);
+    let rights = rights(file, &table)?;
+    let restrictions = restrictions::read(file, &table)?;
     Ok(AccessFile { rights, restrictions, text: file.text().into() })
 }
 
@@ -232,8 +233,10 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
             POWERS.iter().copied().find(|power| *power == text).ok_or_else(|| unknown_right_text(text))
         })?;
         let has = |power: &str| powers.contains(power);
-        (grants.settle, grants.members) = (has("settle"), has("members"));
-        (grants.supply, grants.freeze) = (has("supply"), has("freeze"));
+        grants.settle = has("settle");
+        grants.members = has("members");
+        grants.supply = has("supply");
+        grants.freeze = has("freeze");
         if has("advance") {
             grants.grant_advances();
         }
@@ -263,7 +266,8 @@ fn limit(file: &TomlText<'_>, value: &Spanned<DeValue<'_>>, grants: &mut Grants)
             Err(AmountError::NotANumber(_)) if Unit::may_read(&written) => in_units.push(written.as_str().into()),
             Err(AmountError::NotANumber(_)) => return Err(expected().into()),
             Err(error) => {
-                let (place, what) = (file.place(value.span().start), format!("most: {error}"));
+                let place = file.place(value.span().start);
+                let what = format!("most: {error}");
                 return Err(AccessFileError::Value { place, what });
             }
         }

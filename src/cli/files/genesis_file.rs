@@ -220,7 +220,8 @@ fn opening(
     // In the order of the file, so that the error names the first mistake, and the second one of two equal accounts.
     let mut entries: Vec<_> = accounts.iter().collect();
     entries.sort_by_key(|(name, _)| name.span().start);
-    let (mut opening, mut has_warned) = (BTreeMap::new(), false);
+    let mut opening = BTreeMap::new();
+    let mut has_warned = false;
     for (name, amount) in entries {
         // Only for messages, because it counts lines from the beginning. For many accounts, that would take minutes.
         let place = || file.place(name.span().start);

@@ -61,7 +61,9 @@ impl Separator {
     /// Returns the separator of a row whose cells contain separators only in quotes. A tab after a comma only aligns
     /// the cells.
     pub(crate) fn of(row: &str) -> Self {
-        let (mut is_quoted, mut before, mut found) = (false, ',', Self::Blanks);
+        let mut is_quoted = false;
+        let mut before = ',';
+        let mut found = Self::Blanks;
         for (at, character) in row.char_indices() {
             match character {
                 '"' => is_quoted = !is_quoted,

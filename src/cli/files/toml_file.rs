@@ -140,7 +140,8 @@ impl<'a> TomlText<'a> {
         value: &Spanned<DeValue<'_>>,
         expected: &'static str,
     ) -> TomlFileError {
-        let (place, found) = (self.place(value.span().start), kind(value.get_ref()));
+        let place = self.place(value.span().start);
+        let found = kind(value.get_ref());
         TomlFileError::WrongType { place, key: key.into(), expected, found }
     }
 
@@ -152,7 +153,8 @@ impl<'a> TomlText<'a> {
     pub(crate) fn check_keys(&self, table: &DeTable<'_>, known: &[&str]) -> Result<(), TomlFileError> {
         let unknown = table.keys().filter(|key| !known.contains(&key.get_ref().as_ref()));
         let Some(key) = unknown.min_by_key(|key| key.span().start) else { return Ok(()) };
-        let (place, name) = (self.place(key.span().start), key.get_ref().to_string());
+        let place = self.place(key.span().start);
+        let name = key.get_ref().to_string();
         let hint = match nearest(&name, known) {
             Some(near) => format!("did you mean {near}?"),
             None => format!("known keys are {}", known.join(", ")),
@@ -162,7 +164,8 @@ impl<'a> TomlText<'a> {
 }
 
 fn read_text(file: File) -> Result<String, TextError> {
-    let (mut lines, mut text) = (TextReader::new(file, LINE_BYTES_MAX), String::new());
+    let mut lines = TextReader::new(file, LINE_BYTES_MAX);
+    let mut text = String::new();
     while let Some(line) = lines.next_line()? {
         text.push_str(line.code()?);
         text.push('\n');

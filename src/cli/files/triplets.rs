@@ -116,7 +116,8 @@ impl Triplet {
     fn read([from, to, amount]: [&str; 3], read_amount: ReadAmount<'_>) -> Result<Self, TripletFault> {
         // An apostrophe at the beginning only marks a cell as text. Names and amounts do not begin with one.
         let [from, to, amount] = [from, to, amount].map(|text| text.strip_prefix('\'').unwrap_or(text));
-        let (from, to) = (from.parse()?, to.parse()?);
+        let from = from.parse()?;
+        let to = to.parse()?;
         Ok(Self { from, to, amount: read_amount(Unit::of(from), amount)? })
     }
 }

@@ -68,7 +68,8 @@ impl NodeFlags {
         if let (Ok(_), Some(trouble)) = (credentials.rights(), credentials.trouble()) {
             warn!("{trouble}");
         }
-        let (file, ends) = (files.identity.display(), credentials.identity().ends_s().map(day));
+        let file = files.identity.display();
+        let ends = credentials.identity().ends_s().map(day);
         info!(node = %files.node, %file, ends, "peers and clients are known by certificates, over TLS");
         let (sender, receiver) = watch::channel(Arc::new(credentials));
         let access = Access::new(receiver);
@@ -176,7 +177,10 @@ impl CredentialFiles {
         sender: &watch::Sender<Arc<Credentials>>,
         secured_peers: &SecuredPeers,
     ) {
-        let (mut before, mut checks, mut checks_alone, mut is_foreign) = (loaded.clone(), 0, 0, false);
+        let mut before = loaded.clone();
+        let mut checks = 0;
+        let mut checks_alone = 0;
+        let mut is_foreign = false;
         while !sender.is_closed() {
             std::thread::park_timeout(CHECK_INTERVAL);
             let now = self.read_state();

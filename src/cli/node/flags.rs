@@ -310,7 +310,9 @@ impl NodeFlags {
     /// Checks the floats as far as the genesis allows. Later blocks may open them, and name their units.
     pub(super) fn check_floats(&self, genesis: &Genesis) -> Result<(), CommandFailure> {
         for (index, float) in self.floats.iter().enumerate() {
-            let (account, units, id) = (float.account(), genesis.units(), self.id);
+            let account = float.account();
+            let units = genesis.units();
+            let id = self.id;
             let wrong = |why: String| Err(CommandFailure::usage(format!("--advance {float}: {why}")));
             if let Some(warning) = float.to_string().split_once('=').and_then(|(_, limit)| Unit::setting_warning(limit))
             {

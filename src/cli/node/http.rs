@@ -73,7 +73,8 @@ mod served {
             disks: Vec<PathBuf>,
         ) -> Result<Served, CommandFailure> {
             let scheme = if access.is_some() { "https" } else { "http" };
-            let (clients_at, monitor) = (vec![server.client_address()], server.monitor());
+            let clients_at = vec![server.client_address()];
+            let monitor = server.monitor();
             let monitor = Arc::new(move || monitor.clone());
             let http = self.start_server(Front { clients_at, access, monitor, disks, demo: None })?;
             info!(node = %server.node().id(), "HTTP is served at {scheme}://{}", http.address());
@@ -85,7 +86,8 @@ mod served {
             let monitored = demo.monitored();
             let now = move || monitored.lock().unwrap_or_else(PoisonError::into_inner).clone();
             let monitor = Arc::new(move || now().expect("a demo begins with all its nodes"));
-            let (clients_at, disks) = (demo.client_addresses(), vec![directory.to_owned()]);
+            let clients_at = demo.client_addresses();
+            let disks = vec![directory.to_owned()];
             self.start_server(Front { clients_at, access: None, monitor, disks, demo: Some(demo.orders()) })
         }
 

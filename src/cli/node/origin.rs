@@ -59,7 +59,8 @@ impl NodeFlags {
         };
         let file = RestoredFile::open(path)?;
         if let Some(other) = self.bank.filter(|other| *other != file.genesis.cluster()) {
-            let (path, cluster) = (path.display(), file.genesis.cluster());
+            let path = path.display();
+            let cluster = file.genesis.cluster();
             return Err(CommandFailure::usage(format!(
                 "--bank names {other}, but {path} is the bank {cluster}; give one"
             )));
@@ -71,11 +72,12 @@ impl NodeFlags {
 
     /// Asks the peers for the genesis until one sends it, or all refuse. Keeps the addresses of the voters.
     async fn fetch_genesis(&self, cluster: Hash, access: Option<&Access>) -> Result<Genesis, CommandFailure> {
-        let (peers, mut logged) = (self.peers()?, BTreeSet::new());
+        let peers = self.peers()?;
+        let mut logged = BTreeSet::new();
         loop {
             let mut refusals = Vec::new();
             for (peer, address) in &peers {
-                match fetch_genesis((self.id, cluster), (*peer, address), access).await {
+                match fetch_genesis(self.id, cluster, *peer, address, access).await {
                     Ok((genesis, voters)) => {
                         if let Some(kept) = self.kept_settings()? {
                             kept.set_addresses(voters).map_err(CommandFailure::usage)?;
@@ -127,7 +129,8 @@ impl BankOrigin {
         access: Option<&Access>,
         store_failure: impl Fn(&StoreError) -> CommandFailure,
     ) -> Result<Genesis, CommandFailure> {
-        let (me, cluster) = (flags.id, self.cluster());
+        let me = flags.id;
+        let cluster = self.cluster();
         let mut read = || check_owner(store, me, cluster).and_then(|()| content_of(store));
         match self {
             Self::Genesis(genesis) => Ok(genesis),
@@ -188,7 +191,8 @@ async fn load(
     file.verify().await?;
     let options = new_store(me, file.genesis.clone(), Incarnation(Entropy::from_os().number()));
     let mut loader = ChainLoader::open(store, options).await.map_err(|error| store_failure(&error))?;
-    let (mut blocks, mut progress) = (file.blocks()?, ChainProgress::new(Some(file.height)));
+    let mut blocks = file.blocks()?;
+    let mut progress = ChainProgress::new(Some(file.height));
     while let Some(block) = blocks.next_block()? {
         if block.height() > loader.bank().height() {
             loader.add(&block).await.map_err(|error| store_failure(&error))?;

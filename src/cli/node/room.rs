@@ -15,7 +15,8 @@ pub(super) fn watch_free_space(disk: PathBuf) -> watch::Receiver<Option<u64>> {
     let (sender, room) = watch::channel(None);
     let poll = move || {
         while !sender.is_closed() {
-            let (before, now) = (*sender.borrow(), free_bytes(&disk));
+            let before = *sender.borrow();
+            let now = free_bytes(&disk);
             let is_low = |free: Option<u64>| free.is_some_and(|free| free < LITTLE_ROOM);
             if is_low(now) && !is_low(before) {
                 warn!(free = now, "{} fills up: free some space there, or this node will stop", disk.display());

@@ -153,7 +153,8 @@ impl Session {
             None if prompt => (LineSource::typed(self.program, self.grammar, self.names.clone())?, false),
             None => (LineSource::piped()?, true),
         };
-        let (mut position, is_piped) = (Position::new(prompt, numbered), !prompt && self.arguments.commands.is_none());
+        let mut position = Position::new(prompt, numbered);
+        let is_piped = !prompt && self.arguments.commands.is_none();
         loop {
             if position.prompt {
                 executor.prepare();
@@ -245,7 +246,8 @@ impl Session {
     ) -> Flow {
         let stop = Notify::new();
         let mut signal = None;
-        let (named, debit) = (command.accounts(), command.debit());
+        let named = command.accounts();
+        let debit = command.debit();
         let mut result = {
             let mut result = pin!(executor.execute(command, &stop));
             loop {

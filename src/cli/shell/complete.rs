@@ -29,7 +29,8 @@ pub fn complete(line: &str, grammar: Grammar, names: &Names) -> (usize, Vec<Stri
     let between = |c: char| c.is_whitespace() || matches!(c, ',' | '(' | ')' | '|');
     let mut last = line[command..].char_indices().rev();
     let start = last.find(|(_, c)| between(*c)).map_or(command, |(at, c)| command + at + c.len_utf8());
-    let (before, begun) = (&line[command..start], &line[start..]);
+    let before = &line[command..start];
+    let begun = &line[start..];
     let words: Vec<&str> = before.split(between).filter(|word| !word.is_empty()).collect();
     let nodes = || names.nodes.iter().map(NodeId::to_string).collect();
     let accounts = || names.accounts.iter().map(AccountId::to_string).collect();

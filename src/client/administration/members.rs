@@ -113,7 +113,7 @@ impl Client {
             let is_last = left() <= POLL_INTERVAL;
             let seen = async { self.member_seen_by_peer(node, &self.direct_status().await?, left()).await };
             match seen.await {
-                Ok((contact, member)) => match self.try_to_add(node, (contact, member), until).await? {
+                Ok((contact, member)) => match self.try_to_add(node, contact, member, until).await? {
                     AdditionProgress::Done(height) => {
                         self.wait_until_serving(node, height, until).await?;
                         return Ok(FromNode { node: contact, told: height });
@@ -135,7 +135,8 @@ impl Client {
     async fn try_to_add(
         &self,
         node: NodeId,
-        (contact, member): (NodeId, Option<MemberStatus>),
+        contact: NodeId,
+        member: Option<MemberStatus>,
         until: Instant,
     ) -> Result<AdditionProgress, ClientError> {
         let waits = |text| Ok(AdditionProgress::Waits(failed(contact, FailureCode::NotReady, text)));

@@ -56,11 +56,14 @@ impl StatusReport {
             let floats = status.levels.take().into_iter().flat_map(|levels| levels.floats);
             let floats = floats.filter(|float| float.home() == status.node).collect();
             status.levels = bank.levels.clone().map(|levels| Levels { floats, rises_to: 0, ..levels });
-            (status.homes, status.heirs, status.voteless) = (bank.homes.clone(), bank.heirs.clone(), bank.voteless);
+            status.homes = bank.homes.clone();
+            status.heirs = bank.heirs.clone();
+            status.voteless = bank.voteless;
             status.peers_up.retain(|peer| *peer == bank.node || bank.peers_up.contains(peer));
             status.peers.retain(|peer, seen| status.peers_up.contains(peer) && seen.newcomer.is_none());
             if status.height > bank.height {
-                (status.height, status.tip) = (bank.height, bank.tip);
+                status.height = bank.height;
+                status.tip = bank.tip;
             }
         }
     }
@@ -94,7 +97,8 @@ impl StatusReport {
 
     /// Returns [`StatusReport::failed`] without the addresses of sites that are switched off.
     pub(crate) fn unexpected_failures(&self) -> BTreeMap<String, NodeError> {
-        let (off, mut failed) = (self.sites_off(), self.failed.clone());
+        let off = self.sites_off();
+        let mut failed = self.failed.clone();
         let homes = self.nodes.values().flatten().flat_map(|status| &status.homes);
         let by_address: BTreeMap<_, _> = homes.filter_map(|(node, at)| Some((at.as_ref()?, *node))).collect();
         // A node forgets the addresses of others when it restarts. Each such site explains one address of nobody.
@@ -125,7 +129,8 @@ impl ClockLead {
     fn new(reported_ms: u64, asked_ms: u64, answered_ms: u64) -> Self {
         let [reported, asked, answered] =
             [reported_ms, asked_ms, answered_ms].map(|ms| i64::try_from(ms).unwrap_or(i64::MAX));
-        let (one, other) = (reported.saturating_sub(asked), reported.saturating_sub(answered));
+        let one = reported.saturating_sub(asked);
+        let other = reported.saturating_sub(answered);
         // If this machine's clock was set back in between, the bounds are in reverse order.
         Self { least_ms: one.min(other), most_ms: one.max(other) }
     }
@@ -153,7 +158,8 @@ impl Client {
     async fn status_where(&self, is_asked: fn(&str) -> bool) -> Result<StatusReport, ClientError> {
         let until = Instant::now() + LOOKUP_WITHIN + FAR_WITHIN;
         let mut report = StatusReport::default();
-        let (mut asked, mut answered) = (BTreeSet::new(), BTreeSet::new());
+        let mut asked = BTreeSet::new();
+        let mut answered = BTreeSet::new();
         let mut asking = FuturesUnordered::new();
         let ask = |address: String, expected| async move {
             let response = self.status_at(&address, expected).await;

@@ -116,7 +116,9 @@ impl Client {
         if self.directory.has_no_connection() {
             self.directory.connection(None, until).await.map_err(|missing| ClientError::of(missing.error))?;
         }
-        let (mut wanted, mut delays, mut not_ready) = (None, self.delays(), None);
+        let mut wanted = None;
+        let mut delays = self.delays();
+        let mut not_ready = None;
         loop {
             if let Some(unit) = self.directory.units.own() {
                 return Ok(unit);

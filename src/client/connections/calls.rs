@@ -239,7 +239,9 @@ fn fill(answers: &mut [Option<HomeAnswer>], outcomes: Vec<TransferOutcome>, home
         if position.is_some() {
             return Err(format!("a second outcome of transfer {index} of a call"));
         }
-        let (cause, paid, split) = (outcome.take_cause(), outcome.paid(), outcome.take_split().map(Box::new));
+        let cause = outcome.take_cause();
+        let paid = outcome.paid();
+        let split = outcome.take_split().map(Box::new);
         let answer = outcome.answer(home).ok_or_else(|| format!("an incomplete outcome for transfer {index}"))?;
         *position = Some(HomeAnswer { answer, cause, paid, split });
     }

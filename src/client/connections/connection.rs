@@ -89,7 +89,8 @@ impl NodeConnection {
         address: &str,
         (found, hop): (&[SocketAddr], Hop),
         within: Duration,
-        (greeter, units): (&Greeter, &Arc<KnownUnits>),
+        greeter: &Greeter,
+        units: &Arc<KnownUnits>,
     ) -> Result<(Self, Greeting), NodeError> {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let began = Instant::now();
@@ -119,15 +120,15 @@ impl NodeConnection {
         let read = tokio::spawn(read(reader, calls.clone(), units.clone(), write.clone())).abort_handle();
         let permits = Semaphore::new(CALLS_MAX);
         let protocol_version = common_version(welcome.version, welcome.newest).unwrap_or(CLIENT_PROTOCOL_VERSION);
-        let (steady, clock_refresh) =
-            (Mutex::new(SteadyReading::new(welcome.steady_ms, greeted_at)), Default::default());
-        let (address, tasks) = (address.to_owned(), [read, write]);
+        let steady = Mutex::new(SteadyReading::new(welcome.steady_ms, greeted_at));
+        let address = address.to_owned();
+        let tasks = [read, write];
         let shortcut = OnceCell::new();
         let connection = Self {
             address,
             protocol_version,
             steady,
-            clock_refresh,
+            clock_refresh: Default::default(),
             calls,
             units,
             queue,
@@ -296,7 +297,9 @@ impl NodeConnection {
     }
 
     async fn open_shortcut(&self, own_node: &OwnNode) -> Option<mpsc::Sender<Box<CallFrame>>> {
-        let ((queue, orders), calls, units) = (mpsc::channel(CALLS_MAX), self.calls.clone(), self.units.clone());
+        let (queue, orders) = mpsc::channel(CALLS_MAX);
+        let calls = self.calls.clone();
+        let units = self.units.clone();
         let outcomes = Box::new(move |reply| {
             if let Err(error) = deliver(reply, &calls, &units) {
                 calls.fail(error.into());

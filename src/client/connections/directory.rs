@@ -108,9 +108,18 @@ impl Directory {
         greeter: Greeter,
     ) -> Self {
         let known = KnownNodes { cluster, ..KnownNodes::default() };
-        let (clocks, known) = (Clocks::default(), Mutex::new(known));
-        let (units, lookups, searches, link_queries) = Default::default();
-        Self { given, connect_within, greeter, clocks, known, units, lookups, searches, link_queries }
+        let known = Mutex::new(known);
+        Self {
+            given,
+            connect_within,
+            greeter,
+            clocks: Clocks::default(),
+            known,
+            units: Arc::default(),
+            lookups: Mutex::default(),
+            searches: Mutex::default(),
+            link_queries: Mutex::default(),
+        }
     }
 
     pub(in crate::client) fn given(&self) -> &[String] {
@@ -343,14 +352,15 @@ impl Directory {
         expected: Option<NodeId>,
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NodeError> {
-        self.open_by((address, expected), (found, Hop { forward_to: None, is_given: self.is_given(address) }), until)
+        self.open_by(address, expected, (found, Hop { forward_to: None, is_given: self.is_given(address) }), until)
             .await
     }
 
     /// Like [`Self::open_at`]. If `route` names a node, its socket addresses are those of a gateway to that node.
     async fn open_by(
         &self,
-        (address, expected): (&str, Option<NodeId>),
+        address: &str,
+        expected: Option<NodeId>,
         route: (&[SocketAddr], Hop),
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NodeError> {
@@ -359,8 +369,7 @@ impl Directory {
             return Err(NodeError::Unreachable { address: address.to_owned(), why });
         }
         let within = self.connect_within.min(until.saturating_duration_since(Instant::now()));
-        let opened =
-            timeout_at(until, NodeConnection::open(address, route, within, (&self.greeter, &self.units))).await;
+        let opened = timeout_at(until, NodeConnection::open(address, route, within, &self.greeter, &self.units)).await;
         let (connection, Greeting { welcome, further, earlier, voters, bound_to, is_limited, is_distrusted }) = opened
             .unwrap_or_else(|_| {
                 let why = format!("no answer within {within:.1?}");

@@ -128,7 +128,8 @@ impl Greeter {
         let is_distrusted = is_limited && !is_given;
         // A thief could use the token at other nodes. The voter that forwards the connection vouches for it instead.
         let token = tls_identity.as_ref().and_then(|(identity, _)| identity.token()).filter(|_| !is_distrusted);
-        let (tag, ask) = (0, greeting(token.or(self.own_token.get().map(String::as_str))));
+        let tag = 0;
+        let ask = greeting(token.or(self.own_token.get().map(String::as_str)));
         let written = match forward_to {
             Some(forward_to) => write_frame(&mut writer, &ForwardCall { tag, ask, forward_to }).await,
             None => write_frame(&mut writer, &Call { tag, ask }).await,

@@ -21,7 +21,8 @@ pub(super) fn about_itself(site: NodeId, mut reply: ReplyBody) -> ReplyBody {
     match &mut reply {
         ReplyBody::Status(status) => {
             let access = status.access.get_or_insert_default();
-            (status.node, access.limited) = (site, true);
+            status.node = site;
+            access.limited = true;
             access.allowances.clear();
             access.waiting.retain(|waiting| *waiting == site);
         }

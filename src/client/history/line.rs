@@ -351,7 +351,8 @@ fn forbid(is_present: bool, names: &str) -> Result<(), String> {
 /// # Errors
 /// The first invalid line.
 pub fn read(input: impl BufRead, history: &mut History) -> Result<u64, LineError> {
-    let (mut lines, mut calls) = (TextReader::new(input, LINE_BYTES_MAX), 0);
+    let mut lines = TextReader::new(input, LINE_BYTES_MAX);
+    let mut calls = 0;
     while let Some(read) = lines.next_line()? {
         if read.is_blank() {
             continue;

@@ -156,8 +156,8 @@ impl History {
                 Ok(true)
             }
             Some((before, earlier_content, _)) => {
-                let (before, now) =
-                    (violation::outcome_text(before, *earlier_content), violation::outcome_text(&outcome, content));
+                let before = violation::outcome_text(before, *earlier_content);
+                let now = violation::outcome_text(&outcome, content);
                 Err(Violation::of(Rule::OneOutcome, identity, format!("{before}, and {now}")))
             }
         }
@@ -190,7 +190,8 @@ impl History {
     /// # Errors
     /// If the reason does not apply to the request.
     pub fn refused_by_form(identity: RequestIdentity, content: Content, reason: &Reason) -> Result<(), Violation> {
-        let ((from, _), (to, amount)) = (identity, content);
+        let (from, _) = identity;
+        let (to, amount) = content;
         let opens = matches!(Action::of_parts(from, to, amount), Action::Open { .. });
         let is_correct = match reason {
             // After a node has left the bank, another one is the home of its accounts.

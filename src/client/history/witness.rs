@@ -58,7 +58,8 @@ impl<'a> Witness<'a> {
         evidence.logs.iter_mut().for_each(|(home, log)| log.retain(|entry| entry.seq > chain.tip().watermark(*home)));
         let unsettled = evidence.logs.values().flatten().map(|entry| (None, *entry));
         let all = chain.entries().map(|(height, entry)| (Some(height), entry)).chain(unsettled);
-        let (mut executed, mut entries) = (BTreeMap::<RequestIdentity, Vec<Executed>>::new(), Vec::new());
+        let mut executed = BTreeMap::<RequestIdentity, Vec<Executed>>::new();
+        let mut entries = Vec::new();
         for (height, entry) in all {
             let (account, content) = action_content(&entry.operation.action);
             let identity = (account, entry.operation.id);
@@ -232,7 +233,8 @@ impl<'a> Witness<'a> {
     /// Checks the reason of a refusal.
     fn refusal_is_correct(&self, identity: &RequestIdentity, story: &Story) -> CheckResult {
         let Some((FinalDecision::Refused(reason), (_, amount), answered)) = &story.outcome else { return Ok(()) };
-        let (account, asked) = (identity.0, story.first_asked());
+        let account = identity.0;
+        let asked = story.first_asked();
         let possible = match reason {
             Reason::InsufficientFunds { height, spendable, not_heard } => {
                 // The older of two processes may have contributed an outdated log.
@@ -342,7 +344,8 @@ impl<'a> Witness<'a> {
         let in_log = self.evidence.logs.get(&home).into_iter().flatten().copied();
         // Replay the home's entries after that block. The answer is possible if the balance equals `amount` at some
         // point from entry `least` on, and before entry `too_late`.
-        let (mut sum, mut reached) = (bank.balance(account), settled);
+        let mut sum = bank.balance(account);
+        let mut reached = settled;
         let mut entries = chain.entries_of(home, settled).chain(in_log);
         loop {
             if reached >= least && sum == Some(amount) {
@@ -391,7 +394,8 @@ impl<'a> Witness<'a> {
         let BalanceRead { called, returned, fresh, seen, node, balance } = read;
         let account = balance.account;
         let wrong_balance = |rule, why: String| {
-            let (settled, height) = (balance.settled, balance.height);
+            let settled = balance.settled;
+            let height = balance.height;
             let spendable = balance.spendable.map(|spendable| format!("can spend {spendable}; ")).unwrap_or_default();
             let reported =
                 format!("{node} reported between {called} and {returned}: {account} {spendable}settled {settled}");

@@ -59,8 +59,9 @@ pub fn block_text(block: &Block) -> String {
         }
         Some(Change::Voters(new)) => shown.push(format!("the voters are {} from here on", nodes_text(&new.voters))),
         Some(Change::Restore(restoration)) => {
-            let (earlier, fork, voters) =
-                (restoration.earlier.short(), restoration.fork, nodes_text(&restoration.voters));
+            let earlier = restoration.earlier.short();
+            let fork = restoration.fork;
+            let voters = nodes_text(&restoration.voters);
             shown.push(format!("restored from the bank {earlier} after its block {fork}; {voters} vote from here on"));
         }
         Some(Change::Unit(unit)) => shown.push(format!("the unit is {unit} from here on")),
@@ -108,7 +109,9 @@ pub fn settled_text(height: Height, not_heard: &BTreeSet<NodeId>, node: NodeId) 
 /// Returns the results of replayed chains as text.
 pub fn replays_text(replays: &BTreeMap<NodeId, Replay>) -> String {
     let line = |(node, replay): (&NodeId, &Replay)| {
-        let (height, tip, total) = (replay.height(), replay.tip().short(), replay.bank().totals());
+        let height = replay.height();
+        let tip = replay.tip().short();
+        let total = replay.bank().totals();
         format!("{node}  sound up to height {height}, tip {tip}, {total} in all")
     };
     let mut lines: Vec<_> = replays.iter().map(line).collect();
@@ -146,7 +149,9 @@ pub fn entries(block: &Block) -> impl Iterator<Item = Entry> {
 /// A remote part appears as its account and its site: `alice@A→shop@B 5 at B`, or `move alice@A 5 from A to B` for a
 /// transfer between the sites of one account.
 pub fn transfer_text(from: AccountId, to: AccountId, amount: Amount) -> String {
-    let (payer, payee, amount) = (from.whole(), to.whole(), Unit::of(from).show(amount));
+    let payer = from.whole();
+    let payee = to.whole();
+    let amount = Unit::of(from).show(amount);
     if from != to && payer == payee {
         return format!("move {payer} {amount} from {} to {}", from.home(), to.home());
     }
@@ -210,10 +215,12 @@ pub(crate) fn request_text(outcome: &json::OutcomeJson) -> String {
                 names.dedup();
                 names.join(",")
             };
-            let ((from, to, amount), details) = (action.parts(), details_text(Some(&outcome.details())));
+            let (from, to, amount) = action.parts();
+            let details = details_text(Some(&outcome.details()));
             let kind = if matches!(action, Action::Hold { .. }) { "hold " } else { "" };
-            let (payers, payees, amount) =
-                (accounts(|part| part.from), accounts(|part| part.to), Unit::of(from).show(amount));
+            let payers = accounts(|part| part.from);
+            let payees = accounts(|part| part.to);
+            let amount = Unit::of(from).show(amount);
             format!("{kind}{payers}→{payees} {amount}{}{}{details}", site_text(" at ", from), site_text(" to ", to))
         }
         (Some(action), _) => action_text_of(&action) + &details_text(Some(&outcome.details())),
@@ -255,7 +262,8 @@ pub(crate) fn refunds_text(refunded: Option<Amount>, unit: Unit) -> String {
 
 /// Returns the amounts of a balancing payment as text that follows its outcome. Empty for other requests.
 pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
-    let (unit, split) = (outcome.payer_unit, &outcome.split);
+    let unit = outcome.payer_unit;
+    let split = &outcome.split;
     let paid = outcome.amount.filter(|_| outcome.is_chosen).map(|paid| format!("; {} paid", unit.show(paid)));
     let rest = outcome.rest.map(|rest| format!(", {} left to pay", unit.show(rest)));
     let parts: Vec<_> = split.parts.iter().map(|part| transfer_text(part.from, part.to, part.amount)).collect();
@@ -282,7 +290,8 @@ pub(crate) fn request_text_of(order: &crate::client::CheckedLeg, action: &Action
         let accounts = std::iter::once(&first).chain(order.others.iter().filter(|_| has_others));
         accounts.map(|account| account.whole().to_string()).collect::<Vec<_>>().join(",")
     };
-    let (payers, payees) = (list(from, !order.is_refund()), list(to, order.is_refund()));
+    let payers = list(from, !order.is_refund());
+    let payees = list(to, order.is_refund());
     let price = match (order.price, Unit::of(from).show(amount)) {
         (Price::All, _) => "all".to_owned(),
         (Price::FillTo, total) => format!("fill to {total}"),

@@ -94,11 +94,11 @@ impl Client {
 
     async fn cancel_part(&self, id: TransferId, part: AccountId, deadline: Duration) -> Result<Receipt, ClientError> {
         let until = moment_after(Instant::now(), deadline);
-        let mut receipts = self.orders(&[Cancelling { id, account: part }], Wait::Local, (deadline, false)).await;
+        let mut receipts = self.orders(&[Cancelling { id, account: part }], Wait::Local, deadline, false).await;
         let left = until.saturating_duration_since(Instant::now());
         match receipts.pop().unwrap_or_else(|| Ok(interrupted(id))) {
             Ok(receipt) => {
-                let receipt = self.resolve_if_expired(receipt, (id, part), None, left).await?.for_request(id).by(part);
+                let receipt = self.resolve_if_expired(receipt, id, part, None, left).await?.for_request(id).by(part);
                 if !part.is_remote_part() || !matches!(receipt.outcome, Outcome::Refused(_)) {
                     return Ok(receipt);
                 }
@@ -129,10 +129,13 @@ impl Client {
         account: AccountId,
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
-        let (began, payer) = (Instant::now(), Payer::Account(account));
+        let began = Instant::now();
+        let payer = Payer::Account(account);
         let until = moment_after(began, deadline);
         self.check_node(account.home(), deadline).await?;
-        let (mut receipts, mut not_heard, mut delays) = (BTreeMap::new(), BTreeMap::new(), self.delays());
+        let mut receipts = BTreeMap::new();
+        let mut not_heard = BTreeMap::new();
+        let mut delays = self.delays();
         // A node that responds may name sites that joined or left the bank meanwhile.
         while let Some(sites) = self.sites_to_ask(payer, &receipts, &not_heard, until.min(began + RETRY_SITE_FOR)) {
             if !not_heard.is_empty() {
@@ -297,7 +300,8 @@ impl Client {
     pub(crate) fn resolve_if_expired(
         &self,
         receipt: Receipt,
-        (id, account): (TransferId, AccountId),
+        id: TransferId,
+        account: AccountId,
         asked: Option<Action>,
         deadline: Duration,
     ) -> BoxFuture<'_, Result<Receipt, ClientError>> {
@@ -305,7 +309,8 @@ impl Client {
             if !has_expired(&receipt) {
                 return Ok(receipt);
             }
-            let (payer, ids_from_ms) = (Payer::Part(account), self.ids_from_ms(account.home()).await);
+            let payer = Payer::Part(account);
+            let ids_from_ms = self.ids_from_ms(account.home()).await;
             let Ok(findings) = self.find_forgotten(id, account, deadline).await else { return Ok(receipt) };
             if let Some(approved) = findings.approval_of(payer) {
                 let found = findings.of(account).map(Found::action);
@@ -352,8 +357,12 @@ impl Client {
 
     /// Returns the refusal of an id that was never approved, and is too old to be accepted.
     pub(super) fn never_executed(&self) -> Receipt {
-        let (height, spendable, not_heard) = (self.seen(), Amount::ZERO, Default::default());
-        let outcome = Outcome::Refused(Reason::InsufficientFunds { height, spendable, not_heard });
+        let height = self.seen();
+        let outcome = Outcome::Refused(Reason::InsufficientFunds {
+            height,
+            spendable: Amount::ZERO,
+            not_heard: Default::default(),
+        });
         Receipt::new(outcome, Some(Cause::Expired))
     }
 }

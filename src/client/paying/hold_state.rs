@@ -88,7 +88,8 @@ impl Client {
     ) -> Result<Option<HoldState>, ClientError> {
         let other = if account == hold.from { hold.to } else { hold.from };
         let since_ms = hold.time_ms.unwrap_or_else(|| hold.id.unix_ms());
-        let (mut pages, mut blocks) = (self.statement(account, since_ms..u64::MAX, within), BTreeSet::new());
+        let mut pages = self.statement(account, since_ms..u64::MAX, within);
+        let mut blocks = BTreeSet::new();
         for _ in 0..PAGES_MAX {
             let Some(page) = pages.next().await? else { break };
             let payments = page.told.entries.into_iter().filter(|entry| entry.other == Some(other));

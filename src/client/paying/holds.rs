@@ -91,8 +91,10 @@ impl Client {
     /// [`ClientError`] if no site is known to have the hold, and one did not respond.
     pub(in crate::client) async fn site_of_hold(
         &self,
-        (hold, charge): (TransferId, Option<TransferId>),
-        (from, to): (AccountId, AccountId),
+        hold: TransferId,
+        charge: Option<TransferId>,
+        from: AccountId,
+        to: AccountId,
         within: Duration,
     ) -> Result<Option<NodeId>, ClientError> {
         if from.is_remote_part() {

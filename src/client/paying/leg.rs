@@ -61,8 +61,20 @@ pub enum OrderError {
 impl OneLeg {
     /// Returns a payment without any option.
     pub(crate) fn new(from: AccountList, to: AccountList, amount: Amount) -> Self {
-        let (id, site, payee_site, price, manner, details, invalid_text, is_hold, instead_of) = Default::default();
-        Self { id, from, to, site, payee_site, amount, price, manner, details, invalid_text, is_hold, instead_of }
+        Self {
+            id: None,
+            from,
+            to,
+            site: None,
+            payee_site: None,
+            amount,
+            price: Price::default(),
+            manner: Manner::default(),
+            details: Details::default(),
+            invalid_text: None,
+            is_hold: false,
+            instead_of: None,
+        }
     }
 
     /// Takes the reference and the note that a person has written.
@@ -84,8 +96,11 @@ impl OneLeg {
             return Err(error.clone().into());
         }
         let as_hold = self.is_hold.then(|| details.clone().held_until(u64::MAX));
-        let (has_several_payers, has_several_payees) = (!from.others().is_empty(), !to.others().is_empty());
-        let (price, manner, checked) = (*price, *manner, as_hold.as_ref().unwrap_or(details));
+        let has_several_payers = !from.others().is_empty();
+        let has_several_payees = !to.others().is_empty();
+        let price = *price;
+        let manner = *manner;
+        let checked = as_hold.as_ref().unwrap_or(details);
         let options = LegOptions { details: checked, price, manner, has_several_payers, has_several_payees };
         options.check().map_err(|exclusion| OrderError::Excluded(exclusion.to_string()))?;
         if manner.is_alone && site.is_none() {
@@ -146,8 +161,16 @@ pub(crate) struct CheckedLeg {
 
 impl From<Payment> for CheckedLeg {
     fn from(payment: Payment) -> Self {
-        let (others, price, manner, instead_of, is_record, is_pinned, names_site) = Default::default();
-        Self { payment, others, price, manner, instead_of, is_record, is_pinned, names_site }
+        Self {
+            payment,
+            others: Vec::new(),
+            price: Price::default(),
+            manner: Manner::default(),
+            instead_of: None,
+            is_record: false,
+            is_pinned: false,
+            names_site: false,
+        }
     }
 }
 
@@ -233,7 +256,8 @@ impl CheckedLeg {
     /// Returns the leg as a call has it.
     pub(in crate::client) fn for_call(&self) -> CallLeg {
         let Self { payment, price, manner, is_record, .. } = self;
-        let (transfers, details) = (self.transfers().collect(), payment.details.clone());
+        let transfers = self.transfers().collect();
+        let details = payment.details.clone();
         CallLeg {
             transfers,
             details,

@@ -98,7 +98,7 @@ impl Client {
         wait: Wait,
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
-        let result = self.orders(&[request], wait, (deadline, false)).await.pop();
+        let result = self.orders(&[request], wait, deadline, false).await.pop();
         result.unwrap_or_else(|| Ok(interrupted(request.id))).map(Receipt::of_account_order)
     }
 }

@@ -78,7 +78,8 @@ impl Client {
     }
 
     async fn describe(&self, leg: &CheckedLeg, result: &mut Result<Receipt, ClientError>, is_in_group: bool) {
-        let (payment, kind) = (&leg.payment, RequestKind { may_pay_less: leg.may_pay_less(), is_in_group });
+        let payment = &leg.payment;
+        let kind = RequestKind { may_pay_less: leg.may_pay_less(), is_in_group };
         let corrected = match result {
             Ok(receipt) if !payment.details.reference_kind.is_payment() => {
                 return self.describe_hold(leg, receipt).await;
@@ -114,7 +115,8 @@ impl Client {
         receipt: Option<&mut Receipt>,
         kind: RequestKind,
     ) -> Option<Receipt> {
-        let (receipt, Payment { to, amount, details, .. }) = (receipt?, &leg.payment);
+        let receipt = receipt?;
+        let Payment { to, amount, details, .. } = &leg.payment;
         let all = self.referred_at(Some(to.home()), details.reference.as_deref()?, WITHIN).await.ok()?.told;
         let is_part =
             |paid: &&Referred| Some(paid.id) == receipt.id && receipt.parts.iter().any(|part| part.from == paid.from);
@@ -122,8 +124,8 @@ impl Client {
         let total = |payment: &Referred, of: fn(&Referred) -> Amount| {
             sum(all.iter().filter(|entry| entry.is_same_payment(payment)).map(of))
         };
-        let (whole, refunded) =
-            (|entry: &Referred| entry.amount, |entry: &Referred| entry.refunded.unwrap_or_default());
+        let whole = |entry: &Referred| entry.amount;
+        let refunded = |entry: &Referred| entry.refunded.unwrap_or_default();
         receipt.refunded = Some(total(paid, refunded));
         let fits = |other: &&Referred| {
             let has_amount = total(other, whole) == *amount || kind.may_pay_less && total(other, whole) < *amount;
@@ -134,7 +136,8 @@ impl Client {
             return None;
         }
         let mut remaining = self.receipt_of_earlier(other, kind).await?;
-        (remaining.refunded, remaining.paid) = (Some(total(other, refunded)), Some(total(other, whole)));
+        remaining.refunded = Some(total(other, refunded));
+        remaining.paid = Some(total(other, whole));
         Some(Receipt { balance: receipt.balance, ..remaining })
     }
 

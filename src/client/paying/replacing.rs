@@ -49,10 +49,11 @@ impl Client {
         hold: &CheckedLeg,
         within: Duration,
     ) -> Result<Details, ClientError> {
-        let (Payment { to, details, .. }, mut of_old) = (hold.payment.clone(), Details::default());
+        let Payment { to, details, .. } = hold.payment.clone();
+        let mut of_old = Details::default();
         // Only the payers that have money in the old hold know it.
         for payer in hold.payers() {
-            of_old = self.details_of_hold(old, (payer.whole(), to), within).await?;
+            of_old = self.details_of_hold(old, payer.whole(), to, within).await?;
             if of_old.until_ms.is_some() {
                 break;
             }
@@ -66,7 +67,8 @@ impl Client {
     async fn details_of_hold(
         &self,
         id: TransferId,
-        (from, to): (AccountId, AccountId),
+        from: AccountId,
+        to: AccountId,
         within: Duration,
     ) -> Result<Details, ClientError> {
         let within = (within / 4).min(LOOKUP_WITHIN);

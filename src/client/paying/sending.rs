@@ -56,7 +56,8 @@ impl Legs for OneLeg {
     async fn send(order: &Order, client: &Client) -> Result<Receipt, OrderError> {
         let delivery = Delivery::new(order.wait, order.deadline);
         let leg = client.check_leg(&order.legs, delivery.left()).await?;
-        let (mut id, mut ids_left) = (leg.id(), if order.legs.id.is_some() { 1 } else { IDS_MAX });
+        let mut id = leg.id();
+        let mut ids_left = if order.legs.id.is_some() { 1 } else { IDS_MAX };
         loop {
             let result = client.send_one(&leg.with_id(id), delivery).await;
             ids_left -= 1;
@@ -72,8 +73,10 @@ impl Legs for ManyLegs {
     type Receipts = Vec<Result<Receipt, ClientError>>;
 
     async fn send(order: &Order<Self>, client: &Client) -> Result<Self::Receipts, OrderError> {
-        let (Self { legs, together, key }, delivery) = (&order.legs, Delivery::new(order.wait, order.deadline));
-        let (mut legs, mut is_key_valid) = (Cow::from(legs), true);
+        let Self { legs, together, key } = &order.legs;
+        let delivery = Delivery::new(order.wait, order.deadline);
+        let mut legs = Cow::from(legs);
+        let mut is_key_valid = true;
         if let Some(key) = key {
             for (index, leg) in legs.to_mut().iter_mut().enumerate().filter(|(_, leg)| leg.details.reference.is_none())
             {
@@ -107,15 +110,18 @@ impl Legs for AccountChange {
     type Receipts = Receipt;
 
     async fn send(order: &Order<Self>, client: &Client) -> Result<Receipt, OrderError> {
-        let (Self { id: given, account, state, successor, site, .. }, wait) = (order.legs.clone(), order.wait);
-        let (texts, delivery) = (order.legs.texts.clone()?, Delivery::new(wait, order.deadline));
-        let (reference, mut id) = (texts.reference.as_deref(), given.unwrap_or_else(|| client.new_id_for(account)));
+        let Self { id: given, account, state, successor, site, .. } = order.legs.clone();
+        let wait = order.wait;
+        let texts = order.legs.texts.clone()?;
+        let delivery = Delivery::new(wait, order.deadline);
+        let reference = texts.reference.as_deref();
+        let mut id = given.unwrap_or_else(|| client.new_id_for(account));
         let named = (account, site.map(|site| account.at(site)).transpose().map_err(SiteError::from)?);
         let mut ids_left = if given.is_some() { 1 } else { IDS_MAX };
         loop {
             let result = match (state, successor) {
-                (_, Some(new)) => client.replace_account((id, reference), named, new, wait, delivery.left()).await,
-                (Some(state), _) => client.set_state_of((id, reference), named, state, wait, delivery.left()).await,
+                (_, Some(new)) => client.replace_account(id, reference, named, new, wait, delivery.left()).await,
+                (Some(state), _) => client.set_state_of(id, reference, named, state, wait, delivery.left()).await,
                 (None, _) => client.open_account(Opening { id, account, wait }, reference, delivery.left()).await,
             };
             ids_left -= 1;
@@ -215,7 +221,8 @@ impl Client {
         let check = |leg: &OneLeg| match leg {
             OneLeg { instead_of: Some(_), .. } => Err(OrderError::Excluded(REPLACED_HOLD_AMONG_LEGS.to_string())),
             OneLeg { manner, site, from, .. } if is_group_alone && !manner.is_alone => {
-                let (manner, site) = (manner.alone(), site.or(Some(from.first().home())));
+                let manner = manner.alone();
+                let site = site.or(Some(from.first().home()));
                 OneLeg { manner, site, ..leg.clone() }.check(|payer| self.new_id_for(payer))
             }
             _ => leg.check(|payer| self.new_id_for(payer)),
@@ -240,7 +247,8 @@ impl Client {
         is_in_group: bool,
         within: Duration,
     ) -> Result<CheckedLeg, OrderError> {
-        let (from, to) = (leg.payment.from, leg.payment.to);
+        let from = leg.payment.from;
+        let to = leg.payment.to;
         if let Some(old) = leg.instead_of {
             leg.payment.details = self.details_instead_of(old, &leg, within).await?;
         } else if asked.is_hold && leg.payment.details.until_ms.is_none() {
@@ -249,7 +257,7 @@ impl Client {
         let ended_hold = leg.payment.details.from_hold.or(leg.instead_of).filter(|_| asked.site.is_none());
         match ended_hold {
             Some(hold) if is_in_group => {
-                let site = self.site_of_hold((hold, asked.id), (from, to), within).await?;
+                let site = self.site_of_hold(hold, asked.id, from, to, within).await?;
                 Ok(site.and_then(|site| from.at(site).ok()).map_or(leg.clone(), |part| leg.at_site_of(part)))
             }
             // The site of the hold is found later.
@@ -323,7 +331,7 @@ impl Client {
         let homes = legs.iter().filter(|_| together).map(|leg| leg.payment.from.home());
         let group_home = homes.max_by_key(has_left);
         let requests: Vec<_> = legs.iter().map(|leg| LegRequest { leg, group_home, tells_balance }).collect();
-        let mut results = self.orders(&requests, wait, (delivery.left(), delivery.is_enforced)).await;
+        let mut results = self.orders(&requests, wait, delivery.left(), delivery.is_enforced).await;
         self.describe_earlier(legs, &mut results, together).await;
         self.describe_passed_ends(legs, &mut results).await;
         for (leg, result) in legs.iter().zip(&mut results).filter(|_| delivery.is_enforced) {
@@ -347,14 +355,16 @@ impl Client {
     /// `report_clocks`, and generates a new id. An id that the user has `given` is never replaced.
     pub(crate) async fn send_with_valid_id<F: Future<Output = Result<Receipt, ClientError>>>(
         &self,
-        (id, given): (&Cell<TransferId>, bool),
+        id: &Cell<TransferId>,
+        given: bool,
         order: Action,
         within: Duration,
         send: impl Fn(TransferId, Duration) -> F,
         report_clocks: impl Fn(&BTreeMap<NodeId, ClockLead>),
     ) -> Result<Receipt, ClientError> {
         let began = Instant::now();
-        let (mut ids_left, left) = (if given { 1 } else { IDS_MAX }, || within.saturating_sub(began.elapsed()));
+        let mut ids_left = if given { 1 } else { IDS_MAX };
+        let left = || within.saturating_sub(began.elapsed());
         loop {
             let result = send(id.get(), left()).await;
             ids_left -= 1;
@@ -388,7 +398,7 @@ impl Client {
     ) -> Result<Receipt, ClientError> {
         let payer = receipt.payer.unwrap_or(asked.account());
         if has_expired(&receipt) {
-            receipt = self.resolve_if_expired(receipt, (id, payer), Some(asked), within).await?;
+            receipt = self.resolve_if_expired(receipt, id, payer, Some(asked), within).await?;
         }
         let amount = matches!(asked, Action::Transfer { .. } | Action::Hold { .. }).then(|| asked.parts().2);
         Ok(Receipt { amount: receipt.amount.or(amount.filter(|_| receipt.is_approved())), ..receipt })

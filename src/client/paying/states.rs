@@ -74,7 +74,7 @@ impl Client {
         wait: Wait,
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
-        self.set_state_of((id, None), (account, None), state, wait, deadline).await
+        self.set_state_of(id, None, (account, None), state, wait, deadline).await
     }
 
     /// Like [`Client::set_state`], but asks only one site. `part` is what that site can spend of the account: see
@@ -96,19 +96,21 @@ impl Client {
     /// Changes the state of an account, at the site of `part` if the user has named one.
     pub(crate) async fn set_state_of(
         &self,
-        (id, reference): (TransferId, Option<&str>),
+        id: TransferId,
+        reference: Option<&str>,
         (account, part): (AccountId, Option<AccountId>),
         state: AccountState,
         wait: Wait,
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
         let change = StateChange { reference, ..StateChange::new(id, state, wait, deadline) };
-        self.change_state((account, part), change).await
+        self.change_state(account, part, change).await
     }
 
     pub(super) fn change_state<'a>(
         &'a self,
-        (account, part): (AccountId, Option<AccountId>),
+        account: AccountId,
+        part: Option<AccountId>,
         change: StateChange<'a>,
     ) -> BoxFuture<'a, Result<Receipt, ClientError>> {
         Box::pin(async move {
@@ -188,8 +190,9 @@ impl Client {
     /// Freezes an account at one of its sites.
     async fn freeze(&self, account: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
         let action = Action::Set { account, state: change.state };
-        let (kind, sent_id) = (SiteRequestKind::Freeze, self.sent_id(change.id));
-        let request = SiteRequest { kind, sent_id, named: account, action, may_pay_less: false };
+        let sent_id = self.sent_id(change.id);
+        let request =
+            SiteRequest { kind: SiteRequestKind::Freeze, sent_id, named: account, action, may_pay_less: false };
         let send = |part, _| async move {
             match self.send_state(part, change).await {
                 // The chain has no room for the account's remote parts, so only its home can freeze it (N2).
@@ -219,7 +222,9 @@ impl Client {
             true => Some((part, Some(self.send_state(part, change).await))),
             false => Some((part, None)),
         };
-        let (mut approvals, mut not_heard, mut repeated) = (Vec::new(), BTreeSet::new(), None);
+        let mut approvals = Vec::new();
+        let mut not_heard = BTreeSet::new();
+        let mut repeated = None;
         let results = join_all(self.parts_of(Payer::Account(account)).into_iter().map(ask)).await;
         for (part, result) in results.into_iter().flatten() {
             match result {
@@ -277,7 +282,8 @@ impl Client {
         if approval.height.is_none() && (wait == Wait::Settled || self.has_backlog(approval.origin).await) {
             return sites;
         }
-        let (height, until) = (approval.height.unwrap_or_default(), Instant::now() + SITE_WITHIN);
+        let height = approval.height.unwrap_or_default();
+        let until = Instant::now() + SITE_WITHIN;
         let check = |site| self.check_height(site, height, until);
         self.ask_each(sites.into_iter(), until, check, |_, ()| Ok(MoreAnswers::Needed)).await.into_keys().collect()
     }
@@ -337,7 +343,8 @@ impl Client {
 
     /// Returns the state of an account as `node` knows it, or another site if that does not respond.
     async fn present_state(&self, account: AccountId, node: NodeId) -> Option<AccountState> {
-        let (read, seen) = (ReadLevel::Settled, self.seen());
+        let read = ReadLevel::Settled;
+        let seen = self.seen();
         let ask = |within| CallBody::Balance { account, read, seen, within_ms: millis(within) };
         match self.ask(Some(node), true, SITE_WITHIN, ask).await {
             Ok((_, ReplyBody::Balance(balance))) => Some(balance.state),

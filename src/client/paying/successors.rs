@@ -22,7 +22,8 @@ impl Client {
     /// Replaces `old` by `new`, at the site of `part` if the user has named one.
     pub(crate) async fn replace_account(
         &self,
-        (id, reference): (TransferId, Option<&str>),
+        id: TransferId,
+        reference: Option<&str>,
         (old, part): (AccountId, Option<AccountId>),
         new: AccountId,
         wait: Wait,
@@ -30,9 +31,10 @@ impl Client {
     ) -> Result<Receipt, ClientError> {
         let freeze = StateChange::new(id, AccountState::Frozen, wait, deadline);
         let mut receipt =
-            self.change_state((old, part), StateChange { reference, successor: Some(new), ..freeze }).await?;
+            self.change_state(old, part, StateChange { reference, successor: Some(new), ..freeze }).await?;
         let Outcome::Approved(approval) = receipt.outcome else { return Ok(receipt) };
-        let (site, is_reopened) = (approval.origin, receipt.state == Some(AccountState::Open));
+        let site = approval.origin;
+        let is_reopened = receipt.state == Some(AccountState::Open);
         if !is_reopened && let Some(left) = self.balance_after_forwarding(old, approval).await {
             for part in left.parts.iter().filter(|part| part.free() > part.owed) {
                 let at_site = receipt.out_of_reach.entry(part.site).or_default();

@@ -91,18 +91,20 @@ impl Client {
         &self,
         orders: &[T],
         wait: Wait,
-        (deadline, wants_enforcement): (Duration, bool),
+        deadline: Duration,
+        wants_enforcement: bool,
     ) -> Vec<Result<Receipt, ClientError>> {
         let began = Instant::now();
-        let (clocks, mut homes): (_, BTreeMap<NodeId, VecDeque<usize>>) = (&self.directory.clocks, BTreeMap::new());
+        let clocks = &self.directory.clocks;
+        let mut homes: BTreeMap<NodeId, VecDeque<usize>> = BTreeMap::new();
         for (index, order) in orders.iter().enumerate() {
             clocks.begin(order.id());
             homes.entry(order.home()).or_default().push_back(index);
         }
         let queues = homes.into_iter().map(|(home, waiting)| {
             let open = waiting.iter().map(|index| (*index, OpenRequest::default())).collect();
-            let (until, delays) = (moment_after(began, deadline), None);
-            let (decided, last) = (Vec::with_capacity(waiting.len()), None);
+            let until = moment_after(began, deadline);
+            let decided = Vec::with_capacity(waiting.len());
             RequestQueue {
                 client: self,
                 home,
@@ -118,8 +120,8 @@ impl Client {
                 decided,
                 per_call: usize::MAX,
                 resume: began,
-                delays,
-                last,
+                delays: None,
+                last: None,
                 needs_clock_check: false,
                 was_ready: false,
                 reported: Height(0),
@@ -163,7 +165,9 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     /// Drops requests that must not be sent after the deadline. Requests that a home may have received stay, because a
     /// home that enforces the deadline can still report its decision.
     fn drop_late(&mut self) {
-        let (open, unsettled, is_too_late) = (&self.open, &self.unsettled, self.is_too_late());
+        let open = &self.open;
+        let unsettled = &self.unsettled;
+        let is_too_late = self.is_too_late();
         let is_asked = |open: &OpenRequest| open.sent || is_too_late;
         self.waiting.retain(|index| open.get(index).is_some_and(is_asked) && !unsettled.contains_key(index));
     }
@@ -259,9 +263,12 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     ) -> impl Future<Output = (Vec<usize>, BatchResult)> + use<'a, T> {
         let orders: Vec<T> = chunk.iter().map(|index| self.orders[*index]).collect();
         let soon = self.end().min(Instant::now() + self.client.options.try_within);
-        let (wait, until, is_enforced) = (self.wait, self.until, self.is_enforced);
+        let wait = self.wait;
+        let until = self.until;
+        let is_enforced = self.is_enforced;
         let are_approved = chunk.iter().all(|index| self.unsettled.contains_key(index));
-        let (client, version) = (self.client, connection.protocol_version());
+        let client = self.client;
+        let version = connection.protocol_version();
         async move {
             let until_ms = if is_enforced { Some(connection.deadline(until).await) } else { None };
             let ask = |within: Duration| {
@@ -456,7 +463,8 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     /// Stops sending because of an error that a retry does not resolve.
     fn give_up(&mut self, error: Arc<NodeError>) {
         self.last = Some(error);
-        (self.until, self.is_enforced) = (Instant::now(), false);
+        self.until = Instant::now();
+        self.is_enforced = false;
     }
 
     /// Returns all results, with the best known outcome of the requests that are not decided.

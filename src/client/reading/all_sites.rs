@@ -97,7 +97,8 @@ impl Client {
         self.record_height_of(node, first.height);
         let sites = first.parts.iter().map(|part| part.site).chain(self.sites_with_new_parts(node, &peers_up));
         let sites = sites.filter(|site| peers_up.contains(site)).collect();
-        let (ask, home) = (|within| ask(ReadLevel::Local, within), self.directory.serving_node(account.home()));
+        let ask = |within| ask(ReadLevel::Local, within);
+        let home = self.directory.serving_node(account.home());
         let mut answers = SiteBalances { first: FromNode { node, told: first }, others: BTreeMap::new(), home };
         answers.add(self, self.ask_sites(sites, deadline, &ask).await);
         let mut balance = answers.combine();
@@ -164,7 +165,8 @@ impl Client {
             Err(error) => return Err(error),
         };
         self.record_height_of(node, first.height);
-        let (height, mut not_heard) = (first.height, first.not_heard.clone());
+        let height = first.height;
+        let mut not_heard = first.not_heard.clone();
         let mut pages = BTreeMap::from([(node, first)]);
         for (site, answer) in self.ask_sites(peers_up, deadline, ask).await {
             // A limited site could hide the holds of all others behind an early end of its page (T4).

@@ -254,7 +254,8 @@ impl Client {
     /// Asks homes again that had not decided yet. They may have decided while the client waited for other nodes.
     async fn ask_undecided_again(&self, id: TransferId, found: &mut BTreeMap<AccountId, Found>) {
         for undecided in found.values_mut().filter(|found| found.verdict == Verdict::Pending) {
-            let (home, soon) = (undecided.from.home(), Instant::now() + REMAINING_NODES_WITHIN);
+            let home = undecided.from.home();
+            let soon = Instant::now() + REMAINING_NODES_WITHIN;
             if let Ok(connection) = self.directory.connection(Some(home), soon).await
                 && let Some(ReplyBody::Traces { traces, .. }) =
                     connection.ask_best_effort(CallBody::Trace { id }, REMAINING_NODES_WITHIN).await

@@ -56,7 +56,8 @@ impl Client {
     /// Asks the voters and the given nodes for their heights, in a third of `deadline` at most.
     /// No later answer is from a shorter chain.
     pub(crate) async fn learn_heights(&self, deadline: Duration) -> Heights {
-        let (until, mut heights) = (Instant::now() + HEIGHTS_WITHIN.min(deadline / 3), Heights::default());
+        let until = Instant::now() + HEIGHTS_WITHIN.min(deadline / 3);
+        let mut heights = Heights::default();
         let nodes = self.nodes(deadline / 3).await.map(|_| self.directory.central_nodes()).unwrap_or_default();
         let ask = |node| self.try_once(node, until, CallBody::Status);
         let take = |node, response| {

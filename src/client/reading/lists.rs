@@ -43,7 +43,8 @@ impl Client {
             return self.accounts_page(query, deadline).await;
         }
         let count = page_len(query.count);
-        let (mut search, mut found) = (AccountsQuery { count: LIST_PAGE_MAX as u64, ..query.clone() }, Vec::new());
+        let mut search = AccountsQuery { count: LIST_PAGE_MAX as u64, ..query.clone() };
+        let mut found = Vec::new();
         let mut pages_left = SEARCHED_PAGES_MAX;
         loop {
             let FromNode { node, told: mut page } = self.accounts_page(&search, deadline).await?;
@@ -57,7 +58,8 @@ impl Client {
             if found.len() == count || page.next.is_none() || pages_left == 0 {
                 return Ok(FromNode { node, told: AccountsPage { accounts: found, ..page } });
             }
-            (search.after, search.seen) = (page.next, page.height);
+            search.after = page.next;
+            search.seen = page.height;
         }
     }
 

@@ -64,7 +64,8 @@ impl Client {
     ) -> Result<Vec<Balance>, ClientError> {
         let remote_parts = self.parts_of(Payer::Account(account)).into_iter().filter(|part| *part != account);
         let balances = remote_parts.map(async |remote_part| {
-            let (read, seen) = (ReadLevel::Settled, self.seen());
+            let read = ReadLevel::Settled;
+            let seen = self.seen();
             let ask = |within| CallBody::Balance { account: remote_part, read, seen, within_ms: millis(within) };
             match self.ask(Some(node), true, within, ask).await {
                 Ok((_, ReplyBody::Balance(balance))) if balance.account == remote_part => Ok(Some(balance)),

@@ -339,7 +339,9 @@ impl Client {
     ) -> Result<(NodeId, ReplyBody), ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let mut delays = self.delays();
-        let (mut wanted, mut previous, mut skipped) = (node, None, BTreeSet::new());
+        let mut wanted = node;
+        let mut previous = None;
+        let mut skipped = BTreeSet::new();
         loop {
             let error = match self.directory.connection(wanted, until).await {
                 Ok(connection) if connection.protocol_version() < ask(Duration::ZERO).version() => {

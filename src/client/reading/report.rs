@@ -108,7 +108,9 @@ impl Client {
         let sites_off = status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect();
         let units = self.directory.units.table();
         let lines = units.iter().flat_map(|unit| tally.lines(query, &units, unit)).collect();
-        let (query, height, has_advances) = (query.clone(), tally.height, tally.has_advances);
+        let query = query.clone();
+        let height = tally.height;
+        let has_advances = tally.has_advances;
         Ok(FromNode { node, told: PeriodReport { query, height, units, lines, has_advances, gaps, sites_off } })
     }
 
@@ -146,7 +148,8 @@ impl Client {
     ) -> Result<PeriodTally, ClientError> {
         let mut tally = PeriodTally::new(&self.genesis(Some(node), page_within).await?.told, query.period_ms.clone());
         // The log is read first. An entry that leaves it in the meantime is in the chain.
-        let (mut log, mut log_pages) = (Vec::new(), self.log(node, page_within));
+        let mut log = Vec::new();
+        let mut log_pages = self.log(node, page_within);
         while query.unsettled
             && let Some(page) = log_pages.next_with_extras().await?
         {

@@ -157,10 +157,12 @@ impl Client {
         unix_ms: u64,
         deadline: Duration,
     ) -> Result<FromNode<PastBalance>, ClientError> {
-        let (account, query) = (query.account, StatementQuery { to_ms: unix_ms, count: 0, ..query });
+        let account = query.account;
+        let query = StatementQuery { to_ms: unix_ms, count: 0, ..query };
         let FromNode { node, told: page } = self.statement_page(&query, deadline).await?;
         let Some(settled) = page.settled else { return Err(self.unexpected_response(node, "a balance")) };
-        let (uncovered, height) = (page.uncovered.unwrap_or_default(), page.height);
+        let uncovered = page.uncovered.unwrap_or_default();
+        let height = page.height;
         Ok(FromNode { node, told: PastBalance { account, settled, uncovered, height } })
     }
 
@@ -290,7 +292,8 @@ impl Client {
         let order: Vec<_> = home.filter(|home| nodes.contains_key(home)).into_iter().chain(others).collect();
         let mut delays = self.delays();
         loop {
-            let (mut permanent_error, mut temporary_error) = (None, None);
+            let mut permanent_error = None;
+            let mut temporary_error = None;
             for node in &order {
                 // Leave half of the remaining time to the other nodes.
                 let soon = until.min(Instant::now() + until.saturating_duration_since(Instant::now()) / 2);

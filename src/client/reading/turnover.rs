@@ -17,7 +17,8 @@ impl Client {
         query: &TurnoverQuery,
         deadline: Duration,
     ) -> Result<FromNode<TurnoverPage>, ClientError> {
-        let (site, ask) = (Some(self.own_site(deadline).await?), || CallBody::Turnover(query.clone()));
+        let site = Some(self.own_site(deadline).await?);
+        let ask = || CallBody::Turnover(query.clone());
         let FromNode { node, told } = match query.unsettled {
             true => self.ask(site, false, deadline, |_| ask()).await.map(|(node, told)| FromNode { node, told })?,
             false => self.ask_around_dead_lines(site, ask, deadline).await?,

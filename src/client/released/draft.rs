@@ -69,7 +69,7 @@ impl Client {
         let needs_one_site = site.is_none() && (is_in_batch || details.reference.is_some());
         if let Some(hold) = details.from_hold.filter(|_| needs_one_site) {
             // Boxed, because a batch holds thousands of these futures, and few need this one.
-            site = Box::pin(self.site_of_hold((hold, id), (from, to), within)).await?;
+            site = Box::pin(self.site_of_hold(hold, id, from, to, within)).await?;
         }
         let manner = Manner { is_alone, ..Manner::default() };
         let leg = OneLeg { site, manner, details: details.clone(), ..OneLeg::new(from.into(), to.into(), amount) };

@@ -25,7 +25,7 @@ impl Client {
         wait: Wait,
         deadline: Duration,
     ) -> Vec<Result<Outcome, ClientError>> {
-        let receipts = self.orders(transfers, wait, (deadline, false)).await;
+        let receipts = self.orders(transfers, wait, deadline, false).await;
         receipts.into_iter().map(|receipt| Ok(receipt?.outcome)).collect()
     }
 
@@ -108,7 +108,8 @@ impl Client {
         wait: Wait,
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
-        let (mut leg, delivery) = (CheckedLeg::from(hold.clone()), Delivery::new(wait, deadline));
+        let mut leg = CheckedLeg::from(hold.clone());
+        let delivery = Delivery::new(wait, deadline);
         if hold.details.until_ms.is_none() {
             leg.payment.details = self.details_instead_of(old, &leg, delivery.left()).await?;
         }

@@ -125,12 +125,13 @@ impl Client {
         deadline: Duration,
         send: impl FnOnce(AccountId, Duration) -> F,
     ) -> Result<Receipt, ClientError> {
-        let (until, patience) = (moment_after(Instant::now(), deadline), self.patience(deadline));
+        let until = moment_after(Instant::now(), deadline);
+        let patience = self.patience(deadline);
         let survey = self.survey_for(&[request], patience).await;
         match self.route(request, &survey, patience).await {
             Route::To(part) => {
                 let result = send(part, until.saturating_duration_since(Instant::now())).await;
-                self.conclude(request, &survey, (part, result), patience).await
+                self.conclude(request, &survey, part, result, patience).await
             }
             Route::Ended(result) => *result,
         }

@@ -30,7 +30,8 @@ impl Client {
     /// Chooses the home of the account, because a reference belongs to all its parts. If the home cannot decide,
     /// chooses the first site by name that can.
     async fn site_for_order(&self, request: SiteRequest, survey: &Survey, patience: Duration) -> Route {
-        let (named, account) = (request.named, request.account());
+        let named = request.named;
+        let account = request.account();
         let home = account.home();
         // A site that the bank lacks is an error, although it would not have to pay.
         if matches!(survey.error(home), ClientError::UnknownNode(_))
@@ -97,7 +98,7 @@ impl Client {
         if account.is_remote_part() {
             return Ok(account);
         }
-        let holders = self.parts_with(survey, (hold, account), Some(Known::Approved));
+        let holders = self.parts_with(survey, hold, account, Some(Known::Approved));
         if let [holder] = holders[..] {
             return Ok(holder);
         }
@@ -107,7 +108,7 @@ impl Client {
         }
         let parts: Vec<_> = self.parts_of(Payer::Account(account)).into_iter().collect();
         let ended = self.settled_use(hold, &parts, survey, patience).await;
-        match (ended, self.parts_with(survey, (hold, account), None).first()) {
+        match (ended, self.parts_with(survey, hold, account, None).first()) {
             (Some(ended), _) => Ok(ended.from),
             // No block may have the hold of a silent site yet.
             (None, Some(silent)) => Err(survey.error(silent.home())),
@@ -123,7 +124,8 @@ impl Client {
         survey: &Survey,
         patience: Duration,
     ) -> Option<AccountId> {
-        let (payer, until) = (request.named, Instant::now() + patience);
+        let payer = request.named;
+        let until = Instant::now() + patience;
         let site = survey.able_sites().min_by_key(|site| *site != payer.home())?;
         for account in [payer, request.action.parts().1] {
             if let Ok(ReplyBody::Holds(holds)) = self.try_once(site, until, CallBody::Holds { account }).await {

@@ -43,7 +43,8 @@ impl Client {
         ask: impl Fn() -> CallBody,
         within: Duration,
     ) -> Result<FromNode<ReplyBody>, ClientError> {
-        let (ask, until) = (&ask, moment_after(Instant::now(), within));
+        let ask = &ask;
+        let until = moment_after(Instant::now(), within);
         tokio::select! {
             biased;
             answer = self.ask_any(first, ask, within) => answer,
@@ -60,7 +61,8 @@ impl Client {
         deadline: Duration,
         ask: impl Fn(Duration) -> CallBody,
     ) -> Result<(NodeId, ReplyBody), ClientError> {
-        let (ask, until) = (&ask, moment_after(Instant::now(), deadline));
+        let ask = &ask;
+        let until = moment_after(Instant::now(), deadline);
         let instead = Box::pin(self.answer_instead_of(Some(first), head_start, move || ask(Duration::ZERO), until));
         tokio::select! {
             biased;
@@ -160,7 +162,8 @@ impl Client {
     ) -> Result<FromNode<StatementPage>, ClientError> {
         let status = self.status_of(self.own_site(within).await?, within).await?;
         let mut page = StatementPage::new(query.account, status.height);
-        (page.settled, page.gaps) = (Some(Amount::ZERO), Gaps::of(&status));
+        page.settled = Some(Amount::ZERO);
+        page.gaps = Gaps::of(&status);
         Ok(FromNode { node: status.node, told: page })
     }
 

@@ -84,8 +84,8 @@ impl Client {
                     let Some(request) = requests[index] else { return result };
                     let mut result = result;
                     if let Some(part) = part {
-                        result = self.or_as_named(leg, (part, result), delivery).await;
-                        result = self.conclude(request, survey, (part, result), patience_until(concluded_by)).await;
+                        result = self.or_as_named(leg, part, result, delivery).await;
+                        result = self.conclude(request, survey, part, result, patience_until(concluded_by)).await;
                     }
                     // A hold names its site at each try.
                     let is_news =
@@ -119,7 +119,7 @@ impl Client {
                     let routed: Vec<_> = legs.iter().map(|leg| leg.at_site_of(part)).collect();
                     let results = self.deliver(&routed, delivery).await.into_iter().zip(&routed);
                     let results: Vec<_> = results.map(|(result, leg)| Ok(result?.or_by(leg.payment.from))).collect();
-                    let first = self.conclude(request, &survey, (part, results[lead].clone()), patience).await;
+                    let first = self.conclude(request, &survey, part, results[lead].clone(), patience).await;
                     if first == results[lead] {
                         return results;
                     }
@@ -162,7 +162,8 @@ impl Client {
         if kind == SiteRequestKind::Hold && sent_id.is_none() {
             return Vec::new();
         }
-        let (action, may_pay_less) = (leg.action(), leg.may_pay_less() || !leg.others.is_empty());
+        let action = leg.action();
+        let may_pay_less = leg.may_pay_less() || !leg.others.is_empty();
         leg.payers().map(|named| SiteRequest { kind, sent_id, named, action, may_pay_less }).collect()
     }
 
@@ -171,7 +172,7 @@ impl Client {
     fn best_known(&self, requests: &[SiteRequest], survey: &Survey) -> Option<SiteRequest> {
         let has_hold = |request: &SiteRequest| match request.kind {
             SiteRequestKind::EndOfHold(hold) => {
-                !self.parts_with(survey, (hold, request.account()), Some(Known::Approved)).is_empty()
+                !self.parts_with(survey, hold, request.account(), Some(Known::Approved)).is_empty()
             }
             _ => false,
         };
@@ -196,10 +197,12 @@ impl Client {
     async fn or_as_named(
         &self,
         leg: &CheckedLeg,
-        (part, result): (AccountId, Result<Receipt, ClientError>),
+        part: AccountId,
+        result: Result<Receipt, ClientError>,
         delivery: Delivery,
     ) -> Result<Receipt, ClientError> {
-        let (named, routed) = (leg.payment.from, leg.at_site_of(part).payment.from);
+        let named = leg.payment.from;
+        let routed = leg.at_site_of(part).payment.from;
         let receipt = result?.or_by(routed);
         if let Outcome::Refused(Reason::UnknownAccount { account, .. }) = receipt.outcome
             && (account, true) == (named.whole(), leg.is_order_at_site() && leg.is_ordinary())

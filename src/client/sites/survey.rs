@@ -202,8 +202,8 @@ impl Client {
 
     /// Asks only these sites whether they can decide.
     pub(in crate::client) async fn survey_of(&self, sites: impl Iterator<Item = NodeId>) -> Survey {
-        let (questions, mut survey) =
-            (&Questions::new(BTreeSet::new(), self.options.connect_within), Survey::default());
+        let questions = &Questions::new(BTreeSet::new(), self.options.connect_within);
+        let mut survey = Survey::default();
         let answers = join_all(sites.map(|site| async move { (site, self.ask_site(site, questions).await) })).await;
         answers.into_iter().for_each(|(site, answer)| survey.record(site, answer));
         survey
@@ -228,14 +228,16 @@ impl Client {
     /// always first, because their answers show which sites are off.
     pub(in crate::client) async fn survey(&self, questions: &Questions, is_enough: impl Fn(&Survey) -> bool) -> Survey {
         let Questions { preferred, ids, patience, .. } = questions;
-        let (began, mut survey) = (Instant::now(), Survey::default());
+        let began = Instant::now();
+        let mut survey = Survey::default();
         // The first connection tells the client which sites there are.
         if self.directory.homes().is_empty() {
             drop(self.directory.connection(None, began + *patience).await);
         }
         let ask = |site| async move { (site, self.ask_site(site, questions).await) };
         let mut asking: FuturesUnordered<_> = preferred.iter().copied().map(ask).collect();
-        let (mut asked, mut awaited) = (preferred.clone(), preferred.clone());
+        let mut asked = preferred.clone();
+        let mut awaited = preferred.clone();
         let was_silent = |site: &NodeId| self.directory.was_silent(*site);
         let are_first = ids.is_empty() || self.directory.homes().len() > NODES_MAX;
         let mut head_start = (are_first && !preferred.iter().any(was_silent)).then(|| began + HEAD_START);
@@ -296,7 +298,8 @@ impl Client {
         let connection = self.directory.connection(Some(site), Instant::now() + *patience).await;
         let connection = connection.map_err(|missing| ClientError::of(missing.error))?;
         let ids: Vec<_> = ids.iter().filter_map(|(id, account)| Some((*id, account.at(site).ok()?))).collect();
-        let (until, mut delays) = (Instant::now() + *patience, self.delays());
+        let until = Instant::now() + *patience;
+        let mut delays = self.delays();
         loop {
             let answer = match connection.protocol_version() >= RECALLS {
                 true => self.recall(&connection, &ids, until).await,
@@ -322,7 +325,8 @@ impl Client {
     fn believed_part(&self, site: NodeId, mut report: SiteReport, questions: &Questions) -> SiteReport {
         if !self.directory.believes(site) {
             let is_named = |part: &AccountId| !part.is_remote_part() || questions.named_parts.contains(part);
-            (report.is_believed, report.voters) = (false, self.directory.voters());
+            report.is_believed = false;
+            report.voters = self.directory.voters();
             report.peers_up.retain(|peer| report.voters.contains(peer));
             report.by_id.retain(|(_, part), known| *known == Known::New || is_named(part));
         }
@@ -335,7 +339,8 @@ impl Client {
         ids: &[(TransferId, AccountId)],
         until: Instant,
     ) -> Result<SiteReport, ClientError> {
-        let (mut rest, mut by_id) = (ids, BTreeMap::new());
+        let mut rest = ids;
+        let mut by_id = BTreeMap::new();
         loop {
             let (ids, later) = rest.split_at(rest.len().min(RECALLED_MAX));
             let reply = connection.ask(until, |_| CallBody::Recall { ids: ids.to_vec() }).await;

@@ -4,7 +4,9 @@ use crate::types::text::brief;
 
 /// Returns the message for an `error` in the JSON `text`.
 pub(super) fn describe(error: &serde_json::Error, text: &[u8]) -> String {
-    let (line, column, message) = (error.line(), error.column(), error.to_string());
+    let line = error.line();
+    let column = error.column();
+    let message = error.to_string();
     let what = message.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&message);
     if text.trim_ascii().is_empty() {
         return "the body is empty; send a JSON object".to_owned();
@@ -35,7 +37,10 @@ enum PathStep {
 
 /// Returns the path of the value in which the beginning of a JSON text ends, such as `transfers[2].amount`.
 fn path_at_end(text: &[u8]) -> String {
-    let (mut steps, mut string, mut is_in_string, mut is_escaped) = (Vec::new(), Vec::new(), false, false);
+    let mut steps = Vec::new();
+    let mut string = Vec::new();
+    let mut is_in_string = false;
+    let mut is_escaped = false;
     for &byte in text {
         match (byte, steps.last_mut()) {
             (b'"', _) if !is_escaped => {

@@ -60,10 +60,8 @@ impl<V> AccountsBuilder<V> {
 
 /// Returns the table of distinct names. `order` has their positions in account order.
 fn table<V>(packer: NamePacker, by_place: Vec<PackedName>, values: Vec<V>, order: Vec<Place>) -> Accounts<V> {
-    let (mut names, mut by_hash) = (
-        AccountNames { packer, by_place, ..AccountNames::default() },
-        Slots::with_capacity(capacity_for(values.len())),
-    );
+    let mut names = AccountNames { packer, by_place, ..AccountNames::default() };
+    let mut by_hash = Slots::with_capacity(capacity_for(values.len()));
     let mut hashes = Vec::with_capacity(LOOKUP_BATCH);
     for first in (0..values.len()).step_by(LOOKUP_BATCH) {
         let places = (first..values.len().min(first + LOOKUP_BATCH)).map(Place::new);

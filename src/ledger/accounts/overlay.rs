@@ -32,7 +32,8 @@ impl<V: Copy + Default> DenseValues<V> {
     }
 
     fn get(&self, place: Place) -> Option<V> {
-        let (part, bit) = (place.index() / 64, place.index() % 64);
+        let part = place.index() / 64;
+        let bit = place.index() % 64;
         (self.is_set[part] >> bit & 1 == 1).then(|| self.values[place.index()])
     }
 

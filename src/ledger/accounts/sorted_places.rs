@@ -37,7 +37,8 @@ impl SortedPlaces {
         let mut end = self.main.len();
         self.main.extend_from_slice(&self.recent);
         while let Some(place) = self.recent.pop() {
-            let (at, earlier) = (self.main[..end].partition_point(|other| is_before(*other, place)), self.recent.len());
+            let at = self.main[..end].partition_point(|other| is_before(*other, place));
+            let earlier = self.recent.len();
             self.main.copy_within(at..end, at + earlier + 1);
             self.main[at + earlier] = place;
             end = at;

@@ -21,7 +21,7 @@ impl Trial<'_> {
         if let Some(origin) = bank.nodes().find(|node| !change.nodes.contains(node)) {
             return Err(BlockFault::UnknownOrigin { origin });
         }
-        self.members = Some(bank.members.after_restore(change, (block.height(), block.hash()), &bank.watermarks));
+        self.members = Some(bank.members.after_restore(change, block.height(), block.hash(), &bank.watermarks));
         Ok(())
     }
 }

@@ -178,7 +178,8 @@ impl Genesis {
     }
 
     fn hash(nodes: &BTreeSet<NodeId>, opening: &Accounts<Amount>, units: &UnitTable) -> Hash {
-        let (own, further) = (units.own(), units.further());
+        let own = units.own();
+        let further = units.further();
         let mut hasher = match (own, further) {
             (Unit::NONE, []) => Hasher::new("paxos-banking genesis 1"),
             (_, []) => Hasher::new("paxos-banking genesis 2"),
@@ -221,7 +222,8 @@ struct GenesisRecord {
 
 impl From<Genesis> for GenesisRecord {
     fn from(genesis: Genesis) -> Self {
-        let (unit, further_units) = (genesis.unit(), genesis.units().further().to_vec());
+        let unit = genesis.unit();
+        let further_units = genesis.units().further().to_vec();
         Self { nodes: genesis.nodes.into_iter().collect(), opening: genesis.balances, unit, further_units }
     }
 }

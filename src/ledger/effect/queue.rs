@@ -60,8 +60,15 @@ pub struct ReleaseQueue<A> {
 
 impl<A> Default for ReleaseQueue<A> {
     fn default() -> Self {
-        let (last_ticket, durable, held, last_other_write, overtaking, urgent, halted) = Default::default();
-        Self { last_ticket, durable, held, last_other_write, overtaking, urgent, halted }
+        Self {
+            last_ticket: 0,
+            durable: 0,
+            held: VecDeque::new(),
+            last_other_write: 0,
+            overtaking: VecDeque::new(),
+            urgent: 0,
+            halted: false,
+        }
     }
 }
 

@@ -90,7 +90,8 @@ impl Floats {
             sum([here(payer), credit])
         });
         let borrowed = parts.iter().zip(&division.amounts[0]).filter_map(|(part, amount)| {
-            let (payer, amount) = (part.request.from, amount.checked_sub(here(part.request.from))?);
+            let payer = part.request.from;
+            let amount = amount.checked_sub(here(part.request.from))?;
             (amount > Amount::ZERO).then_some(Advance { payment: request.id, float, payer, amount })
         });
         let advances: Vec<_> = borrowed.collect();
@@ -106,7 +107,8 @@ impl Floats {
     ) -> Result<(AccountId, Amount), Obstacle> {
         let Described { request, details, .. } = &leg.payment;
         let setting = self.float_of(local, request.from).ok_or(Obstacle::NoFloat)?;
-        let (float, mut wholes) = (setting.account(), payers.map(|payer| local.bank.whole_of(payer)));
+        let float = setting.account();
+        let mut wholes = payers.map(|payer| local.bank.whole_of(payer));
         let is_sale = leg.price.is_fixed() && details.refund_of.is_none() && !details.has_terms();
         if !is_sale || wholes.any(|whole| whole == float || whole == local.bank.whole_of(request.to)) {
             return Err(Obstacle::NotASale);

@@ -94,8 +94,8 @@ impl Home {
             Action::Transfer { ref from, ref to, amount } => {
                 let places = [accounts.from?, accounts.to?];
                 let is_home_of_both = self.local.is_home_of(*to);
-                let (is_new, credited) =
-                    (self.local.in_chain(accounts.from).is_none(), self.local.in_chain(accounts.to));
+                let is_new = self.local.in_chain(accounts.from).is_none();
+                let credited = self.local.in_chain(accounts.to);
                 let payer = self.local.book.append_transfer(operation, places, amount, is_home_of_both)?;
                 let is_rebalancing = (payer.is_shared || is_new)
                     && !is_home_of_both
@@ -126,7 +126,8 @@ impl Home {
                     _ if operation.is_hold_expiry() => {}
                     account if self.local.book.is_opening(account) => self.memory.opening_approved(operation, seq),
                     account => {
-                        let (shelf, credited) = (self.memory.shelf_of(account), self.local.in_chain(accounts.to));
+                        let shelf = self.memory.shelf_of(account);
+                        let credited = self.local.in_chain(accounts.to);
                         self.memory.approved_at(shelf, operation, credited, seq);
                     }
                 }

@@ -144,7 +144,8 @@ impl LimitedSites {
 
     /// Returns these logs as far as the limits of their sites allow, and the sites that have further entries.
     pub(super) fn cut_to_limits(&mut self, local: &LocalBank, links: &mut Links, logs: &Logs) -> AllowedLogs {
-        let (mut logs, mut cut) = (logs.clone(), Vec::new());
+        let mut logs = logs.clone();
+        let mut cut = Vec::new();
         match &mut logs {
             Logs::Collected(candidates) => {
                 for (site, candidate) in candidates {

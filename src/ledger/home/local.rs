@@ -96,7 +96,8 @@ impl LocalBank {
 
     /// Returns up to `count` unsettled entries from `from` on.
     pub(super) fn log_from(&self, from: Seq, count: usize) -> Vec<Entry> {
-        let (first, skipped) = (self.log_first(), self.unsettled_before(from));
+        let first = self.log_first();
+        let skipped = self.unsettled_before(from);
         let entry =
             |(seq, operation): (u64, &Operation)| Entry { origin: self.me, seq: Seq(seq), operation: *operation };
         (first.0 + skipped as u64..).zip(self.book.log().skip(skipped).take(count)).map(entry).collect()

@@ -255,7 +255,8 @@ impl Home {
         if legs.iter().any(is_late) && payers.any(|payer| self.local.is_draining_payer(payer)) {
             return Err(Attempt::NotNow(Answer::NotReady));
         }
-        let (mut order, mut own_refunds) = (AdmittedOrder::new(legs), Reserved::default());
+        let mut order = AdmittedOrder::new(legs);
+        let mut own_refunds = Reserved::default();
         for (position, leg) in legs.iter().enumerate() {
             let refunds = self.admit_leg(leg, &mut own_refunds).map_err(|objection| objection.against(position))?;
             order.refunds.extend(refunds.map(|refunds| (position, refunds)));
@@ -318,7 +319,8 @@ impl Home {
 
 /// Returns true if a payer has the same id or the same reference in two legs.
 fn has_repetition(legs: &[Leg]) -> bool {
-    let (mut ids, mut references) = (BTreeSet::new(), BTreeSet::new());
+    let mut ids = BTreeSet::new();
+    let mut references = BTreeSet::new();
     legs.len() > 1
         && legs.iter().flat_map(Leg::payers).any(|part| {
             let Request { from, id, .. } = part.request;

@@ -104,8 +104,7 @@ impl Home {
             }
             Logs::Offered(_) => BTreeMap::new(),
         };
-        let (rejected, left_out) = Default::default();
-        Composition { value: Value::Undecided, excluded, rejected, left_out }
+        Composition { value: Value::Undecided, excluded, rejected: BTreeMap::new(), left_out: BTreeSet::new() }
     }
 
     /// Proposes the change instead of entries, which wait for the next block. An adopted block is not replaced.
@@ -115,7 +114,9 @@ impl Home {
         if is_early || !matches!(composition.value, Value::Built(_) | Value::Nothing) {
             return composition;
         }
-        let (height, tip, state) = (self.local.bank.height().next(), self.local.bank.tip(), self.local.bank.state());
+        let height = self.local.bank.height().next();
+        let tip = self.local.bank.tip();
+        let state = self.local.bank.state();
         let Ok(block) = Block::of_change(height, tip, state, change) else { return composition };
         // The change may conflict with an earlier change by another node.
         let Ok(delta) = self.local.bank.check(&block) else { return composition };

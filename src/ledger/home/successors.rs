@@ -29,7 +29,8 @@ fn successor_of(local: &LocalBank, account: AccountId) -> Option<AccountId> {
 
 /// Returns the end of a chain of replacements, or `None` if there is no replacement, or if they form a circle.
 fn last_successor(local: &LocalBank, account: AccountId) -> Option<AccountId> {
-    let (mut last, mut passed) = (successor_of(local, account)?, BTreeSet::new());
+    let mut last = successor_of(local, account)?;
+    let mut passed = BTreeSet::new();
     while let Some(next) = successor_of(local, last) {
         last = passed.insert(last).then_some(next)?;
     }
@@ -50,7 +51,8 @@ pub(super) fn is_other_replacement(local: &LocalBank, order: &AccountOrder) -> b
 
 /// Returns why an account cannot get the successor that an order names (C1).
 pub(super) fn grounds_against_successor(local: &LocalBank, order: &AccountOrder) -> Option<Grounds> {
-    let (old, new) = (local.bank.whole_of(order.account()), local.bank.whole_of(order.successor()?));
+    let old = local.bank.whole_of(order.account());
+    let new = local.bank.whole_of(order.successor()?);
     let height = local.bank.height();
     let naming = |account, cause| Grounds { reason: Reason::UnknownAccount { height, account }, cause };
     let because = |cause| Grounds { reason: local.legacy_reason(order.account()), cause: Some(cause) };

@@ -85,13 +85,15 @@ impl Members {
     pub(in crate::ledger) fn after_restore(
         &self,
         change: &Restoration,
-        (height, cluster): (Height, Hash),
+        height: Height,
+        cluster: Hash,
         watermarks: &BTreeMap<NodeId, Seq>,
     ) -> Self {
         let mut earlier = self.lineage().map_or_else(Vec::new, |lineage| lineage.earlier().to_vec());
         earlier.push(Fork { cluster: change.earlier, height: change.fork });
         let skipped_seqs = self.skipped_seqs().saturating_add(change.nodes.len() as u64 * SEQS_LEFT_OUT);
-        let (lineage, founders) = (Lineage::new(cluster, earlier), change.voters.clone());
+        let lineage = Lineage::new(cluster, earlier);
+        let founders = change.voters.clone();
         let restored = Some(LastRestore { lineage, founders, skipped_seqs });
         // Changes of the members count from this block on, as they do from a genesis (B3).
         let mut next =
@@ -99,7 +101,9 @@ impl Members {
         for (node, watermark) in watermarks {
             let member = next.nodes.entry(*node).or_insert_with(|| Member::new(ENDED_STORE));
             // The earlier stores need not be remembered: they have another cluster id.
-            (member.incarnation, member.before, member.lost_after) = (ENDED_STORE, BTreeSet::new(), *watermark);
+            member.incarnation = ENDED_STORE;
+            member.before = BTreeSet::new();
+            member.lost_after = *watermark;
             member.since = if change.voters.contains(node) { height } else { member.joined };
             member.horizon = member.horizon.max(Some(change.horizon));
         }

@@ -96,7 +96,8 @@ impl Fullest {
             self.positions.resize(index + 1, ShelfPosition::default());
         }
         let before = self.positions[index];
-        let (old_class, class) = (class_of(before.size), class_of(size));
+        let old_class = class_of(before.size);
+        let class = class_of(size);
         if old_class == class {
             self.positions[index].size = size;
             return false;
@@ -134,7 +135,8 @@ impl Fullest {
         if all == 0 {
             return self.last().into_iter().collect();
         }
-        let (step, first) = (all.div_ceil(count), self.entropy.below(all as u64));
+        let step = all.div_ceil(count);
+        let first = self.entropy.below(all as u64);
         let nth = |mut index: usize| {
             above.iter().find_map(|shelves| {
                 let found = shelves.get(index).copied();

@@ -317,7 +317,8 @@ impl Shelf {
             after = Bound::Excluded(key);
         }
         if self.recent.is_empty() {
-            (self.recent, self.last_seq) = (VecDeque::new(), Seq(0));
+            self.recent = VecDeque::new();
+            self.last_seq = Seq(0);
         }
         forgotten
     }

@@ -25,8 +25,15 @@ pub struct UpTo {
 impl UpTo {
     /// Returns a payment with one payer and a fixed price.
     pub fn new(payment: Described, manner: Manner) -> Self {
-        let (others, price, allowance, unlinked) = Default::default();
-        Self { payment, others, price, manner, allowance, unlinked, is_last_try: false }
+        Self {
+            payment,
+            others: Vec::new(),
+            price: Price::default(),
+            manner,
+            allowance: Allowance::default(),
+            unlinked: BTreeSet::new(),
+            is_last_try: false,
+        }
     }
 }
 

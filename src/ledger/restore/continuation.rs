@@ -111,7 +111,8 @@ impl Continuation {
 
     /// Ends the chain, whose last block so far is the fork. `voters` must be 1, 3, 5 or 7 nodes of the bank.
     pub(crate) fn end(mut self, votes: &[Slot], voters: BTreeSet<NodeId>, now_ms: u64, entropy: Entropy) -> Ending {
-        let (fork, fork_time_ms) = (self.bank.height(), self.last_entries.values().map(|last| last.time_ms).max());
+        let fork = self.bank.height();
+        let fork_time_ms = self.last_entries.values().map(|last| last.time_ms).max();
         let mut blocks = Vec::new();
         // A client may have heard "settled" for this block, although no survivor has applied it.
         let fitting = votes.iter().filter(|vote| self.bank.check(&vote.block).is_ok());
@@ -184,7 +185,9 @@ impl Continuation {
     }
 
     fn restore_block(&self, fork: Height, voters: BTreeSet<NodeId>, now_ms: u64, mut entropy: Entropy) -> Arc<Block> {
-        let (earlier, nodes, horizon) = (self.cluster(), self.bank.nodes().collect(), self.horizon(now_ms));
+        let earlier = self.cluster();
+        let nodes = self.bank.nodes().collect();
+        let horizon = self.horizon(now_ms);
         let change = Restoration { earlier, fork, nodes, voters, horizon, random: 0 };
         let forks = self.bank.members().lineage().map_or(&[][..], Lineage::earlier);
         let marks: BTreeSet<_> = forks.iter().map(|fork| fork.cluster).chain([earlier]).map(stream_mark).collect();

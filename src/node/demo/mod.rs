@@ -142,7 +142,8 @@ impl Demo {
         for node in genesis.nodes() {
             patiently(STORE_WAIT, || store.check(*node, genesis.id())).await?;
         }
-        let (mut addresses, mut sockets) = (BTreeMap::new(), Vec::new());
+        let mut addresses = BTreeMap::new();
+        let mut sockets = Vec::new();
         for node in genesis.nodes() {
             let [peers, clients] = [listen(None).await?, listen(None).await?];
             addresses.insert(*node, NodeAddresses { peers: peers.local_addr()?, clients: clients.local_addr()? });
@@ -154,8 +155,17 @@ impl Demo {
                 wires.insert((from, to), TcpProxy::new(listen(None).await?, addresses[&to].peers, Duration::ZERO)?);
             }
         }
-        let (running, monitored, orders) = (BTreeMap::new(), Monitored::default(), mpsc::channel(ORDERS_MAX));
-        let mut demo = Self { genesis, floats, store, addresses, wires, running, monitored, orders };
+        let orders = mpsc::channel(ORDERS_MAX);
+        let mut demo = Self {
+            genesis,
+            floats,
+            store,
+            addresses,
+            wires,
+            running: BTreeMap::new(),
+            monitored: Monitored::default(),
+            orders,
+        };
         for (node, sockets) in sockets {
             demo.run(node, sockets).await?;
         }
@@ -223,7 +233,8 @@ impl Demo {
     }
 
     fn state(&self) -> DemoState {
-        let (nodes, running) = (self.genesis.nodes().clone(), self.running.keys().copied().collect());
+        let nodes = self.genesis.nodes().clone();
+        let running = self.running.keys().copied().collect();
         let cut = links(&nodes).filter(|link| self.wires.get(link).is_some_and(TcpProxy::is_cut)).collect();
         DemoState { nodes, running, cut }
     }

@@ -48,7 +48,8 @@ impl TcpProxy {
 }
 
 async fn accept_connections(listener: TcpListener, other: (SocketAddr, Duration), cut: watch::Receiver<bool>) {
-    let (mut connections, mut lines) = (JoinSet::new(), LogLimiter::default());
+    let mut connections = JoinSet::new();
+    let mut lines = LogLimiter::default();
     loop {
         let (from, _) = tokio::select! {
             biased;
@@ -74,7 +75,8 @@ async fn forward(mut from: TcpStream, (other, delay): (SocketAddr, Duration)) ->
     if delay.is_zero() {
         return copy_bidirectional(&mut from, &mut to).await.map(|_| ());
     }
-    let ((from_read, from_write), (to_read, to_write)) = (from.split(), to.split());
+    let (from_read, from_write) = from.split();
+    let (to_read, to_write) = to.split();
     try_join!(copy_delayed(from_read, to_write, delay), copy_delayed(to_read, from_write, delay)).map(|_| ())
 }
 

@@ -105,7 +105,8 @@ impl Recorder {
     /// Asserts that [`Recorder::take`] returns exactly this.
     #[track_caller]
     pub fn expect(&self, expected: impl IntoIterator<Item = Sent>) -> impl Future<Output = ()> {
-        let (expected, caller) = (expected.into_iter().collect::<Vec<_>>(), Location::caller());
+        let expected = expected.into_iter().collect::<Vec<_>>();
+        let caller = Location::caller();
         async move { assert_eq!(self.take().await, expected, "sent (left) and expected (right) at {caller}") }
     }
 

@@ -51,7 +51,8 @@ impl TestNode {
 
     /// Like [`TestNode::baby`], in another bank with a node A.
     pub fn baby_of(genesis: Genesis) -> Self {
-        let (config, epoch) = (NodeConfig::new(node("A"), genesis), Epoch { number: 0, token: 0 });
+        let config = NodeConfig::new(node("A"), genesis);
+        let epoch = Epoch { number: 0, token: 0 };
         Self { config, disk: Disk::new(), epoch, seed: 1, damaged: DamagedBlocks::default() }
     }
 

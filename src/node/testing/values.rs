@@ -41,7 +41,8 @@ pub fn bank(blocks: &[Arc<Block>]) -> Bank {
 /// Returns a transfer between two accounts.
 #[track_caller]
 pub fn transfer(id: u128, from: &str, to: &str, amount: u64) -> Operation {
-    let (from, to) = (from.parse().expect("the name of an account"), to.parse().expect("the name of an account"));
+    let from = from.parse().expect("the name of an account");
+    let to = to.parse().expect("the name of an account");
     Operation { id: id.into(), action: Action::Transfer { from, to, amount: Amount::new(amount) } }
 }
 

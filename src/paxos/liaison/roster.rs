@@ -98,7 +98,8 @@ impl OwnRoster {
         }
         let is_first_change = self.version.count == self.published;
         self.version.count += 1;
-        (*site, *changed) = (new, self.version.count);
+        *site = new;
+        *changed = self.version.count;
         is_first_change.then_some(RoleStep::Own(LiaisonTimer::Publish)).into_iter().collect()
     }
 

@@ -102,7 +102,9 @@ impl ShopSide {
             }
             ToLiaison::Chosen(height) => steps = self.on_chosen(height),
             ToLiaison::Promised(ballot) => {
-                (self.promised, self.takes_offers, self.preferred) = (Some(ballot), true, ballot.node);
+                self.promised = Some(ballot);
+                self.takes_offers = true;
+                self.preferred = ballot.node;
                 steps = self.replace_offer();
             }
             ToLiaison::Idle => steps = self.replace_offer(),
@@ -230,10 +232,12 @@ impl ShopSide {
 
             ShopPhase::Applying(height, _) => vec![RoleStep::Send(RoleMessage::Gap(*height))],
             ShopPhase::Asking(open) => {
-                (open.silences, open.is_overdue) = (open.silences + 1, true);
+                open.silences += 1;
+                open.is_overdue = true;
                 let silent = open.voter.filter(|_| open.silences >= open.silences_max);
                 if let Some(next) = silent.and_then(|silent| self.view.serving_voters(silent).nth(1)) {
-                    (self.preferred, open.voter) = (next, Some(next));
+                    self.preferred = next;
+                    open.voter = Some(next);
                     (open.silences, open.silences_max) = (0, SILENCES_MAX.min(2 * open.silences_max));
                 }
                 open.send().into_iter().chain([no_result()]).collect()
@@ -243,12 +247,14 @@ impl ShopSide {
 
     /// Turns to another voter if the one that this shop waits for has no link or no majority.
     fn find_voter(&mut self) -> Steps {
-        let (contact, takes_offers) = (self.contact(), self.ballot_for_offers().is_some());
+        let contact = self.contact();
+        let takes_offers = self.ballot_for_offers().is_some();
         match &mut self.phase {
             ShopPhase::Offered if !takes_offers => self.ask(None),
             ShopPhase::Asking(_) if self.view.has_only_old_voters() => self.end(no_result()),
             ShopPhase::Asking(open) if !open.voter.is_some_and(|voter| self.view.serves(voter)) => {
-                (open.voter, open.silences) = (contact, 0);
+                open.voter = contact;
+                open.silences = 0;
                 open.send()
             }
             _ => Vec::new(),

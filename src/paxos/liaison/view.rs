@@ -31,8 +31,14 @@ pub(super) struct ShopView {
 
 impl ShopView {
     pub(super) fn new(me: NodeId, voters: BTreeSet<NodeId>) -> Self {
-        let (linked, old, rosters, held_by) = Default::default();
-        Self { me, voters, linked, old, rosters, held_by }
+        Self {
+            me,
+            voters,
+            linked: BTreeSet::new(),
+            old: BTreeSet::new(),
+            rosters: BTreeMap::new(),
+            held_by: BTreeSet::new(),
+        }
     }
 
     /// Returns the voters that can be asked for a settlement, in a circle that begins at `first`.
@@ -127,7 +133,8 @@ impl ShopView {
 
     /// Tells the ledger whether money can come from these sites, and the status what the voters say of them.
     pub(super) fn report(&self, sites: impl IntoIterator<Item = NodeId>) -> Steps {
-        let (mut reachable, mut relayed) = (Vec::new(), Vec::new());
+        let mut reachable = Vec::new();
+        let mut relayed = Vec::new();
         for site in sites.into_iter().filter(|site| *site != self.me) {
             let is_relayed = self.rosters.values().any(|roster| roster.has_majority && is_on(roster, site));
             reachable.push((site, self.held_by.is_empty() && (is_relayed || self.has_useful_link(site))));

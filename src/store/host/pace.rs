@@ -95,7 +95,8 @@ impl Writes {
         let was_quick = self.ended > self.began && self.ended - self.began <= SPIN_MAX;
         let pause = now - self.ended;
         let spins = self.has_cores && is_small && was_quick && pause <= PAUSE_MAX && now >= self.crowded_until;
-        (self.began, self.is_in_a_row) = (now, spins && pause <= SPIN_MAX);
+        self.began = now;
+        self.is_in_a_row = spins && pause <= SPIN_MAX;
         self.awake_until = if spins { now + SPIN_MAX } else { now };
         spins
     }
@@ -109,7 +110,9 @@ impl Writes {
     fn back_off(&mut self, before: Instant, now: Instant) {
         let is_again = before < self.crowded_until + STILL_CROWDED;
         self.backoff = if is_again { (2 * self.backoff).clamp(TIME_SLICE, BACKOFF_MAX) } else { TIME_SLICE };
-        (self.crowded_until, self.awake_until, self.is_in_a_row) = (now + self.backoff, now, false);
+        self.crowded_until = now + self.backoff;
+        self.awake_until = now;
+        self.is_in_a_row = false;
     }
 }
 

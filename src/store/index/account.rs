@@ -84,7 +84,8 @@ impl Account {
 
     /// Adds an entry at this position.
     pub(super) fn add(&mut self, position: u64, time_ms: u64, balance: Amount) {
-        (self.balance, self.last) = (balance, Packed::new(position));
+        self.balance = balance;
+        self.last = Packed::new(position);
         self.entries = Packed::new(self.entries() + 1);
         self.open[0].include(time_ms, time_ms);
     }

@@ -67,28 +67,28 @@ impl ChainIndex {
         path: &Path,
         genesis: Arc<Genesis>,
         added: Vec<NodeId>,
-        (height, tip): (Height, Hash),
+        height: Height,
+        tip: Hash,
         on_progress: impl Fn(Height),
     ) -> io::Result<Self> {
         // Added nodes come last, so that all numbers stay valid.
         let nodes = genesis.nodes().iter().copied().chain(added).collect();
-        let (accounts, begin) = (Accounts::new(), Height(0));
+        let begin = Height(0);
         let rows = Rows::open(path)?;
-        let (last_snapshot, replacements, zones, sorted, paid_twice) = Default::default();
         let mut index = Self {
             keys: KeyTable::new(path),
             recent_keys_max: RECENT_KEYS_MAX,
-            last_snapshot,
+            last_snapshot: LastSnapshot::default(),
             rows,
             genesis,
             nodes,
-            accounts,
-            replacements,
+            accounts: Accounts::new(),
+            replacements: Replacements::default(),
             has_references_of_remote_parts: false,
-            zones,
-            sorted,
+            zones: ZoneMap::default(),
+            sorted: SortedAccounts::default(),
             summaries: Summaries::default(),
-            paid_twice,
+            paid_twice: Vec::new(),
             height: begin,
             tip,
         };
@@ -116,7 +116,8 @@ impl ChainIndex {
         let is_of_bank = self.rows_at(0, 1).is_ok_and(|rows| rows[0] == self.head());
         self.keys.reopen(|seal| is_of_bank && seal.height <= height && self.rows.has_seal(seal));
         let Some(seal) = self.restore_snapshot() else { return 0 };
-        (self.height, self.tip) = (seal.height, seal.tip);
+        self.height = seal.height;
+        self.tip = seal.tip;
         seal.end
     }
 
@@ -125,10 +126,13 @@ impl ChainIndex {
     fn load(&mut self, height: Height, on_progress: &impl Fn(Height)) -> io::Result<bool> {
         self.forget_rows();
         let first = self.skip_to_snapshot(height);
-        let (mut position, mut valid_rows, mut running_checksum) = (first, first, RowsChecksum::default());
+        let mut position = first;
+        let mut valid_rows = first;
+        let mut running_checksum = RowsChecksum::default();
         // The rows of the last transfer with details, as far as they were read.
         let mut transfer_rows: Vec<Row> = Vec::new();
-        let (mut window, mut long_name) = (vec![0; WINDOW_BYTES], None);
+        let mut window = vec![0; WINDOW_BYTES];
+        let mut long_name = None;
         'file: loop {
             let length = self.rows.read(position, &mut window)?;
             let (rows, _) = window[..length].as_chunks::<ROW_BYTES>();
@@ -150,7 +154,9 @@ impl ChainIndex {
                     if !is_linked || running_checksum.seal(bytes) != checksum || sealed > height {
                         break 'file;
                     }
-                    (valid_rows, self.height, self.tip) = (position, sealed, tip);
+                    valid_rows = position;
+                    self.height = sealed;
+                    self.tip = tip;
                     self.save_if_due(position);
                     on_progress(sealed);
                     if sealed == height {
@@ -190,7 +196,7 @@ impl ChainIndex {
             && let Some((row, details)) = decode_details(details_part)
             && let Some((payer, _)) = self.accounts.nth(sides[0].account as usize)
         {
-            if self.add_keys_of_details(end - rows.len() as u64, (sides[0].account, payer), &details).is_err() {
+            if self.add_keys_of_details(end - rows.len() as u64, sides[0].account, payer, &details).is_err() {
                 return false;
             }
             if row.replaces
@@ -283,7 +289,8 @@ impl ChainIndex {
     fn seal(&mut self, height: Height, tip: Hash) -> io::Result<()> {
         let seal = Row::Seal { height, tip, checksum: 0 };
         self.rows.seal(seal.encode(&self.nodes))?;
-        (self.height, self.tip) = (height, tip);
+        self.height = height;
+        self.tip = tip;
         self.save_if_due(self.rows.len());
         Ok(())
     }
@@ -332,7 +339,8 @@ impl ChainIndex {
         let mut found = Vec::with_capacity(LOOKUP_BATCH);
         for run in block.runs() {
             let extras = block.extras_of(run.origin);
-            let (mut times, mut seq) = (extras.times_ms(), run.first);
+            let mut times = extras.times_ms();
+            let mut seq = run.first;
             for chunk in run.operations.chunks(LOOKUP_BATCH) {
                 self.accounts.find_all(chunk.iter().map(|operation| operation.action.accounts()), &mut found);
                 for (operation, places) in chunk.iter().zip(&found) {
@@ -340,16 +348,17 @@ impl ChainIndex {
                     // Entries from before format level 2 have no time. Clients draw ids by the clock of the home.
                     let time_ms = times.next().flatten().unwrap_or(operation.id.unix_ms());
                     let details = extras.details(seq);
-                    self.add_operation(height, (operation, time_ms), *places, (seq, details))?;
+                    self.add_operation(height, operation, time_ms, *places, seq, details)?;
                     if let Some(details) = details {
-                        self.add_keys((height, seq), operation, details);
+                        self.add_keys(height, seq, operation, details);
                     }
                     seq = seq.next();
                 }
                 self.rows.write_if_full()?;
             }
         }
-        (self.height, self.tip) = (height, block.hash());
+        self.height = height;
+        self.tip = block.hash();
         Ok(())
     }
 
@@ -375,9 +384,11 @@ impl ChainIndex {
     fn add_operation(
         &mut self,
         height: Height,
-        (operation, time_ms): (&Operation, u64),
+        operation: &Operation,
+        time_ms: u64,
         places: Places,
-        (seq, details): (Seq, Option<&Details>),
+        seq: Seq,
+        details: Option<&Details>,
     ) -> io::Result<()> {
         let id = operation.id;
         let mismatch =
@@ -399,7 +410,7 @@ impl ChainIndex {
         let debit = side(from, places[0], Amount::checked_sub).ok_or_else(mismatch)?;
         let credit = side(to, places[1], Amount::checked_add).ok_or_else(mismatch)?;
         let position = self.rows.len();
-        self.rows.push(&encode_transfer((id, time_ms), height, amount, &[debit, credit]));
+        self.rows.push(&encode_transfer(id, time_ms, height, amount, &[debit, credit]));
         self.zones.add(position, time_ms);
         self.keys.add(SearchKey::Payment(credit.account, id).hash(), position);
         if let Some(details) = details {
@@ -411,7 +422,7 @@ impl ChainIndex {
                 self.replacements.add(*from, *to);
             }
             self.check_paid_twice(id, *from, details)?;
-            self.add_keys_of_details(position, (debit.account, *from), details)?;
+            self.add_keys_of_details(position, debit.account, *from, details)?;
         }
         for side in [debit, credit] {
             let Some(account) = self.accounts.nth_mut(side.account) else { return Err(mismatch()) };
@@ -429,7 +440,8 @@ impl ChainIndex {
         let account = self.accounts.nth_mut(number).ok_or_else(mismatch)?;
         let narrow = account.open_span(number, 1);
         account.end_span(1);
-        let (entries, mut span) = (account.entries(), account.open_span(number, 2));
+        let entries = account.entries();
+        let mut span = account.open_span(number, 2);
         let ends_second = entries.is_multiple_of(span.entries());
         if ends_second {
             account.end_span(2);

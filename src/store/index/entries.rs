@@ -43,7 +43,8 @@ impl ChainIndex {
         if own.refund_of.is_none() {
             return Ok(None);
         }
-        let (mut position, mut parts) = (debit.previous, 0);
+        let mut position = debit.previous;
+        let mut parts = 0;
         // A repayment may follow each part.
         for _ in 0..2 * PAYERS_MAX {
             let rows = self.rows_at(position, 1 + DETAILS_ROWS_MAX)?;

@@ -28,7 +28,8 @@ pub(crate) struct PaymentCandidate {
 
 impl<'a> PaymentFilter<'a> {
     pub(crate) fn new(query: &'a PaymentsQuery) -> Self {
-        let (reference, note) = (query.reference.as_deref().map(canonical), query.note.as_deref().map(SearchText::new));
+        let reference = query.reference.as_deref().map(canonical);
+        let note = query.note.as_deref().map(SearchText::new);
         Self { query, reference, note }
     }
 
@@ -55,7 +56,8 @@ impl<'a> PaymentFilter<'a> {
         whole_of: impl Fn(AccountId) -> AccountId,
         access: &dyn ReadAccess,
     ) -> Option<ListedPayment> {
-        let (from, to) = (whole_of(debited), whole_of(credited));
+        let from = whole_of(debited);
+        let to = whole_of(credited);
         let is =
             |wanted: Option<AccountId>, parties: &[AccountId]| wanted.is_none_or(|wanted| parties.contains(&wanted));
         // Sites move money between the parts of an account without a payment. An entry of 0 only records a request.

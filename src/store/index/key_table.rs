@@ -204,7 +204,8 @@ impl KeyTable {
 
     /// Queues the recent keys for a file that ends with this seal.
     pub(super) fn end_batch(&mut self, seal: SealMark, snapshot: Option<IndexSnapshot>) {
-        let (keys, first_row) = (std::mem::take(&mut self.recent), std::mem::replace(&mut self.recent_from, seal.end));
+        let keys = std::mem::take(&mut self.recent);
+        let first_row = std::mem::replace(&mut self.recent_from, seal.end);
         self.unwritten.push_back(FullBatch { keys, first_row, seal, snapshot }.into());
     }
 
@@ -236,11 +237,12 @@ impl KeyTable {
     }
 
     fn start_write(&self) -> Option<FileJob> {
-        let (batch, rows_path) = (self.unwritten.front()?.clone(), self.rows_path.clone());
+        let batch = self.unwritten.front()?.clone();
+        let rows_path = self.rows_path.clone();
         spawn(move || {
             // A start does not read these rows again, so they must survive a power failure.
             durable::sync(&rows_path)?;
-            let file = SortedFile::write(&rows_path, (batch.first_row, &batch.seal), batch.keys.sorted())?;
+            let file = SortedFile::write(&rows_path, batch.first_row, &batch.seal, batch.keys.sorted())?;
             if let Some(Err(error)) = batch.snapshot.as_ref().map(|snapshot| snapshot.write(&rows_path)) {
                 warn!(%error, "could not write a snapshot of the index; the next start takes longer");
             }
@@ -251,7 +253,8 @@ impl KeyTable {
     fn start_merge(&self) -> Option<(FileJob, usize)> {
         let are_alike = |files: &[Arc<SortedFile>]| files.iter().all(|file| file.merges() == files[0].merges());
         let first = self.files.windows(MERGED_FILES).position(are_alike)?;
-        let (files, is_cancelled) = (self.files[first..][..MERGED_FILES].to_vec(), self.is_cancelled.clone());
+        let files = self.files[first..][..MERGED_FILES].to_vec();
+        let is_cancelled = self.is_cancelled.clone();
         let rows_path = self.rows_path.clone();
         Some((spawn(move || SortedFile::merge(&rows_path, &files, &is_cancelled))?, first))
     }

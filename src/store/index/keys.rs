@@ -20,7 +20,7 @@ pub(super) fn hash_of(account: AccountId, key: &str) -> u128 {
 
 impl ChainIndex {
     /// Adds a row for each key of an entry whose accounts exist.
-    pub(super) fn add_keys(&mut self, (height, seq): (Height, Seq), operation: &Operation, details: &Details) {
+    pub(super) fn add_keys(&mut self, height: Height, seq: Seq, operation: &Operation, details: &Details) {
         if details.reference_kind.is_payment() && details.order_key.is_none() {
             return;
         }
@@ -28,7 +28,8 @@ impl ChainIndex {
         let (Some(from), Some(to)) = (self.accounts.number(payer), self.accounts.number(payee)) else { return };
         let is_in_references = details.reference_kind.is_payment() && details.uses_reference(amount);
         for (key, amount) in details.keys(amount).skip(is_in_references.into()) {
-            let (id, hash) = (operation.id, hash_of(payer, &key));
+            let id = operation.id;
+            let hash = hash_of(payer, &key);
             let row = KeyRow { hash, id, from, to, amount, seq, height };
             let position = self.push(&Row::Key(row));
             self.keys.add(SearchKey::Row(hash).hash(), position);
@@ -37,15 +38,27 @@ impl ChainIndex {
 
     /// Returns the first entry for which an account used a key, or else another of its parts.
     pub(super) fn find_key(&self, account: AccountId, key: &str) -> io::Result<Option<Used>> {
-        let (hash, parts, mut uses) = (hash_of(account, key), self.parts_of(account), Vec::new());
+        let hash = hash_of(account, key);
+        let parts = self.parts_of(account);
+        let mut uses = Vec::new();
         let name = |number: u32| self.accounts.nth(number as usize).map(|(name, _)| name);
         let _ = self.keys.search(SearchKey::Row(hash).hash(), u64::MAX, &mut |position| {
             if let Row::Key(row) = self.rows_at(position, 1)?[0]
                 && let (true, Some(from), Some(to)) = (row.hash == hash, name(row.from), name(row.to))
             {
                 let KeyRow { id, amount, seq, height, .. } = row;
-                let (height, source) = (Some(height), Source::Balance);
-                uses.push(Used { id, from, to, amount, seq, height, total: amount, refund_of: None, source });
+                let height = Some(height);
+                uses.push(Used {
+                    id,
+                    from,
+                    to,
+                    amount,
+                    seq,
+                    height,
+                    total: amount,
+                    refund_of: None,
+                    source: Source::Balance,
+                });
             }
             Ok(ControlFlow::Continue(()))
         })?;

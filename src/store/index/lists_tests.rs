@@ -148,7 +148,7 @@ fn index_of(directory: &TempDir, accounts: impl IntoIterator<Item = AccountId>) 
     let nodes = ["A", "B", "C"].map(|name| name.parse::<NodeId>().unwrap());
     let genesis = Genesis::new(nodes, accounts.into_iter().map(|account| (account, Amount::new(100)))).unwrap();
     let (path, tip) = (directory.path().join("index"), genesis.id());
-    (ChainIndex::open(&path, Arc::new(genesis), Vec::new(), (Height(0), tip), |_| {}).unwrap(), tip)
+    (ChainIndex::open(&path, Arc::new(genesis), Vec::new(), Height(0), tip, |_| {}).unwrap(), tip)
 }
 
 /// Adds the first block, with these actions of B and their notes.

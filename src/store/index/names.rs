@@ -39,7 +39,8 @@ impl ChainIndex {
     /// Returns the names for a page of accounts.
     pub(super) fn names(&mut self, query: &AccountsQuery, access: &dyn ReadAccess) -> SortedNames {
         self.sort_new_accounts();
-        let (prefix, mut accounts) = (&*query.prefix, Vec::new());
+        let prefix = &*query.prefix;
+        let mut accounts = Vec::new();
         let mut rest = self.skip_while(&self.sorted.numbers, |account| Some(account) <= query.after);
         while let Some(first) = rest.first().map(|number| self.name_of(*number)) {
             let is_of_home = |account: AccountId| account.home() == first.home();

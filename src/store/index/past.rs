@@ -104,13 +104,17 @@ impl ChainIndex {
                 let (side, other) = if is_debit { (debit, credit) } else { (credit, debit) };
                 let other = self.accounts.nth(other.account as usize).map(|(name, _)| name);
                 let (debit, credit) = if is_debit { (amount, Amount::ZERO) } else { (Amount::ZERO, amount) };
-                let (time_ms, id, balance) = (Some(time_ms), Some(id), side.balance);
+                let time_ms = Some(time_ms);
+                let id = Some(id);
+                let balance = side.balance;
                 let details = rows.details();
                 let entry = StatementEntry { height, time_ms, id, other, credit, debit, balance, details, ..new };
                 Ok((entry, side.previous))
             }
             Row::Supply { id, height, amount, side, time_ms } => {
-                let (time_ms, id, balance) = (Some(time_ms), Some(id), side.balance);
+                let time_ms = Some(time_ms);
+                let id = Some(id);
+                let balance = side.balance;
                 Ok((StatementEntry { height, time_ms, id, credit: amount, balance, ..new }, side.previous))
             }
             _ => Err(io::Error::new(io::ErrorKind::InvalidData, "the index points to a missing entry")),
@@ -139,7 +143,7 @@ impl ChainIndex {
         let Cursor { account, mut at } = match newest[..] {
             [] => return Ok(None),
             [only] => only,
-            _ => return self.fill_whole_page(page, query, newest, (count, reads)).map(Some),
+            _ => return self.fill_whole_page(page, query, newest, count, reads).map(Some),
         };
         let before = query.before.unwrap_or(u64::MAX);
         while at.number > 0 && count > 0 {

@@ -64,8 +64,16 @@ impl ChainIndex {
             None => self.rows.len(),
         };
         let filter = PaymentFilter::new(query);
-        let (found, examined) = Default::default();
-        let mut search = PageSearch { index: self, query, access, filter, end, reads_left: reads, found, examined };
+        let mut search = PageSearch {
+            index: self,
+            query,
+            access,
+            filter,
+            end,
+            reads_left: reads,
+            found: Vec::new(),
+            examined: None,
+        };
         let next = match (search.run()?, search.examined) {
             (ControlFlow::Break(()), Some((height, position))) => {
                 let position = position.saturating_sub(self.first_row_of(height)?);
@@ -82,14 +90,19 @@ impl ChainIndex {
 
     /// Returns the position of the first row that has this height or a greater one, or the end of the file.
     pub(super) fn first_row_of(&self, height: Height) -> io::Result<u64> {
-        let (mut low, mut high, mut first) = (0, self.rows.len(), self.rows.len());
+        let mut low = 0;
+        let mut high = self.rows.len();
+        let mut first = self.rows.len();
         while low < high {
             let middle = low.midpoint(high);
             // Details and spans have no height. Another entry or a seal follows them.
             let rows = (middle..).zip(self.rows_at(middle, ENTRY_ROWS_MAX)?);
             let next = rows.into_iter().find_map(|(position, row)| Some((position, row.height()?)));
             match next.ok_or_else(unreadable)? {
-                (position, found) if found >= height => (high, first) = (middle, position),
+                (position, found) if found >= height => {
+                    high = middle;
+                    first = position;
+                }
                 (position, _) => low = position + 1,
             }
         }
@@ -100,7 +113,8 @@ impl ChainIndex {
 impl PageSearch<'_> {
     fn run(&mut self) -> Searched {
         if let Some(reference) = &self.filter.reference {
-            let (index, hash) = (self.index, SearchKey::Reference(reference).hash());
+            let index = self.index;
+            let hash = SearchKey::Reference(reference).hash();
             return index.keys.search(hash, self.end, &mut |position| self.examine_at(position));
         }
         // The entries of an account that the client may not read are not followed: the cursor would reveal them.

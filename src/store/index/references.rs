@@ -82,7 +82,8 @@ impl ChainIndex {
     pub(super) fn add_keys_of_details(
         &mut self,
         position: u64,
-        (debit, payer): (u32, AccountId),
+        debit: u32,
+        payer: AccountId,
         details: &Details,
     ) -> io::Result<()> {
         if let Some(reference) = details.reference_key() {
@@ -149,7 +150,9 @@ impl ChainIndex {
     /// Returns the payment for which each part of an account used a reference. Old banks may have used several spellings
     /// of it. Then the payment with exactly this spelling is preferred, and otherwise the first.
     fn uses(&self, account: AccountId, reference: &str) -> io::Result<impl Iterator<Item = Used> + use<>> {
-        let (key, mut by_part, mut exact) = (canonical(reference), BTreeMap::new(), Vec::new());
+        let key = canonical(reference);
+        let mut by_part = BTreeMap::new();
+        let mut exact = Vec::new();
         self.follow(SearchKey::Use(account, &key), |entry| {
             let DetailedPayment { id, height, amount, sides, row, .. } = entry;
             if let [Some((from, _)), Some((to, _))] = sides.map(|side| self.accounts.nth(side.account as usize))
@@ -201,15 +204,16 @@ impl ChainIndex {
     fn refunded(
         &self,
         account: u32,
-        (payer, payment): (AccountId, TransferId),
+        payer: AccountId,
+        payment: TransferId,
         id: TransferId,
     ) -> io::Result<(Amount, bool)> {
-        let refunds = self.refunds(account, (payer, payment))?;
+        let refunds = self.refunds(account, payer, payment)?;
         Ok((sum(refunds.iter().map(|refund| refund.amount)), refunds.iter().any(|refund| refund.id == id)))
     }
 
     /// Returns the refunds of an account to `payer` for the payments with this id.
-    fn refunds(&self, account: u32, (payer, payment): (AccountId, TransferId)) -> io::Result<Vec<DetailedPayment>> {
+    fn refunds(&self, account: u32, payer: AccountId, payment: TransferId) -> io::Result<Vec<DetailedPayment>> {
         let mut refunds = Vec::new();
         // The refund may go to another of the payer's accounts (the main account or a remote part) than the one that
         // paid.
@@ -223,7 +227,7 @@ impl ChainIndex {
         for entry in all {
             let to = entry.sides[1].account;
             let refunded = match entry.row.sale.payer {
-                None if entry.row.replaces => self.first_replaced_payer(to, (account, payment))?,
+                None if entry.row.replaces => self.first_replaced_payer(to, account, payment)?,
                 named => named,
             };
             refunds.extend(payers.contains(&refunded.unwrap_or(to)).then_some(entry));
@@ -236,7 +240,7 @@ impl ChainIndex {
     /// If several sites have paid under its id, the refunds count against the other payments first: the order stays
     /// paid.
     pub(super) fn refunded_of(&self, RepeatedEntry { id, part, recent_refunds }: &RepeatedEntry) -> io::Result<Amount> {
-        let settled = self.accounts.number(part.to).map(|payee| self.refunds(payee, (part.from, *id))).transpose()?;
+        let settled = self.accounts.number(part.to).map(|payee| self.refunds(payee, part.from, *id)).transpose()?;
         let settled = settled
             .into_iter()
             .flatten()
@@ -252,7 +256,7 @@ impl ChainIndex {
     /// Returns the sum that all parts of `payee` refunded to `payer` for the payments with this id.
     pub(super) fn refunded_by(&self, payee: AccountId, payer: AccountId, payment: TransferId) -> io::Result<Amount> {
         let parts = self.parts_of(payee).into_iter().filter_map(|part| self.accounts.number(part));
-        let sums = parts.map(|part| Ok(self.refunded(part, (payer, payment), payment)?.0));
+        let sums = parts.map(|part| Ok(self.refunded(part, payer, payment, payment)?.0));
         Ok(sum(sums.collect::<io::Result<Vec<_>>>()?))
     }
 
@@ -262,7 +266,8 @@ impl ChainIndex {
     pub(super) fn find_payment(
         &self,
         account: AccountId,
-        (payer, payment): (AccountId, TransferId),
+        payer: AccountId,
+        payment: TransferId,
         refund: TransferId,
     ) -> io::Result<Option<Paid>> {
         let Some(number) = self.accounts.number(account) else { return Ok(None) };
@@ -270,7 +275,7 @@ impl ChainIndex {
         if amount == Amount::ZERO {
             return Ok(None);
         }
-        let (refunded, by_this) = self.refunded(number, (payer, payment), refund)?;
+        let (refunded, by_this) = self.refunded(number, payer, payment, refund)?;
         Ok(Some(Paid { by: payer, amount, refunded, by_this }))
     }
 
@@ -281,15 +286,17 @@ impl ChainIndex {
         count: usize,
         may_read: &dyn Fn(AccountId) -> bool,
     ) -> io::Result<Vec<Referred>> {
-        let (key, mut found, mut reads) = (canonical(reference), Vec::<Referred>::new(), 0);
+        let key = canonical(reference);
+        let mut found = Vec::<Referred>::new();
+        let mut reads = 0;
         self.follow(SearchKey::Reference(&key), |entry| {
             reads += 1;
             if entry.has_reference(&key) {
                 let name = |side: TransferSide| self.accounts.nth(side.account as usize).map(|(name, _)| name);
                 let DetailedPayment { id, height, time_ms, amount, sides: [from, to], details, .. } = entry;
                 if let (Some(from), Some(to)) = (name(from), name(to)) {
-                    let (refunded, named) = Default::default();
-                    let entry = Referred { id, from, to, amount, height, time_ms, details, refunded, named };
+                    let entry =
+                        Referred { id, from, to, amount, height, time_ms, details, refunded: None, named: Vec::new() };
                     if may_read(from) || may_read(to) {
                         found.push(entry);
                     } else {
@@ -301,7 +308,7 @@ impl ChainIndex {
         })?;
         for paid in &mut found {
             let payee = self.accounts.number(paid.to);
-            let refunded = payee.map(|payee| self.refunded(payee, (paid.from, paid.id), paid.id)).transpose()?;
+            let refunded = payee.map(|payee| self.refunded(payee, paid.from, paid.id, paid.id)).transpose()?;
             paid.refunded = refunded.map(|(sum, _)| sum);
         }
         Ok(found)

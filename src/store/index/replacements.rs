@@ -23,7 +23,9 @@ impl Replacements {
 
     /// Returns the accounts that `account` has replaced, the latest first, and then those that these had replaced.
     pub(super) fn replaced_by(&self, account: AccountId, unsettled: &Self) -> Vec<AccountId> {
-        let (mut found, mut seen, mut next) = (vec![account.whole()], BTreeSet::from([account.whole()]), 0);
+        let mut found = vec![account.whole()];
+        let mut seen = BTreeSet::from([account.whole()]);
+        let mut next = 0;
         while let Some(new) = found.get(next).copied() {
             let replaced = [self, unsettled].into_iter().filter_map(|known| known.0.get(&new)).flatten();
             found.extend(replaced.rev().filter(|old| seen.insert(**old)).take(SEARCHED_MAX + 1 - found.len()));

@@ -141,7 +141,8 @@ pub(super) fn account_rows(
     balance: Amount,
 ) -> (Option<Row>, Row) {
     let account = Some(name).filter(|name| name.name().len() <= NAME_BYTES);
-    let (id, time_ms) = (opening.map(|(id, _)| id), opening.map_or(0, |(_, time_ms)| time_ms));
+    let id = opening.map(|(id, _)| id);
+    let time_ms = opening.map_or(0, |(_, time_ms)| time_ms);
     (account.is_none().then_some(Row::Name(name)), Row::Account { account, id, height, balance, time_ms })
 }
 
@@ -242,11 +243,11 @@ impl Row {
                 to.account::<PART_NAME_BYTES_MAX>(Some(*account), nodes);
             }
             Self::Transfer { id, height, amount, sides, time_ms } => {
-                return encode_transfer((*id, *time_ms), *height, *amount, sides);
+                return encode_transfer(*id, *time_ms, *height, *amount, sides);
             }
             // The row has the form of a transfer, with the same account twice.
             Self::Supply { id, height, amount, side, time_ms } => {
-                let mut bytes = encode_transfer((*id, *time_ms), *height, *amount, &[*side, *side]);
+                let mut bytes = encode_transfer(*id, *time_ms, *height, *amount, &[*side, *side]);
                 bytes[..1].copy_from_slice(&SUPPLY.to_le_bytes()[..1]);
                 return bytes;
             }
@@ -319,18 +320,23 @@ impl Row {
             }
             ACCOUNT => {
                 let account = from.account::<NAME_BYTES>(nodes);
-                let (id, height) = (from.id(), Height(from.number::<5>()));
+                let id = from.id();
+                let height = Height(from.number::<5>());
                 let id = (height > Height(0)).then_some(id);
                 Self::Account { account, id, height, balance: from.amount(), time_ms: from.number::<6>() }
             }
             NAME => Self::Name(from.account::<PART_NAME_BYTES_MAX>(nodes)?),
             TRANSFER => {
-                let (id, height, amount) = (from.id(), Height(from.number::<5>()), from.amount());
+                let id = from.id();
+                let height = Height(from.number::<5>());
+                let amount = from.amount();
                 let sides = [from.side()?, from.side()?];
                 Self::Transfer { id, height, amount, sides, time_ms: from.number::<6>() }
             }
             SUPPLY => {
-                let (id, height, amount) = (from.id(), Height(from.number::<5>()), from.amount());
+                let id = from.id();
+                let height = Height(from.number::<5>());
+                let amount = from.amount();
                 let [side, _] = [from.side()?, from.side()?];
                 Self::Supply { id, height, amount, side, time_ms: from.number::<6>() }
             }
@@ -338,7 +344,9 @@ impl Row {
                 let mut account = || u32::try_from(from.number::<5>().checked_sub(1).filter(|_| kind == DETAILS)?).ok();
                 let sale = SaleAccounts { payer: account(), payee: account() };
                 from.at = 1 + LINK_BYTES;
-                let (seq, flags, named) = (Seq(from.number::<8>()), from.number::<1>(), from.id());
+                let seq = Seq(from.number::<8>());
+                let flags = from.number::<1>();
+                let named = from.id();
                 let refund_of = (flags & IS_REFUND != 0).then_some(named);
                 let source = match flags & (OUT_OF_BALANCE | OUT_OF_HOLD) {
                     OUT_OF_BALANCE => Source::Balance,
@@ -381,7 +389,8 @@ impl Row {
             }),
             SUMS => Self::Sums(Height(from.number::<5>()), SumsRow::decode(&mut from)?),
             SEAL => {
-                let (height, tip) = (Height(from.number::<5>()), Hash::from_bytes(from.bytes()));
+                let height = Height(from.number::<5>());
+                let tip = Hash::from_bytes(from.bytes());
                 from.at = CHECKED_BYTES;
                 Self::Seal { height, tip, checksum: from.number::<8>() }
             }
@@ -392,7 +401,8 @@ impl Row {
 
 /// Encodes a transfer. Separate from [`Row::encode`], because there are millions of them.
 pub(super) fn encode_transfer(
-    (id, time_ms): (TransferId, u64),
+    id: TransferId,
+    time_ms: u64,
     height: Height,
     amount: Amount,
     sides: &[TransferSide; 2],
@@ -465,7 +475,8 @@ impl FieldReader<'_> {
     }
 
     fn account<const N: usize>(&mut self, nodes: &[NodeId]) -> Option<AccountId> {
-        let ([low], name) = (self.bytes::<1>(), self.bytes::<N>());
+        let [low] = self.bytes::<1>();
+        let name = self.bytes::<N>();
         let node = u16::from_le_bytes([low, self.bytes[NODE_HIGH_BYTE]]);
         let length = name.iter().position(|byte| *byte == 0).unwrap_or(N);
         AccountId::new(std::str::from_utf8(&name[..length]).ok()?, *nodes.get(usize::from(node))?).ok()

@@ -89,9 +89,17 @@ impl Rows {
         })?;
         let file = Lock(file);
         let written = file.len()? / ROW_BYTES as u64;
-        let (sum, left_to_store) = (RowsChecksum::default(), LEFT_TO_STORE_BYTES);
-        let (buffer, summed, skipped, unchecked) = Default::default();
-        Ok(Self { file, path: path.to_owned(), written, buffer, summed, sum, left_to_store, skipped, unchecked })
+        Ok(Self {
+            file,
+            path: path.to_owned(),
+            written,
+            buffer: Vec::new(),
+            summed: 0,
+            sum: RowsChecksum::default(),
+            left_to_store: LEFT_TO_STORE_BYTES,
+            skipped: 0,
+            unchecked: Vec::new(),
+        })
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -113,7 +121,8 @@ impl Rows {
     /// Has the first `count` rows checked when they are first read. Checks their last chunk now, because the next
     /// snapshot computes its sum again.
     pub(super) fn check_when_read(&mut self, count: u64, chunk_sums: &[u64]) -> io::Result<()> {
-        (self.skipped, self.unchecked) = (count, chunk_sums.iter().map(|sum| Cell::new(Some(*sum))).collect());
+        self.skipped = count;
+        self.unchecked = chunk_sums.iter().map(|sum| Cell::new(Some(*sum))).collect();
         self.check_chunk((count - 1) / CHUNK_ROWS).inspect_err(|_| self.unchecked.clear())
     }
 
@@ -191,7 +200,9 @@ impl Rows {
 
     /// Keeps the first `count` rows, and drops all others.
     pub(super) fn truncate(&mut self, count: u64) -> io::Result<()> {
-        (self.written, self.summed, self.sum) = (count, 0, RowsChecksum::default());
+        self.written = count;
+        self.summed = 0;
+        self.sum = RowsChecksum::default();
         self.buffer.clear();
         if count < self.skipped {
             self.unchecked.clear();

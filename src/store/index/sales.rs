@@ -49,7 +49,7 @@ impl ChainIndex {
     }
 
     /// Returns the payer for which release 0.5.0 has made a refund to a successor. Its rows do not name that account.
-    pub(super) fn first_replaced_payer(&self, to: u32, (payee, id): (u32, TransferId)) -> io::Result<Option<u32>> {
+    pub(super) fn first_replaced_payer(&self, to: u32, payee: u32, id: TransferId) -> io::Result<Option<u32>> {
         let [Some((to, _)), Some((payee, _))] = [to, payee].map(|number| self.accounts.nth(number as usize)) else {
             return Ok(None);
         };

@@ -91,7 +91,9 @@ impl ChainIndex {
         }
         self.rows.check_when_read(head.seal.end, &chunk_sums).ok()?;
         self.last_snapshot = LastSnapshot { rows: head.seal.end, chunk_sums: Mutex::new(chunk_sums).into() };
-        (self.accounts, self.zones, self.replacements) = (accounts, head.zones, head.replacements);
+        self.accounts = accounts;
+        self.zones = head.zones;
+        self.replacements = head.replacements;
         self.has_references_of_remote_parts = head.has_references_of_remote_parts;
         Some(head.seal)
     }
@@ -124,7 +126,8 @@ fn write_record(file: &mut NewFile, value: &impl Serialize) -> io::Result<()> {
 }
 
 fn read_record<T: DeserializeOwned>(mut file: &File) -> io::Result<T> {
-    let (mut numbers, mut bytes) = ([[0; 8]; 2], Vec::new());
+    let mut numbers = [[0; 8]; 2];
+    let mut bytes = Vec::new();
     file.read_exact(numbers.as_flattened_mut())?;
     let [length, checksum] = numbers.map(u64::from_le_bytes);
     file.take(length).read_to_end(&mut bytes)?;

@@ -24,7 +24,8 @@ fn indexed_chain() -> (tempfile::TempDir, PathBuf, RandomChain) {
 fn start(chain: &RandomChain, path: &Path) -> (ChainIndex, u64) {
     let first = Cell::new(u64::MAX);
     let on_progress = |height: Height| first.set(first.get().min(height.0));
-    let mut index = ChainIndex::open(path, chain.genesis.clone(), Vec::new(), chain.tip(), on_progress).unwrap();
+    let (height, tip) = chain.tip();
+    let mut index = ChainIndex::open(path, chain.genesis.clone(), Vec::new(), height, tip, on_progress).unwrap();
     index.recent_keys_max = 400;
     chain.add_missing_blocks(&mut index);
     index.keys.finish_all();

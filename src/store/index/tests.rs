@@ -172,7 +172,8 @@ impl RandomChain {
     }
 
     pub(super) fn open_at(&self, path: &Path, tip: (Height, Hash)) -> ChainIndex {
-        ChainIndex::open(path, self.genesis.clone(), Vec::new(), tip, |_| {}).unwrap()
+        let (height, tip) = tip;
+        ChainIndex::open(path, self.genesis.clone(), Vec::new(), height, tip, |_| {}).unwrap()
     }
 
     /// Adds the blocks that the index lacks.
@@ -275,7 +276,7 @@ fn payments_are_found_by_reference_with_their_refunded_amounts() {
             let (by, amount, refunded) = (entry.other.unwrap(), entry.credit, Amount::new(*sum));
             for (id, by_this) in [(ids[0], true), (*payment, false)] {
                 let paid = Some(Paid { by, amount, refunded, by_this });
-                assert_eq!(index.find_payment(*account, (by, *payment), id).unwrap(), paid, "{payment}");
+                assert_eq!(index.find_payment(*account, by, *payment, id).unwrap(), paid, "{payment}");
             }
         }
     }
@@ -314,7 +315,7 @@ fn payments_with_one_id_are_summed_for_refunds_only_across_the_payers_own_remote
     }
     let mut index = chain.open_at(&directory.path().join("index"), tip);
     index.add(&settled).unwrap();
-    let paid = |payer, refund: u128| index.find_payment(shop, (payer, 7.into()), refund.into()).unwrap();
+    let paid = |payer, refund: u128| index.find_payment(shop, payer, 7.into(), refund.into()).unwrap();
     let both = |by, by_this| Some(Paid { by, amount: Amount::new(8), refunded: Amount::new(6), by_this });
     assert_eq!((paid(payer, 8), paid(remote_part, 9)), (both(payer, true), both(remote_part, false)));
     let (amount, refunded) = (Amount::new(11), Amount::new(10));
@@ -498,7 +499,7 @@ fn a_page_of_a_long_history_takes_few_reads() {
     let opening = accounts.iter().map(|account| (*account, Amount::new(1 << 40)));
     let genesis = Arc::new(Genesis::new(nodes, opening).unwrap());
     let mut entropy = Entropy::from_seed(1);
-    let mut index = ChainIndex::open(&path, genesis.clone(), Vec::new(), (Height(0), genesis.id()), |_| {}).unwrap();
+    let mut index = ChainIndex::open(&path, genesis.clone(), Vec::new(), Height(0), genesis.id(), |_| {}).unwrap();
     let (mut tip, mut took) = ((Height(0), genesis.id()), std::time::Duration::ZERO);
     let (mut count, accounts_alone) = (0, index.rows.len());
     while count < transfers {
@@ -523,7 +524,8 @@ fn a_page_of_a_long_history_takes_few_reads() {
     assert!(bytes < 85.0, "{bytes}");
     drop(index);
     let began = Instant::now();
-    let index = ChainIndex::open(&path, genesis, Vec::new(), tip, |_| {}).unwrap();
+    let (height, tip) = tip;
+    let index = ChainIndex::open(&path, genesis, Vec::new(), height, tip, |_| {}).unwrap();
     println!("opened in {:?}", began.elapsed());
     for (name, number) in [("busy", 0), ("other", 1)] {
         for part in [0, 1, 2, 3] {

@@ -172,7 +172,7 @@ impl Worker {
                 queue.try_recv()
             };
             match job {
-                Ok(Job::Open(tip, added, reply_to)) => drop(reply_to.send(self.open(tip, added))),
+                Ok(Job::Open((height, tip), added, reply_to)) => drop(reply_to.send(self.open(height, tip, added))),
                 Ok(Job::Add(blocks, reply_to)) => drop(reply_to.send(self.add(&blocks))),
                 Ok(Job::Answer(Question::Statement(statement))) => self.begin_statement(statement),
                 Ok(Job::Answer(Question::Past(queries, reply_to))) => {
@@ -208,7 +208,7 @@ impl Worker {
         }
     }
 
-    fn open(&mut self, tip: (Height, Hash), added: Vec<NodeId>) -> Reached {
+    fn open(&mut self, height: Height, tip: Hash, added: Vec<NodeId>) -> Reached {
         // Release the lock of the old file first.
         self.set_index(None);
         if self.is_disk_full {
@@ -220,7 +220,7 @@ impl Worker {
         if added.len() > self.added.len() {
             self.added = added;
         }
-        let opened = ChainIndex::open(&self.path, self.genesis.clone(), self.added.clone(), tip, reached);
+        let opened = ChainIndex::open(&self.path, self.genesis.clone(), self.added.clone(), height, tip, reached);
         let index = opened.map_err(|error| self.describe_error(&error))?;
         let height = index.height;
         reached(height);
@@ -321,7 +321,8 @@ impl Worker {
         match page {
             Some(Ok(Some(mut page))) => {
                 if let Some((settled, uncovered)) = scan.map(BalanceScan::sum) {
-                    (page.settled, page.uncovered) = (Some(settled), Some(uncovered));
+                    page.settled = Some(settled);
+                    page.uncovered = Some(uncovered);
                 }
                 drop(statement.reply_to.send(Ok(page)));
             }
@@ -338,8 +339,9 @@ fn find_past(index: &ChainIndex, PastQuery { id, from, to, details }: &PastQuery
         (_, Some((key, _))) => index.find_key(*from, &key)?,
         (_, None) => None,
     };
-    let (payer, payee) = (details.refunded_payer(*to), details.refunded_payee(*from));
-    let paid = details.refund_of.map(|payment| index.find_payment(payee, (payer, payment), *id)).transpose()?.flatten();
+    let payer = details.refunded_payer(*to);
+    let payee = details.refunded_payee(*from);
+    let paid = details.refund_of.map(|payment| index.find_payment(payee, payer, payment, *id)).transpose()?.flatten();
     Ok(Past { reached: index.height, used, paid })
 }
 

@@ -20,7 +20,8 @@ impl ChainIndex {
         mut page: StatementPage,
         query: &StatementQuery,
         newest: Vec<Cursor>,
-        (count, mut reads): (usize, u64),
+        count: usize,
+        mut reads: u64,
     ) -> io::Result<StatementPage> {
         if count == 0 {
             return Ok(page);
@@ -51,7 +52,8 @@ impl ChainIndex {
             let site = (*part != query.account).then(|| part.home());
             if (query.from_ms..query.to_ms).contains(&found.time_ms()) && !is_internal(&found.entry, *part, &parts) {
                 self.seek_position(&mut counted, position)?;
-                let (number, balance) = (entry_count(&counted), self.balance_after(&counted)?);
+                let number = entry_count(&counted);
+                let balance = self.balance_after(&counted)?;
                 page.entries.push(StatementEntry { number, balance, site, ..found.entry });
             }
         }
@@ -64,13 +66,18 @@ impl ChainIndex {
             return Ok(cursors);
         }
         // The entries up to `low` are wanted. The cursors stay at `high`, up to which there are too many.
-        let (mut low, mut high) = (0, cursors.iter().map(|cursor| cursor.at.position).max().unwrap_or(0));
+        let mut low = 0;
+        let mut high = cursors.iter().map(|cursor| cursor.at.position).max().unwrap_or(0);
         while low + 1 < high {
-            let (middle, mut moved) = (low.midpoint(high), cursors.clone());
+            let middle = low.midpoint(high);
+            let mut moved = cursors.clone();
             self.seek_position(&mut moved, middle)?;
             match entry_count(&moved) < before {
                 true => low = middle,
-                false => (high, cursors) = (middle, moved),
+                false => {
+                    high = middle;
+                    cursors = moved;
+                }
             }
         }
         self.seek_position(&mut cursors, low)?;

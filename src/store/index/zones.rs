@@ -23,7 +23,8 @@ impl ZoneMap {
             self.0.resize(zone + 1, (u64::MAX, 0));
         }
         let (earliest_ms, latest_ms) = &mut self.0[zone];
-        (*earliest_ms, *latest_ms) = (time_ms.min(*earliest_ms), time_ms.max(*latest_ms));
+        *earliest_ms = time_ms.min(*earliest_ms);
+        *latest_ms = time_ms.max(*latest_ms);
     }
 
     /// Returns the positions before `end` that may have transfers of a period, zone by zone from the last.

@@ -80,7 +80,8 @@ impl Archive {
         bytes_max: usize,
     ) -> Result<Vec<(u64, Vec<u8>)>, StoreError> {
         self.database.run(StoreError::Unread, |open| {
-            let (mut found, mut total) = (Vec::new(), 0);
+            let mut found = Vec::new();
+            let mut total = 0;
             open.snapshot()?.records(Stream::Chain, from, to, |id, bytes| {
                 total += bytes.len();
                 found.push((id, bytes.to_vec()));

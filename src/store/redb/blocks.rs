@@ -54,8 +54,15 @@ impl SettledBlocks {
         let name = format!("{database}.blocks");
         let file = place.open().map_err(|error| cannot_open(&name, &error))?;
         let file = file.map(|file| BlocksFile::new(&name, file, store));
-        let (positions, damaged) = (RefCell::default(), DamagedBlocks::apart());
-        let mut blocks = Self { name, place, store, file, positions, damaged, can_repair: Cell::new(false) };
+        let mut blocks = Self {
+            name,
+            place,
+            store,
+            file,
+            positions: RefCell::default(),
+            damaged: DamagedBlocks::apart(),
+            can_repair: Cell::new(false),
+        };
         if !blocks.check_file(database, settled)? {
             blocks.file = None;
         }
@@ -146,7 +153,8 @@ impl SettledBlocks {
         to: u64,
         mut each: impl FnMut(u64, &[u8]) -> bool,
     ) -> Result<bool, StoreError> {
-        let (from, to) = (from.max(1), to.min(settled.height));
+        let from = from.max(1);
+        let to = to.min(settled.height);
         let Some(file) = self.file.as_ref().filter(|_| from <= to) else { return Ok(true) };
         let failed = |error: io::Error| StoreError::Unread(format!("{}: {error}", self.name));
         let mut window = file.window(settled.end);
@@ -155,8 +163,14 @@ impl SettledBlocks {
             // Also accept frames of later blocks. Otherwise this would search the rest of the file if the block's frame
             // is damaged.
             match window.find_frame(at..settled.end, &(next..=settled.height)).map_err(failed)? {
-                Some(frame) if frame.height < from => (next, at) = (frame.height + 1, frame.next()),
-                Some(frame) if frame.height == from => (next, at) = (from, frame.at),
+                Some(frame) if frame.height < from => {
+                    next = frame.height + 1;
+                    at = frame.next();
+                }
+                Some(frame) if frame.height == from => {
+                    next = from;
+                    at = frame.at;
+                }
                 _ => next = from,
             }
         }
@@ -171,7 +185,8 @@ impl SettledBlocks {
                     more = each(next, &corrected);
                 }
             }
-            (at, next) = (frame.next(), next + 1);
+            at = frame.next();
+            next += 1;
         }
         self.remember(next, at);
         Ok(more)

@@ -72,7 +72,8 @@ impl BlocksFile {
     }
 
     pub(super) fn owner(&self) -> io::Result<OwningStore> {
-        let (mut page, length) = (vec![0; PAGE], self.length()?);
+        let mut page = vec![0; PAGE];
+        let length = self.length()?;
         if length >= PAGE as u64 {
             self.file.read(0, &mut page)?;
             let header = page.split_first_chunk().and_then(|(length, rest)| {
@@ -96,14 +97,16 @@ impl BlocksFile {
         blocks: impl Iterator<Item = (u64, &'a [u8])>,
     ) -> Result<BlocksFileEnd, StoreError> {
         let failed = |error: io::Error| StoreError::NotWritten(format!("{}: {error}", self.name));
-        let (mut height, mut last) = (settled.height, settled.last);
+        let mut height = settled.height;
+        let mut last = settled.last;
         let mut at = settled.end.max(PAGE as u64);
         let mut part = Vec::new();
         for (id, record) in blocks {
             if id != height + 1 {
                 return Err(StoreError::missing(Stream::Chain.key(height + 1)));
             }
-            (height, last) = (id, at + part.len() as u64);
+            height = id;
+            last = at + part.len() as u64;
             self.encode_framed(last, id, record, &mut part);
             if part.len() >= PART_BYTES {
                 let pages = part.len() / PAGE * PAGE;
@@ -143,7 +146,9 @@ impl BlocksFile {
     /// can be read.
     fn read(&self, at: u64, out: &mut [u8]) -> io::Result<()> {
         let Err(error) = self.file.read(at, out) else { return Ok(()) };
-        let (mut rest, mut at, mut has_read_a_page) = (out, at, false);
+        let mut rest = out;
+        let mut at = at;
+        let mut has_read_a_page = false;
         while !rest.is_empty() {
             let page_end = (at + 1).next_multiple_of(PAGE as u64);
             let length = usize::try_from(page_end - at).unwrap_or(PAGE).min(rest.len());
@@ -152,7 +157,8 @@ impl BlocksFile {
                 Ok(()) => has_read_a_page = true,
                 Err(_) => page.fill(0),
             }
-            (rest, at) = (remaining, page_end);
+            rest = remaining;
+            at = page_end;
         }
         if has_read_a_page { Ok(()) } else { Err(error) }
     }
@@ -197,7 +203,8 @@ impl Window<'_> {
             let mut bytes = std::mem::take(&mut self.bytes);
             bytes.resize(length, 0);
             self.file.read(range.start, &mut bytes)?;
-            (self.start, self.bytes) = (range.start, bytes);
+            self.start = range.start;
+            self.bytes = bytes;
         }
         let within = |at: u64| usize::try_from(at - self.start).unwrap_or(usize::MAX);
         Ok(self.bytes.get(within(range.start)..within(range.end)))

@@ -128,7 +128,8 @@ impl RedbStore {
         // number: the record must not count if a power failure brings the deleted log back.
         let state = WalState { open: false, folded: self.last_record + 1, ..self.state.clone() };
         self.database.run(StoreError::NotWritten, |open| open.change(|tables| tables.set_wal_state(&state)))?;
-        (self.last_record, self.state) = (state.folded, state);
+        self.last_record = state.folded;
+        self.state = state;
         self.wal = None;
         self.place.remove().map_err(|error| StoreError::NotWritten(error.to_string()))
     }

@@ -116,7 +116,9 @@ fn word(bytes: &[u8]) -> u32 {
 /// that error, is its position.
 fn sums(record: &[u8]) -> [u64; 2] {
     let (words, rest) = record.as_chunks::<WORD_BYTES>();
-    let (mut sum, mut weighted, mut position) = (0_u64, 0_u64, 0_u64);
+    let mut sum = 0_u64;
+    let mut weighted = 0_u64;
+    let mut position = 0_u64;
     let mut add = |word: u32| {
         position += 1;
         sum = sum.wrapping_add(u64::from(word));

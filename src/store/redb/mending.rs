@@ -11,7 +11,8 @@ use crate::types::Hash;
 impl RedbStore {
     /// Replaces a damaged block by `copy`, if this is the correct block.
     pub(super) fn replace_damaged(&mut self, copy: &Block) -> Result<(), StoreError> {
-        let (height, key) = (copy.height().0, Stream::Chain.key(copy.height().0));
+        let height = copy.height().0;
+        let key = Stream::Chain.key(copy.height().0);
         match self.hash_at(height) {
             Ok(hash) if hash == copy.hash() => {}
             Ok(_) => {

@@ -20,9 +20,12 @@ impl RedbStore {
         if let Some(missing) = self.database.missing().or_else(|| blocks.missing(&BlocksFileEnd::default())) {
             return Err(StoreError::NotWritten(missing));
         }
-        let (file, state) = (blocks.file()?, &self.state);
+        let file = blocks.file()?;
+        let state = &self.state;
         let (settled, part) = self.database.run(StoreError::Unread, |open| {
-            let (snapshot, mut part, mut bytes) = (open.snapshot()?, Vec::new(), 0);
+            let snapshot = open.snapshot()?;
+            let mut part = Vec::new();
+            let mut bytes = 0;
             let settled = snapshot.blocks_file_end()?;
             snapshot.records(Stream::Chain, settled.height + 1, u64::MAX, |id, record| {
                 bytes += record.len();

@@ -75,7 +75,8 @@ fn create<T: DatabaseFile>(
     let cannot_open = |error: io::Error| cannot_open(&name, &error);
     create_parents(path).map_err(cannot_open)?;
     let file = LockedFile::create_temporary(path).map_err(|error| lock_failure(&name, error))?;
-    let (backend, priority) = (file.clone(), file.priority());
+    let backend = file.clone();
+    let priority = file.priority();
     let create: Opener = Box::new(move |builder| builder.create_with_backend(backend.clone()));
     let database = DatabaseHandle::open(&name, create, T::CACHE_BYTES, priority)?;
     // Report an error before the file has its final name. Ignore the error if another process has created the file.

@@ -43,7 +43,8 @@ impl RedbStore {
             self.scrub.budget = 0;
             return Ok(false);
         }
-        let (scrub, mut bytes) = (&mut self.scrub, 0);
+        let scrub = &mut self.scrub;
+        let mut bytes = 0;
         let read = blocks.read(&settled, scrub.last + 1, u64::MAX, |height, record| {
             scrub.last = height;
             bytes += record.len();

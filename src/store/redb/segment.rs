@@ -177,7 +177,8 @@ impl MergedView<'_> {
         to: u64,
         bytes_max: usize,
     ) -> Result<Vec<(u64, Vec<u8>)>, StoreError> {
-        let (mut found, mut total) = (Vec::<(u64, Vec<u8>)>::new(), 0);
+        let mut found = Vec::<(u64, Vec<u8>)>::new();
+        let mut total = 0;
         let mut take = |id, bytes: &[u8]| {
             // While a segment is being folded, its records can be in the database and in the log.
             if found.last().is_none_or(|(last, _)| id > *last) {

@@ -156,7 +156,8 @@ impl Wal {
     /// Returns all complete records from number `from` on, and the highest number that appears in a record or seal.
     fn scan(&self, from: u64) -> io::Result<(BTreeMap<u64, Vec<u8>>, u64)> {
         let end = 1 + 2 * self.header.half_pages;
-        let (mut records, mut last) = (BTreeMap::new(), from.saturating_sub(1));
+        let mut records = BTreeMap::new();
+        let mut last = from.saturating_sub(1);
         let mut chunk = Vec::new();
         for first in (1..end).step_by(usize::try_from(CHUNK_PAGES).unwrap_or(1)) {
             let count = CHUNK_PAGES.min(end - first);
@@ -221,7 +222,8 @@ impl Wal {
 
     /// Continues in the other half. All records of that half must be in the database.
     pub(super) fn switch(&mut self) {
-        (self.half, self.next_page) = (1 - self.half, 0);
+        self.half = 1 - self.half;
+        self.next_page = 0;
     }
 
     /// Appends record `number` and syncs it. `record` contains the room for the mark, and the content.
@@ -231,7 +233,8 @@ impl Wal {
         let (mark, content) = record.split_at_mut(MARK_BYTES);
         mark.copy_from_slice(&RecordMark::of(&self.hasher, number, Some(content)).bytes());
         record.resize(record.len().next_multiple_of(PAGE), 0);
-        let (first, pages) = (1 + self.half * self.header.half_pages + self.next_page, pages(record));
+        let first = 1 + self.half * self.header.half_pages + self.next_page;
+        let pages = pages(record);
         self.file.write(first * PAGE as u64, record).map_err(|error| match error.kind() {
             // The record is incomplete in these cases.
             ErrorKind::StorageFull | ErrorKind::QuotaExceeded => AppendError::NotWritten(error),

@@ -83,7 +83,8 @@ impl ArchivedRedis {
     }
 
     fn new(redis: RedisStore, archive: Option<Archive>, path: Option<&Path>) -> Self {
-        let (archive_name, path) = (path.map(Archive::name_of), path.map(Path::to_owned));
+        let archive_name = path.map(Archive::name_of);
+        let path = path.map(Path::to_owned);
         Self {
             redis,
             archive,
@@ -100,7 +101,8 @@ impl ArchivedRedis {
     /// Checks that the archive belongs to the store with these fields, and does not exceed its height.
     fn check_archive(&mut self, fields: &BTreeMap<String, Vec<u8>>) -> Result<(), StoreError> {
         let Some(archive) = &mut self.archive else { return Ok(()) };
-        let (store, name) = (self.redis.describe(), self.archive_name.clone().unwrap_or_default());
+        let store = self.redis.describe();
+        let name = self.archive_name.clone().unwrap_or_default();
         let Some(identity) = archive.identity()? else {
             // An archive without an identity must be empty.
             return if archive.height()? == 0 {
@@ -151,7 +153,8 @@ impl ArchivedRedis {
         if missing >= first {
             return Ok(());
         }
-        let (store, archive) = (self.redis.describe(), self.archive_name.clone());
+        let store = self.redis.describe();
+        let archive = self.archive_name.clone();
         Err(StoreError::Gap { store, archive, first: Height(missing), last: Height(first - 1) })
     }
 
@@ -204,7 +207,8 @@ impl Store for ArchivedRedis {
         }
         let epoch = self.redis.take_epoch(token)?;
         // The previous owner may have moved blocks until now.
-        (self.epoch, self.first) = (Some(epoch), None);
+        self.epoch = Some(epoch);
+        self.first = None;
         Ok(epoch)
     }
 

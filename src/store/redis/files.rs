@@ -99,7 +99,8 @@ pub(super) fn stores_in(path: &Path, database: u32) -> io::Result<BTreeMap<NodeI
 /// write. Snapshots do not show the number of the database, so all their stores count.
 fn find_stores(mut file: impl Read, database: u32, stores: &mut BTreeMap<NodeId, StoreProgress>) -> io::Result<()> {
     let mut bytes = Vec::new();
-    let (mut selected, mut from) = (None, 0);
+    let mut selected = None;
+    let mut from = 0;
     loop {
         let read = file.by_ref().take(CHUNK_BYTES).read_to_end(&mut bytes)?;
         // A match near the end may be incomplete. It is examined again with the next chunk.

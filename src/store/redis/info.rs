@@ -115,7 +115,8 @@ impl<'a> Info<'a> {
     ///
     /// A replica switches its log off and on by itself, whenever it copies its master.
     pub(super) fn may_be_creating_log(&self) -> bool {
-        let (rewrites, requested) = (self.rewrites(), self.calls("bgrewriteaof"));
+        let rewrites = self.rewrites();
+        let requested = self.calls("bgrewriteaof");
         match self.settings_changed() {
             _ if self.was_replica() => self.is_rewriting(),
             Some((0, 0)) => false,

@@ -60,7 +60,7 @@ impl RedisStore {
         let lenient = RedisAddress { accept_unsafe: true, ..address.clone() };
         let mut connection = RedisConnection::open(&lenient, &mut true)?;
         let written = connection.run::<Value>(PROBE_SCRIPT, &[PROBE_KEY.to_owned()], &[]);
-        let synced = written.and_then(|_| connection.count_synced((0, needed), REPLICA_TIMEOUT));
+        let synced = written.and_then(|_| connection.count_synced(0, needed, REPLICA_TIMEOUT));
         let synced = synced.map_err(|error| CallKind::Read.failed(address, &error))?;
         Ok(usize::try_from(synced).unwrap_or_default())
     }
@@ -71,8 +71,7 @@ impl RedisStore {
         if needed == 0 {
             return Ok(());
         }
-        let wait =
-            |connection: &mut RedisConnection, _: &_| connection.count_synced((1, needed), within).map(Value::Int);
+        let wait = |connection: &mut RedisConnection, _: &_| connection.count_synced(1, needed, within).map(Value::Int);
         match self.with_connection(CallKind::Write, wait)? {
             Value::Int(synced) if synced >= i64::from(needed) => Ok(()),
             // The alert PaxbankReplicaMissing looks for "a replica is missing".
@@ -89,8 +88,9 @@ impl RedisStore {
 impl RedisConnection {
     /// Returns the number of replicas that have synced the writes of this connection, as soon as there are enough.
     /// If `local` is 1, the server itself must have synced them, too.
-    fn count_synced(&mut self, (local, needed): (u8, u8), within: Duration) -> Result<i64, RedisError> {
-        let (mut timeout, mut waited) = (POLL_MIN, Duration::ZERO);
+    fn count_synced(&mut self, local: u8, needed: u8, within: Duration) -> Result<i64, RedisError> {
+        let mut timeout = POLL_MIN;
+        let mut waited = Duration::ZERO;
         loop {
             let mut command = ::redis::cmd("WAITAOF");
             command.arg(local).arg(needed).arg(timeout.as_millis().to_string());

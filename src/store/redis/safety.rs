@@ -90,7 +90,8 @@ impl RedisConnection {
     pub(super) fn check_again(&mut self, address: &RedisAddress, warned: &mut bool) -> Result<(), StoreError> {
         let output = self.info(address)?;
         let info = Info::parse(&output);
-        let (last, changes) = (&mut self.last_state, (info.settings_changed(), info.role_changes()));
+        let last = &mut self.last_state;
+        let changes = (info.settings_changed(), info.role_changes());
         if !info.is_rewriting() {
             (last.settings_changed, last.role_changes) = changes;
         } else if info.may_be_creating_log() && (last.settings_changed, last.role_changes) != changes {

@@ -158,7 +158,8 @@ fn read_authorities(path: &Path) -> Result<PemFile, RedisTlsError> {
 }
 
 fn read_identity(certificate: &Path, key: &Path) -> Result<ClientIdentity, RedisTlsError> {
-    let (certificate, key) = (PemFile::read(CERTIFICATE, certificate)?, PemFile::read(KEY, key)?);
+    let certificate = PemFile::read(CERTIFICATE, certificate)?;
+    let key = PemFile::read(KEY, key)?;
     let chain = certificate.certificates(CERTIFICATE)?;
     match CertifiedKey::from_der(chain, key.key()?, &default_provider()) {
         Ok(_) => Ok(ClientIdentity { certificate, key }),

@@ -19,7 +19,8 @@ pub(super) struct AllowedBytes([bool; 256]);
 
 impl AllowedBytes {
     const fn alphanumeric_and(mut signs: &[u8]) -> Self {
-        let (mut allowed, mut byte) = ([false; 256], 0_u8);
+        let mut allowed = [false; 256];
+        let mut byte = 0_u8;
         while byte < 128 {
             allowed[byte as usize] = byte.is_ascii_alphanumeric();
             byte += 1;

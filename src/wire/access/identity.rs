@@ -114,7 +114,8 @@ impl OwnCertificate {
             true => format!("the key of its authority is on the curve P-521, which is not supported; {KINDS_OF_KEYS}"),
             false => why,
         })?;
-        let (fingerprint, is_limited) = (Fingerprint::of(&first), is_limited(&first));
+        let fingerprint = Fingerprint::of(&first);
+        let is_limited = is_limited(&first);
         Ok(Self { party, is_limited, chain: std::iter::once(first).chain(others).collect(), key, fingerprint, dates })
     }
 }

@@ -16,7 +16,8 @@ pub(super) const KINDS_OF_KEYS: &str = "make one on P-256 or P-384, or with Ed25
 
 /// Reads a PEM file. Any text in any encoding may stand between its blocks.
 pub(crate) fn pem_text(file: File) -> Result<Vec<u8>, TextError> {
-    let (mut lines, mut text) = (TextReader::new(file, LINE_BYTES_MAX), Vec::new());
+    let mut lines = TextReader::new(file, LINE_BYTES_MAX);
+    let mut text = Vec::new();
     while let Some(line) = lines.next_line()? {
         text.extend(line.bytes());
         text.push(b'\n');

@@ -24,7 +24,8 @@ impl Restrictions {
     /// Checks a call of a client at the node `here`.
     pub(crate) fn check(
         &self,
-        (client, here): (ClientName, NodeId),
+        client: ClientName,
+        here: NodeId,
         bank: &OrdinaryAccounts,
         ask: &CallBody,
     ) -> Result<(), Denial> {

@@ -63,13 +63,12 @@ impl Grants {
     /// Returns all rights.
     pub fn all() -> Self {
         let all = || vec!["*@*".parse().expect("all accounts")];
-        let (tokens, most) = Default::default();
         let mut grants = Self {
-            tokens,
+            tokens: BTreeSet::new(),
             read: all(),
             debit: all(),
             open: all(),
-            most,
+            most: None,
             settle: true,
             members: true,
             supply: true,

@@ -139,7 +139,8 @@ impl Credentials {
     /// Returns the part of the node's status about its access.
     pub(crate) fn status(&self) -> AccessStatus {
         let mut status = AccessStatus::default();
-        (status.ends_s, status.trouble) = (self.identity.ends_s(), self.trouble());
+        status.ends_s = self.identity.ends_s();
+        status.trouble = self.trouble();
         status.limited = self.identity.is_limited();
         if let Ok(rights) = &self.rights {
             status.plain_nodes = rights.plain_nodes;
@@ -202,8 +203,12 @@ impl std::fmt::Debug for Access {
 impl Access {
     /// Creates an access that always uses the newest of these credentials.
     pub fn new(credentials: watch::Receiver<Arc<Credentials>>) -> Self {
-        let (ordinary, secured_peers, withdrawn_by_voters) = Default::default();
-        Self { credentials, ordinary, secured_peers, withdrawn_by_voters }
+        Self {
+            credentials,
+            ordinary: OrdinaryAccounts::default(),
+            secured_peers: SecuredPeers::default(),
+            withdrawn_by_voters: Default::default(),
+        }
     }
 
     /// The accounts that rights must not take for remote parts.

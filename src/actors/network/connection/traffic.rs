@@ -31,7 +31,8 @@ const ARRIVING_INTERVAL: Duration = Duration::from_millis(200);
 pub(super) async fn receive(
     mut from: BufReader<ReadHalf>,
     peer: NodeId,
-    (port, shop_port): (&LinkPort, Option<Recipient<IncomingShop>>),
+    port: &LinkPort,
+    shop_port: Option<Recipient<IncomingShop>>,
     network: &Addr<TcpNetwork>,
     timing: &NetworkTiming,
 ) -> Ended {

@@ -34,7 +34,8 @@ pub(super) async fn measure(bench: &RunBench, sites: usize, report: &mut BenchRe
     let mut bank = LocalBank::start(settings).await?;
     bank.client()?.name_voters(&[bank.id(0)].into(), TIMEOUT).await?;
     let shops: Vec<_> = (1..sites).collect();
-    let (tills, mut entropy) = (wait_for_tills(&mut bank, &shops).await?, Entropy::from_seed(1));
+    let tills = wait_for_tills(&mut bank, &shops).await?;
+    let mut entropy = Entropy::from_seed(1);
     let cards =
         (0..CUSTOMERS_A_SECOND * bench.seconds.get()).map(|number| tills[number % tills.len()].sell_card(number));
     let customer =
@@ -46,7 +47,8 @@ pub(super) async fn measure(bench: &RunBench, sites: usize, report: &mut BenchRe
         open.iter().try_for_each(|shop| bank.launch(*shop))?;
         approvals.extend(run_day(&mut bank, open, &mut customers, bench.seconds()).await?);
     }
-    let (covered, approved) = (approvals.len(), approvals.iter().filter(|is_approved| **is_approved).count());
+    let covered = approvals.len();
+    let approved = approvals.iter().filter(|is_approved| **is_approved).count();
     #[allow(clippy::cast_precision_loss, reason = "figures for people")]
     let served = approved as f64 / covered.max(1) as f64;
     let text = format!(
@@ -87,7 +89,8 @@ async fn run_day(
 impl Shopper {
     /// Makes the purchases of a day that the card covers. Returns whether each was approved.
     async fn buy(&mut self, tills: &[Till], day: Duration) -> Result<Vec<bool>, CommandFailure> {
-        let (pause, mut approvals) = (day / PURCHASES, Vec::new());
+        let pause = day / PURCHASES;
+        let mut approvals = Vec::new();
         let first = Instant::now() + pause.mul_f64(fraction(&mut self.entropy));
         let own = tills.iter().find(|till| self.is_regular && till.shop.home() == self.card.home());
         for purchase in 0..PURCHASES {

@@ -122,7 +122,8 @@ impl CheckResults {
     }
 
     fn finished(&self) -> Finished {
-        let (problems, warnings) = (self.count(Level::Problem), self.count(Level::Warning));
+        let problems = self.count(Level::Problem);
+        let warnings = self.count(Level::Warning);
         let mut lines: Vec<String> = self.0.iter().map(Finding::line).collect();
         lines.push(format!("problems: {problems}, warnings: {warnings}"));
         let checks: Vec<Value> = self.0.iter().map(Finding::json).collect();

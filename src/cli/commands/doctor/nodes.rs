@@ -33,7 +33,8 @@ pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
 
 fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     let statuses: Vec<&Status> = report.nodes.values().flatten().collect();
-    let (mut failed, off) = (report.unexpected_failures(), report.sites_off());
+    let mut failed = report.unexpected_failures();
+    let off = report.sites_off();
     let of_another_bank = failed.values().any(|error| matches!(error, NodeError::WrongCluster { .. }));
     let unknown = if of_another_bank { "see which node answers for another bank below" } else { UNREACHABLE_ADVICE };
     for (node, status) in report.nodes.iter().filter(|(node, _)| !off.contains(node)) {
@@ -109,7 +110,8 @@ async fn check_sites_of_lost_bank(
     report: &StatusReport,
     findings: &mut CheckResults,
 ) -> BTreeSet<NodeId> {
-    let (off, mut named) = (report.sites_off(), BTreeSet::new());
+    let off = report.sites_off();
+    let mut named = BTreeSet::new();
     if client.lineage().is_none_or(|lineage| lineage.earlier().is_empty()) {
         return named;
     }

@@ -61,7 +61,8 @@ impl<'a> GrowingFile<'a> {
         let shown = path.display().to_string();
         let archive = VerifiedArchive::read(&shown, BufReader::new(&growing.file))?;
         check_continues(&shown, &archive, client, within).await?;
-        (growing.replay, growing.entries) = (archive.replay, archive.entries);
+        growing.replay = archive.replay;
+        growing.entries = archive.entries;
         Ok(growing)
     }
 
@@ -99,17 +100,21 @@ impl<'a> GrowingFile<'a> {
     /// Appends new blocks until an error occurs. The future may be dropped at any time.
     pub(super) async fn follow(&mut self, client: Client) -> Result<(), CommandFailure> {
         let mut feed = ChainFollower::new(client, self.replay.height().next(), Some(self.replay.tip()));
-        let (mut pause, mut is_disconnected, mut is_reported) = (POLL_INTERVAL, false, false);
+        let mut pause = POLL_INTERVAL;
+        let mut is_disconnected = false;
+        let mut is_reported = false;
         loop {
             match feed.poll(None).await {
                 Ok(blocks) if blocks.is_empty() => {
                     if !std::mem::replace(&mut is_reported, true) {
                         remark(format_args!("{} is up to date at block {}", self.path.display(), self.replay.height()));
                     }
-                    (pause, is_disconnected) = (POLL_INTERVAL, false);
+                    pause = POLL_INTERVAL;
+                    is_disconnected = false;
                 }
                 Ok(blocks) => {
-                    (pause, is_disconnected) = (POLL_INTERVAL, false);
+                    pause = POLL_INTERVAL;
+                    is_disconnected = false;
                     self.add(&mut feed, &blocks)?;
                     continue;
                 }
@@ -118,7 +123,8 @@ impl<'a> GrowingFile<'a> {
                     if !std::mem::replace(&mut is_disconnected, true) {
                         remark(format_args!("waiting for a node to go on with block {}: {error}", feed.next()));
                     }
-                    (pause, is_reported) = ((pause * 2).min(PAUSE_MAX), false);
+                    pause = (pause * 2).min(PAUSE_MAX);
+                    is_reported = false;
                 }
             }
             sleep(pause).await;
@@ -146,7 +152,8 @@ async fn check_continues(
     client: &Client,
     within: Duration,
 ) -> Result<(), CommandFailure> {
-    let (followed, height) = (archive.genesis.cluster(), archive.replay.height());
+    let followed = archive.genesis.cluster();
+    let height = archive.replay.height();
     let lineage = lineage_for(client, followed).await;
     match lineage.fork_of(followed) {
         Some(fork) if height > fork => {

@@ -101,7 +101,8 @@ impl Endpoint {
     /// Sends JSON with further `headers`. The error explains why there is no response.
     pub(super) async fn post(&mut self, headers: HeaderMap, body: &str) -> Result<ResponseHead, String> {
         let mut request = Request::new(body.to_owned());
-        (*request.method_mut(), *request.uri_mut()) = (Method::POST, self.target.clone());
+        *request.method_mut() = Method::POST;
+        *request.uri_mut() = self.target.clone();
         request.headers_mut().extend(self.headers.clone());
         request.headers_mut().extend(headers);
         let late = |_| format!("no response in {} s", REQUEST_TIMEOUT.as_secs());
@@ -122,7 +123,8 @@ impl Endpoint {
         {
             return Ok((connection, response));
         }
-        let (host, port) = (self.url.host_str().unwrap_or_default(), self.url.port_or_known_default().unwrap_or(0));
+        let host = self.url.host_str().unwrap_or_default();
+        let port = self.url.port_or_known_default().unwrap_or(0);
         let tcp = connect(&format!("{host}:{port}"), CONNECT_TIMEOUT).await?;
         tcp.set_nodelay(true)?;
         let mut connection = match &self.tls {

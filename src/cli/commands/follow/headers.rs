@@ -18,7 +18,8 @@ pub(super) fn read_headers(path: &Path) -> Result<HeaderMap, String> {
     let cannot = |why: String| format!("the header file {shown} cannot be read: {why}");
     let advice = "write NAME: VALUE, such as Authorization: Bearer TOKEN";
     let file = File::open(path).map_err(|error| cannot(error.to_string()))?;
-    let (mut lines, mut headers) = (TextReader::new(file, LINE_BYTES_MAX), HeaderMap::new());
+    let mut lines = TextReader::new(file, LINE_BYTES_MAX);
+    let mut headers = HeaderMap::new();
     while let Some(line) = lines.next_line().map_err(|error| cannot(error.to_string()))? {
         if line.is_blank() {
             continue;

@@ -47,8 +47,8 @@ struct PrintedLine {
 fn parse_after(text: &str) -> Result<After, String> {
     let read = |text: &str| {
         let ["msg", hash, height, entry] = text.split('_').collect::<Vec<_>>()[..] else { return None };
-        let (height, entry) =
-            (height.parse().ok().filter(|height| (1..u64::MAX).contains(height))?, entry.parse().ok()?);
+        let height = height.parse().ok().filter(|height| (1..u64::MAX).contains(height))?;
+        let entry = entry.parse().ok()?;
         let is_hash = hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
         is_hash.then(|| PrintedLine { text: text.to_owned(), height: Height(height), entry })
     };
@@ -123,12 +123,14 @@ impl LinesSetup {
     pub(super) async fn begin(
         self,
         client: &Client,
-        (first, parent): (Height, Option<Hash>),
+        first: Height,
+        parent: Option<Hash>,
         accounts: &[AccountId],
     ) -> Result<PaymentLines, CommandFailure> {
         let mut position = ChainPosition::resume(self.stored, client, first, parent).await?;
         if let Some(line) = &self.after {
-            (position.entry, position.hash) = ((line.entry as usize).saturating_add(1), None);
+            position.entry = (line.entry as usize).saturating_add(1);
+            position.hash = None;
         }
         let last_line = self.after.as_ref().map(|line| line.text.clone());
         let mut lines = PaymentLines {

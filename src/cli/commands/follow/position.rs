@@ -56,7 +56,8 @@ impl ChainPosition {
         height: Height,
         hash: Option<Hash>,
     ) -> Result<Self, CommandFailure> {
-        let (bank, old_ids_to) = (client.cluster().expect("a node has answered"), Some(Height(0)));
+        let bank = client.cluster().expect("a node has answered");
+        let old_ids_to = Some(Height(0));
         let mut position =
             stored.unwrap_or(Self { bank, height, entry: 0, hash, old_ids_to, rejected: None, restored: None });
         position.move_to_bank(&lineage_for(client, position.bank).await)?;
@@ -65,7 +66,8 @@ impl ChainPosition {
 
     /// Checks that the position is one of this bank, or of a lost bank and not above its fork (B6).
     pub(super) fn move_to_bank(&mut self, lineage: &Lineage) -> Result<(), CommandFailure> {
-        let (bank, passed) = (lineage.cluster(), self.passed_height());
+        let bank = lineage.cluster();
+        let passed = self.passed_height();
         match lineage.fork_of(self.bank) {
             None if self.bank == bank => {}
             None => return Err(another_bank(&format!("their cluster id is {}", bank.short()))),
@@ -115,12 +117,18 @@ impl ChainPosition {
     /// Moves to an entry of `block`.
     pub(super) fn move_to(&mut self, block: &Block, entry: usize) {
         let hash = if entry == 0 { block.parent() } else { block.hash() };
-        (self.height, self.entry, self.hash, self.rejected) = (block.height(), entry, Some(hash), None);
+        self.height = block.height();
+        self.entry = entry;
+        self.hash = Some(hash);
+        self.rejected = None;
     }
 
     /// Moves to the block after `block`.
     pub(super) fn move_past(&mut self, block: &Block) {
-        (self.height, self.entry, self.hash, self.rejected) = (block.height().next(), 0, Some(block.hash()), None);
+        self.height = block.height().next();
+        self.entry = 0;
+        self.hash = Some(block.hash());
+        self.rejected = None;
     }
 
     /// Returns the `webhook-id` of an entry. Payers choose the ids of payments, so those are not unique.
@@ -150,7 +158,8 @@ pub(super) struct PositionFile {
 impl PositionFile {
     /// Opens or creates the file. Returns its position, or `None` if it is new.
     pub(super) fn open(path: &Path) -> Result<(Self, Option<ChainPosition>), CommandFailure> {
-        let (shown, cannot) = (path.display(), |error| file_error(path, &error));
+        let shown = path.display();
+        let cannot = |error| file_error(path, &error);
         let file = File::options().read(true).write(true).create(true).truncate(false).open(path).map_err(cannot)?;
         if file.try_lock().is_err() {
             return Err(CommandFailure::usage(format!(
@@ -191,7 +200,8 @@ impl PositionFile {
 
 /// Asks the sender with the position file `path` to skip the rejected payment `id`. The sender may be running.
 pub(super) fn request_skip(path: &Path, id: &str) -> Result<(), CommandFailure> {
-    let (shown, skip_path) = (path.display(), skip_path(path));
+    let shown = path.display();
+    let skip_path = skip_path(path);
     let file = File::open(path).map_err(|error| CommandFailure::usage(format!("{shown} cannot be read: {error}")))?;
     match read(&file, path)?.and_then(|position| position.rejected) {
         Some(rejected) if rejected == id => std::fs::write(&skip_path, format!("{id}\n"))

@@ -24,9 +24,11 @@ impl WebhookSecrets {
         let shown = path.display();
         let cannot = |why: String| format!("the secret file {shown} cannot be read: {why}");
         let file = File::open(path).map_err(|error| cannot(error.to_string()))?;
-        let (mut lines, mut keys) = (TextReader::new(file, LINE_BYTES_MAX), Vec::new());
+        let mut lines = TextReader::new(file, LINE_BYTES_MAX);
+        let mut keys = Vec::new();
         while let Some(line) = lines.next_line().map_err(|error| cannot(error.to_string()))? {
-            let (number, text) = (line.number(), line.text().map_err(|error| cannot(error.to_string()))?.trim());
+            let number = line.number();
+            let text = line.text().map_err(|error| cannot(error.to_string()))?.trim();
             if !text.is_empty() {
                 let wrong = || format!("{shown}, line {number}: a secret is {PREFIX} and 24 to 64 bytes in base64");
                 keys.push(key(text).ok_or_else(|| format!("{}; {ADVICE}", wrong()))?);

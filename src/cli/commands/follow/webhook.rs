@@ -198,7 +198,8 @@ impl Webhook {
     /// Sends one message until the receiver accepts it or wants no more, or the operator skips it.
     async fn deliver(&mut self, message: &WebhookRequest) -> Result<(), CommandFailure> {
         let WebhookRequest { id, payment, .. } = message;
-        let (name, mut backoff) = (self.endpoint.name().to_owned(), RETRY_MIN);
+        let name = self.endpoint.name().to_owned();
+        let mut backoff = RETRY_MIN;
         while !self.file.is_skipped(id) {
             let response = self.post(message).await;
             if matches!(response, Ok(ResponseHead { status: 200..300, .. })) {

@@ -52,8 +52,10 @@ impl LimitFlags {
         let mut parts: Vec<_> = known.map_or(&self.parts, |site| &site.parts).iter().map(ToString::to_string).collect();
         if known.is_none() {
             parts.extend(parts.is_empty().then(|| PARTS.to_owned()));
-            let (daily, entries) = (json!(self.daily_in(units)?), self.entries.unwrap_or(ENTRIES));
-            let (name, parts) = (key(shop.as_str()), json!(parts));
+            let daily = json!(self.daily_in(units)?);
+            let entries = self.entries.unwrap_or(ENTRIES);
+            let name = key(shop.as_str());
+            let parts = json!(parts);
             text += &format!("\n[site.{name}]\nparts = {parts}\ndaily = {daily}\nentries = {entries}\n");
         } else if !self.parts.is_empty() || !self.daily.is_empty() || self.entries.is_some() {
             return Err(format!("{} has the limits of {shop} already; change them there", file.display()));

@@ -58,7 +58,8 @@ pub(super) struct Lost {
 
 impl Lost {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
-        let (client, within) = (self.nodes.client()?, self.deadline.deadline);
+        let client = self.nodes.client()?;
+        let within = self.deadline.deadline;
         let store = self.redis.log_in(self.store).map_err(CommandFailure::usage)?;
         let (losses, lost_at) = find_losses(&client, store, self.archive.as_slice(), within).await?;
         let lost: Vec<_> = losses.iter().filter_map(entry_json).collect();
@@ -87,11 +88,15 @@ async fn find_losses(
 ) -> Result<(Vec<Loss>, Height), CommandFailure> {
     client.members(within).await?;
     let units = client.units_for_parsing(within).await?;
-    let (mut losses, mut logs, mut lost_at) = (Vec::new(), Vec::new(), Height(u64::MAX));
+    let mut losses = Vec::new();
+    let mut logs = Vec::new();
+    let mut lost_at = Height(u64::MAX);
     // The stores in one Redis may have the same blocks above the fork.
-    let (mut entries, mut supplies) = (BTreeSet::new(), BTreeSet::new());
+    let mut entries = BTreeSet::new();
+    let mut supplies = BTreeSet::new();
     for mut store in (StoreOpener { copies_in: None, archives }).open(store)? {
-        let (node, cluster) = (store.content.log.node, store.content.genesis.cluster());
+        let node = store.content.log.node;
+        let cluster = store.content.genesis.cluster();
         let lineage = lineage_for(client, cluster).await;
         let fork = lineage.fork_of(cluster);
         if fork.is_none() && cluster != lineage.cluster() {

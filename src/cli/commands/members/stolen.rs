@@ -10,7 +10,10 @@ use crate::wire::client::SiteRemains;
 
 impl Remove {
     pub(super) async fn shut_out(self) -> Result<Finished, CommandFailure> {
-        let (client, gone, heir, deadline) = (self.nodes.client()?, self.node, self.heir, self.deadline.deadline);
+        let client = self.nodes.client()?;
+        let gone = self.node;
+        let heir = self.heir;
+        let deadline = self.deadline.deadline;
         if !self.yes {
             confirm(&loss_warning(gone), "Shut it out for good?")?;
         }

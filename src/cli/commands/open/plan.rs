@@ -28,7 +28,8 @@ pub(super) struct Card<'a> {
 /// Returns the accounts of a table, in its order.
 pub(super) fn cards(table: &GenesisTable) -> impl Iterator<Item = Card<'_>> {
     table.accounts().iter().map(|(account, balance)| {
-        let (name, note) = (table.spelling(account), table.notes.get(account));
+        let name = table.spelling(account);
+        let note = table.notes.get(account);
         let note = note.and_then(|note| fit_note(note, *balance).ok()).map(Into::into);
         Card { account: *account, balance: *balance, name, spelling: Spelling::new(*account, name), note }
     })
@@ -78,7 +79,8 @@ pub(super) fn preview(table: &GenesisTable, payer: Option<AccountId>) -> Report 
     }];
     lines.extend(first_rows(table));
     let totals: Vec<_> = table.totals.values().map(|(unit, total)| unit.show(*total).to_string()).collect();
-    let (count, from) = (table.accounts().len(), payer.map(|payer| format!(", from {payer}")).unwrap_or_default());
+    let count = table.accounts().len();
+    let from = payer.map(|payer| format!(", from {payer}")).unwrap_or_default();
     let accounts = if count == 1 { "account" } else { "accounts" };
     lines.push(format!("\n{count} {accounts} with {} in all{from}. Nothing was sent.", totals.join(" and ")));
     let row = |Card { account, balance, note, .. }: Card<'_>| {

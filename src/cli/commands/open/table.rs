@@ -90,7 +90,8 @@ impl TableOpener {
         options: &TableOptions,
         is_preview: bool,
     ) -> Result<GenesisTable, CommandFailure> {
-        let (input, shown) = (opened(file)?, shown(file));
+        let input = opened(file)?;
+        let shown = shown(file);
         // The units of the bank determine how the balances are read.
         self.client.units_for_parsing(self.within).await?;
         let mut nodes: BTreeSet<_> = self.client.nodes(self.within).await?.into_keys().collect();
@@ -156,7 +157,8 @@ impl TableOpener {
         let mut row = RowResult { account, balance, opened: None, loaded: None, failure: None };
         let steps = async {
             if let Some(paid) = self.find_former_load(card).await? {
-                (row.account, row.opened) = (paid.to, Some(Done::Before));
+                row.account = paid.to;
+                row.opened = Some(Done::Before);
                 row.loaded = (paid.amount == balance).then_some(Done::Before);
                 return row.loaded.map(|_| ()).ok_or_else(|| other_amount(paid.to, paid.amount));
             }
@@ -180,12 +182,14 @@ impl TableOpener {
         let (id, receipt) = self.send(card, Action::Open { account }, send).await?;
         match receipt.outcome {
             Outcome::Refused(Reason::AccountExists { .. }) => Ok(Done::Before),
-            _ => check_approved((id, account), &receipt, Wait::Settled).map(|()| Done::Now),
+            _ => check_approved(id, account, &receipt, Wait::Settled).map(|()| Done::Now),
         }
     }
 
     async fn load(&self, from: AccountId, card: &Card<'_>, opened: Done) -> Result<Done, CommandFailure> {
-        let (to, amount, reference) = (card.account, card.balance, load_reference(card.account));
+        let to = card.account;
+        let amount = card.balance;
+        let reference = load_reference(card.account);
         // References are unique per payer, and an earlier run may have had another payer.
         if opened == Done::Before {
             let paid = self.find_load(&reference, from.home(), to).await?;
@@ -214,7 +218,7 @@ impl TableOpener {
             message: format!("load from {from}: {}", failure.message),
             ..failure
         };
-        check_approved((id, from), &receipt, self.wait).map_err(with_payer)?;
+        check_approved(id, from, &receipt, self.wait).map_err(with_payer)?;
         Ok(if matches!(receipt.cause, Some(Cause::PaidBefore(_))) { Done::Before } else { Done::Now })
     }
 
@@ -266,7 +270,7 @@ impl TableOpener {
             return Err(CommandFailure { code: "not_sent", status: 3, message });
         }
         let id = Cell::new(self.client.new_id_with(home, |random| card.spelling.id_bits(random)));
-        let result = self.client.send_with_valid_id((&id, false), action, self.within, send, |_| {}).await;
+        let result = self.client.send_with_valid_id(&id, false, action, self.within, send, |_| {}).await;
         let result = result.map(|receipt| (id.get(), receipt)).map_err(CommandFailure::from);
         let is_silent = match &result {
             Ok((_, Receipt { outcome: Outcome::Approved(approval), .. })) => {
@@ -287,7 +291,7 @@ fn load_reference(account: impl Display) -> String {
 }
 
 /// Fails unless a request is approved, and settled if `wait` asks for that.
-fn check_approved((id, account): (TransferId, AccountId), receipt: &Receipt, wait: Wait) -> Result<(), CommandFailure> {
+fn check_approved(id: TransferId, account: AccountId, receipt: &Receipt, wait: Wait) -> Result<(), CommandFailure> {
     let message = || outcome_text(&OutcomeJson::of(id, receipt, account));
     match &receipt.outcome {
         Outcome::Approved(approval) if approval.height.is_some() || wait == Wait::Local => Ok(()),

@@ -42,7 +42,8 @@ impl Restore {
         self.check_trust(sources.stores().map(|store| &store.log), chain.bank())?;
 
         let votes: Vec<_> = sources.stores().filter_map(|store| store.vote.clone()).collect();
-        let (earlier, now_ms) = (chain.cluster(), wall_clock_ms());
+        let earlier = chain.cluster();
+        let now_ms = wall_clock_ms();
         let ending = chain.end(&votes, voters.clone(), now_ms, Entropy::from_os());
         if !ending.bank.is_conserved() {
             return Err(CommandFailure::damage("the balances of the sources do not add up to the bank's total"));
@@ -50,7 +51,7 @@ impl Restore {
         ending.blocks.iter().try_for_each(|block| file.line(&block_line(block)))?;
         file.overwrite_start(&genesis_line(&genesis, ending.bank.height(), ending.bank.level()))?;
         file.finish()?;
-        Ok(report(&self.out, &sources, &ending, (earlier, &voters), now_ms))
+        Ok(report(&self.out, &sources, &ending, earlier, &voters, now_ms))
     }
 
     fn voters(&self) -> Result<BTreeSet<NodeId>, CommandFailure> {

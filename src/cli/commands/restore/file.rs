@@ -29,7 +29,8 @@ pub(in crate::cli) struct RestoredFile {
 
 impl RestoredFile {
     pub(in crate::cli) fn open(path: &Path) -> Result<Self, CommandFailure> {
-        let (mut reader, name) = (ArchiveReader::of_file(path)?, path.display());
+        let mut reader = ArchiveReader::of_file(path)?;
+        let name = path.display();
         let mut last =
             last_block(path).map_err(|error| CommandFailure::usage(format!("cannot read {name}: {error}")))?;
         let announced = reader.announced();
@@ -64,7 +65,8 @@ impl RestoredFile {
 
     /// Computes the whole chain again.
     pub(in crate::cli) async fn verify(&self) -> Result<(), CommandFailure> {
-        let (mut reader, mut bank) = (self.blocks()?, Bank::new(&self.genesis));
+        let mut reader = self.blocks()?;
+        let mut bank = Bank::new(&self.genesis);
         let mut progress = ChainProgress::new(Some(self.height));
         while let Some(block) = reader.next_block()? {
             bank.advance(
@@ -80,7 +82,8 @@ impl RestoredFile {
 
 /// Returns the block in the last line of a file, if that line is short and intact.
 fn last_block(path: &Path) -> io::Result<Option<Arc<Block>>> {
-    let (mut file, mut end) = (File::open(path)?, Vec::new());
+    let mut file = File::open(path)?;
+    let mut end = Vec::new();
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(LAST_LINE_BYTES)))?;
     file.take(LAST_LINE_BYTES).read_to_end(&mut end)?;
     let line = end.trim_ascii_end().rsplit(|byte| *byte == b'\n').next().unwrap_or_default();

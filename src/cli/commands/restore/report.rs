@@ -22,12 +22,16 @@ pub(super) fn report(
     file: &Path,
     sources: &ChainSources,
     ending: &Ending,
-    (earlier, voters): (Hash, &BTreeSet<NodeId>),
+    earlier: Hash,
+    voters: &BTreeSet<NodeId>,
     now_ms: u64,
 ) -> Report {
     let Ending { bank, fork, fork_time_ms, voted, logged, .. } = ending;
     bank.units().speak();
-    let (shown, cluster, height, entries) = (file.display(), bank.tip(), bank.height(), bank.entries());
+    let shown = file.display();
+    let cluster = bank.tip();
+    let height = bank.height();
+    let entries = bank.entries();
     let time = fork_time_ms.map(|time_ms| format!(" of {}", json::time(time_ms))).unwrap_or_default();
     let mut lines = vec![
         format!("{shown}: bank {cluster}, {height} blocks with {entries} entries, {} in all", bank.totals()),
@@ -93,7 +97,8 @@ fn reason_text(node: NodeId, reason: LeftOutReason) -> String {
 }
 
 fn node_json(node: NodeId, ending: &Ending) -> Value {
-    let (last, left_out) = (ending.last_entries.get(&node), ending.left_out.get(&node));
+    let last = ending.last_entries.get(&node);
+    let left_out = ending.left_out.get(&node);
     let entries = left_out.into_iter().flat_map(|left_out| &left_out.entries);
     json!({
         "last_seq": last.map(|last| last.seq), "last_time_ms": last.map(|last| last.time_ms),

@@ -100,14 +100,16 @@ impl ChainSources {
         let mut first: Option<(usize, Arc<Block>)> = None;
         for index in 0..self.0.len() {
             let Some(block) = self.0[index].next_block()? else { continue };
-            let (source, height) = (&self.0[index], block.height());
+            let source = &self.0[index];
+            let height = block.height();
             match &first {
                 None => {
                     chain.advance(&block).map_err(|what| source.damage(&format!("block {height}: {what}")))?;
                     first = Some((index, block));
                 }
                 Some((other, known)) if known.hash() != block.hash() => {
-                    let (one, other) = (source.name(), self.0[*other].name());
+                    let one = source.name();
+                    let other = self.0[*other].name();
                     let message = format!("{one} and {other} hold different blocks at height {height}: two histories");
                     return Err(CommandFailure::damage(message));
                 }

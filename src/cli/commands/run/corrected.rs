@@ -31,7 +31,8 @@ fn noted_total(paid: &Referred) -> Option<Amount> {
 
 /// Returns the result of a line whose amounts the home chooses, if its reference was used for another payment.
 fn used_otherwise(line: &TransferLine, paid: &Referred) -> End {
-    let (Referred { id, from, to, amount, .. }, unit) = (paid, Unit::of(paid.from));
+    let Referred { id, from, to, amount, .. } = paid;
+    let unit = Unit::of(paid.from);
     let reference = printable(line.details.reference.as_deref().unwrap_or_default());
     let what = match noted_total(paid) {
         Some(total) => format!("to fill {to} to {}", unit.show(total)),
@@ -54,7 +55,8 @@ impl Homes {
         for index in lines {
             let line = &slice.lines[index];
             let Some(reference) = line.details.reference.as_deref() else { continue };
-            let (id, from) = (slice.transfer(index).0, line.triplet.from);
+            let id = slice.transfer(index).0;
+            let from = line.triplet.from;
             let reference = printable(reference);
             let end = match self.paid_for(line).await {
                 Ok(Some(paid)) if line.balancing.is_some() => used_otherwise(line, &paid),
@@ -121,7 +123,8 @@ impl Homes {
         let more = match too_much {
             Some(more) if more > Amount::ZERO => {
                 // The command has the amount as users type it.
-                let (sum, typed) = (unit.show(more), unit.typed(more));
+                let sum = unit.show(more);
+                let typed = unit.typed(more);
                 let refund = paxbank("transfer").arg(to).arg(from).arg(typed).option("for", id);
                 format!("; take {sum} back with --for {id}: {refund}")
             }

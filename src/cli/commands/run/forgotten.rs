@@ -56,9 +56,17 @@ pub(super) enum Next {
 impl ForgottenPayments {
     /// Returns the state of a run that has no entries in the blocks up to `before`.
     pub(super) fn new(client: &Client, ids: Ids, within: Duration, before: Height) -> Self {
-        let (client, past) = (client.clone(), EarlierPayments::new(ids, before));
-        let (expired, waiting, learning) = Default::default();
-        Self { client, ids, within, past, expired, waiting, learning }
+        let client = client.clone();
+        let past = EarlierPayments::new(ids, before);
+        Self {
+            client,
+            ids,
+            within,
+            past,
+            expired: RefCell::default(),
+            waiting: RefCell::default(),
+            learning: Mutex::default(),
+        }
     }
 
     /// Returns the id with which a line is sent first.
@@ -106,7 +114,8 @@ impl ForgottenPayments {
         &self,
         lines: impl Iterator<Item = (&TransferLine, TransferId)>,
     ) -> Result<BTreeSet<AccountId>, SearchError> {
-        let (mut expired, mut probes) = (Vec::new(), Vec::new());
+        let mut expired = Vec::new();
+        let mut probes = Vec::new();
         for (line, id) in lines {
             match line.triplets().all(|triplet| triplet.from == line.triplet.from) {
                 true => expired.push((line.triplet.from, id)),
@@ -189,7 +198,8 @@ impl ForgottenPayments {
         // Range of each search: the last step that is known to have expired, and the first that is not.
         let mut ranges = BTreeMap::new();
         for (account, id) in &*expired {
-            let (last, now_ms) = (self.ids.step_of(*id), now_ms(account.home()));
+            let last = self.ids.step_of(*id);
+            let now_ms = now_ms(account.home());
             if last >= self.ids.last_step_at(now_ms) {
                 ahead.insert(*account);
             } else if last > 0 {

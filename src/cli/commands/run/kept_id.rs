@@ -33,7 +33,8 @@ impl KeptId {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             Err(error) => return Err(CommandFailure::usage(format!("cannot read {}: {error}", self.path.display()))),
         };
-        let (Self { shown, path }, kept) = (self, text.trim().parse::<TransferId>().ok());
+        let Self { shown, path } = self;
+        let kept = text.trim().parse::<TransferId>().ok();
         if kept.is_some() && kept == given {
             return Ok(());
         }

@@ -92,9 +92,19 @@ impl Checked {
         options: TableOptions,
         flags: LineFlags,
     ) -> Result<Self, CommandFailure> {
-        let (kept, repeats) = (BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX)), Repeats::new());
-        let (homes, unfit, refund, references, doubtful, columns) = Default::default();
-        let mut checked = Self { kept, count: 0, repeats, homes, unfit, refund, references, doubtful, columns, flags };
+        let kept = BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX));
+        let mut checked = Self {
+            kept,
+            count: 0,
+            repeats: Repeats::new(),
+            homes: BTreeMap::new(),
+            unfit: None,
+            refund: None,
+            references: LineReferences::default(),
+            doubtful: Vec::new(),
+            columns: ColumnUses::default(),
+            flags,
+        };
         let (input, options) = options
             .look_ahead(input, |input, options| Reader::with_options(input, options).find_decimal_marks())
             .map_err(|error| CommandFailure::usage(format!("{shown} cannot be read: {error}")))?;
@@ -252,7 +262,8 @@ impl Checked {
         let lines = || {
             let mut kept = self.kept.into_inner().map_err(io::IntoInnerError::into_error)?;
             kept.rewind()?;
-            let (kept, numbers) = (BufReader::new(kept), self.repeats.count()?);
+            let kept = BufReader::new(kept);
+            let numbers = self.repeats.count()?;
             Ok(TransferLines { kept, left: self.count, numbers, ids, records_details, flags: self.flags })
         };
         lines().map_err(|error: io::Error| temp_file_error(&error))

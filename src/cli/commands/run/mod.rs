@@ -144,7 +144,7 @@ impl RunFile {
         let (has_lost_approvals, input) =
             peeked.map_err(|error| CommandFailure::usage(format!("{shown} cannot be read: {error}")))?;
         if has_lost_approvals {
-            return self.replay(&client, (input, &shown), output).await;
+            return self.replay(&client, input, &shown, output).await;
         }
         let options = self.flags.table_options(self.table, self.history.is_none());
         let mut checked = Checked::read(input, &shown, options, self.flags.clone())?;
@@ -187,7 +187,7 @@ impl RunFile {
         let forgotten = ForgottenPayments::new(&client, ids, within, before);
         if let Some(lines) = together {
             let are_paid =
-                together::send(&client, &lines, &forgotten, (within, self.run_id.is_none()), &mut results).await?;
+                together::send(&client, &lines, &forgotten, within, self.run_id.is_none(), &mut results).await?;
             let finished = results.finish(total, began.elapsed().as_secs_f64());
             return Ok(Finished { status: finished.status.max((!are_paid).into()), ..finished });
         }

@@ -89,7 +89,8 @@ impl PaidLineTable {
     fn grow(&mut self) -> io::Result<()> {
         let mut larger = Self::with_slots(4 * self.slots)?;
         self.file.rewind()?;
-        let (mut all, mut bytes) = (BufReader::with_capacity(1 << 16, &self.file), [0; SLOT_BYTES]);
+        let mut all = BufReader::with_capacity(1 << 16, &self.file);
+        let mut bytes = [0; SLOT_BYTES];
         for _ in 0..self.slots {
             all.read_exact(&mut bytes)?;
             if let Some(paid) = PaidLine::of_bytes(&bytes) {

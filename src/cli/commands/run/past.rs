@@ -34,8 +34,13 @@ pub(super) type SearchError = Box<dyn std::error::Error>;
 impl EarlierPayments {
     /// Returns the state of a run that has no entries in the blocks up to `before`.
     pub(super) fn new(ids: Ids, before: Height) -> Self {
-        let (received, recent, older) = Default::default();
-        Self { ids, next: Cell::new(before.next()), received, recent, older }
+        Self {
+            ids,
+            next: Cell::new(before.next()),
+            received: RefCell::default(),
+            recent: RefCell::default(),
+            older: RefCell::default(),
+        }
     }
 
     /// Reads the log and the new blocks of `home`. Then all entries are known that the home had approved before this
@@ -74,7 +79,9 @@ impl EarlierPayments {
     }
 
     fn record_entry(&self, entry: &Entry, height: Height) -> io::Result<()> {
-        let (id, origin, seq) = (entry.operation.id, entry.origin, entry.seq);
+        let id = entry.operation.id;
+        let origin = entry.origin;
+        let seq = entry.seq;
         if !self.ids.may_be_of_run(id) || self.was_received(origin, seq) {
             return Ok(());
         }
@@ -109,11 +116,13 @@ const RANGES_MAX: usize = 100_000;
 
 impl Seqs {
     fn insert(&mut self, Seq(seq): Seq) {
-        let (mut first, mut last) = (seq, seq);
+        let mut first = seq;
+        let mut last = seq;
         if let Some((begin, end)) = self.0.range(..=seq).next_back()
             && *end >= seq.saturating_sub(1)
         {
-            (first, last) = (*begin, seq.max(*end));
+            first = *begin;
+            last = seq.max(*end);
         }
         if let Some(end) = self.0.remove(&last.saturating_add(1)) {
             last = end;

@@ -51,7 +51,8 @@ impl RunFile {
     pub(super) async fn replay(
         &self,
         client: &Client,
-        (input, shown): (impl Read, &str),
+        input: impl Read,
+        shown: &str,
         output: Output,
     ) -> Result<Finished, CommandFailure> {
         // All flags are named, so that none is ignored by mistake. The order of the rows allows no window.
@@ -65,7 +66,8 @@ impl RunFile {
         if *dry_run {
             return Ok(report::preview(&approvals).into());
         }
-        let (within, mut report) = (deadline.deadline, ReplayReport::new(output));
+        let within = deadline.deadline;
+        let mut report = ReplayReport::new(output);
         make_all(client, &approvals, within, |approval, end| report.record(approval, end)).await?;
         // Only a block takes a freeze to the other sites.
         if let Err(error) = client.settle(None, within).await {

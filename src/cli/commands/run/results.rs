@@ -48,7 +48,6 @@ impl Results {
         kept: Option<KeptId>,
     ) -> Self {
         let buffer = format!("{{\"run_id\":\"{run}\",\"transfers\":[");
-        let (approved, paid_before, refused, unknown, not_sent, conflicts) = (0, 0, 0, 0, 0, 0);
         let printed = Printed::Yes;
         Self {
             run,
@@ -57,12 +56,12 @@ impl Results {
             history,
             printed,
             buffer,
-            approved,
-            paid_before,
-            refused,
-            unknown,
-            not_sent,
-            conflicts,
+            approved: 0,
+            paid_before: 0,
+            refused: 0,
+            unknown: 0,
+            not_sent: 0,
+            conflicts: 0,
             out_of_reach: 0,
             kept,
         }

@@ -32,7 +32,8 @@ impl DoubtfulPayment<'_> {
     ) -> Result<(), CommandFailure> {
         let RoundNumber { line, digits } = self.number;
         let (kept, zeros) = digits.split_at(DIGITS_KEPT);
-        let (width, mut node) = (zeros.len(), self.home);
+        let width = zeros.len();
+        let mut node = self.home;
         let cut = (0..if width == 1 { 10 } else { 100 }).map(|tail| format!("{kept}{tail:0width$}"));
         // Some programs round 17 digits up. With 16, the numbers just below are too often those of earlier cards.
         let below = kept.parse::<u64>().ok().filter(|_| width == 2).and_then(|kept| kept.checked_sub(1));

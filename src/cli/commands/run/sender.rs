@@ -46,14 +46,14 @@ pub(super) struct Sender<'a> {
 
 impl<'a> Sender<'a> {
     pub(super) fn new(homes: &'a Homes, ids: Ids, lines: TransferLines, window: usize) -> Self {
-        let (window, responsive_homes) = (window.min(WINDOW_MAX), BTreeSet::new());
+        let window = window.min(WINDOW_MAX);
         Self {
             homes,
             ids,
             lines,
             next: None,
             window,
-            responsive_homes,
+            responsive_homes: BTreeSet::new(),
             unsent: Unsent::default(),
             began: Instant::now(),
         }

@@ -71,14 +71,18 @@ impl Homes {
         let mut open: Vec<usize> = (0..slice.lines.len()).filter(is_sent).collect();
         self.find_ids(slice, &mut open);
         // `sent` has the lines that their homes may have received in an earlier call with the same id.
-        let (mut sent, mut conflicts, mut repeated) = (BTreeSet::new(), Vec::new(), Vec::new());
+        let mut sent = BTreeSet::new();
+        let mut conflicts = Vec::new();
+        let mut repeated = Vec::new();
         let mut has_new_ids = self.is_new_run;
         while !open.is_empty() {
             open.iter().for_each(|index| slice.end(*index, End::UnderWay));
             let replies = self.send(slice, &open, std::mem::take(&mut has_new_ids)).await;
             // `expired` and `late` are lines that need a new id, or are undecided. `deciding` are the homes that made
             // progress in this round.
-            let (mut expired, mut late, mut deciding) = (Vec::new(), Vec::new(), BTreeSet::new());
+            let mut expired = Vec::new();
+            let mut late = Vec::new();
+            let mut deciding = BTreeSet::new();
             for (index, result) in open.drain(..).zip(replies) {
                 if has_expired(&result) {
                     deciding.insert(slice.home(index));

@@ -46,7 +46,8 @@ pub(super) async fn send(
     client: &Client,
     lines: &[TransferLine],
     forgotten: &ForgottenPayments,
-    (within, mut has_new_ids): (Duration, bool),
+    within: Duration,
+    mut has_new_ids: bool,
     results: &mut Results,
 ) -> Result<bool, CommandFailure> {
     let mut ids: Vec<TransferId> = lines.iter().map(|line| forgotten.first_id(line)).collect();

@@ -76,9 +76,11 @@ pub(in crate::cli) fn read(input: impl Read) -> Result<Vec<LostApproval>, String
     let at_line = |number: u64, what: &dyn Display| format!("line {number}: {what}");
     let mut lines = TextReader::new(input, ROW_BYTES_MAX);
     let header = read_header(&mut lines).ok_or("line 1: the header of paxbank members lost is missing")?;
-    let (mut approvals, mut references) = (Vec::new(), Identifiers::new("reference"));
+    let mut approvals = Vec::new();
+    let mut references = Identifiers::new("reference");
     while let Some(line) = lines.next_line().map_err(|error| at_line(error.line, &error.fault))? {
-        let (number, text) = (line.number(), line.text().map_err(|error| at_line(error.line, &error.fault))?);
+        let number = line.number();
+        let text = line.text().map_err(|error| at_line(error.line, &error.fault))?;
         let row = ApprovalCells { header: &header, cells: header.cells(text).map_err(|what| at_line(number, &what))? };
         if row.cells.iter().any(|cell| !cell.text.is_empty()) {
             references.add(number, row.text(Field::Reference)).map_err(|what| at_line(number, &what))?;
@@ -99,7 +101,8 @@ impl ApprovalCells<'_> {
         let kind = ApprovalKind::ALL.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(action));
         let actions = || ApprovalKind::ALL.map(ApprovalKind::name).join(", ");
         let kind = kind.ok_or_else(|| format!("{action:?} is no action; write one of {}", actions()))?;
-        let (details, parts) = (self.details(kind)?, self.parts(kind)?);
+        let details = self.details(kind)?;
+        let parts = self.parts(kind)?;
         let is_refund = details.refund_of.is_some();
         let has_wrong_list =
             |part: &PaymentPart| if is_refund { part.from != parts[0].from } else { part.to != parts[0].to };
@@ -120,7 +123,8 @@ impl ApprovalCells<'_> {
 
     /// Reads the details that a row of this kind can have.
     fn details(&self, kind: ApprovalKind) -> Result<Details, String> {
-        let (reference, note) = (without_mark(self.text(Field::Reference)), note_without_mark(self.text(Field::Note)));
+        let reference = without_mark(self.text(Field::Reference));
+        let note = note_without_mark(self.text(Field::Note));
         let details = Details::new(reference, note, None).map_err(|error| error.to_string())?;
         match kind {
             ApprovalKind::Pay | ApprovalKind::PayOut if details.reference.is_none() => {

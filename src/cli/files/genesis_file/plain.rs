@@ -18,7 +18,8 @@ pub(super) fn genesis(file: &TomlText<'_>) -> Option<Genesis> {
     let GenesisSettings { nodes, units, opening } = settings(&TomlText::new(file.path(), &others)).ok()?;
     let balances = plain.into_iter().map(|line| line.balance(&units)).chain(opening.into_iter().map(Some));
     let balances = balances.collect::<Option<AccountsBuilder<_>>>()?;
-    let (listed, balances) = (balances.len(), balances.build_sorted());
+    let listed = balances.len();
+    let balances = balances.build_sorted();
     if listed == 0 || balances.len() < listed {
         None
     } else {
@@ -28,7 +29,9 @@ pub(super) fn genesis(file: &TomlText<'_>) -> Option<Genesis> {
 
 /// Returns the plain lines below `[accounts]`, and the text without them.
 fn separate(text: &str) -> Option<(Vec<PlainLine<'_>>, String)> {
-    let (mut lines, mut plain, mut others) = (text.split_inclusive('\n'), Vec::new(), String::new());
+    let mut lines = text.split_inclusive('\n');
+    let mut plain = Vec::new();
+    let mut others = String::new();
     lines.by_ref().inspect(|line| others.push_str(line)).find(|line| line.trim() == "[accounts]")?;
     for line in lines.by_ref() {
         if let Some(line) = PlainLine::parse(line) {
@@ -75,7 +78,8 @@ impl<'a> PlainLine<'a> {
 
     fn balance(&self, units: &UnitTable) -> Option<(AccountId, Amount)> {
         let account = AccountId::from_text(self.name.as_bytes())?;
-        let (unit, (whole, decimals)) = (units.of(account), self.number.split_once('.').unwrap_or((self.number, "")));
+        let unit = units.of(account);
+        let (whole, decimals) = self.number.split_once('.').unwrap_or((self.number, ""));
         if decimals.len() == usize::from(unit.decimals()) {
             // The fast path: the digits are the amount in the smallest unit.
             let append = |sum: u64, digit: u8| sum.checked_mul(10)?.checked_add((digit - b'0').into());

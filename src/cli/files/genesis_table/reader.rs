@@ -32,9 +32,20 @@ pub(super) struct TableReader<'a> {
 
 impl<'a> TableReader<'a> {
     pub(super) fn new(nodes: &'a BTreeSet<NodeId>, home: Option<NodeId>, options: &'a TableOptions) -> Self {
-        let (header, table, line_by_account, rivals, sums) = Default::default();
-        let (names, balances) = (Identifiers::new("name"), Amounts::new(options));
-        Self { nodes, home, options, header, table, line_by_account, names, balances, rivals, sums }
+        let names = Identifiers::new("name");
+        let balances = Amounts::new(options);
+        Self {
+            nodes,
+            home,
+            options,
+            header: None,
+            table: GenesisTable::default(),
+            line_by_account: BTreeMap::new(),
+            names,
+            balances,
+            rivals: RivalColumns::default(),
+            sums: SumRows::default(),
+        }
     }
 
     pub(super) fn read(mut self, input: impl Read) -> Result<GenesisTable, TableError> {
@@ -100,7 +111,8 @@ impl<'a> TableReader<'a> {
     }
 
     fn add(&mut self, line: u64, row: &AccountCells<'_>) -> Result<(), String> {
-        let (written, amount) = (&*row.account.text, without_apostrophe(&row.balance.text));
+        let written = &*row.account.text;
+        let amount = without_apostrophe(&row.balance.text);
         let label = SumLabel::of(written);
         if label == SumLabel::Certain {
             self.sums.add(line, written, label, Amount::ZERO, false);

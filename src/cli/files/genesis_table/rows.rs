@@ -43,9 +43,18 @@ pub(super) fn row<'a>(
             [] => Ok(None),
             [account, rest @ .., balance] if rest.len() < 2 && balance.text.contains(|c: char| c.is_ascii_digit()) => {
                 let home = rest.first().filter(|home| !home.text.is_empty()).cloned();
-                let (account, balance) = (account.clone(), balance.clone());
-                let (currency, note, first, cells) = Default::default();
-                Ok(Some(AccountCells { account, home, balance, currency, note, first, cells, separator }))
+                let account = account.clone();
+                let balance = balance.clone();
+                Ok(Some(AccountCells {
+                    account,
+                    home,
+                    balance,
+                    currency: None,
+                    note: None,
+                    first: None,
+                    cells: Vec::new(),
+                    separator,
+                }))
             }
             _ => Err(no_row()),
         };

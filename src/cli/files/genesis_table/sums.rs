@@ -84,7 +84,8 @@ pub(super) fn sum_message(side: &str) -> String {
 
 impl SumRows {
     pub(super) fn add(&mut self, line: u64, name: &str, label: SumLabel, balance: Amount, has_home: bool) {
-        let (amount, form) = (u128::from(balance.units()), NameForm::of(name, has_home));
+        let amount = u128::from(balance.units());
+        let form = NameForm::of(name, has_home);
         let verdict = self.is_sum_of_all(balance, has_home).then(|| self.judge_by_name(name, label, &form));
         self.last_sum = verdict.flatten().map(|verdict| LastRow { line, verdict });
         let [all, accounts, part] = &mut self.running;
@@ -97,7 +98,8 @@ impl SumRows {
         }
         if label.has_sum_word() {
             let is_typed = name.contains('@') || !name.contains(char::is_whitespace) && name.contains(['-', '_', '.']);
-            let (group, above) = (std::mem::take(&mut self.group), self.plain);
+            let group = std::mem::take(&mut self.group);
+            let above = self.plain;
             self.labelled.push(LabelledRow { line, label, amount, is_typed, group, above });
             return;
         }
@@ -114,7 +116,8 @@ impl SumRows {
     ///
     /// 100, 0 and 100 are three accounts, if the last one names its home.
     pub(super) fn is_sum_of_all(&self, balance: Amount, has_home: bool) -> bool {
-        let (amount, [all, accounts, part]) = (u128::from(balance.units()), &self.running);
+        let amount = u128::from(balance.units());
+        let [all, accounts, part] = &self.running;
         let has_parts = all.filled > 1 || all.rows > 1 && !has_home;
         has_parts && (all.adds_up_to(amount) || accounts.adds_up_to(amount) || part.adds_up_to(amount))
     }

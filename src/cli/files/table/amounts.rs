@@ -25,7 +25,8 @@ pub(crate) struct Amounts {
 
 impl Amounts {
     pub(crate) fn new(options: &TableOptions) -> Self {
-        let (given, marks) = (options.amounts_in.clone(), DecimalMarks::new(options.decimal_marks.clone()));
+        let given = options.amounts_in.clone();
+        let marks = DecimalMarks::new(options.decimal_marks.clone());
         Self { given, marks, only_finds_marks: options.only_finds_marks, ..Self::default() }
     }
 

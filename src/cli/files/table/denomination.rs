@@ -26,7 +26,8 @@ impl Denomination {
     /// Splits the title of a column into its name, and the denomination at its end.
     pub(super) fn split(title: &str) -> (&str, Option<Self>) {
         let is_between = |c: char| c.is_whitespace() || "()[]（）_-,:".contains(c);
-        let (mut name, mut found) = (title, None::<Self>);
+        let mut name = title;
+        let mut found = None::<Self>;
         while let Some((before, word)) = name.trim_end_matches(is_between).rsplit_once(is_between) {
             if is_cents(word) {
                 found.get_or_insert_default().is_cents = true;

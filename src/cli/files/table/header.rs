@@ -96,7 +96,8 @@ impl<K: Copy + PartialEq> Header<K> {
     /// a blank in its name and one after its comma, and `card-1,25` has none.
     pub(super) fn is_row_like(&self, line: &str, above: &str) -> bool {
         let before_quote = above.rsplit_once('"').map_or(above, |(before, _)| before);
-        let (cells, cells_above) = (self.split(line).unwrap_or_default(), self.split(before_quote).unwrap_or_default());
+        let cells = self.split(line).unwrap_or_default();
+        let cells_above = self.split(before_quote).unwrap_or_default();
         let has_blank = |cell: &Cell<'_>| cell.text.contains(char::is_whitespace);
         let is_filled_alike = |at: usize| {
             let cell = cells.get(at).filter(|cell| !cell.text.is_empty());
@@ -185,7 +186,8 @@ impl<K: Copy + PartialEq> Header<K> {
         let Some(at) = self.amount_position() else { return Ok(()) };
         let Some([first, second]) = cells.get(at..at + 2) else { return Ok(()) };
         let Some((written, instead)) = split_number(first, second, separator) else { return Ok(()) };
-        let (first, second) = (&first.text, &second.text);
+        let first = &first.text;
+        let second = &second.text;
         match self.column(at + 1) {
             Some(column) if column.content == CellContent::Text => Err(format!(
                 "this may be {first} with the {} {second:?}, or {written:?}; write {instead}, or the {0} in quotes, or semicolons \
@@ -234,7 +236,8 @@ pub(crate) fn heading<K: Copy + PartialEq>(
     };
     let is_header = |cells: &[Cell<'_>]| cells.len() >= needed.len() && cells.iter().all(is_name);
     let found = filled(row);
-    let (is_foreign, is_short) = (is_header(&found), found.len() < needed.len());
+    let is_foreign = is_header(&found);
+    let is_short = found.len() < needed.len();
     let is_sentence = Separator::of(row) == Separator::Blanks && found.len() > needed.len();
     if row.trim_start().starts_with('#')
         || Header::read(row, layout, options).is_some()

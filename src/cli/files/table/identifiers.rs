@@ -77,10 +77,18 @@ impl SpreadsheetChange {
 
 impl Identifiers {
     pub(crate) fn new(noun: &'static str) -> Self {
-        let (decimal, grouped, day, long_numbers) = Default::default();
         let are_firsts = [true; 2];
-        let (has_whole_numbers, has_empty_cells, has_others) = Default::default();
-        Self { noun, has_whole_numbers, has_empty_cells, has_others, decimal, grouped, day, are_firsts, long_numbers }
+        Self {
+            noun,
+            has_whole_numbers: false,
+            has_empty_cells: false,
+            has_others: false,
+            decimal: None,
+            grouped: None,
+            day: None,
+            are_firsts,
+            long_numbers: LongNumbers::default(),
+        }
     }
 
     /// Adds the next value of the column.
@@ -174,7 +182,8 @@ fn number(text: &str) -> Option<Form> {
     let between: Vec<char> = text.chars().filter(|c| !c.is_ascii_digit()).collect();
     let parts: Vec<&str> = text.split(is_between).collect();
     let is_number = parts.iter().all(|part| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit()));
-    let (first, last) = (*parts.first()?, *parts.last()?);
+    let first = *parts.first()?;
+    let last = *parts.last()?;
     // Spreadsheets do not begin numbers with a zero.
     if !is_number || parts.len() < 2 || first.starts_with('0') {
         return None;
@@ -182,7 +191,8 @@ fn number(text: &str) -> Option<Form> {
     let has_zeros = last.bytes().all(|byte| byte == b'0') && matches!(between.last(), Some('.' | ','));
     let are_thousands = |parts: &[&str]| first.len() <= 3 && parts.iter().skip(1).all(|part| part.len() == 3);
     let is_one_sign = |between: &[char]| between.iter().all(|c| *c == between[0]);
-    let (rest, signs) = (&parts[..parts.len() - 1], &between[..between.len() - 1]);
+    let rest = &parts[..parts.len() - 1];
+    let signs = &between[..between.len() - 1];
     Some(if are_thousands(&parts) && is_one_sign(&between) {
         let change = SpreadsheetChange { what: "put something between the digits of", before: Some(parts.concat()) };
         // Versions have points, and a comma may part two numbers.

@@ -38,7 +38,8 @@ impl LongNumbers {
         };
         let weight = if tail.len() == 1 { 1 } else { 2 };
         if !may_be_rounded(digits) {
-            (self.surplus, self.has_others) = (self.surplus - weight, true);
+            self.surplus -= weight;
+            self.has_others = true;
             return;
         }
         self.surplus += weight;

@@ -87,7 +87,8 @@ impl DecimalMarks {
         let mark = shown.unwrap_or(if needs_proof { written } else { written.other() });
         let mut of_table = self.assumed.iter().rev().take_while(|one| one.table == table);
         if !of_table.any(|one| (one.written, one.mark, one.needs_proof) == (written, mark, needs_proof)) {
-            let (doubt, text) = (unit.mark_doubt(text), text.chars().take(40).collect());
+            let doubt = unit.mark_doubt(text);
+            let text = text.chars().take(40).collect();
             self.assumed.push(Assumption { table, written, mark, needs_proof, line, text, doubt });
         }
         Some(mark)
@@ -99,7 +100,8 @@ impl DecimalMarks {
     }
 
     fn objection_to(&self, one: &Assumption) -> Option<String> {
-        let (text, flag) = (&one.text, DecimalMark::spoken());
+        let text = &one.text;
+        let flag = DecimalMark::spoken();
         let is_contradicted = || self.assumed.iter().any(|other| other.table == one.table && other.mark != one.mark);
         let is_settled = match self.proven[one.table] {
             ProvenMark::One(mark) if flag.is_some_and(|flag| flag != mark) => {

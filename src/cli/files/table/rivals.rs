@@ -44,7 +44,8 @@ impl RivalColumns {
             differs: false,
             is_flag: true,
         };
-        (self.header, self.rivals) = ((line, title.to_owned()), rivals.into_iter().map(rival).collect());
+        self.header = (line, title.to_owned());
+        self.rivals = rivals.into_iter().map(rival).collect();
     }
 
     /// Compares the cells of a row with its amount. `read` returns the amount in a cell.

@@ -27,7 +27,8 @@ pub(super) struct EarlierRows {
 
 impl EarlierRows {
     pub(super) fn new(options: TableOptions) -> Self {
-        let (references, amounts) = (Identifiers::new("reference"), Amounts::new(&options));
+        let references = Identifiers::new("reference");
+        let amounts = Amounts::new(&options);
         Self { options, header: None, columns: ColumnUses::default(), references, amounts }
     }
 
@@ -45,7 +46,7 @@ impl EarlierRows {
             _ if self.options.lacks_amounts && Header::read(row, layout, &self.options).is_some() => Err(no_pair(row)),
             Some(_) => self.read_below_header(line, row),
             None if self.options.lacks_amounts => self.read_lists(line, row).unwrap_or_else(|| Err(no_pair(row))),
-            None => read_without_header(row, &mut |unit, text| read_amount(&mut self.amounts, line, unit, (text, "")))
+            None => read_without_header(row, &mut |unit, text| read_amount(&mut self.amounts, line, unit, text, ""))
                 .map(|triplet| triplet.map(|triplet| (triplet, Ok(Details::default()), None)))
                 .or_else(|fault| self.read_lists(line, row).unwrap_or(Err(fault))),
         };
@@ -130,7 +131,7 @@ impl EarlierRows {
         let triplet =
             Triplet::read([names[0], names[1], amount], &mut |unit, text| match self.options.lacks_amounts {
                 true => Ok(Amount::ZERO),
-                false => read_amount(&mut self.amounts, line, unit, (text, currency)),
+                false => read_amount(&mut self.amounts, line, unit, text, currency),
             })?;
         let list = |text: &str| {
             let list: Result<AccountList, _> = text.trim_start_matches('\'').parse();
@@ -154,7 +155,8 @@ impl EarlierRows {
             }
             text => Ok(text),
         };
-        let (from, to) = (needed(TransferColumnKind::From, "from")?, needed(TransferColumnKind::To, "to")?);
+        let from = needed(TransferColumnKind::From, "from")?;
+        let to = needed(TransferColumnKind::To, "to")?;
         let amount = if self.options.lacks_amounts { "" } else { needed(TransferColumnKind::Amount, "amount")? };
         let [currency, refund_of, reference, note, site] = {
             use TransferColumnKind::{At, Currency, Note, Reference, Refund};
@@ -198,7 +200,8 @@ fn read_amount(
     amounts: &mut Amounts,
     line: u64,
     unit: Unit,
-    (text, currency): (&str, &str),
+    text: &str,
+    currency: &str,
 ) -> Result<Amount, TripletFault> {
     if unit.is_none() && !currency.is_empty() {
         let what = "this row names a currency, and the bank has no unit; give it one first, or leave the column out \

@@ -62,7 +62,8 @@ impl Repeater {
         let identity = access.map(|access| access.now().identity().without_key().with_token(&self.token));
         let client =
             Client::with_optional_identity([server.client_address().to_string()], ClientOptions::default(), identity)?;
-        let (client, status) = (client.confined(&self.token).adopting_bank_unit(), server.remarks());
+        let client = client.confined(&self.token).adopting_bank_unit();
+        let status = server.remarks();
         status.do_send(Remark(Some(REPEATING.to_owned())));
         let (mut node_runs, node_ended) = oneshot::channel::<()>();
         actix_rt::spawn(async move { node_runs.closed().await });
@@ -80,7 +81,8 @@ impl Repeater {
     }
 
     async fn run(mut self, client: &Client, status: &Recipient<Remark>) {
-        let (old_store, mut pause) = (self.comeback.old_store(), PAUSE_MIN);
+        let old_store = self.comeback.old_store();
+        let mut pause = PAUSE_MIN;
         loop {
             // A shop sells while it is cut off, and while its entries wait.
             if self.cannot_settle(client).await {

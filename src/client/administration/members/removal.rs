@@ -103,7 +103,7 @@ impl Client {
                         check_can_leave(node, &report)?;
                         departure = if runs { Departure::InOrder } else { Departure::Lost };
                     }
-                    self.ask_for_removal(contact.unwrap_or(node), (node, heir), until).await?;
+                    self.ask_for_removal(contact.unwrap_or(node), node, heir, until).await?;
                 }
             }
             sleep(POLL_INTERVAL.min(left())).await;
@@ -120,7 +120,8 @@ impl Client {
     async fn ask_for_removal(
         &self,
         contact: NodeId,
-        (node, heir): (NodeId, NodeId),
+        node: NodeId,
+        heir: NodeId,
         until: Instant,
     ) -> Result<(), ClientError> {
         // An upgrade does not wait for a node that is off.

@@ -39,7 +39,8 @@ impl Directory {
         until: Instant,
     ) -> Opened {
         let Some(node) = expected.filter(|_| !self.is_given(address)) else { return direct.await };
-        let (mut direct, forwarded) = (pin!(direct), || self.forwarded(node, address, until));
+        let mut direct = pin!(direct);
+        let forwarded = || self.forwarded(node, address, until);
         match timeout(HEAD_START, &mut direct).await {
             Ok(Ok(connection)) => Ok(connection),
             Ok(Err(error)) => forwarded().await.unwrap_or(Err(error)),
@@ -64,7 +65,8 @@ impl Directory {
 
     /// Returns the gateways to a node, with their addresses.
     fn gateways(&self, node: NodeId) -> Vec<(String, NodeId)> {
-        let (is_shop, known) = (self.is_shop(node), locked(&self.known));
+        let is_shop = self.is_shop(node);
+        let known = locked(&self.known);
         let voters = known.voters.iter().filter(|voter| is_shop && !known.at_given.values().any(|at| at == *voter));
         let voters = voters.filter_map(|voter| Some((known.homes.get(voter)?.clone()?, *voter)));
         known.at_given.clone().into_iter().chain(voters).collect()
@@ -73,7 +75,8 @@ impl Directory {
     /// Tries the gateways in turn. One that is silent does not hold up the next.
     fn forwarded<'a>(&'a self, node: NodeId, address: &'a str, until: Instant) -> BoxFuture<'a, Option<Opened>> {
         Box::pin(async move {
-            let (mut gateways, mut attempts) = (self.gateways(node).into_iter(), FuturesUnordered::new());
+            let mut gateways = self.gateways(node).into_iter();
+            let mut attempts = FuturesUnordered::new();
             loop {
                 attempts.extend(gateways.next().map(|gateway| self.through(gateway, node, address, until)));
                 match timeout(HEAD_START, attempts.next()).await {
@@ -97,18 +100,19 @@ impl Directory {
     ) -> Option<Opened> {
         let soon = until.min(Instant::now() + self.connect_within);
         // A load balancer has led to this very node before, and leads to any node next time.
-        if gateway != node && timeout_at(soon, self.has_link((&at, gateway), node, soon)).await != Ok(Some(true)) {
+        if gateway != node && timeout_at(soon, self.has_link(&at, gateway, node, soon)).await != Ok(Some(true)) {
             return None;
         }
         let found = self.look_up(&at, until).await.ok()?;
         let hop = Hop { forward_to: Some(node), is_given: self.is_given(&at) };
-        Some(self.open_by((address, Some(node)), (&found, hop), until).await)
+        Some(self.open_by(address, Some(node), (&found, hop), until).await)
     }
 
     /// Returns whether a gateway has a link to `node`, or `None` if it does not say. So a node that is down costs no
     /// further connection.
-    async fn has_link(&self, (at, gateway): (&str, NodeId), node: NodeId, until: Instant) -> Option<bool> {
-        let (asked, is_shop) = (Instant::now(), self.is_shop(node));
+    async fn has_link(&self, at: &str, gateway: NodeId, node: NodeId, until: Instant) -> Option<bool> {
+        let asked = Instant::now();
+        let is_shop = self.is_shop(node);
         let query = locked(&self.link_queries).entry(gateway).or_default().clone();
         let _guard = query.lock().await;
         let report = locked(&self.known).links.get(&gateway).map(|(peers, at)| (peers.contains(&node), *at));

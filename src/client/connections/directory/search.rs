@@ -97,7 +97,8 @@ impl Directory {
 
     /// Returns the addresses that may lead to `wanted`, with the node that is expected at each.
     fn addresses(&self, wanted: Option<NodeId>) -> Vec<(String, Option<NodeId>)> {
-        let (mut homes, nodes) = (self.homes(), wanted.into_iter().chain(self.direct_nodes()));
+        let mut homes = self.homes();
+        let nodes = wanted.into_iter().chain(self.direct_nodes());
         let learned = nodes.filter_map(|node| Some((homes.remove(&node)??, Some(node))));
         // Any node may answer at a given address.
         let given = self.given.iter().map(|address| (address.clone(), None));

@@ -139,35 +139,33 @@ impl BalanceJson {
         height: Height,
         node: NodeId,
     ) -> Self {
-        let (spendable_text, settled_text) = (spendable.map(Digits), Digits(settled));
-        let (total, total_text, held, held_text, owed, owed_text, can_spend, can_spend_text, sites) =
-            Default::default();
-        let (state, not_heard, elsewhere, elsewhere_text, at, uncovered, uncovered_text) = Default::default();
+        let spendable_text = spendable.map(Digits);
+        let settled_text = Digits(settled);
         Self {
             account,
             height,
             node,
-            total,
-            total_text,
-            held,
-            held_text,
-            owed,
-            owed_text,
-            can_spend,
-            can_spend_text,
-            sites,
+            total: None,
+            total_text: None,
+            held: None,
+            held_text: None,
+            owed: None,
+            owed_text: None,
+            can_spend: None,
+            can_spend_text: None,
+            sites: Vec::new(),
             spendable,
             spendable_text,
             settled,
             settled_text,
             unit: UnitJson::further_of(account),
-            state,
-            not_heard,
-            elsewhere,
-            elsewhere_text,
-            at,
-            uncovered,
-            uncovered_text,
+            state: None,
+            not_heard: None,
+            elsewhere: BTreeMap::new(),
+            elsewhere_text: BTreeMap::new(),
+            at: None,
+            uncovered: None,
+            uncovered_text: None,
         }
     }
 
@@ -235,7 +233,8 @@ impl SiteJson {
         let site = |site| {
             // An heir has several parts.
             let parts = || balance.parts.iter().filter(|part| part.site == site);
-            let (amount, held) = (sum(parts().map(|part| part.amount)), sum(parts().map(|part| part.held)));
+            let amount = sum(parts().map(|part| part.amount));
+            let held = sum(parts().map(|part| part.held));
             let as_of = parts().any(|part| part.spendable.is_none()).then_some(balance.height);
             let owed = sum(parts().map(|part| part.owed));
             let [amount_text, held_text, owed_text] = [amount, held, owed].map(Digits);

@@ -49,7 +49,8 @@ impl EntryJson {
     pub(crate) fn new(entry: &ledger::Entry, time_ms: Option<u64>, details: Option<&Details>) -> Self {
         let ledger::Entry { origin, seq, operation: Operation { id, action } } = *entry;
         let ActionFields { from, to, amount, open, .. } = (&action).into();
-        let (amount_text, terms) = (amount.map(Digits), TermsJson::of(&action, details));
+        let amount_text = amount.map(Digits);
+        let terms = TermsJson::of(&action, details);
         let parties = PartiesJson::new(from, to);
         Self {
             origin,
@@ -174,7 +175,9 @@ impl BlockJson {
     pub(crate) fn with_first(block: &ledger::Block, most: usize) -> Self {
         let entry = |(entry, time_ms, details)| EntryJson::new(&entry, time_ms, details);
         let (mut level, mut replaced, mut added, mut removed, mut unit, mut supplied) = Default::default();
-        let (mut further_units, mut voters, mut restored) = (Vec::new(), None, None);
+        let mut further_units = Vec::new();
+        let mut voters = None;
+        let mut restored = None;
         match block.change() {
             Some(Change::Restore(change)) => {
                 let voters = change.voters.iter().copied().collect();
@@ -192,13 +195,18 @@ impl BlockJson {
             Some(Change::Unit(named)) => unit = UnitJson::new(*named),
             Some(Change::FurtherUnit(further)) => further_units.push(FurtherUnitJson::new(*further, None)),
             Some(Change::Supply(more)) => {
-                let (amount, total) = (more.added(), more.after);
-                let (amount_text, total_text, unit) = (Digits(amount), Digits(total), UnitJson::further_of(more.to));
+                let amount = more.added();
+                let total = more.after;
+                let amount_text = Digits(amount);
+                let total_text = Digits(total);
+                let unit = UnitJson::further_of(more.to);
                 supplied = Some(Supplied { id: more.id, to: more.to, amount, amount_text, total, total_text, unit });
             }
             None => {}
         }
-        let (height, hash, parent) = (block.height(), block.hash(), block.parent());
+        let height = block.height();
+        let hash = block.hash();
+        let parent = block.parent();
         Self {
             height,
             hash,
@@ -231,22 +239,20 @@ impl From<&Genesis> for BlockJson {
 impl BlockJson {
     /// Returns block 0 of the bank with this id.
     pub(crate) fn first(hash: Hash) -> Self {
-        let (level, replaced, added, removed, voters, restored, unit, further_units, supplied) = Default::default();
-        let (height, parent, entries) = (Height(0), Hash::ZERO, Vec::new());
         Self {
-            height,
+            height: Height(0),
             hash,
-            parent,
-            entries,
-            level,
-            replaced,
-            added,
-            removed,
-            voters,
-            restored,
-            unit,
-            further_units,
-            supplied,
+            parent: Hash::ZERO,
+            entries: Vec::new(),
+            level: None,
+            replaced: None,
+            added: None,
+            removed: None,
+            voters: None,
+            restored: None,
+            unit: None,
+            further_units: Vec::new(),
+            supplied: None,
         }
     }
 }

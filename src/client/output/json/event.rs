@@ -30,7 +30,8 @@ pub(crate) fn payment_event(
     (entry, time_ms, details): (Entry, Option<u64>, Option<&Details>),
 ) -> Option<Value> {
     let Action::Transfer { from, to, amount } = entry.operation.action else { return None };
-    let (from, to) = (from.whole(), to.whole());
+    let from = from.whole();
+    let to = to.whole();
     let is_wanted = accounts.is_empty() || accounts.iter().any(|account| [from, to].contains(&account.whole()));
     // Money that moves between the sites of one account is no payment. Nor are advances, repayments (A6) and entries of 0.
     if from == to || amount == Amount::ZERO || details.is_some_and(|details| details.debt.is_some()) || !is_wanted {

@@ -93,22 +93,24 @@ pub(crate) fn growing_line(genesis: &Genesis) -> String {
 /// Returns the line of a block.
 pub(crate) fn block_line(block: &Block) -> String {
     let entries = block.entries().map(|(entry, time_ms, details)| EntryLine::of(&entry, time_ms, details)).collect();
-    let (height, hash, parent, state) = (block.height(), block.hash(), block.parent(), block.state());
-    let (level, replace, add, remove, voters, unit, further_unit, supply) = Default::default();
+    let height = block.height();
+    let hash = block.hash();
+    let parent = block.parent();
+    let state = block.state();
     let mut line = BlockLine {
         height,
         hash,
         parent,
         state,
-        level,
-        replace,
-        add,
-        remove,
-        voters,
+        level: None,
+        replace: None,
+        add: None,
+        remove: None,
+        voters: None,
         restore: None,
-        unit,
-        further_unit,
-        supply,
+        unit: None,
+        further_unit: None,
+        supply: None,
         entries,
     };
     if let Some(change) = block.change() {
@@ -123,8 +125,10 @@ fn text(line: &impl Serialize) -> String {
 
 impl GenesisLine {
     fn new(genesis: &Genesis, format: u32, height: Option<Height>) -> Self {
-        let (cluster, nodes) = (genesis.id(), genesis.nodes().iter().copied().collect());
-        let (unit, further_units) = (genesis.unit(), genesis.units().further().to_vec());
+        let cluster = genesis.id();
+        let nodes = genesis.nodes().iter().copied().collect();
+        let unit = genesis.unit();
+        let further_units = genesis.units().further().to_vec();
         Self { format, cluster, height, nodes, opening: genesis.balances_after(None).collect(), unit, further_units }
     }
 
@@ -148,9 +152,12 @@ impl BlockLine {
         if let Some(change) = self.change()? {
             return self.checked(Block::of_change(self.height, self.parent, self.state, change));
         }
-        let (mut runs, mut extras) = (Vec::<Run>::new(), Vec::<Extras>::new());
+        let mut runs = Vec::<Run>::new();
+        let mut extras = Vec::<Extras>::new();
         for entry in &self.entries {
-            let (origin, seq, operation) = (entry.origin, entry.seq, entry.operation()?);
+            let origin = entry.origin;
+            let seq = entry.seq;
+            let operation = entry.operation()?;
             match runs.last_mut().filter(|run| run.origin == origin) {
                 Some(run) if seq.0.checked_sub(run.first.0) == Some(run.operations.len() as u64) => {
                     run.operations.push(operation);

@@ -138,7 +138,8 @@ impl TermsJson {
         let (account, state) = set.unzip();
         let (until_ms, from_hold) = details.map_or((None, None), |details| (details.until_ms, details.from_hold));
         let together = details.map(|details| details.together).filter(|together| *together > 0);
-        let (debt, unit) = (details.and_then(|details| details.debt), UnitJson::further_of(action.account()));
+        let debt = details.and_then(|details| details.debt);
+        let unit = UnitJson::further_of(action.account());
         let replaces = details.and_then(|details| details.replaces.as_deref().copied());
         let successor = details.and_then(|details| details.successor.as_deref().copied());
         let paid_to = details.and_then(|details| details.paid_to.as_deref().copied());

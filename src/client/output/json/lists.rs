@@ -125,7 +125,8 @@ pub(crate) struct ListedPaymentJson {
 impl From<&ListedPayment> for ListedPaymentJson {
     fn from(listed: &ListedPayment) -> Self {
         let ListedPayment { id, from, at, to, amount, height, time_ms, .. } = *listed;
-        let (amount_text, details) = (Digits(amount), DetailsJson::of(Some(&listed.details)));
+        let amount_text = Digits(amount);
+        let details = DetailsJson::of(Some(&listed.details));
         let refunded = listed.refunded.filter(|refunded| *refunded > Amount::ZERO);
         Self {
             id,

@@ -51,7 +51,9 @@ impl OutcomeJson {
     /// Returns the result of a cancellation. `all` has the uses of the id, if they could be looked up.
     pub(crate) async fn of_cancelling(
         client: &Client,
-        (id, named, payers): (TransferId, AccountId, &[Payer]),
+        id: TransferId,
+        named: AccountId,
+        payers: &[Payer],
         receipt: &Receipt,
         all: Option<&Findings>,
     ) -> Self {
@@ -123,8 +125,10 @@ impl OutcomeJson {
         let (Some(whole), Verdict::Approved(approval)) = (findings.receipt_with(first), &first.verdict) else {
             return self;
         };
-        let (amount, terms) = (self.amount.and(whole.amount), self.terms.holding(whole.amount));
-        let (seq, split) = (Some(approval.seq), SplitJson::of(&whole));
+        let amount = self.amount.and(whole.amount);
+        let terms = self.terms.holding(whole.amount);
+        let seq = Some(approval.seq);
+        let split = SplitJson::of(&whole);
         Self { seq, amount, amount_text: amount.map(Digits), terms, split, ..self }.refunded(whole.refunded)
     }
 

@@ -24,7 +24,8 @@ pub(crate) struct PartiesJson {
 
 impl PartiesJson {
     pub(super) fn new(from: Option<AccountId>, to: Option<AccountId>) -> Self {
-        let ((from_account, at), (to_account, to_at)) = (split_part(from), split_part(to));
+        let (from_account, at) = split_part(from);
+        let (to_account, to_at) = split_part(to);
         Self { from_account, at, to_account, to_at }
     }
 }

@@ -142,48 +142,45 @@ impl OutcomeJson {
     }
 
     fn approved(id: TransferId) -> Self {
-        let (origin, seq, height, reason, paid_before) = Default::default();
-        let (from, to, open, amount, amount_text, rest, rest_text) = Default::default();
-        let (time_ms, details, refunded, refunded_text, terms, others) = Default::default();
-        let (hold_state, charged_by, charged, charged_text) = Default::default();
         Self {
             id,
             outcome: OutcomeCode::Approved,
-            origin,
-            seq,
-            height,
-            reason,
-            paid_before,
-            from,
-            to,
+            origin: None,
+            seq: None,
+            height: None,
+            reason: None,
+            paid_before: None,
+            from: None,
+            to: None,
             parties: PartiesJson::default(),
-            open,
-            amount,
-            amount_text,
-            rest,
-            rest_text,
+            open: None,
+            amount: None,
+            amount_text: None,
+            rest: None,
+            rest_text: None,
             split: SplitJson::default(),
             is_chosen: false,
             is_payment: true,
-            time_ms,
-            details,
-            refunded,
-            refunded_text,
-            terms,
+            time_ms: None,
+            details: DetailsJson::default(),
+            refunded: None,
+            refunded_text: None,
+            terms: TermsJson::default(),
             reach: ReachJson::default(),
-            hold_state,
-            charged_by,
-            charged,
-            charged_text,
+            hold_state: None,
+            charged_by: None,
+            charged: None,
+            charged_text: None,
             payer_unit: Unit::NONE,
-            others,
+            others: Vec::new(),
         }
     }
 
     /// Returns the outcome of the request `id`. An approval has the id of the payment that was made. Amounts are in
     /// the unit of `account`.
     pub(crate) fn of(id: TransferId, receipt: &Receipt, account: AccountId) -> Self {
-        let (unit, refunded) = (Unit::of(account), receipt.refunded.filter(|refunded| *refunded > Amount::ZERO));
+        let unit = Unit::of(account);
+        let refunded = receipt.refunded.filter(|refunded| *refunded > Amount::ZERO);
         let mut outcome = match &receipt.outcome {
             Outcome::Approved(Approval { origin, seq, height }) => Self {
                 origin: Some(*origin),
@@ -220,7 +217,8 @@ impl OutcomeJson {
                 Self::without_entry(id, OutcomeCode::Unknown, reason.accepting_ids_from(receipt.ids_from_ms))
             }
         };
-        (outcome.payer_unit, outcome.split) = (unit, SplitJson::of(receipt));
+        outcome.payer_unit = unit;
+        outcome.split = SplitJson::of(receipt);
         outcome.terms = outcome.terms.in_unit_of(account);
         outcome
     }

@@ -67,20 +67,18 @@ pub(crate) struct ReasonJson {
 impl ReasonJson {
     /// Returns a reason with a code and a message only.
     pub(crate) fn new(code: &str, message: Option<String>) -> Self {
-        let (height, spendable, spendable_text, account, home, not_heard, ids_from_ms) = Default::default();
-        let (total, total_text) = Default::default();
         Self {
             code: code.into(),
             message,
-            height,
-            spendable,
-            spendable_text,
-            total,
-            total_text,
-            account,
-            home,
-            not_heard,
-            ids_from_ms,
+            height: None,
+            spendable: None,
+            spendable_text: None,
+            total: None,
+            total_text: None,
+            account: None,
+            home: None,
+            not_heard: None,
+            ids_from_ms: None,
             obstacle: None,
             waiting: None,
         }

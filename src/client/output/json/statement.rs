@@ -168,7 +168,8 @@ pub(crate) struct PaymentJson {
 impl From<&Referred> for PaymentJson {
     fn from(referred: &Referred) -> Self {
         let Referred { id, from, to, amount, height, time_ms, .. } = *referred;
-        let (amount_text, details) = (Digits(amount), DetailsJson::of(Some(&referred.details)));
+        let amount_text = Digits(amount);
+        let details = DetailsJson::of(Some(&referred.details));
         let refunded = referred.refunded.filter(|refunded| *refunded > Amount::ZERO);
         Self {
             id,

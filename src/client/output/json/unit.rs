@@ -47,7 +47,9 @@ pub(crate) struct FurtherUnitJson {
 
 impl FurtherUnitJson {
     pub(crate) fn new(FurtherUnit { word, unit }: FurtherUnit, total: Option<Amount>) -> Self {
-        let (name, decimals, accounts) = (unit.name().to_owned(), unit.decimals(), word.pattern());
+        let name = unit.name().to_owned();
+        let decimals = unit.decimals();
+        let accounts = word.pattern();
         Self { name, decimals, accounts, total, total_text: total.map(Digits) }
     }
 

@@ -20,7 +20,8 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         if Instant::now() >= self.until {
             return;
         }
-        let (clocks, within) = (&self.client.directory.clocks, self.until.min(Instant::now() + CLOCK_WITHIN));
+        let clocks = &self.client.directory.clocks;
+        let within = self.until.min(Instant::now() + CLOCK_WITHIN);
         match self.client.try_once(self.home, within, CallBody::Status).await {
             Ok(ReplyBody::Status(status)) if status.state == State::Ready => clocks.learn_for_ids(&status),
             _ => return,

@@ -108,7 +108,8 @@ impl ClientOrder for LegRequest<'_> {
     const PER_CALL_MAX: usize = TRANSFERS_MAX;
 
     fn version_of_call(&self) -> (u32, &'static str) {
-        let (leg, details) = (self.leg, &*details_for(CLIENT_PROTOCOL_VERSION, self.leg));
+        let leg = self.leg;
+        let details = &*details_for(CLIENT_PROTOCOL_VERSION, self.leg);
         match leg.manner {
             _ if leg.payment.details.reference_kind == ReferenceKind::Hold => {
                 (ORDERS, "it does not support references of holds; run a later version of paxbank there")
@@ -151,7 +152,8 @@ impl ClientOrder for LegRequest<'_> {
     }
 
     fn call_len(orders: impl Iterator<Item = Self>, version: u32) -> usize {
-        let (mut transfers, mut are_plain) = (0, true);
+        let mut transfers = 0;
+        let mut are_plain = true;
         let fits = |Self { leg, .. }: &Self| {
             transfers += 1 + leg.others.len();
             are_plain &= leg.is_ordinary() && leg.payment.details.is_empty();
@@ -164,7 +166,8 @@ impl ClientOrder for LegRequest<'_> {
 
     fn ask(orders: &[Self], terms: Terms) -> CallBody {
         let Terms { wait, within_ms, version, .. } = terms;
-        let (until_ms, legs) = (terms.until_ms.unwrap_or(u64::MAX), || orders.iter().map(|order| order.leg));
+        let until_ms = terms.until_ms.unwrap_or(u64::MAX);
+        let legs = || orders.iter().map(|order| order.leg);
         // A single leg is not a group. It may be left over from a group whose other legs have been answered.
         let together = orders[0].is_together() && orders.len() > 1;
         let balance = orders[0].tells_balance && version >= ORDERS;
@@ -201,7 +204,8 @@ fn details_for(version: u32, leg: &CheckedLeg) -> Cow<'_, Details> {
 /// does not wait for a block.
 fn call_of_older_home(leg: &CheckedLeg, Terms { wait, within_ms, until_ms, version, are_approved }: Terms) -> CallBody {
     let CallLeg { transfers, price, up_to, alone, .. } = leg.for_call();
-    let (details, until_ms) = (details_for(version, leg).into_owned(), until_ms.unwrap_or(u64::MAX));
+    let details = details_for(version, leg).into_owned();
+    let until_ms = until_ms.unwrap_or(u64::MAX);
     if version < BALANCES {
         return CallBody::PayUpTo { within_ms, until_ms, transfer: transfers[0], details };
     }

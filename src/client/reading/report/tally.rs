@@ -33,7 +33,8 @@ impl PeriodTally {
     }
 
     pub(super) fn add_page(&mut self, page: &ReportPage) {
-        (self.height, self.has_advances) = (page.height, self.has_advances || page.has_advances);
+        self.height = page.height;
+        self.has_advances = self.has_advances || page.has_advances;
         for (account, sums) in &page.lines {
             self.by_account.entry(*account).or_default().add(sums);
         }
@@ -45,7 +46,8 @@ impl PeriodTally {
     pub(super) fn add_block(&mut self, block: &Block) {
         self.height = block.height();
         if let Some(Change::Supply(more)) = block.change() {
-            let (time_ms, amount) = (more.id.unix_ms(), i128::from(more.added().units()));
+            let time_ms = more.id.unix_ms();
+            let amount = i128::from(more.added().units());
             self.book(more.to, time_ms, amount, Booking::Settled);
             *self.created.entry(more.to).or_default() += if self.period_ms.contains(&time_ms) { amount } else { 0 };
         }

@@ -15,7 +15,8 @@ impl Client {
         &self,
         request: SiteRequest,
         survey: &Survey,
-        (part, result): (AccountId, Result<Receipt, ClientError>),
+        part: AccountId,
+        result: Result<Receipt, ClientError>,
         patience: Duration,
     ) -> Result<Receipt, ClientError> {
         // A hold goes to the site that it names, at each try.

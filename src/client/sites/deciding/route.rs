@@ -32,7 +32,7 @@ impl Client {
                 false
             }
             (Some(id), _) | (None, SiteRequestKind::EndOfHold(id)) => {
-                let parts = self.parts_with(survey, (id, request.account()), Some(Known::Approved));
+                let parts = self.parts_with(survey, id, request.account(), Some(Known::Approved));
                 parts.into_iter().any(|part| !request.avoids(part, survey))
             }
             (None, _) => survey.can_decide(request.account().home(), Ability::Money),
@@ -60,7 +60,8 @@ impl Client {
 
     /// Returns the part whose site has the id of a request, with its memory of it.
     pub(in crate::client) fn site_with_id(&self, request: SiteRequest, survey: &Survey) -> Option<(Known, AccountId)> {
-        let (id, parts) = (request.sent_id?, self.parts_of(Payer::Account(request.account())));
+        let id = request.sent_id?;
+        let parts = self.parts_of(Payer::Account(request.account()));
         let parts = parts.into_iter().filter(|part| !request.avoids(*part, survey));
         let answers = parts.filter_map(|part| Some((survey.known(id, part)?, part)));
         // The home wins a tie, but a site that stood in has refused before the home did.

@@ -17,10 +17,12 @@ impl Client {
     pub(in crate::client) fn parts_with(
         &self,
         survey: &Survey,
-        (id, account): (TransferId, AccountId),
+        id: TransferId,
+        account: AccountId,
         known: Option<Known>,
     ) -> Vec<AccountId> {
-        let (nodes, parts) = (self.directory.homes(), self.parts_of(Payer::Account(account)).into_iter());
+        let nodes = self.directory.homes();
+        let parts = self.parts_of(Payer::Account(account)).into_iter();
         let is_in_bank = |part: &AccountId| nodes.contains_key(&self.directory.serving_node(part.home()));
         parts.filter(|part| survey.known(id, *part) == known && is_in_bank(part)).collect()
     }
@@ -34,8 +36,8 @@ impl Client {
         patience: Duration,
     ) -> Vec<AccountId> {
         let Some(id) = request.sent_id else { return Vec::new() };
-        let parts = [None, Some(Known::Forgotten)].map(|known| self.parts_with(survey, (id, request.account()), known));
-        let mut suspects = self.parts_with(survey, (id, request.account()), Some(Known::Approved));
+        let parts = [None, Some(Known::Forgotten)].map(|known| self.parts_with(survey, id, request.account(), known));
+        let mut suspects = self.parts_with(survey, id, request.account(), Some(Known::Approved));
         suspects.retain(|part| request.avoids(*part, survey));
         for part in parts.concat() {
             if !part.is_remote_part() || self.may_exist(part, survey, patience).await {
@@ -81,7 +83,8 @@ impl Client {
         patience: Duration,
     ) -> Option<Found> {
         let sites: Vec<NodeId> = survey.able_sites().filter(|_| !parts.is_empty() && !patience.is_zero()).collect();
-        let (until, mut approval) = (Instant::now() + patience, None);
+        let until = Instant::now() + patience;
+        let mut approval = None;
         let is_wanted = |found: &Found| parts.contains(&found.from) && matches!(found.verdict, Verdict::Approved(_));
         let take = |_, reply| {
             if let ReplyBody::Traces { traces, .. } = reply {

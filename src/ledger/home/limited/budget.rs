@@ -113,7 +113,8 @@ impl Budget {
 
     /// Counts the money of an entry. Returns false if it is more than the rest.
     pub(super) fn take_money(&mut self, bank: &Bank, operation: &Operation, details: Option<&Details>) -> bool {
-        let (account, cost) = (operation.account(), cost(bank, &operation.action, details));
+        let account = operation.account();
+        let cost = cost(bank, &operation.action, details);
         // A site cannot refuse to forward for head office (C2). More than its limit would hold its sales back for ever.
         if self.namers_if_forwarded(bank, &operation.action, details).is_some_and(|namers| namers.is_empty()) {
             return true;

@@ -63,7 +63,8 @@ impl LimitedSites {
     /// Returns true if the limits allow an opening, or a change of a state.
     pub(in crate::ledger::home) fn may_decide_account(&self, local: &LocalBank, order: &AccountOrder) -> bool {
         let Some(budget) = self.own_budget() else { return true };
-        let (action, details) = (&order.operation.action, Some(&order.details));
+        let action = &order.operation.action;
+        let details = Some(&order.details);
         budget.allows_entry(&local.bank, local.me, action, details)
             && cost(&local.bank, action, details) <= budget.daily_for(&local.bank, order.account())
     }

@@ -31,7 +31,8 @@ pub(super) fn limited_namers(
     old: AccountId,
     new: AccountId,
 ) -> Option<BTreeSet<NodeId>> {
-    let (mut account, mut namers) = (bank.whole_of(old), BTreeSet::new());
+    let mut account = bank.whole_of(old);
+    let mut namers = BTreeSet::new();
     for _ in 0..SUCCESSORS_MAX {
         let freezes = marks.successors_of(account).filter(|(part, _)| bank.whole_of(*part) == account);
         let named: Vec<_> = freezes.map(|(part, successor)| (part.home(), bank.whole_of(successor))).collect();

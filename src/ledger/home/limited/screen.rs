@@ -33,15 +33,24 @@ fn require(condition: bool, obstacle: WaitReason) -> Result<(), WaitReason> {
 /// Returns the beginning of the unsettled log that may be settled, and the reason against the rest.
 pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) -> (LogOffer, Option<WaitReason>) {
     let first = bank.watermark(site).next();
-    let (nothing, count) = (LogOffer { first, ..LogOffer::default() }, log.operations.len());
+    let nothing = LogOffer { first, ..LogOffer::default() };
+    let count = log.operations.len();
     let settled = first.0.checked_sub(log.first.0).and_then(|settled| usize::try_from(settled).ok());
     let Some(settled) = settled.filter(|settled| *settled < count) else { return (nothing, None) };
     if !log.extras.fits(log.first, count) || log.extras.level() > bank.level() {
         return (nothing, Some(WaitReason::Invalid));
     }
-    let (free, opened, holds, debts) = Default::default();
-    let mut state = Screening { bank, site, budget, free, opened, holds, debts };
-    let (mut end, mut group_end) = (settled, settled);
+    let mut state = Screening {
+        bank,
+        site,
+        budget,
+        free: BTreeMap::new(),
+        opened: BTreeSet::new(),
+        holds: BTreeMap::new(),
+        debts: BTreeMap::new(),
+    };
+    let mut end = settled;
+    let mut group_end = settled;
     let mut entries = log.operations.iter().zip(log.extras.times_ms()).enumerate().skip(settled);
     let checked = entries.try_for_each(|(index, (operation, time_ms))| {
         let details = log.extras.details(log.first.plus(index as u64));
@@ -55,7 +64,8 @@ pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) 
         }
         Ok(())
     });
-    let (operations, extras) = (log.operations[settled..end].to_vec(), log.extras.of(log.first, settled..end));
+    let operations = log.operations[settled..end].to_vec();
+    let extras = log.extras.of(log.first, settled..end);
     (LogOffer { operations, extras, ..nothing }, checked.err())
 }
 

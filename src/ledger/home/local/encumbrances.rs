@@ -42,7 +42,8 @@ impl LocalBank {
 
     /// Copies the state of an account to all its parts in the book, where the rules for payments read it.
     pub(in crate::ledger::home) fn cache_state(&mut self, account: AccountId) {
-        let (state, parts) = (self.state_of(account), self.usable_parts(account).collect::<Vec<_>>());
+        let state = self.state_of(account);
+        let parts = self.usable_parts(account).collect::<Vec<_>>();
         parts.into_iter().for_each(|(_, at)| self.book.set_state(at, state));
     }
 

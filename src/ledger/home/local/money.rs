@@ -29,7 +29,8 @@ impl LocalBank {
     /// Returns what the whole account can spend, without the homes that were not heard. Includes money that this home
     /// gave and that no block holds yet (S7), and is less by the debts of the parts (A6).
     pub(in crate::ledger::home) fn whole_spendable(&self, account: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
-        let (mut free, mut owed) = (Amount::ZERO, Amount::ZERO);
+        let mut free = Amount::ZERO;
+        let mut owed = Amount::ZERO;
         for (part, at) in self.usable_parts(account) {
             free = sum([free, self.book.rebalanced(part)]);
             if !not_heard.contains(&self.bank.home_of(part)) {
@@ -58,7 +59,8 @@ impl LocalBank {
     }
 
     fn part_balance(&self, part: AccountId) -> PartBalance {
-        let (site, settled) = (self.bank.home_of(part), self.bank.balance(part).unwrap_or_default());
+        let site = self.bank.home_of(part);
+        let settled = self.bank.balance(part).unwrap_or_default();
         let in_chain =
             PartBalance::new(part, site, settled, self.bank.marks().held_of(part), self.bank.watermark(site));
         let in_chain = PartBalance { owed: self.bank.marks().debts().owed_by(part), ..in_chain };

@@ -147,7 +147,8 @@ impl Judge<'_> {
         leg: &'a Leg,
         requests: impl Iterator<Item = &'p Described>,
     ) -> Result<Bill<'a>, Objection> {
-        let (mut parts, mut passed_over) = (Vec::new(), None);
+        let mut parts = Vec::new();
+        let mut passed_over = None;
         for described in requests {
             let part = bill_part(self.local, leg, described);
             let accounts = self.local.find_accounts(part.request.from, part.request.to);
@@ -225,7 +226,8 @@ pub(in crate::ledger::home) fn divide(
     for (position, bill) in bills.iter().enumerate() {
         let filled = turnover.get(&local.bank.whole_of(bill.leg.payment.request.to));
         let [price, least] = bill.price(filled.copied().unwrap_or_default());
-        let (mut left, mut amounts) = (price, Vec::with_capacity(bill.parts.len()));
+        let mut left = price;
+        let mut amounts = Vec::with_capacity(bill.parts.len());
         for BillPart { request: Request { id, from, to, amount: most, .. }, details, held } in &bill.parts {
             let mut update = |account: AccountId, change: &mut dyn FnMut(Amount) -> Amount| {
                 let balance = division.accounts.entry(account).or_insert_with(|| {

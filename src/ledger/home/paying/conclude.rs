@@ -187,7 +187,8 @@ impl Home {
                 for waiter in waiters {
                     let PlannedLeg { entries, facts } = &plan.legs[waiter.leg];
                     let entries = entries.iter().map(|(one, _)| PaymentPart::new(one.from, one.to, one.amount));
-                    let (leg, entries) = (&order.legs[waiter.leg], entries.collect::<Vec<_>>());
+                    let leg = &order.legs[waiter.leg];
+                    let entries = entries.collect::<Vec<_>>();
                     let facts = self.facts_of_approval(leg, *waiter, &entries, facts.clone());
                     self.reply_approved(step, waiter.ticket, waiter.wait, firsts[waiter.leg], facts);
                 }
@@ -254,7 +255,9 @@ impl Home {
             for part @ Described { request, details, .. } in leg.payers() {
                 let action =
                     Request { amount: self.known_ids().refused_amount(leg, part), ..*request }.action(Some(details));
-                let (id, from_hold, grounds) = (request.id, details.from_hold, grounds.clone());
+                let id = request.id;
+                let from_hold = details.from_hold;
+                let grounds = grounds.clone();
                 self.refuse(step, Refusal { id, action, from_hold, grounds });
             }
         }

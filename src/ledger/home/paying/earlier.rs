@@ -168,7 +168,8 @@ impl Home {
             Earlier::Approved(seq) => self.reply_approved(step, ticket, wait, seq, facts),
             Earlier::PaidBefore(Used { id, from, seq, height, .. }) => {
                 // A payment without a height is one of this home.
-                let (origin, known) = (self.local.bank.home_of(from), self.approval(seq).height);
+                let origin = self.local.bank.home_of(from);
+                let known = self.approval(seq).height;
                 step.settle |= height.is_none();
                 step.actions.reply_paid_before(ticket, Approval { origin, seq, height: height.or(known) }, id);
                 step.actions.describe(ticket, facts);

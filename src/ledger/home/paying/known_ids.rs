@@ -24,7 +24,8 @@ impl KnownIds<'_> {
         accounts: TransferAccounts,
     ) -> Lookup {
         let owner = self.local.owner(request.from, accounts);
-        let (identity, content) = ((request.id, request.from), || Some(Content::of_request(request, details)));
+        let identity = (request.id, request.from);
+        let content = || Some(Content::of_request(request, details));
         let known =
             self.memory.look_up_at(self.local.bank.balances(), owner, self.local.shelf(accounts), identity, content);
         self.repetitions.with_exemption(self.local, known, request.from, request.id)

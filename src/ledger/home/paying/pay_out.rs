@@ -29,7 +29,8 @@ pub(super) fn debts_first(
 /// Returns the holds and the debts of the payers of a pay-out, if they have any.
 pub(super) fn left_behind(local: &LocalBank, leg: &Leg) -> Option<LeftBehind> {
     let balances: Vec<_> = leg.emptied().map(|payer| local.whole_balance(payer)).collect();
-    let (held, owed) = (sum(balances.iter().map(|one| one.held)), sum(balances.iter().map(|one| one.owed)));
+    let held = sum(balances.iter().map(|one| one.held));
+    let owed = sum(balances.iter().map(|one| one.owed));
     Some(LeftBehind { held, owed }).filter(|left| *left != LeftBehind::default())
 }
 

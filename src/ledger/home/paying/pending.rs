@@ -78,16 +78,15 @@ impl PendingOrders {
             self.reserved.reserve(part);
         }
         self.by_patience.extend((patience < Deadline::NEVER).then_some((patience, number)));
-        let (waiters, needs, last_not_heard, failed_rebalances, has_new_part) = Default::default();
         let pending = PendingOrder {
             order,
-            waiters,
+            waiters: Vec::new(),
             deadline: Deadline::NEVER,
             patience,
-            needs,
-            last_not_heard,
-            failed_rebalances,
-            has_new_part,
+            needs: Vec::new(),
+            last_not_heard: None,
+            failed_rebalances: 0,
+            has_new_part: false,
         };
         self.orders.insert(number, pending);
         self.tighten_deadline(number, deadline);

@@ -67,7 +67,8 @@ impl Comparison<'_> {
 
     /// Returns the payment with these entries if the leg is a retry of it, and fails otherwise.
     fn compare(&self, leg: &Leg, uses: &[Used]) -> Result<Recognized, Answer> {
-        let (first, Described { request, details, .. }) = (uses[0], &leg.payment);
+        let first = uses[0];
+        let Described { request, details, .. } = &leg.payment;
         let refunds = first.refund_of.map(|_| self.ids.refund_entries(first.id, first.from)).unwrap_or_default();
         // Of a refund that this home does not remember, it knows the first entry. The client looks up the others.
         let may_lack_entries = leg.is_split_refund() && refunds.is_empty();

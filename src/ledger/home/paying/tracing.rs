@@ -72,7 +72,8 @@ impl Tracer<'_> {
         if let Some(found) = self.found_pending(id, account) {
             return Some(found);
         }
-        let (existing, owner) = (self.local.bank.balances(), self.local.own_place(account).map(|_| account));
+        let existing = self.local.bank.balances();
+        let owner = self.local.own_place(account).map(|_| account);
         if let Some((content, outcome)) = self.memory.find(existing, owner, (id, account)) {
             return Some(self.found_entry(id, account, content, outcome).1);
         }

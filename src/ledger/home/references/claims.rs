@@ -112,7 +112,8 @@ impl Claims {
         }
         let own = waited.number.and_then(|number| self.by_owner.get(&ClaimOwner::Order(number)));
         let is_confirmed = own.is_some_and(|claim| claim.stage == ClaimStage::Confirmed && is_intact(local, claim));
-        let (mut is_clear, mut own_refunds) = (true, Reserved::default());
+        let mut is_clear = true;
+        let mut own_refunds = Reserved::default();
         for (leg, refund) in order.parts() {
             let Some(sale) = RefundedSale::of(refund) else { continue };
             if refunds.has_site_refunds(sale.payee, sale.id) {

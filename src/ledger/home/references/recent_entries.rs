@@ -50,7 +50,8 @@ struct KeySlot {
 
 impl RecentEntries {
     pub(in crate::ledger::home) fn push(&mut self, used: Used, details: &Details) {
-        let (mut keys, number) = ([None, None], self.first_number + self.oldest_first.len());
+        let mut keys = [None, None];
+        let number = self.first_number + self.oldest_first.len();
         for (place, (key, amount)) in keys.iter_mut().zip(details.keys(used.amount)) {
             let hash = self.hash_of(&used.from, &key);
             self.by_key.0.insert_unique(hash, KeySlot { hash, number }, |slot| slot.hash);

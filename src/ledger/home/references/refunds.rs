@@ -62,7 +62,10 @@ impl<'a> Refunds<'a> {
         own_refunds: &Reserved,
     ) -> Result<Vec<Described>, Objection> {
         let whole = leg.payment.request;
-        let (mut entries, mut left, mut cause, mut closed) = (Vec::new(), whole.amount, Cause::UnknownPayment, None);
+        let mut entries = Vec::new();
+        let mut left = whole.amount;
+        let mut cause = Cause::UnknownPayment;
+        let mut closed = None;
         for refund in leg.parts().rev() {
             let Some(refundable) = self.left_after(refund, own_refunds)? else { continue };
             cause = Cause::RefundTooLarge;
@@ -108,7 +111,8 @@ impl<'a> Refunds<'a> {
 
     /// Returns the payments that a refund names: those in the index, and those that this home has approved since.
     fn find_refundable(&self, Described { request, details, past, .. }: &Described) -> Option<Paid> {
-        let (id, payer) = (details.refund_of?, self.local.bank.whole_of(details.refunded_payer(request.to)));
+        let id = details.refund_of?;
+        let payer = self.local.bank.whole_of(details.refunded_payer(request.to));
         let indexed = past.paid.filter(|paid| self.local.bank.whole_of(paid.by) == payer);
         let own = self.local.usable_parts(payer).filter(|(part, _)| self.local.is_home_of(*part));
         let payee = details.refunded_payee(request.from);
@@ -121,7 +125,8 @@ impl<'a> Refunds<'a> {
     /// Returns the amount that a client has paid to `payee` under this identity, unless a block up to `height` has it.
     fn paid_above(&self, height: Height, id: TransferId, payer: AccountId, payee: AccountId) -> Option<Amount> {
         let (content, outcome) = self.memory.find_own(self.local.bank.balances(), (id, payer))?;
-        let (seq, action) = (outcome.seq()?, content.action(payer));
+        let seq = outcome.seq()?;
+        let action = content.action(payer);
         let Action::Transfer { to, amount, .. } = action else { return None };
         let is_above = seq >= self.local.log_first() || self.settled_at.height_of(seq) > Some(height);
         let entry = Entry { origin: self.local.me, seq, operation: Operation { id, action } };

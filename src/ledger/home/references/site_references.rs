@@ -87,7 +87,8 @@ impl References {
         reserved: &Reserved,
         block: &Block,
     ) -> PaidElsewhere {
-        let (me, height) = (local.me, block.height());
+        let me = local.me;
+        let height = block.height();
         let mut awaited = BTreeMap::new();
         for run in block.runs().iter().filter(|run| run.origin != me) {
             let referred = block.extras_of(run.origin).all_details().filter(|(_, details)| details.reference.is_some());

@@ -36,8 +36,8 @@ impl Home {
         if self.membership.has_new_store() {
             return self.apply_to_new_store(block, delta);
         }
-        let (own, extras) =
-            (block.run_of(self.local.me).map_or(&[][..], |run| &run.operations), block.extras_of(self.local.me));
+        let own = block.run_of(self.local.me).map_or(&[][..], |run| &run.operations);
+        let extras = block.extras_of(self.local.me);
         if self.next_block.composed.0 != Some(block.hash())
             && let Some(seq) = self.local.book.first_difference(self.local.log_first(), own, extras)
         {
@@ -51,7 +51,8 @@ impl Home {
             "invariant R8: a block has moved the end of the log from {last_seq}"
         );
         self.references.mark_settled(extras, block.height());
-        let (height, hash) = (block.height(), block.hash());
+        let height = block.height();
+        let hash = block.hash();
         let origin = self.local.me;
         let approval = |seq| Answer::Approved(Approval { origin, seq, height: Some(height) });
         let settled = self.pending.take_settled(self.local.bank.watermark(self.local.me));

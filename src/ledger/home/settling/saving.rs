@@ -56,7 +56,8 @@ impl Checkpoints {
                 height = height.max(before.height);
             } else if let Some(after) = self.progress.get(next_index) {
                 // Estimate: the entries of all nodes are spread evenly over the entries of this node.
-                let (all, own) = (after.entries - before.entries, after.own.0 - before.own.0);
+                let all = after.entries - before.entries;
+                let own = after.own.0 - before.own.0;
                 entries_at_tail += (seq.0 - before.own.0) * all / own;
             }
         }
@@ -83,7 +84,8 @@ impl Checkpoints {
             return None;
         }
         let now = Progress { height: local.bank.height(), own: local.bank.watermark(local.me), entries };
-        let (homes, ids) = (local.bank.watermarks().len() as u64, limits.ids_remembered_max as u64);
+        let homes = local.bank.watermarks().len() as u64;
+        let ids = limits.ids_remembered_max as u64;
         let tail = self.tail(now, homes, ids, settled_at);
         let saving = Saving::new(&local.bank, memory, settled_at, tail, limits.checkpoint_part_rows);
         self.saved = entries;
@@ -95,7 +97,8 @@ impl Checkpoints {
     pub(super) fn next_part(&mut self, bank: &Bank, memory: &Memory, limits: &HomeLimits) -> Option<Record> {
         let saving = self.saving.as_mut()?;
         saving.copy_rows(bank, memory, limits.checkpoint_part_rows);
-        let (parts, complete) = (saving.take_parts(), saving.is_complete());
+        let parts = saving.take_parts();
+        let complete = saving.is_complete();
         self.saving.take_if(|_| complete);
         (!parts.is_empty()).then_some(Record::Checkpoint { parts, complete })
     }

@@ -34,7 +34,8 @@ impl RecentKeys {
         if self.postings.is_empty() {
             self.newest_by_list = vec![0; LISTS];
         }
-        let (hash, link) = (posting.hash(), u32::try_from(self.len() + 1).expect("a batch ends long before"));
+        let hash = posting.hash();
+        let link = u32::try_from(self.len() + 1).expect("a batch ends long before");
         let previous = std::mem::replace(&mut self.newest_by_list[list_of(hash)], link);
         self.postings.push(LinkedPosting { posting: posting.to_bytes(), previous });
         if hash.is_filtered() {

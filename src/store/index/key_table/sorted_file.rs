@@ -58,7 +58,8 @@ pub(super) struct SortedFile {
 pub(super) fn list(rows_path: &Path) -> impl Iterator<Item = (u64, PathBuf)> + use<> {
     let with_rows = |suffix: &String| {
         let (first, end) = suffix.strip_prefix("keys-")?.trim_end_matches(".new").split_once('-')?;
-        let (first, end): (u64, u64) = (first.parse().ok()?, end.parse().ok()?);
+        let first: u64 = first.parse().ok()?;
+        let end: u64 = end.parse().ok()?;
         // An unfinished file follows on no other.
         Some((if suffix.ends_with(".new") { u64::MAX } else { first }, Reverse(end), path_of(rows_path, suffix)))
     };
@@ -71,7 +72,8 @@ impl SortedFile {
     pub(super) fn open(path: &Path) -> io::Result<Self> {
         let file = Lock(File::open(path)?);
         let head: FileHead = rmp_serde::from_slice(&read_pages(&file, 0..1)?).map_err(io::Error::other)?;
-        let (pages, mut first_by_page) = (head.postings.div_ceil(PAGE_POSTINGS), Vec::new());
+        let pages = head.postings.div_ceil(PAGE_POSTINGS);
+        let mut first_by_page = Vec::new();
         let end = read_items(&file, 1 + pages, pages, |_, bytes| first_by_page.push(Posting::from_bytes(bytes)))?;
         let mut filter = BloomFilter::with_room_for(head.filtered);
         read_items::<LINE_BYTES>(&file, end, filter.len(), |number, bytes| filter.set_line(number, bytes))?;
@@ -79,11 +81,7 @@ impl SortedFile {
     }
 
     /// Writes the sorted postings of the rows from `first_row` up to a seal.
-    pub(super) fn write(
-        rows_path: &Path,
-        (first_row, seal): (u64, &SealMark),
-        sorted: Vec<Posting>,
-    ) -> io::Result<Self> {
+    pub(super) fn write(rows_path: &Path, first_row: u64, seal: &SealMark, sorted: Vec<Posting>) -> io::Result<Self> {
         let filtered = sorted.iter().filter(|posting| posting.hash().is_filtered()).count() as u64;
         let head = FileHead { first_row, seal: seal.clone(), merges: 0, postings: sorted.len(), filtered };
         Self::create(rows_path, head, |number| Ok(sorted[number]))
@@ -117,11 +115,13 @@ impl SortedFile {
         head: FileHead,
         mut next: impl FnMut(usize) -> io::Result<Posting>,
     ) -> io::Result<Self> {
-        let (path, bytes) = (head.path_beside(rows_path), (head.postings * Posting::BYTES) as u64 + 4 * head.filtered);
+        let path = head.path_beside(rows_path);
+        let bytes = (head.postings * Posting::BYTES) as u64 + 4 * head.filtered;
         let mut pages = PageWriter { file: NewFile::create(&path, bytes)?, page: Vec::new(), number: 0 };
         pages.push(&rmp_serde::to_vec(&head).map_err(io::Error::other)?)?;
         pages.end_page()?;
-        let (filter, mut first_by_page) = (BloomFilter::with_room_for(head.filtered), Vec::new());
+        let filter = BloomFilter::with_room_for(head.filtered);
+        let mut first_by_page = Vec::new();
         for number in 0..head.postings {
             let posting = next(number)?;
             if number.is_multiple_of(PAGE_POSTINGS) {
@@ -243,7 +243,8 @@ fn read_items<const N: usize>(
     count: usize,
     mut take: impl FnMut(usize, &[u8; N]),
 ) -> io::Result<usize> {
-    let (end, mut numbers) = (first_page + count.div_ceil(CONTENT_BYTES / N), 0..count);
+    let end = first_page + count.div_ceil(CONTENT_BYTES / N);
+    let mut numbers = 0..count;
     for first in (first_page..end).step_by(READ_PAGES) {
         for page in read_pages(file, first..end.min(first + READ_PAGES))?.chunks(PAGE_BYTES) {
             let items = page[..CONTENT_BYTES].as_chunks().0;

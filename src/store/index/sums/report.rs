@@ -48,7 +48,8 @@ impl ReportScan {
     }
 
     pub(super) fn begin(&mut self, index: &mut ChainIndex) -> io::Result<()> {
-        let (end, summary) = (index.first_row_of(self.page.height.next())?, index.newest_summary()?);
+        let end = index.first_row_of(self.page.height.next())?;
+        let summary = index.newest_summary()?;
         let first_zone = index.zones.ranges_before(end, self.call.from_ms..u64::MAX).last();
         self.rows = first_zone.map_or(end, |zone| zone.start)..end;
         self.page.has_advances = summary.has_advances;
@@ -82,7 +83,8 @@ impl ReportScan {
         }
         if let Some(AccountWalk { whole, cursor, sums }) = self.walk.take() {
             self.page.add(whole, sums);
-            (self.next.account, self.next.entry) = (cursor.account, Some(cursor.at.number));
+            self.next.account = cursor.account;
+            self.next.entry = Some(cursor.at.number);
         }
         Ok(Some(ReportPage { next: Some(self.next), ..std::mem::take(&mut self.page) }))
     }
@@ -103,7 +105,8 @@ impl ReportScan {
 
     /// Passes one entry, one span, or all entries that are left.
     fn step(&mut self, index: &mut ChainIndex, mut walk: AccountWalk) -> io::Result<AccountWalk> {
-        let (cursor, period_ms) = (walk.cursor, self.call.from_ms..self.call.to_ms);
+        let cursor = walk.cursor;
+        let period_ms = self.call.from_ms..self.call.to_ms;
         if cursor.at.position < self.rows.start {
             walk.sums.before += balance_after(index, cursor)?;
             walk.cursor.at.number = 0;

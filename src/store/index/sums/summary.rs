@@ -62,8 +62,10 @@ impl ChainIndex {
         if !self.lacks_summary()? {
             return Ok(());
         }
-        let (previous, first_sum) = (self.newest_summary()?, self.rows.len());
-        let (start, previous_end) = (previous.stretch_end, previous.end);
+        let previous = self.newest_summary()?;
+        let first_sum = self.rows.len();
+        let start = previous.stretch_end;
+        let previous_end = previous.end;
         let limit = start + STRETCH_ROWS_MAX;
         let stretch_end = match self.rows_in(limit..limit + WINDOW_ROWS)?.iter().find_map(Row::height) {
             Some(height) if height < self.height => self.first_row_above(height, limit)?,
@@ -84,8 +86,10 @@ impl ChainIndex {
     /// Returns the sums of a stretch by subject and quarter, and notes its times and advances in `summary`.
     fn add_up(&mut self, summary: &mut Summary) -> io::Result<BTreeMap<(Subject, u64), Turnover>> {
         let mut stretch = summary.start..summary.stretch_end;
-        let (mut entries, mut busy) = (vec![0_u8; self.accounts.len()], Vec::new());
-        let (mut counter, mut sales) = (PaymentCounter::default(), Vec::new());
+        let mut entries = vec![0_u8; self.accounts.len()];
+        let mut busy = Vec::new();
+        let mut counter = PaymentCounter::default();
+        let mut sales = Vec::new();
         while !stretch.is_empty() {
             for transfer in self.transfers_in(take_window(&mut stretch))? {
                 summary.earliest_ms = summary.earliest_ms.min(transfer.time_ms);
@@ -139,7 +143,8 @@ impl ChainIndex {
     /// Returns the last summary. The first call searches for it backwards. If there is one, it is less than a stretch
     /// before the last seal.
     pub(super) fn newest_summary(&mut self) -> io::Result<Summary> {
-        let (mut end, mut sealed) = (self.rows.len(), 0);
+        let mut end = self.rows.len();
+        let mut sealed = 0;
         while self.summaries.newest.is_none() && end > 0 && end + STRETCH_ROWS + WINDOW_ROWS > sealed {
             let start = end.saturating_sub(WINDOW_ROWS);
             for (position, row) in (start..).zip(self.rows_in(start..end)?) {
@@ -178,7 +183,8 @@ impl ChainIndex {
 
     fn find_owner(&mut self, part: u32) -> Option<Owner> {
         let (name, _) = self.accounts.nth(part as usize)?;
-        let (whole, word) = (self.whole_of(name), UnitWord::of(name));
+        let whole = self.whole_of(name);
+        let word = UnitWord::of(name);
         let owner = Owner {
             account: if whole == name { part } else { self.accounts.number(whole)? },
             site: self.nodes.iter().position(|node| *node == whole.home())?.try_into().ok()?,

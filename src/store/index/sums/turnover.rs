@@ -48,13 +48,24 @@ struct WantedAccount {
 
 impl TurnoverScan {
     pub(super) fn new(query: TurnoverQuery, units: UnitTable, access: Box<dyn ReadAccess>) -> Self {
-        let (height, tail, summary, accounts, searched, counter, found) = Default::default();
-        Self { query, access, units, height, tail, summary, accounts, searched, counter, found }
+        Self {
+            query,
+            access,
+            units,
+            height: Height::default(),
+            tail: Range::default(),
+            summary: Summary::default(),
+            accounts: Vec::new(),
+            searched: 0,
+            counter: PaymentCounter::default(),
+            found: BTreeMap::new(),
+        }
     }
 
     pub(super) fn begin(&mut self, index: &mut ChainIndex) -> io::Result<()> {
         self.summary = index.newest_summary()?;
-        (self.height, self.tail) = (index.height, self.summary.stretch_end..index.rows.len());
+        self.height = index.height;
+        self.tail = self.summary.stretch_end..index.rows.len();
         let named = index.nodes.iter().filter_map(|site| self.query.of.account_at(*site));
         let readable = named.filter(|account| self.access.may_read(*account) && index.whole_of(*account) == *account);
         for number in readable.filter_map(|account| index.accounts.number(account)).collect::<Vec<_>>() {
@@ -87,7 +98,8 @@ impl TurnoverScan {
                     self.add_all_accounts(index)?;
                 }
             }
-            (self.summary, self.searched) = (index.summary_before(&self.summary)?, 0);
+            self.summary = index.summary_before(&self.summary)?;
+            self.searched = 0;
         }
         Ok(None)
     }
@@ -155,7 +167,8 @@ impl TurnoverScan {
 impl ChainIndex {
     /// Returns the sums of some subjects in a summary, each with the beginning of its quarter.
     fn sums_of(&self, summary: &Summary, wanted: Range<Subject>) -> io::Result<Vec<(Subject, u64, Turnover)>> {
-        let (mut low, mut high) = (summary.first_sum, summary.end);
+        let mut low = summary.first_sum;
+        let mut high = summary.end;
         while high - low > SUMS_WINDOW {
             let middle = low.midpoint(high);
             match self.row_at(middle)? {

@@ -28,8 +28,13 @@ impl FromStr for GrantedAccounts {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (except, most) = Default::default();
-        Ok(Self { pattern: text.parse()?, except, most, is_for_freezing: false, gets_advances: false })
+        Ok(Self {
+            pattern: text.parse()?,
+            except: Arc::default(),
+            most: Arc::default(),
+            is_for_freezing: false,
+            gets_advances: false,
+        })
     }
 }
 

@@ -41,14 +41,18 @@ impl ChainEnd {
 impl OldStore {
     /// Reads and verifies a store. `fork` is the last block that a restore has kept of its bank.
     pub(super) fn read(store: &mut OpenStore, fork: Option<Height>) -> Result<Self, CommandFailure> {
-        let (node, mut bank) = (store.content.log.node, Bank::new(&store.content.genesis));
+        let node = store.content.log.node;
+        let mut bank = Bank::new(&store.content.genesis);
         let position = |bank: &Bank| ChainEnd { height: bank.height(), watermarks: bank.watermarks().clone() };
-        let (mut common, mut has_left, mut settled) = (position(&bank), false, Vec::new());
+        let mut common = position(&bank);
+        let mut has_left = false;
+        let mut settled = Vec::new();
         while let Some(block) = store.next_block()? {
             let damage = |what| CommandFailure::damage(format!("{}: block {}: {what}", store.name(), block.height()));
             bank.advance(bank.check(&block).map_err(damage)?);
             if fork.is_none_or(|fork| block.height() <= fork) {
-                (common, has_left) = (position(&bank), bank.members().heirs().contains_key(&node));
+                common = position(&bank);
+                has_left = bank.members().heirs().contains_key(&node);
             } else if let Some(Change::Supply(supply)) = block.change() {
                 settled.push(Loss::Supply(*supply));
             } else {
@@ -59,7 +63,8 @@ impl OldStore {
         let entries = log.entries.iter().zip(log.extras.times_ms());
         let log = entries.map(|(entry, time_ms)| Loss::of(*entry, time_ms, log.extras.details(entry.seq))).collect();
         let units = bank.units().clone();
-        let (incarnation, cluster) = (store.content.incarnation, store.content.genesis.cluster());
+        let incarnation = store.content.incarnation;
+        let cluster = store.content.genesis.cluster();
         Ok(Self { node, incarnation, cluster, common, has_left, units, settled, log })
     }
 

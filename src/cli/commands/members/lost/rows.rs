@@ -31,18 +31,19 @@ impl Loss {
 
 /// Returns the approvals in an order in which they can be made again.
 pub(super) fn approvals(losses: &[Loss], lost_at: Height) -> Vec<LostApproval> {
-    let (mut approvals, mut rest) = (Vec::new(), losses);
+    let mut approvals = Vec::new();
+    let mut rest = losses;
     while let Some(first) = rest.first() {
         let count = match first {
             Loss::Entry(lost) => (lost.details.together as usize).clamp(1, rest.len()),
             Loss::Supply(Supply { id, to, after, .. }) => {
-                let (parts, details) = (vec![PaymentPart::new(*to, *to, *after)], Details::default());
+                let parts = vec![PaymentPart::new(*to, *to, *after)];
                 approvals.push(LostApproval {
                     kind: ApprovalKind::Supply,
                     id: *id,
                     time_ms: id.unix_ms(),
                     parts,
-                    details,
+                    details: Details::default(),
                     group: None,
                     lost_at,
                 });
@@ -129,14 +130,16 @@ fn of_entry(LostEntry { entry, details, time_ms }: &LostEntry, lost_at: Height) 
 /// had its block.
 fn postpone_restrictions(approvals: Vec<LostApproval>) -> Vec<LostApproval> {
     // The last row before the next reopening in which an account pays, and in which it is paid.
-    let (mut last_debit, mut last_credit) = (BTreeMap::<AccountId, usize>::new(), BTreeMap::new());
+    let mut last_debit = BTreeMap::<AccountId, usize>::new();
+    let mut last_credit = BTreeMap::new();
     let mut placed = Vec::with_capacity(approvals.len());
     let mut end_of_group = (None, 0);
     for (index, approval) in approvals.into_iter().enumerate().rev() {
         if approval.group.is_none() || approval.group != end_of_group.0 {
             end_of_group = (approval.group.clone(), index);
         }
-        let (account, mut behind) = (approval.from().whole(), None);
+        let account = approval.from().whole();
+        let mut behind = None;
         match approval.kind {
             ApprovalKind::Pay | ApprovalKind::Hold => {
                 for part in &approval.parts {

@@ -67,9 +67,11 @@ impl SinceLoss {
 
     /// `restricted_since` has the accounts that somebody has frozen or closed after the loss.
     fn find_overruled(&mut self, rows: &[LostApproval], restricted_since: &BTreeSet<AccountId>) {
-        let (mut with_later_state, mut ended_holds) = (BTreeSet::new(), BTreeSet::new());
+        let mut with_later_state = BTreeSet::new();
+        let mut ended_holds = BTreeSet::new();
         for row in rows.iter().rev() {
-            let (account, is_made) = (row.from(), self.approval_of(row).is_some());
+            let account = row.from();
+            let is_made = self.approval_of(row).is_some();
             let why = match row.kind {
                 ApprovalKind::Set(_) | ApprovalKind::Replace if is_made => {
                     with_later_state.insert(account);
@@ -127,7 +129,8 @@ async fn check_sites(
     not_heard: &BTreeSet<NodeId>,
     within: Duration,
 ) -> Result<(), CommandFailure> {
-    let (nodes, heirs) = (client.nodes(within).await?, client.heirs());
+    let nodes = client.nodes(within).await?;
+    let heirs = client.heirs();
     for account in rows.iter().filter(|row| row.kind != ApprovalKind::Supply).map(LostApproval::from) {
         let site = heirs.get(&account.home()).copied().unwrap_or(account.home());
         if !nodes.contains_key(&site) {

@@ -182,7 +182,9 @@ pub(super) fn preview(rows: &[LostApproval]) -> Report {
 
 /// Returns the action of a row, with its first accounts and its whole amount. New money has none.
 fn action_of(row: &LostApproval) -> Option<Action> {
-    let (from, to, amount) = (row.from(), row.to(), row.amount());
+    let from = row.from();
+    let to = row.to();
+    let amount = row.amount();
     match row.kind {
         ApprovalKind::Pay | ApprovalKind::PayOut => Some(Action::Transfer { from, to, amount }),
         ApprovalKind::Hold | ApprovalKind::Release => Some(Action::Hold { from, to, amount }),

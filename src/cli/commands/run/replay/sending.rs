@@ -22,7 +22,8 @@ impl ReplayRow {
     /// Returns the entries of the row, as its home has made them (L15, L16).
     fn payments(&self) -> Vec<Payment> {
         let id = self.approval.id;
-        let (mut parts, details) = (self.approval.parts.clone(), &self.approval.details);
+        let mut parts = self.approval.parts.clone();
+        let details = &self.approval.details;
         let is_refund = details.refund_of.is_some();
         if is_refund {
             parts.reverse();
@@ -38,7 +39,9 @@ impl ReplayRow {
     /// Returns the row as one request, whose amounts the home chooses.
     fn balancing(&self, price: Price) -> CheckedLeg {
         let approval = &self.approval;
-        let (mut from, mut to, mut others) = (approval.from(), approval.to(), Vec::new());
+        let mut from = approval.from();
+        let mut to = approval.to();
+        let mut others = Vec::new();
         match self.divided_among.as_ref().map(|payers| (payers.first(), payers.others().to_vec())) {
             Some(payers) if approval.details.refund_of.is_some() => (to, others) = payers,
             Some(payers) => (from, others) = payers,
@@ -105,18 +108,20 @@ impl TableReplay<'_> {
 impl RowSender {
     async fn send_row(&self, row: &ReplayRow) -> RowEnd {
         let Self { ref client, within } = *self;
-        let (id, account) = (row.approval.id, row.approval.from());
+        let id = row.approval.id;
+        let account = row.approval.from();
         let reference = row.approval.details.reference.as_deref();
         let answer = match row.approval.kind {
             ApprovalKind::Open => {
                 client.open_account(Opening { id, account, wait: Wait::Local }, reference, within).await
             }
             ApprovalKind::Set(state) => {
-                client.set_state_of((id, reference), (account, Some(account)), state, Wait::Local, within).await
+                client.set_state_of(id, reference, (account, Some(account)), state, Wait::Local, within).await
             }
             ApprovalKind::Replace => {
-                let (old, new) = ((account, Some(account)), row.approval.to());
-                client.replace_account((id, reference), old, new, Wait::Settled, within).await
+                let old = (account, Some(account));
+                let new = row.approval.to();
+                client.replace_account(id, reference, old, new, Wait::Settled, within).await
             }
             ApprovalKind::Supply => {
                 let supplied = client.supply(account, row.approval.amount(), within).await;
@@ -140,7 +145,8 @@ impl RowSender {
 
     /// Makes all of these payments or none, and returns an answer for each.
     async fn pay(&self, payments: &[Payment]) -> Vec<Answer> {
-        let (legs, together): (Vec<_>, _) = (payments.iter().cloned().map(leg_of).collect(), payments.len() > 1);
+        let legs: Vec<_> = payments.iter().cloned().map(leg_of).collect();
+        let together = payments.len() > 1;
         let named: Vec<_> = legs.iter().cloned().map(CheckedLeg::with_reference_kind).collect();
         let answers = self.client.deliver(&named, self.delivery().together(together)).await;
         match answers.first() {
@@ -163,7 +169,8 @@ impl RowSender {
     /// Empties a frozen account, which pays in no other way. Then refunds what that has paid beyond the lost amount:
     /// money that the lost site could not reach, or that has arrived since.
     async fn pay_out(&self, row: &ReplayRow) -> RowEnd {
-        let (lost, id) = (&row.approval, row.approval.id);
+        let lost = &row.approval;
+        let id = row.approval.id;
         let mut receipt = match self.balance(row, Price::All).await {
             Ok(receipt) if receipt.is_approved() && receipt.id == Some(id) => receipt,
             answer => return row.end(answer),

@@ -73,7 +73,8 @@ impl BlockLine {
                     Some(ReplaceLine { node, store: StoreId(incarnation), horizon, known: store_ids(known) });
             }
             Change::Add(Addition { node, incarnation, ref known, ref address }) => {
-                let (known, address) = (store_ids(known), address.clone());
+                let known = store_ids(known);
+                let address = address.clone();
                 self.add = Some(AddLine { node, store: StoreId(incarnation), known, address });
             }
             Change::Voters(Election { ref voters, ref known }) => {

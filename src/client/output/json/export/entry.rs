@@ -108,12 +108,14 @@ impl EntryLine {
         if self.debt.is_some() && self.replaces.is_some() {
             return Err("an entry has `debt` or `replaces`, and not both".to_owned());
         }
-        let (debt, replaces) = (self.debt, self.replaces.clone());
+        let debt = self.debt;
+        let replaces = self.replaces.clone();
         if reference.is_empty() && !self.reference_kind.is_payment() {
             return Err("an entry has `reference_kind` without a `reference`".to_owned());
         }
         let order_key = self.order_key.map(|[StoreId(key), StoreId(legs)]| OrderKey(key.0, legs.0));
-        let (successor, paid_to) = (self.successor.clone(), self.paid_to.clone());
+        let successor = self.successor.clone();
+        let paid_to = self.paid_to.clone();
         if successor.is_some() && paid_to.is_some() {
             return Err("an entry has `successor` or `paid_to`, and not both".to_owned());
         }

@@ -10,7 +10,8 @@ use crate::types::{AccountId, Amount};
 impl OutcomeJson {
     /// Adds the accounts and the amount of a payment.
     pub(crate) fn moving(self, from: AccountId, to: AccountId, amount: Amount) -> Self {
-        let (terms, amount_text) = (self.terms.in_unit_of(from), Some(Digits(amount)));
+        let terms = self.terms.in_unit_of(from);
+        let amount_text = Some(Digits(amount));
         Self { to: Some(to), amount: Some(amount), amount_text, terms, ..self }.paid_by(Some(from))
     }
 
@@ -24,8 +25,12 @@ impl OutcomeJson {
     pub(crate) fn add_request(&mut self, (action, details): (&Action, Option<&Details>), payer: Option<AccountId>) {
         let ActionFields { from, to, amount, open, .. } = action.into();
         self.terms = TermsJson::of(action, details).holding(self.amount).corrected_by(&self.terms);
-        (self.from, self.to, self.open, self.amount) = (payer.or(from), to, open, self.amount.or(amount));
-        (self.parties, self.amount_text) = (PartiesJson::new(self.from, to), self.amount.map(Digits));
+        self.from = payer.or(from);
+        self.to = to;
+        self.open = open;
+        self.amount = self.amount.or(amount);
+        self.parties = PartiesJson::new(self.from, to);
+        self.amount_text = self.amount.map(Digits);
     }
 
     /// Like [`Self::add_request`].
@@ -50,7 +55,8 @@ impl OutcomeJson {
             self = self.paid_by(from);
         }
         if !order.price.is_fixed() && !self.is_chosen {
-            (self.amount, self.amount_text) = (None, None);
+            self.amount = None;
+            self.amount_text = None;
         }
         self
     }
@@ -67,7 +73,8 @@ impl OutcomeJson {
 
     /// Returns the content of the request. `None` if it is unknown because the id was cancelled before it was used.
     pub(crate) fn action(&self) -> Option<Action> {
-        let (Self { from, to, amount, open, .. }, terms) = (self, self.terms.action_fields());
+        let Self { from, to, amount, open, .. } = self;
+        let terms = self.terms.action_fields();
         // The approval of a hold has an amount, too.
         ActionFields { from: *from, to: *to, amount: amount.filter(|_| terms.hold.is_none()), open: *open, ..terms }
             .action()
