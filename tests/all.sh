@@ -9,29 +9,29 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 command -v cargo > /dev/null || { echo "tests: Rust is missing. Install it from https://rustup.rs and run this again." >&2; exit 2; }
-tests/need cc gcc
-tests/need patch patch
+tests/scripts/need cc gcc
+tests/scripts/need patch patch
 # For a node that is out of files.
-tests/need prlimit util-linux
+tests/scripts/need prlimit util-linux
 # Debian starts a service on port 6379 along with it. No test uses that one: each starts a server of its own, elsewhere.
-tests/need redis-server redis-server
+tests/scripts/need redis-server redis-server
 # For the tests of replicas.
-NEWER_REDIS=$(tests/newer-redis) && export NEWER_REDIS
+NEWER_REDIS=$(tests/scripts/newer-redis) && export NEWER_REDIS
 # Makes the certificates of the tests of TLS.
-tests/need openssl openssl
+tests/scripts/need openssl openssl
 # Asks over HTTP, as programs in other languages do.
-tests/need curl curl
+tests/scripts/need curl curl
 # Reads JSON in commands of the manual, and cargo's list of test programs.
-tests/need jq jq
+tests/scripts/need jq jq
 # Compares the manual with the help and the OpenAPI document, and runs the recipe of a till.
-tests/need python3 python3
+tests/scripts/need python3 python3
 # For the recipes of the feed. Debian keeps initdb out of PATH, and starts a service on port 5432, which no test uses.
-compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null || tests/need initdb postgresql
-tests/need kcat kcat
+compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null || tests/scripts/need initdb postgresql
+tests/scripts/need kcat kcat
 
 # Most tests wait, for disks and processes: twice as many at once as there are processors end sooner.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
 # The same cases each time: a rare one fails for whoever looks for it, and not for a change that has nothing to do with it.
 export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
-SIM_SEEDS=${SIM_SEEDS:-20} tests/suites.sh
+SIM_SEEDS=${SIM_SEEDS:-20} tests/scripts/suites.sh
 echo "tests: all passed, $SECONDS s"

@@ -6,36 +6,36 @@
 # SIM_SEEDS, PLANTED_SEEDS, ASLEEP_SEEDS, CASES: sizes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-source tests/build-settings.sh
+source tests/scripts/build-settings.sh
 
 [ $# -gt 0 ] || set -- simulation planted page languages kubernetes
 for part; do
     began=$SECONDS
     case $part in
         simulation) SIM_SEEDS=${SIM_SEEDS:-250} cargo test "${packages[@]}" --test simulation ;;
-        planted) tests/planted/run ;;
+        planted) tests/campaigns/planted/run ;;
         page)
-            tests/need chromium chromium
-            tests/need npm npm
+            tests/scripts/need chromium chromium
+            tests/scripts/need npm npm
             cargo test "${packages[@]}" --test nodes --no-run
-            tests/page/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
+            tests/campaigns/page/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
             ;;
         languages)
-            tests/need npm npm
-            tests/need python3 python3
-            python3 -c 'import ensurepip' 2> /dev/null || tests/need ensurepip python3-venv
-            tests/need promtool prometheus
+            tests/scripts/need npm npm
+            tests/scripts/need python3 python3
+            python3 -c 'import ensurepip' 2> /dev/null || tests/scripts/need ensurepip python3-venv
+            tests/scripts/need promtool prometheus
             cargo test "${packages[@]}" --test nodes --no-run
-            tests/languages/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
+            tests/campaigns/languages/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
             ;;
         kubernetes)
-            tests/need python3 python3
-            python3 -c 'import ensurepip' 2> /dev/null || tests/need ensurepip python3-venv
-            tests/need kubectl kubernetes-client
-            tests/need prometheus prometheus
-            tests/need ip iproute2
+            tests/scripts/need python3 python3
+            python3 -c 'import ensurepip' 2> /dev/null || tests/scripts/need ensurepip python3-venv
+            tests/scripts/need kubectl kubernetes-client
+            tests/scripts/need prometheus prometheus
+            tests/scripts/need ip iproute2
             cargo test "${packages[@]}" --test nodes --no-run
-            tests/kubernetes/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
+            tests/campaigns/kubernetes/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
             ;;
         *) echo "campaigns: there is no part $part; there are simulation, planted, page, languages and kubernetes" >&2 && exit 2 ;;
     esac

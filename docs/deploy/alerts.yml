@@ -1,4 +1,4 @@
-# Alerts for Prometheus. docs/deployment.md says how it finds the nodes; tests/languages/run checks these rules.
+# Alerts for Prometheus. docs/deployment.md says how it finds the nodes; tests/campaigns/languages/run checks these rules.
 groups:
   - name: paxbank
     rules:

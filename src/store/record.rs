@@ -4,7 +4,7 @@
 //! same checksum at the same position. So a damaged version byte is detected as damage, and an intact record of a newer
 //! version is reported as newer.
 //!
-//! `docs/internals/wire/storage.md` lists the bytes of each kind. `tests/wire_golden` fails if they change: existing
+//! `docs/internals/wire/storage.md` lists the bytes of each kind. `tests/checks/wire_golden` fails if they change: existing
 //! stores would need a new version, and a reader for the old one.
 
 use serde::de::DeserializeOwned;

@@ -8,7 +8,7 @@
 //! - `forward`: a connection that one node forwards to another.
 //!
 //! [`crate::paxos::Message`] has the messages between nodes. `docs/internals/wire` describes every byte, and
-//! `tests/wire_golden` checks that page.
+//! `tests/checks/wire_golden` checks that page.
 
 pub mod access;
 mod access_status;

@@ -75,7 +75,7 @@ impl RedisServer {
     pub fn start_newer(configuration: &str) -> Option<Self> {
         let Some(program) = std::env::var("NEWER_REDIS").ok().filter(|program| !program.is_empty()) else {
             // The test harness would hide the output of `eprintln`.
-            let advice = "export NEWER_REDIS=$(tests/newer-redis)";
+            let advice = "export NEWER_REDIS=$(tests/scripts/newer-redis)";
             drop(writeln!(std::io::stderr(), "SKIPPED: a test needs Redis 7.2 or Valkey; {advice}"));
             return None;
         };

@@ -4,16 +4,16 @@
 //! waited.
 #![allow(clippy::unwrap_used)]
 
-#[path = "../nodes/bank.rs"]
+#[path = "../common/bank.rs"]
 #[allow(dead_code)]
 mod bank;
-#[path = "../nodes/certificates.rs"]
+#[path = "../common/certificates.rs"]
 #[allow(dead_code)]
 mod certificates;
-#[path = "../nodes/process.rs"]
+#[path = "../common/process.rs"]
 #[allow(dead_code)]
 mod process;
-#[path = "../nodes/proxy.rs"]
+#[path = "../common/proxy.rs"]
 #[allow(dead_code)]
 mod proxy;
 #[path = "../sockets/bank.rs"]

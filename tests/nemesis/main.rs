@@ -9,17 +9,17 @@
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used)]
 
-#[path = "../nodes/bank.rs"]
-#[allow(dead_code, reason = "the harness of tests/nodes, of which this uses a part")]
+#[path = "../common/bank.rs"]
+#[allow(dead_code, reason = "a common harness, of which this uses a part")]
 mod bank;
-#[path = "../nodes/certificates.rs"]
-#[allow(dead_code, reason = "the harness of tests/nodes, of which this uses a part")]
+#[path = "../common/certificates.rs"]
+#[allow(dead_code, reason = "a common harness, of which this uses a part")]
 mod certificates;
-#[path = "../nodes/process.rs"]
-#[allow(dead_code, reason = "the harness of tests/nodes, of which this uses a part")]
+#[path = "../common/process.rs"]
+#[allow(dead_code, reason = "a common harness, of which this uses a part")]
 mod process;
-#[path = "../nodes/proxy.rs"]
-#[allow(dead_code, reason = "the harness of tests/nodes, of which this uses a part")]
+#[path = "../common/proxy.rs"]
+#[allow(dead_code, reason = "a common harness, of which this uses a part")]
 mod proxy;
 #[path = "../common/redis.rs"]
 mod redis;

@@ -1,0 +1,8 @@
+//! Checks that the parts of the project agree: the layers of `src`, the manual, the documented bytes and the corpora of
+//! the fuzz targets. They take seconds.
+#![allow(clippy::unwrap_used)]
+
+mod fuzz_corpora;
+mod layers;
+mod manual;
+mod wire_golden;

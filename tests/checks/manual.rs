@@ -1,0 +1,150 @@
+//! Checks the manual: its size, its links and its words, and the pages that must agree with the code.
+//!
+//! The pages are read when the tests run, so a change of the manual needs no build.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The size of a manual that a developer finishes in an evening.
+const MANUAL_BYTES_MAX: usize = 230_000;
+const README_BYTES_MAX: usize = 8_000;
+const PAGES_AT_THE_TOP: [&str; 4] = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"];
+/// Terms of the internals. The glossary has the words that users' pages use for them.
+const INTERNAL_TERMS: [&str; 8] =
+    ["purse", "purses", "a share", "its share", "shares of", "own node", "incarnation", "watermark"];
+/// Files in which each literal in snake case is a code.
+const FILES_OF_CODES: [&str; 4] =
+    ["src/ledger/cause.rs", "src/ledger/reason.rs", "src/wire/failure.rs", "src/client/error.rs"];
+/// In other files, a code follows one of these, or a `StatusCode`.
+const BEFORE_A_CODE: [&str; 7] = [
+    "code:",
+    "ReasonJson::new(",
+    "..Self::new(",
+    "not_found(",
+    "forbidden(",
+    "OutcomeCode::Refused,",
+    "OutcomeCode::NotSent,",
+];
+
+fn read(path: impl AsRef<Path>) -> String {
+    fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.as_ref().display()))
+}
+
+fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
+    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let paths = paths.flat_map(|path| if path.is_dir() { files(&path, extension) } else { vec![path] });
+    paths.filter(|path| path.extension().is_some_and(|found| found == extension)).collect()
+}
+
+fn users_pages() -> Vec<PathBuf> {
+    files(Path::new("docs"), "md").into_iter().filter(|page| !page.starts_with("docs/internals")).collect()
+}
+
+/// Returns a page without its blocks of code.
+fn prose(page: impl AsRef<Path>) -> String {
+    read(page).split("```").step_by(2).collect()
+}
+
+fn links(page: impl AsRef<Path>) -> Vec<String> {
+    let text = prose(page);
+    let targets = text.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
+    targets.filter(|target| !target.contains("://")).map(str::to_owned).collect()
+}
+
+/// Returns the anchors that GitHub gives the headings of a page.
+fn anchors(page: &Path) -> BTreeSet<String> {
+    let anchor = |heading: &str| {
+        let title = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        title.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
+    };
+    prose(page).lines().filter(|line| line.starts_with('#')).map(anchor).collect()
+}
+
+/// Returns the codes of refusals and errors in a source file, without its tests.
+fn codes(file: &Path) -> Vec<String> {
+    let text = read(file);
+    let lines = text.lines().take_while(|line| *line != "mod tests {").map(str::trim);
+    let source: String = lines.filter(|line| !line.starts_with("//") && !line.contains("#[")).collect();
+    let pieces: Vec<_> = source.split('"').collect();
+    let has_only_codes = FILES_OF_CODES.iter().any(|path| file == Path::new(path));
+    let is_word = |text: &str| !text.is_empty() && text.chars().all(|c| c.is_ascii_lowercase() || c == '_');
+    let expects_code = |before: &str| {
+        let before = before.replace(' ', "");
+        let without_status = before.trim_end_matches(|c: char| c.is_ascii_uppercase() || "_,".contains(c));
+        without_status.ends_with("::new(StatusCode::") || BEFORE_A_CODE.iter().any(|start| before.ends_with(start))
+    };
+    let found = pieces.windows(2).filter(|pair| is_word(pair[1]) && (has_only_codes || expects_code(pair[0])));
+    found.map(|pair| pair[1].to_owned()).collect()
+}
+
+#[test]
+fn the_manual_is_short() {
+    let (manual, readme) = (users_pages().iter().map(|page| read(page).len()).sum::<usize>(), read("README.md").len());
+    assert!(manual <= MANUAL_BYTES_MAX, "the users' pages have {manual} bytes; move details to docs/internals");
+    assert!(readme <= README_BYTES_MAX, "the README has {readme} bytes");
+}
+
+#[test]
+fn each_link_leads_somewhere() {
+    let mut broken = Vec::new();
+    for page in files(Path::new("docs"), "md").into_iter().chain(PAGES_AT_THE_TOP.map(PathBuf::from)) {
+        for link in links(&page) {
+            let (file, anchor) = link.split_once('#').unwrap_or((&link, ""));
+            let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
+            if !target.exists() || !(anchor.is_empty() || anchors(&target).contains(anchor)) {
+                broken.push(format!("{}: {link}", page.display()));
+            }
+        }
+    }
+    for file in files(Path::new("src"), "rs") {
+        let source = read(&file);
+        let paths = source.split(|c: char| !c.is_alphanumeric() && !"/-_.".contains(c));
+        let paths = paths.map(|path| path.trim_end_matches('.')).filter(|path| path.starts_with("docs/"));
+        broken.extend(paths.filter(|path| !Path::new(path).exists()).map(|path| format!("{}: {path}", file.display())));
+    }
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+#[test]
+fn the_readme_leads_to_each_page() {
+    let linked: Vec<_> = links("README.md").iter().map(|link| PathBuf::from(link.split('#').next().unwrap())).collect();
+    let missing: Vec<_> = users_pages().into_iter().filter(|page| !linked.contains(page)).collect();
+    assert!(missing.is_empty(), "add these to the table in the README: {missing:?}");
+}
+
+#[test]
+fn users_pages_name_no_internal_term_and_only_one_names_releases() {
+    let changelog = read("CHANGELOG.md");
+    let releases = changelog.lines().filter_map(|line| line.strip_prefix("## ")).filter(|name| name.contains('.'));
+    let mut found = Vec::new();
+    for page in users_pages().into_iter().chain(["README.md".into()]) {
+        let text = prose(&page).to_lowercase();
+        let words = text.split(|c: char| !c.is_alphanumeric() && !"._".contains(c)).map(|word| word.trim_matches('.'));
+        let text = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
+        let releases = releases.clone().filter(|_| !page.ends_with("upgrading.md"));
+        let terms = releases.chain(INTERNAL_TERMS).filter(|term| text.contains(&format!(" {term} ")));
+        found.extend(terms.map(|term| format!("{}: {term}", page.display())));
+    }
+    assert!(found.is_empty(), "{}", found.join("\n"));
+}
+
+#[test]
+fn the_table_of_codes_has_those_of_the_source() {
+    let sources = files(Path::new("src"), "rs");
+    let sources = sources.iter().filter(|file| !file.to_string_lossy().ends_with("tests.rs"));
+    let used: BTreeSet<_> = sources.flat_map(|file| codes(file)).collect();
+    let page = read("docs/codes.md");
+    let cells = page.lines().filter_map(|row| row.strip_prefix("| `")?.split_once("` |"));
+    let listed: BTreeSet<_> = cells.flat_map(|(cell, _)| cell.split("`, `")).map(str::to_owned).collect();
+    let (missing, unused): (Vec<_>, Vec<_>) = (used.difference(&listed).collect(), listed.difference(&used).collect());
+    assert!(missing.is_empty() && unused.is_empty(), "docs/codes.md lacks {missing:?}, and src lacks {unused:?}");
+}
+
+#[cfg(feature = "http")]
+#[test]
+fn the_generated_pages_are_up_to_date() {
+    let arguments = [env!("CARGO_BIN_EXE_paxbank"), "--check"];
+    let output = std::process::Command::new("docs/generate").args(arguments).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}

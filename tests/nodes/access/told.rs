@@ -1,0 +1,134 @@
+//! Tests of the answers about other people's money, and of clients that misuse the ids of others.
+
+use std::time::Duration;
+
+use paxos_banking::client::{Client, Outcome};
+use paxos_banking::ledger::{Request, Wait};
+use paxos_banking::types::{Amount, TransferId};
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::time::Instant;
+
+use crate::access::identities::SecuredBank;
+use crate::access::rights::{bank, paxbank, token};
+use crate::bank::account;
+use crate::http::requests::{Http, transfer};
+use crate::process::PATIENCE;
+
+/// Runs a command as this client. Returns its exit status and the JSON value.
+async fn run_json(known: &SecuredBank, client: &str, arguments: &str, lines: &str) -> (i32, Value) {
+    let output = paxbank(known, client, &format!("{arguments} --output json"), lines).await;
+    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).unwrap())
+}
+
+/// Pays from A to B. Returns the id of the payment.
+async fn pay(known: &SecuredBank, amount: u64) -> TransferId {
+    let (_, paid) = run_json(known, "payer", &format!("transfer A B {amount} --wait settled"), "").await;
+    paid["id"].as_str().unwrap().parse().unwrap()
+}
+
+async fn http_as(known: &SecuredBank, name: &str) -> Http {
+    let mut http = Http::of(&known.bank, "A").await;
+    http.more = ["--cacert".to_owned(), known.file("bank.pem")].into();
+    http.more.extend(["--header".to_owned(), format!("Authorization: Bearer {}", token(name))]);
+    http
+}
+
+#[tokio::test]
+async fn a_payee_sees_that_a_payment_was_refused_but_not_the_balance_of_the_payer() {
+    let known = bank().await;
+    while run_json(&known, "payer", "transfer A B 100", "").await.0 == 0 {}
+    let id = pay(&known, 100).await;
+    let (status, payer) = run_json(&known, "payer", &format!("outcome {id}"), "").await;
+    assert_eq!((status, &payer["reason"]["spendable"]), (1, &json!(0)), "{payer}");
+    // The clerk may read B, but not A.
+    let (status, payee) = run_json(&known, "clerk", &format!("outcome {id}"), "").await;
+    assert_eq!((status, &payee["reason"]["code"]), (1, &json!("withheld")), "{payee}");
+    assert_eq!(payee["reason"].as_object().unwrap().keys().collect::<Vec<_>>(), ["code", "message"]);
+}
+
+/// Sends another transfer with an id that is already used.
+async fn misuse(client: &Client, id: TransferId, amount: u64) -> Outcome {
+    let (from, to, amount) = (account("B"), account("C"), Amount::new(amount));
+    client.transfer(Request { id, from, to, amount, wait: Wait::Local }, PATIENCE).await.unwrap()
+}
+
+#[tokio::test]
+async fn cancelling_an_id_for_another_account_does_not_hide_its_approval() {
+    let known = bank().await;
+    let id = pay(&known, 5).await;
+    let cancelled = run_json(&known, "clerk", &format!("cancel {id} B"), "").await;
+    assert_eq!(cancelled.0, 2, "the id is that of another payment: {}", cancelled.1);
+    let (status, outcome) = run_json(&known, "auditor", &format!("outcome {id}"), "").await;
+    assert_eq!((status, &outcome["outcome"], &outcome["from"]), (0, &json!("approved"), &json!("A")), "{outcome}");
+    assert_eq!(outcome["others"][0]["from"], "B", "{outcome}");
+}
+
+#[tokio::test]
+async fn an_id_with_two_outcomes_has_none_until_the_payer_is_named() {
+    let known = bank().await;
+    let id = pay(&known, 5).await;
+    assert!(matches!(misuse(&known.client_with(&token("clerk")), id, 1_000_000).await, Outcome::Refused(_)));
+    let (status, outcome) = run_json(&known, "auditor", &format!("outcome {id}"), "").await;
+    assert_eq!((status, &outcome["reason"]["code"]), (4, &json!("several")), "{outcome}");
+    for (from, expected) in [("A", "approved"), ("B", "refused")] {
+        let (_, outcome) = run_json(&known, "auditor", &format!("outcome {id} {from}"), "").await;
+        assert_eq!((&outcome["outcome"], &outcome["others"]), (&json!(expected), &Value::Null), "{outcome}");
+        let (_, outcome) = http_as(&known, "auditor").await.get(&format!("/v1/transfers/{id}?from={from}")).await;
+        assert_eq!(outcome["outcome"], expected, "{outcome}");
+    }
+}
+
+#[tokio::test]
+async fn a_run_pays_all_lines_but_those_that_are_not_allowed() {
+    let known = bank().await;
+    let lines = "(A, B, 1)\n(A, B, 101)\n(B, A, 1)\n(A, C, 2)\n(A, B, 3)\n";
+    for window in ["1", "100"] {
+        let (status, ran) = run_json(&known, "payer", &format!("run - --window {window}"), lines).await;
+        let ends: Vec<_> = ran["transfers"].as_array().unwrap().iter().map(|line| line["outcome"].clone()).collect();
+        assert_eq!(
+            (status, ends),
+            (3, ["approved", "not_sent", "not_sent", "approved", "approved"].map(Value::from).into())
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_stream_of_an_account_ends_when_the_right_to_read_it_is_revoked() {
+    let known = bank().await;
+    let mut command = http_as(&known, "reader").await.curl("/v1/accounts/A/events", &["--no-buffer"]);
+    let mut stream = command.stdout(std::process::Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(stream.stdout.take().unwrap()).lines();
+    assert!(lines.next_line().await.unwrap().unwrap().starts_with("id: "));
+    let file = known.file("access.toml");
+    let rights = std::fs::read_to_string(&file).unwrap();
+    known.write_access(&rights.replace("read = ['A']", "read = ['B']"));
+    // No payment is made meanwhile.
+    let rest = async { while lines.next_line().await.unwrap().is_some() {} };
+    tokio::time::timeout(PATIENCE, rest).await.expect("it ends");
+}
+
+#[tokio::test]
+async fn the_sum_of_unsettled_payments_is_for_those_who_read_all_accounts() {
+    let known = bank().await;
+    for (client, is_shown) in [("auditor", true), ("clerk", false), ("nobody", false)] {
+        let (status, numbers) = http_as(&known, client).await.get("/metrics").await;
+        let numbers = numbers.as_str().unwrap();
+        assert!(status == 200 && numbers.contains("paxbank_unsettled_entries"), "{client}: {numbers}");
+        assert_eq!(numbers.contains("unsettled_amount"), is_shown, "{client}: {numbers}");
+    }
+}
+
+#[tokio::test]
+async fn reading_the_cached_data_of_the_page_is_audited() {
+    let known = bank().await;
+    let http = http_as(&known, "auditor").await;
+    let paid = http_as(&known, "payer").await.post("/v1/transfers", &transfer("A", "B", 1)).await;
+    assert_eq!(paid.0, 200, "{}", paid.1);
+    let (began, shown) = (Instant::now(), "GET /page/now.json");
+    assert_eq!(http.get("/page/now.json").await.0, 200);
+    while !known.bank.nodes["A"].log().contains(shown) {
+        assert!(began.elapsed() < PATIENCE, "{}", known.bank.nodes["A"].log());
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}

@@ -1,0 +1,208 @@
+//! Tests that every request which changes something is made once under a reference or any `Idempotency-Key`.
+//!
+//! A site is a node that can spend a share of another node's account. `card@A` has 40 at A, and 30 at each of B and C.
+
+use paxos_banking::client::{ClientError, Order};
+use paxos_banking::ledger::AccountState;
+use paxos_banking::types::Amount;
+use serde_json::{Value, json};
+
+use crate::bank::account;
+use crate::http::requests::{Http, Response, transfer};
+use crate::proxy::Way;
+use crate::shops::cards::{bank, ends};
+
+const UUID: &str = "3f2b8c1e-5a47-4d09-9c6e-71d0a4b5e8f2";
+
+async fn post(http: &Http, path: &str, key: &str, body: &Value) -> Response {
+    http.post_with(path, body, &[&format!("Idempotency-Key: {key}")]).await
+}
+
+/// Sends a request twice, and returns the first answer. The second one must name the same entry.
+async fn twice(http: &Http, path: &str, key: &str, body: &Value) -> Value {
+    let ((status, first), (_, again)) = (post(http, path, key, body).await, post(http, path, key, body).await);
+    assert_eq!(status, 200, "{path} {body}: {first}");
+    for field in ["outcome", "id", "origin", "seq"] {
+        assert_eq!(again[field], first[field], "{path} {body}: {first} {again}");
+    }
+    first
+}
+
+async fn card(http: &Http, field: &str) -> Value {
+    http.get("/v1/accounts/card@A?read=fresh").await.1[field].clone()
+}
+
+#[tokio::test]
+async fn k1_one_key_serves_for_each_kind_of_request_once() {
+    let bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    // The second key has the form of an id of the year 4199.
+    for (key, name) in [(UUID, "ann@A"), ("20261221000000000000000017", "bob@A")] {
+        twice(&http, "/v1/accounts", key, &json!({ "account": name })).await;
+        assert_eq!(post(&http, "/v1/accounts", "another", &json!({ "account": name })).await.0, 409);
+        let state = format!("/v1/accounts/{name}/state");
+        twice(&http, &state, key, &json!({ "state": "frozen" })).await;
+        assert_eq!(post(&http, &state, key, &json!({ "state": "open" })).await.1["reason"]["code"], "conflict");
+
+        let hold = json!({ "from": "card@A", "to": name, "amount": 9, "at": "C" });
+        let old = twice(&http, "/v1/holds", key, &hold).await;
+        let raise = json!({ "from": "card@A", "to": name, "amount": 10, "instead_of": old["id"] });
+        let held = twice(&http, "/v1/holds", &format!("{key}-2"), &raise).await;
+        let charge = json!({ "from": "card@A", "to": name, "amount": 5, "from_hold": held["id"] });
+        assert_eq!(twice(&http, "/v1/transfers", key, &charge).await["origin"], "C");
+
+        let held = twice(&http, "/v1/holds", &format!("{key}-3"), &hold).await;
+        let release = format!("/v1/holds/{}/release", held["id"].as_str().unwrap());
+        twice(&http, &release, key, &json!({ "from": "card@A", "to": name })).await;
+    }
+    assert_eq!([card(&http, "total").await, card(&http, "held").await], [90, 0]);
+
+    // With a reference of its own, a payment still uses up its key.
+    let invoice = |reference| json!({ "from": "B", "to": "C", "amount": 1, "reference": reference });
+    twice(&http, "/v1/transfers", UUID, &invoice("R-1")).await;
+    assert_eq!(post(&http, "/v1/transfers", UUID, &invoice("R-2")).await.1["reason"]["code"], "conflict");
+
+    bank.settled().await;
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("chain.jsonl");
+    ends(&bank, 0, &format!("export {}", file.display())).await;
+    let export = std::fs::read_to_string(&file).unwrap();
+    assert!(export.starts_with("{\"format\":10,") && !export.contains("\"amount\":0,"), "{export}");
+    ends(&bank, 0, &format!("import {} --compare", file.display())).await;
+}
+
+#[tokio::test]
+async fn k3_a_reference_makes_one_hold_at_all_sites_while_the_home_fails_and_returns() {
+    let mut bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    let hold = |site| json!({ "from": "card@A", "to": "B", "amount": 7, "at": site });
+    bank.set_around("A", Way::Cut);
+    let first = twice(&http, "/v1/holds", UUID, &hold("B")).await;
+    bank.kill("A").await;
+    for site in ["B", "C"] {
+        let (_, again) = post(&http, "/v1/holds", UUID, &hold(site)).await;
+        assert_eq!([&again["paid_before"], &again["at"]], [&first["id"], &json!("B")], "{again}");
+    }
+    bank.set_around("A", Way::Open);
+    bank.run("A").await;
+    bank.all_ready().await;
+    assert_eq!(post(&http, "/v1/holds", UUID, &hold("A")).await.1["id"], first["id"]);
+
+    // No block has this hold when another site gets the retry, with another end.
+    let unsettled = ends(&bank, 0, "hold card@A B 3 --reference order-7 --wait local").await;
+    let again = ends(&bank, 0, "hold card@A B 3 --reference order-7 --at C").await;
+    assert_eq!(again["paid_before"], unsettled["id"]);
+    assert_eq!(ends(&bank, 2, "hold card@A B 4 --reference order-7").await["error"]["code"], "conflict");
+
+    // After a restart, only the index has the references.
+    bank.settled().await;
+    bank.kill("A").await;
+    bank.run("A").await;
+    bank.all_ready().await;
+    assert_eq!(ends(&bank, 0, "hold card@A B 3 --reference order-7").await["id"], unsettled["id"]);
+    assert_eq!(card(&http, "held").await, 10);
+    let release = format!("release {} card@A --reference order-7", unsettled["id"].as_str().unwrap());
+    assert_eq!(ends(&bank, 0, &release).await["id"], ends(&bank, 0, &release).await["id"]);
+}
+
+#[tokio::test]
+async fn k1_a_repeated_change_of_state_changes_nothing_and_reports_the_present_one() {
+    let bank = bank().await;
+    let frozen = ends(&bank, 0, "freeze card@A --at B --reference lost-1").await;
+    let reopened = ends(&bank, 0, "reopen card@A --reference found-1").await;
+    let again = ends(&bank, 0, "freeze card@A --reference lost-1").await;
+    assert_eq!(
+        [&again["paid_before"], &again["origin"], &again["state"]],
+        [&frozen["id"], &json!("B"), &json!("open")]
+    );
+    ends(&bank, 0, "transfer card@A B 1 --at B").await;
+
+    // C had nothing to reopen the first time, and must not undo its later freeze.
+    ends(&bank, 0, "freeze card@A --at C --reference lost-2").await;
+    let order = Order::set_state(account("card@A"), AccountState::Open).reference("found-1").settled();
+    let again = bank.client().send(&order).await.unwrap();
+    assert_eq!((json!(again.id), again.state), (reopened["id"].clone(), Some(AccountState::Frozen)));
+    ends(&bank, 1, "transfer card@A B 1 --at C").await;
+
+    // The first try reached only A.
+    ends(&bank, 0, "reopen card@A --at A --reference found-2").await;
+    bank.settled().await;
+    assert_eq!(ends(&bank, 0, "reopen card@A --reference found-2").await["state"], "open");
+
+    let opened = ends(&bank, 0, "open ann@B --reference sign-up").await;
+    let again = bank.client().send(&Order::open(account("ann@B")).reference("sign-up")).await.unwrap();
+    assert_eq!(json!(again.id), opened["id"]);
+}
+
+#[tokio::test]
+async fn k4_the_key_of_a_batch_is_valid_for_no_other_payments() {
+    let bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    let invoice = json!({ "from": "card@A", "to": "B", "amount": 2, "reference": "R-1" });
+    let (refused, more) = (transfer("card@A", "B", 1_000), transfer("C", "B", 4));
+    for key in [UUID, &bank.client().new_id().to_string()] {
+        let legs = [refused.clone(), transfer("card@A", "B", 1), invoice.clone()];
+        for _ in 0..2 {
+            assert_eq!(post(&http, "/v1/batches", key, &json!({ "transfers": legs })).await.0, 200);
+        }
+        for others in
+            [[&legs[..], std::slice::from_ref(&more)].concat(), legs[..2].to_vec(), vec![more.clone(), invoice.clone()]]
+        {
+            let (status, answer) = post(&http, "/v1/batches", key, &json!({ "transfers": others })).await;
+            assert_eq!((status, &answer["outcomes"][0]["reason"]["code"]), (409, &json!("conflict")), "{answer}");
+        }
+    }
+    assert_eq!(card(&http, "total").await, 96);
+
+    let pay = |amount| Order::pay(account("card@A"), account("B"), Amount::new(amount));
+    let client = bank.client();
+    let first = client.send(&Order::group([pay(1), pay(2)]).reference("run-1").settled()).await.unwrap();
+    let (_, again) = http
+        .post(
+            "/v1/batches",
+            &json!({ "reference": "run-1", "transfers": [transfer("card@A", "B", 1), transfer("card@A", "B", 2)] }),
+        )
+        .await;
+    assert_eq!(again["outcomes"][1]["paid_before"], json!(first[1].as_ref().unwrap().id.unwrap()), "{again}");
+    let longer = client.send(&Order::batch([pay(1), pay(2), pay(3)]).reference("run-1")).await.unwrap();
+    assert!(longer.iter().all(|result| matches!(result, Err(ClientError::Conflict(_)))), "{longer:?}");
+}
+
+#[tokio::test]
+async fn k4_a_key_is_used_once_with_a_reference_beside_it_or_without() {
+    let mut bank = bank().await;
+    ends(&bank, 0, "open empty@A").await;
+    let payment = json!({ "from": ["empty@A", "card@A"], "to": "B", "amount": 1 });
+    let requests = [
+        ("/v1/transfers", payment.clone()),
+        ("/v1/holds", json!({ "from": "card@A", "to": "B", "amount": 1, "at": "C" })),
+        ("/v1/batches", json!({ "transfers": [payment] })),
+    ];
+    let orders = [(None, Some("R")), (Some("S"), None), (Some("T"), Some("U"))];
+    // After a restart, only the index has the keys.
+    for is_restarted in [false, true] {
+        let http = Http::of(&bank, "B").await;
+        for (path, body) in &requests {
+            for (number, (first, second)) in orders.into_iter().enumerate() {
+                let key = format!("key {number} of {path}");
+                let with = |reference: Option<&str>| {
+                    let mut body = body.clone();
+                    body["reference"] = json!(reference.map(|text| format!("{text} {path}")));
+                    body
+                };
+                twice(&http, path, &key, &with(first)).await;
+                let (status, answer) = post(&http, path, &key, &with(second)).await;
+                assert!(status == 409 && answer.to_string().contains("conflict"), "{key} {is_restarted}: {answer}");
+            }
+        }
+        assert_eq!([card(&http, "total").await, card(&http, "held").await], [94, 3]);
+        if !is_restarted {
+            bank.settled().await;
+            for node in ["A", "C"] {
+                bank.kill(node).await;
+                bank.run(node).await;
+                bank.all_ready().await;
+            }
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Tests that `members lost` leads to the holds and charges that a lost store had approved.
+
+use serde_json::Value;
+
+use crate::bank::{Bank, Stores};
+use crate::proxy::Way;
+use crate::shops::parts::run_json;
+
+async fn succeeds(bank: &Bank, command: &str) -> Value {
+    let (status, answer) = run_json(bank, command).await;
+    assert_eq!(status, 0, "{command}: {answer}");
+    answer
+}
+
+/// Holds money of C for B, and returns the id of the hold.
+async fn hold(bank: &Bank, arguments: &str) -> String {
+    succeeds(bank, &format!("hold C B {arguments} --wait local")).await["id"].as_str().unwrap().to_owned()
+}
+
+#[tokio::test]
+async fn the_listed_rows_repeat_what_became_of_each_hold() {
+    let mut bank = Bank::start(Stores::Redb, 10_000).await;
+    let mut settled = Vec::new();
+    for _ in 0..5 {
+        settled.push(hold(&bank, "100").await);
+    }
+    bank.settled().await;
+    bank.set_around("C", Way::Cut);
+    let change = async |old: &str, amount: u64| hold(&bank, &format!("{amount} --instead-of {old}")).await;
+    let charge =
+        async |id: &str, amount: u64| succeeds(&bank, &format!("transfer C B {amount} --from-hold {id}")).await;
+    let release = async |id: &str| succeeds(&bank, &format!("release {id} C")).await;
+    // Settled holds: changed twice, raised and charged, changed and released, charged, released.
+    change(&change(&settled[0], 150).await, 170).await;
+    charge(&change(&settled[1], 300).await, 230).await;
+    release(&change(&settled[2], 50).await).await;
+    charge(&settled[3], 7).await;
+    release(&settled[4]).await;
+    // Lost holds: changed, charged, released.
+    change(&hold(&bank, "20").await, 21).await;
+    charge(&hold(&bank, "40").await, 30).await;
+    release(&hold(&bank, "60").await).await;
+
+    bank.kill("C").await;
+    bank.set_around("C", Way::Open);
+    let old = bank.store_directory("C.old");
+    std::fs::rename(bank.store_directory("C"), &old).unwrap();
+    bank.run("C").await;
+    succeeds(&bank, "members replace C --yes --deadline 50s").await;
+    let listed = bank.paxbank(&["members", "lost", "--store", &format!("redb:{}", old.display())]).await;
+    let listed = String::from_utf8(listed.stdout).unwrap();
+    let file = bank.store_directory("lost.csv");
+    std::fs::write(&file, &listed).unwrap();
+    assert_eq!(bank.json(&["run", file.to_str().unwrap()]).await.0, 0, "{listed}");
+    let balance = succeeds(&bank, "balance C --read fresh").await;
+    assert_eq!([&balance["total"], &balance["held"]], [10_000 - 230 - 7 - 30, 170 + 21], "{listed}");
+}

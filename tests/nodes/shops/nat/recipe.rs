@@ -1,0 +1,127 @@
+//! Runs the recipe "A chain of shops" as it stands, and then loses the head office of that chain.
+
+use std::collections::BTreeMap;
+
+use super::chain::{Chain, OFFICE};
+use crate::manual::recipes::blocks;
+
+/// A terminal at each place of the recipe.
+struct Bakery {
+    chain: Chain,
+    /// The `export` lines so far, by prompt.
+    exports: BTreeMap<&'static str, &'static str>,
+}
+
+fn place_of(prompt: &str) -> &str {
+    if prompt == "hq" { OFFICE } else { prompt }
+}
+
+impl Bakery {
+    /// Runs the commands of a block. Each must succeed, and print the lines below it, in which `...` is any text.
+    async fn follow(&mut self, block: &'static str) -> String {
+        let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let mut output = String::new();
+        for line in block.lines() {
+            match line.split_once("$ ") {
+                Some((prompt, command)) => output = self.enter(prompt, command).await,
+                None => assert!(line.split("...").all(|piece| words(&output).contains(&words(piece))), "{output}"),
+            }
+        }
+        output
+    }
+
+    async fn enter(&mut self, prompt: &'static str, command: &'static str) -> String {
+        if let Some(flags) = command.strip_prefix("paxbank node ") {
+            if prompt != "hq" {
+                let shop = self.chain.file(prompt, "");
+                self.ok("hq", &format!("cp -p {prompt}.toml {prompt}.token keys/bank.pem {}", shop.display())).await;
+            }
+            self.chain.run_node(place_of(prompt), prompt, flags.trim_end_matches('&')).await;
+        } else if command.starts_with("export ") {
+            self.exports.insert(prompt, command);
+        } else if command == "kill $! && wait $!" {
+            let (status, log) = self.chain.nodes.remove(prompt).unwrap().terminate().await;
+            assert!(status.success() && log.contains("drained: the money of all customers"), "{log}");
+        } else {
+            return self
+                .ok(prompt, &command.replace("2026-12-01", "2000-01-01").replace("2026-12-31", "2099-12-31"))
+                .await;
+        }
+        String::new()
+    }
+
+    fn script(&self, prompt: &str, command: &str) -> String {
+        let exports = self.exports.get(prompt).unwrap_or(&"");
+        format!("unset PAXBANK_NODES PAXBANK_IDENTITY PAXBANK_TOKEN\n{exports}\n{command}")
+    }
+
+    async fn ok(&self, prompt: &str, command: &str) -> String {
+        self.chain.ok(place_of(prompt), &self.script(prompt, command)).await
+    }
+
+    /// Repeats a command until it prints this text.
+    async fn until(&self, prompt: &str, command: &str, text: &str) {
+        let script = format!("said=$({command} 2>&1 || true); echo \"$said\"; [[ $said == *'{text}'* ]]");
+        self.chain.until(place_of(prompt), &self.script(prompt, &script)).await;
+    }
+
+    /// Makes a payment at the south, as the recipe "A till" does.
+    async fn pay(&self, order: u32, (from, to): (&str, &str), cents: u64) {
+        let payment = serde_json::json!({
+            "from": from, "to": to, "amount": cents, "reference": format!("S-{order}"),
+            "at": "south", "to_at": "south", "alone": true,
+        });
+        let answer = self.ok("south", &format!("http /v1/transfers --data '{payment}'")).await;
+        assert!(answer.contains(r#""approved""#), "{answer}");
+    }
+
+    /// Head office burns down, and the south sells on. It returns with as much as its allowance lets it (B8, T3).
+    async fn restore_head_office(&mut self, start: &str) {
+        self.ok("hq", "paxbank settle; paxbank export bank.jsonl").await;
+        self.chain.kill("hq").await;
+        self.pay(3, ("cash@south", "card-2@south"), 3_000).await;
+        self.pay(4, ("card-2@south", "sales@south"), 2_500).await;
+        self.ok("hq", "rm -r hq; paxbank restore bank.jsonl --continue --voters hq --out restored.jsonl").await;
+        self.ok("hq", "sed -i.before 's/15000.00 EUR/40.00 EUR/' keys/access.toml").await;
+        self.chain.run_node(OFFICE, "hq", &format!("{start} --restored restored.jsonl")).await;
+        self.until("south", "paxbank status", "the bank was restored").await;
+        self.until("hq", "paxbank doctor", "paxbank members replace south brings it back").await;
+        self.until("hq", "paxbank members replace south --deadline 5s", "south is back").await;
+        self.until("hq", "paxbank doctor", "1 waiting").await;
+        let waiting = self.ok("hq", "paxbank balance sales@south").await;
+        assert!(waiting.contains("settled 50.00"), "{waiting}");
+        self.ok("hq", "cp keys/access.toml.before keys/access.toml").await;
+        self.chain.nodes["south"].logged("2 of 2 approvals of the lost bank are settled").await;
+        assert!(self.chain.nodes["south"].log().contains(r#""client":"this node""#), "the audit log lacks them");
+        self.pay(4, ("card-2@south", "sales@south"), 2_500).await;
+        self.until("hq", "paxbank balance sales@south", "can spend 75.00 EUR; settled 75.00").await;
+    }
+}
+
+#[tokio::test]
+async fn the_recipe_of_a_chain_of_shops() {
+    let Some(chain) = Chain::without_nodes(&["north", "south"]) else { return };
+    let mut bakery = Bakery { chain, exports: BTreeMap::new() };
+    let steps: Vec<_> = blocks("A chain of shops").map(|(_, block)| block).collect();
+    let [setup, card, cut, night, sunday] = steps[..] else { panic!("{steps:?}") };
+    assert!(setup.lines().count() <= 12);
+    bakery.follow(setup).await;
+    bakery.follow(card).await;
+
+    bakery.until("south", "paxbank accounts card-", "50.00").await;
+    bakery.chain.shops["south"].disconnect();
+    bakery.follow(cut).await;
+    bakery.chain.shops["south"].connect();
+    bakery.until("hq", "paxbank statement card-1@north", "S-1").await;
+
+    let books = bakery.follow(night).await;
+    assert!(!books.contains("may be missing"), "{books}");
+    let doctor = bakery.ok("hq", "paxbank doctor").await;
+    assert!(doctor.contains("north is off: stopped with everything settled") && doctor.contains("--no-new-bank"));
+    bakery.follow(sunday).await;
+    let own_books = bakery.ok("south", "paxbank report --from 2000-01-01 --to 2099-12-31").await;
+    assert!(own_books.contains("sales@south") && !own_books.contains("sales@north"), "{own_books}");
+
+    let start = setup.lines().find_map(|line| line.strip_prefix("hq$ paxbank node ")).unwrap();
+    bakery.restore_head_office(start.trim_end_matches('&')).await;
+}

@@ -1,0 +1,99 @@
+//! Tests of orders that two sites have paid (S11), and of the refunds of their duplicates.
+
+use paxos_banking::client::{Details, Outcome, Payment};
+use paxos_banking::ledger::Wait;
+use paxos_banking::types::{Amount, TransferId};
+use serde_json::{Value, json};
+
+use crate::bank::{Bank, NAMES, Stores, account};
+use crate::process::PATIENCE;
+use crate::proxy::Way;
+use crate::shops::parts::run_json;
+
+async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
+    let (actual, answer) = run_json(bank, command).await;
+    assert_eq!(actual, status, "{command}: {answer}");
+    answer
+}
+
+async fn text(bank: &Bank, command: &str) -> String {
+    String::from_utf8(bank.paxbank(&command.split(' ').collect::<Vec<_>>()).await.stdout).unwrap()
+}
+
+/// Pays an order out of this part of the card. A group stays with the site that it names.
+async fn pay(bank: &Bank, id: TransferId, (part, amount): (&str, u64), reference: &str) {
+    let details = Details::new(reference, "", None).unwrap();
+    let payment = Payment::new(id, account(part), account("shop@C"), Amount::new(amount)).with(details);
+    let receipt = bank.client().pay_together(&[payment], Wait::Local, PATIENCE).await.unwrap().remove(0).unwrap();
+    assert!(matches!(receipt.outcome, Outcome::Approved(_)) && receipt.cause.is_none(), "{receipt:?}");
+}
+
+/// Checks the refunds that `find` and `payments` show for the payments of an order, by their sites B and A.
+async fn assert_refunds(bank: &Bank, reference: &str, expected: [Option<u64>; 2]) {
+    for command in [format!("find --reference {reference}"), format!("payments --reference {reference}")] {
+        let found = ends(bank, 0, &command).await;
+        let mut payments = found["payments"].as_array().unwrap().clone();
+        payments.sort_by_key(|payment| payment["time_ms"].as_u64());
+        // `find` lists the refunds beside the payments.
+        let refunds = found["refunds"].as_array().unwrap_or(&payments);
+        let refund_of = |paid: &serde_json::Value| {
+            let is_same = |other: &&serde_json::Value| ["id", "from", "at"].iter().all(|key| other[key] == paid[key]);
+            refunds.iter().find(is_same)?["refunded"].as_u64()
+        };
+        let refunded: Vec<_> = payments.iter().map(refund_of).collect();
+        assert_eq!(refunded, expected, "{command}: {payments:?}");
+        let lines = text(bank, &command).await;
+        assert!(expected.iter().flatten().all(|sum| lines.contains(&format!("; {sum} of it came back"))), "{lines}");
+    }
+}
+
+#[tokio::test]
+async fn s11_after_the_refund_of_a_duplicate_an_order_is_answered_with_the_payment_that_remains() {
+    let mut bank = Bank::prepared(Stores::Redb, 0).await;
+    for name in NAMES {
+        let arguments = bank.arguments_with(name, &[("card@A", 1_000), ("card..A@B", 1_000), ("shop@C", 0)]);
+        bank.run_with(name, &arguments).await;
+    }
+    bank.all_ready().await;
+    ends(&bank, 0, "upgrade").await;
+    bank.settled().await;
+
+    let ids: [TransferId; 5] = std::array::from_fn(|_| bank.client().new_id());
+    // The reference, and the ids and amounts at B and at A.
+    let orders = [("unequal", [0, 1], [30, 15]), ("partly", [2, 3], [20, 20]), ("same-id", [4, 4], [10, 10])];
+    bank.set_around("B", Way::Cut);
+    for (site, part) in ["card..A@B", "card@A"].into_iter().enumerate() {
+        for (reference, id, amount) in orders {
+            pay(&bank, ids[id[site]], (part, amount[site]), reference).await;
+        }
+    }
+    bank.set_around("B", Way::Open);
+    bank.all_ready().await;
+    bank.settled().await;
+    for (id, amount) in [(ids[1], 15), (ids[3], 5), (ids[4], 10)] {
+        ends(&bank, 0, &format!("transfer shop@C card@A {amount} --for {id}")).await;
+    }
+    bank.settled().await;
+
+    for (order, remaining, amount, rest) in [
+        ("--up-to 50 --reference unequal", ids[0], 30, Some(20)),
+        ("30 --reference unequal", ids[0], 30, None),
+        ("20 --reference partly", ids[2], 20, None),
+        ("10 --reference same-id", ids[4], 10, None),
+    ] {
+        let again = ends(&bank, 0, &format!("transfer card@A shop@C {order}")).await;
+        let fields = ["paid_before", "origin", "amount", "rest", "refunded"].map(|field| &again[field]);
+        assert_eq!(json!(fields), json!([remaining, "B", amount, rest, null]), "{order}: {again}");
+    }
+    // The refunded payment had this amount, but the order is paid with another one.
+    let (status, other_amount) = run_json(&bank, "transfer card@A shop@C 15 --reference unequal").await;
+    assert!(status == 2 && other_amount.to_string().contains("\"conflict\""), "{other_amount}");
+
+    assert_refunds(&bank, "unequal", [None, Some(15)]).await;
+    assert_refunds(&bank, "partly", [None, Some(5)]).await;
+    assert_refunds(&bank, "same-id", [None, Some(10)]).await;
+
+    ends(&bank, 0, &format!("transfer shop@C card@A 30 --for {} --wait settled", ids[0])).await;
+    let unpaid = ends(&bank, 0, "transfer card@A shop@C --up-to 50 --reference unequal").await;
+    assert_eq!(unpaid["refunded"], unpaid["amount"], "both payments came back: {unpaid}");
+}
