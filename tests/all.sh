@@ -3,13 +3,19 @@
 #
 # The long campaigns are in tests/campaigns.sh.
 #
-#   tests/all.sh            SIM_SEEDS, CORE_SEEDS, CALM_SEEDS, REDB_CUTS, REDIS_DAMAGES, REDIS_CUTS, NEMESIS_SECONDS: sizes;
-#                           MODEL_SIZE=large and PROPTEST_CASES: more states, more cases; PROPTEST_RNG_SEED: other cases
+#   tests/all.sh                   every suite
+#   tests/all.sh SUITE [FILTER]    builds and runs one: lib (the unit tests), or a folder of tests, such as nodes
+#
+# SIM_SEEDS, CORE_SEEDS, CALM_SEEDS, REDB_CUTS, REDIS_DAMAGES, REDIS_CUTS, NEMESIS_SECONDS: sizes. MODEL_SIZE=large and
+# PROPTEST_CASES: more states, more cases. PROPTEST_RNG_SEED: other cases.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 command -v cargo > /dev/null || { echo "tests: Rust is missing. Install it from https://rustup.rs and run this again." >&2; exit 2; }
 tests/scripts/need cc gcc
+if [ "${1:-}" = lib ]; then
+    exec tests/scripts/suite.sh "$@"
+fi
 tests/scripts/need patch patch
 # For a node that is out of files.
 tests/scripts/need prlimit util-linux
@@ -33,5 +39,9 @@ tests/scripts/need kcat kcat
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
 # The same cases each time: a rare one fails for whoever looks for it, and not for a change that has nothing to do with it.
 export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
-SIM_SEEDS=${SIM_SEEDS:-20} tests/scripts/suites.sh
+export SIM_SEEDS=${SIM_SEEDS:-20}
+if [ $# -gt 0 ]; then
+    exec tests/scripts/suite.sh "$@"
+fi
+tests/scripts/suites.sh
 echo "tests: all passed, $SECONDS s"
