@@ -188,8 +188,17 @@ impl Caller {
         self.admit_if(ask, |grants, ordinary| grants.allow_in(ordinary, ask))
     }
 
-    /// Checks that the client may repeat lost approvals with this call (R19).
+    /// Checks that the client may repeat lost approvals with this call (R19). A till needs the right `members`, and any
+    /// other client either that or the rights for the call itself.
     pub(super) fn admit_repeated(&self, ask: &CallBody) -> Result<(), Failure> {
+        match self.admit_any_repeated(ask) {
+            Err(_) if self.reads().bound_to().is_none() => self.admit(ask),
+            admitted => admitted,
+        }
+    }
+
+    /// Checks that the client may repeat the lost approvals of all accounts.
+    pub(super) fn admit_any_repeated(&self, ask: &CallBody) -> Result<(), Failure> {
         self.admit_if(ask, |grants, _| if grants.members { Ok(()) } else { Err(Denial::Repeat) })
     }
 

@@ -10,17 +10,23 @@ use crate::types::{Height, TransferId};
 use crate::wire::client::{CallBody, Failure};
 use crate::wire::remarks::MAY_BE_LOST;
 
-/// A call that repeats lost approvals, of a client with the right `members`.
+/// A call that repeats lost approvals.
 pub(super) struct Repetition {
     time_ms: u64,
-    /// The result of the check of the client's other rights, which only ids of a lost store do without.
+    /// True if the client has the right `members`, which is enough for the ids of a lost store.
+    may_repeat_any: bool,
+    /// The result of the check of the client's other rights.
     rights: Result<(), Failure>,
 }
 
 impl ClientConnection {
     /// Returns the repetition for a call whose entries are to get this time.
     pub(super) fn repetition(&self, ask: &CallBody, time_ms: u64) -> Repetition {
-        Repetition { time_ms, rights: self.caller.admit(ask) }
+        Repetition {
+            time_ms,
+            may_repeat_any: self.caller.admit_any_repeated(ask).is_ok(),
+            rights: self.caller.admit(ask),
+        }
     }
 
     /// Prepares the repeated order of an open call, and sends it to the Ledger.
@@ -31,7 +37,7 @@ impl ClientConnection {
         let version = self.pulse.newest_version();
         let prepared = async move {
             let lost_up_to = service.read_members().await?.lost_up_to(service.node);
-            if order.identities().all(|(_, id)| Some(id) <= lost_up_to) {
+            if repetition.may_repeat_any && order.identities().all(|(_, id)| Some(id) <= lost_up_to) {
                 Reads::All.grant_order(&mut order);
             } else {
                 repetition.rights?;

@@ -179,10 +179,9 @@ async fn r19_the_right_members_repeats_the_approvals_of_a_lost_store_and_nothing
 
     office.ok("paxbank members remove north --heir A --stolen --yes --deadline 50s").await;
     office.until("paxbank run lost.csv | grep '^1 approved'").await;
-    office.edit("debit = []", "debit = [\"*@*\"]");
     office.edit("\"members\", ", "");
     office.until("paxbank members voters A B C 2>&1 | grep 'may not change'").await;
-    office.fails("sed s/card-1/card-2/ lost.csv > forged.csv; paxbank run forged.csv", "may not repeat").await;
+    office.fails("sed s/card-1/card-2/ lost.csv > forged.csv; paxbank run forged.csv", "may not debit card-2@A").await;
 }
 
 #[tokio::test]
