@@ -105,7 +105,6 @@ impl CountingOutbox {
     }
 
     /// Counts an action, and returns it as an effect for [`Self::push`].
-    #[must_use]
     pub(super) fn count(&mut self, action: HeldAction) -> Effect<HeldAction> {
         self.counts.add(&action);
         Effect::Act(action)

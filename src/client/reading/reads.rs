@@ -65,6 +65,9 @@ impl From<ClientError> for Missed {
     }
 }
 
+/// The height after a settlement, and the nodes that it has not heard.
+type SettlementResult = FromNode<(Height, BTreeSet<NodeId>)>;
+
 impl Client {
     /// Reads the balance of an account at its home. [`Client::whole_balance`] also has the money at other sites.
     ///
@@ -156,7 +159,7 @@ impl Client {
         &self,
         node: Option<NodeId>,
         deadline: Duration,
-    ) -> BoxFuture<'_, Result<FromNode<(Height, BTreeSet<NodeId>)>, ClientError>> {
+    ) -> BoxFuture<'_, Result<SettlementResult, ClientError>> {
         Box::pin(async move {
             let ask = |within| CallBody::Settle { within_ms: millis(within) };
             let until = moment_after(Instant::now(), deadline);

@@ -138,10 +138,12 @@ impl Credentials {
 
     /// Returns the part of the node's status about its access.
     pub(crate) fn status(&self) -> AccessStatus {
-        let mut status = AccessStatus::default();
-        status.ends_s = self.identity.ends_s();
-        status.trouble = self.trouble();
-        status.limited = self.identity.is_limited();
+        let mut status = AccessStatus {
+            ends_s: self.identity.ends_s(),
+            trouble: self.trouble(),
+            limited: self.identity.is_limited(),
+            ..AccessStatus::default()
+        };
         if let Ok(rights) = &self.rights {
             status.plain_nodes = rights.plain_nodes;
             status.plain_clients = rights.clients.keys().any(|name| name.as_str() == PLAIN);
