@@ -156,6 +156,8 @@ async fn a_payment_is_made_once_however_often_it_is_sent_and_no_program_rounds_i
     assert_eq!((status, &again["id"], &again["paid_before"]), (200, &first["id"], &first["id"]));
     let named = json!({ "from": "A", "to": "B", "amount": 5, "reference": "inv-7" });
     let (status, reply) = http.post_with("/v1/transfers", &named, &words).await;
+    assert_eq!((status, &reply["reason"]["code"]), (409, &json!("conflict")), "the key has paid");
+    let (status, reply) = http.post_with("/v1/transfers", &named, &["Idempotency-Key: order-18"]).await;
     assert_eq!((status, &reply["reason"]["code"]), (200, &Value::Null), "the reference of the body comes first");
     let blank = json!({ "from": "A", "to": "B", "amount": 5, "reference": " " });
     assert_eq!(http.post_with("/v1/transfers", &blank, &words).await.1["id"], first["id"]);
