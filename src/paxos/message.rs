@@ -24,7 +24,8 @@ pub const PROTOCOL_VERSION: u32 = 2;
 /// - 6: chains of format level 4.
 /// - 7: chains of format level 5.
 /// - 8: chains of format level 6, and the messages between shops and voters.
-pub const PROTOCOL_NEWEST: u32 = 8;
+/// - 9: the messages of release 0.7.0.
+pub const PROTOCOL_NEWEST: u32 = 9;
 
 /// Returns the lowest protocol version that a node needs for a chain of this format level.
 pub const fn protocol_for(level: u8) -> u32 {

@@ -25,7 +25,8 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 /// - 7: chains of format level 5; names of accounts with more than 32 bytes or with a colon; units with more than
 ///   two decimals; advances; the calls `debts` and `recall`; named voters, and banks of more than 15 nodes.
 /// - 8: chains of format level 6; the calls `order`, `account`, `used`, `report` and `turnover`.
-pub const CLIENT_PROTOCOL_NEWEST: u32 = 8;
+/// - 9: the calls of release 0.7.0.
+pub const CLIENT_PROTOCOL_NEWEST: u32 = 9;
 
 /// Lowest version with which a node refuses payments after their deadline.
 pub const KEEPS_DEADLINES: u32 = 3;
