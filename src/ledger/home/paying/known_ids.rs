@@ -64,10 +64,12 @@ impl KnownIds<'_> {
         };
         let has_forgotten =
             |one: &Request| self.look_up(one, None, self.local.find_accounts(one.from, one.to)) == Lookup::Expired;
+        // A release pays nothing, so its sum does not show whether the entry that ended the hold is missing.
+        let is_release = leg.payment.details.from_hold.is_some() && price == Amount::ZERO;
         match sum(entries.iter().map(|entry| entry.amount)) {
             _ if entries.is_empty() => Ok(entries),
             // Each account forgets its ids at its own pace.
-            paid if paid < price && payers().any(has_forgotten) => Err(Answer::Expired),
+            paid if (paid < price || is_release) && payers().any(has_forgotten) => Err(Answer::Expired),
             _ if leg.is_paid_by(&entries) => Ok(entries),
             _ => Err(Answer::Conflict),
         }
