@@ -60,3 +60,15 @@ fn a_home_without_a_clock_takes_all_ids() {
     let mut home = home_with(HomeLimits::default());
     assert_eq!(answer(&submit(&mut home, request_at(TIME_MAX_MS, 0))), Some(approved(1, None)));
 }
+
+#[test]
+fn one_clock_that_is_ahead_does_not_move_the_time_of_the_voters() {
+    let mut home = home();
+    home.keep_time(NOW_MS + HOUR_MS);
+    assert_eq!(home.voters_ms(), None, "one of three clocks is known");
+    let b = "B".parse().unwrap();
+    home.hear_clocks(b, &[(b, NOW_MS)].into());
+    assert_eq!(home.voters_ms(), Some(NOW_MS));
+    home.set_now(Deadline(500));
+    assert_eq!(home.voters_ms(), Some(NOW_MS + 500));
+}

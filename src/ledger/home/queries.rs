@@ -92,6 +92,12 @@ impl Home {
     pub fn clocks(&self) -> BTreeMap<NodeId, u64> {
         self.clock.clocks(&self.local)
     }
+
+    /// Returns the time that a majority of the voters' clocks has reached, or `None` if too few of them are known.
+    #[doc(hidden)]
+    pub fn voters_ms(&self) -> Option<u64> {
+        self.clock.voters_ms(&self.local)
+    }
 }
 
 /// Requests and their outcomes.
