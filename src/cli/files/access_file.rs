@@ -32,7 +32,7 @@ use crate::wire::access::rights::{GrantedAccounts, Grants};
 const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client", "site"];
 /// The keys outside the sections of clients.
 const GENERAL: &[&str] = &["plain-nodes", "withdrawn"];
-const GRANTS: &[&str] = &["tokens", "read", "debit", "open", "freeze", "most", "may", "except", "at", "notes"];
+const GRANTS: &[&str] = &["tokens", "read", "debit", "open", "freeze", "most", "may", "except", "at", "till", "notes"];
 const POWERS: &[&str] = &["settle", "members", "supply", "freeze", "advance"];
 const ACCOUNTS: &str = "a list of accounts, such as [\"shop@A\", \"card*@A\", \"*@B\"]";
 

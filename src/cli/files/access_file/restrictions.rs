@@ -1,4 +1,4 @@
-//! Reads the sections of limited sites, and the keys `at` and `notes` of clients.
+//! Reads the sections of limited sites, and the keys `at`, `till` and `notes` of clients.
 
 use std::fmt::Display;
 use std::str::FromStr;
@@ -26,6 +26,11 @@ pub(super) fn read(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Restricti
             let site = value.get_ref().as_str().and_then(|site| site.parse().ok());
             let site = site.ok_or_else(|| file.wrong_type("at", value, "the name of a site, in quotes"))?;
             restrictions.bound_to.insert(client, site);
+        }
+        if let Some(value) = section.get("till") {
+            let is_till = value.get_ref().as_bool().filter(|is_till| !is_till || section.contains_key("at"));
+            let expected = || file.wrong_type("till", value, "true or false, and the site of a till in the key `at`");
+            restrictions.tills.extend(is_till.ok_or_else(expected)?.then_some(client));
         }
         if let Some(value) = section.get("notes") {
             let expected = || file.wrong_type("notes", value, "true or false, without quotes");
