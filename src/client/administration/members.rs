@@ -174,6 +174,8 @@ impl Client {
                     }
                 }
             }
+            // The contact has read the members before the block that adds the node, and its links after that block.
+            _ if outside => waits(format!("{contact} has not finished adding {node}; ask again")),
             // The node is a member, and shows no other store than its known one. It may just have been added, and the
             // contact's link has not caught up, so poll again.
             PeerStatus { newcomer, store, .. } if newcomer == store => Ok(AdditionProgress::Waits(exists())),
