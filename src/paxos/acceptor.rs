@@ -1,5 +1,9 @@
 //! The acceptor. It has one durable promise for all heights, and one vote at the node's next height. Rules R1, R3, R5,
 //! R6.
+//!
+//! The acceptor does not know the chain. Each PREPARE and ACCEPT goes to the ledger first, which adds its view:
+//! [`PrepareView`] or [`BlockVerdict`]. A *shop* (`is_site`) is a site without a vote. A *limited* one is not trusted
+//! by the voters.
 
 mod invariants;
 
@@ -296,9 +300,10 @@ impl Acceptor {
         std::iter::once(Effect::Persist(Record::Promise(ballot))).chain(overtaken).collect()
     }
 
+    /// Returns the news for this node's proposer if another node has a ballot above the promise.
     fn overtaken(&self, from: NodeId, ballot: Ballot, promised_at: Option<Height>) -> Option<Effect<AcceptorAction>> {
-        let new = from != self.me && self.promise < Some(ballot);
-        new.then(|| act(AcceptorAction::Overtaken(ballot, promised_at)))
+        let is_new_rival = from != self.me && self.promise < Some(ballot);
+        is_new_rival.then(|| act(AcceptorAction::Overtaken(ballot, promised_at)))
     }
 
     fn nack(

@@ -1,7 +1,9 @@
 //! The link to one peer, without IO: the HELLO that opens it, the known state of the peer, and checks of the messages
 //! that pass. Rules R3, R11, R13.
 //!
-//! An incarnation identifies the store of a node, and an epoch identifies the process that has opened this store.
+//! An *incarnation* identifies the store of a node, and an *epoch* the process that has opened this store. Each HELLO
+//! also reports back what its sender has seen of the receiver. So a node notices if its own store was lost or rolled
+//! back.
 //!
 //! - [`Link::hello`] returns this node's HELLO. [`Link::judge`] accepts the peer's, or returns a [`LinkRefusal`].
 //! - [`Link::send`] and [`Link::receive`] pass messages, and return [`LinkAction`]s.
@@ -88,7 +90,9 @@ pub use NodeIdentity as Identity;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
     own: NodeIdentity,
+    /// True once this node's store is admitted, so that the node takes part in Paxos (R11).
     votes: bool,
+    /// The height of this node's durable chain.
     height: Height,
     /// The format level of this node's chain.
     level: u8,
@@ -101,17 +105,18 @@ pub struct Link {
     peer: NodeId,
     /// True once the peer has shown the certificate of a limited site (T1).
     is_limited: bool,
+    /// True while a connection is open. The link is *up* only after the peer's HELLO.
     connected: bool,
     /// The highest version of the protocol that both sides know.
     version: u32,
     /// The epoch of the peer's process whose HELLO opened the link, and whether that process votes.
     greeted: Option<(Epoch, bool)>,
     /// Heartbeats since the peer was last heard.
-    silent: u32,
+    silent_heartbeats: u32,
     /// The peer has been silent for too long, and counts as gone until it sends something.
-    gone: bool,
+    is_gone: bool,
     /// The last refusal, so that the same one is not reported with each heartbeat.
-    refused: Option<LinkRefusal>,
+    last_refusal: Option<LinkRefusal>,
     /// The peer's durable state, as this node has seen it. Each HELLO reports it back, so that the peer notices if its
     /// store was lost or rolled back (R11, R13).
     known: KnownOfYou,
@@ -145,9 +150,9 @@ impl Link {
             connected: false,
             version: PROTOCOL_VERSION,
             greeted: None,
-            silent: 0,
-            gone: false,
-            refused: None,
+            silent_heartbeats: 0,
+            is_gone: false,
+            last_refusal: None,
             known,
             newest: 0,
         }
@@ -209,7 +214,7 @@ impl Link {
         let was_up = self.is_up();
         self.set_peer_store(store);
         self.greeted = None;
-        self.refused = None;
+        self.last_refusal = None;
         was_up.then_some(act(LinkAction::Down)).into_iter().collect()
     }
 
@@ -241,17 +246,17 @@ impl Link {
 
     /// Returns true after the peer's HELLO on this connection, while the peer is not silent.
     pub fn is_up(&self) -> bool {
-        self.greeted.is_some() && !self.gone
+        self.greeted.is_some() && !self.is_gone
     }
 
     /// Notes that the connection to the peer has opened or closed.
     pub fn on_connection(&mut self, connected: bool) -> Effects {
         self.connected = connected;
-        self.refused = None;
-        self.silent = 0;
+        self.last_refusal = None;
+        self.silent_heartbeats = 0;
         let was_up = self.is_up();
         self.greeted = None;
-        self.gone = false;
+        self.is_gone = false;
         let down = was_up.then_some(act(LinkAction::Down));
         down.into_iter().chain(self.send_hello()).collect()
     }
@@ -259,10 +264,10 @@ impl Link {
     /// Repeats the HELLO. So a lost HELLO and an unreported height do no harm, and a peer that disappeared without
     /// closing the connection is noticed.
     pub fn on_heartbeat(&mut self) -> Effects {
-        self.silent = self.silent.saturating_add(1);
-        let gone = self.silent > SILENT_MAX && self.is_up();
-        self.gone |= gone;
-        gone.then_some(act(LinkAction::Down)).into_iter().chain(self.send_hello()).collect()
+        self.silent_heartbeats = self.silent_heartbeats.saturating_add(1);
+        let is_gone = self.silent_heartbeats > SILENT_MAX && self.is_up();
+        self.is_gone |= is_gone;
+        is_gone.then_some(act(LinkAction::Down)).into_iter().chain(self.send_hello()).collect()
     }
 
     /// Sends a message of this node's roles. Without a link it is dropped, because roles repeat what matters.
@@ -292,10 +297,10 @@ impl Link {
 
     /// Notes that the peer has sent a message, or a part of a long one.
     pub fn on_bytes(&mut self) -> Effects {
-        self.silent = 0;
+        self.silent_heartbeats = 0;
         match self.greeted {
             // The peer was only slow, on the same connection.
-            Some((_, votes)) if std::mem::take(&mut self.gone) => vec![act(LinkAction::Up { votes })],
+            Some((_, votes)) if std::mem::take(&mut self.is_gone) => vec![act(LinkAction::Up { votes })],
             _ => Vec::new(),
         }
     }
@@ -326,6 +331,7 @@ impl Link {
             return Err(refusal);
         }
         match self.known.epoch {
+            // A lower epoch of the known store means an older process, or a rollback.
             Some(known) if hello.epoch.number < known.number && self.known.incarnation == Some(hello.incarnation) => {
                 Err(LinkRefusal::Epoch { peer: self.peer, found: hello.epoch.number, known: known.number })
             }
@@ -365,7 +371,7 @@ impl Link {
         if let Some(refusal) = self.refusal_for(&hello) {
             // Do not reply: the two nodes would answer each other's HELLOs for ever. The peer learns the reason from
             // this node's regular HELLOs.
-            let previous = self.refused.replace(refusal.clone());
+            let previous = self.last_refusal.replace(refusal.clone());
             return if previous.as_ref() == Some(&refusal) {
                 Vec::new()
             } else {

@@ -1,5 +1,9 @@
 //! Messages between nodes. They only report facts that are durable at their sender, or chosen and so durable at a
 //! majority (R3).
+//!
+//! PREPARE, PROMISE, ACCEPT, ACCEPTED, COMMIT and NACK are those of Paxos. A PROMISE also carries the sender's
+//! unsettled log, so the first phase is called a *collection*. The `R_` messages fetch missing blocks. An *incarnation*
+//! identifies a node's store, and an *epoch* the process that owns it.
 
 use std::collections::BTreeMap;
 use std::hash;

@@ -93,6 +93,7 @@ const PARTS_MAX: u32 = 600;
 /// State of the reconciliation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Reconcile {
+    /// The incarnation of this node's store.
     own: Incarnation,
     voters: Voters,
     has_vote: bool,
@@ -228,7 +229,8 @@ impl Reconcile {
         self.joins
     }
 
-    /// Returns true if a block is known to name this node's store. No peer can be excused then.
+    /// Returns true if a block is known to name this node's store. A baby then needs that block, and cannot be admitted
+    /// without the answers of silent peers.
     pub(crate) fn is_named(&self) -> bool {
         self.named.is_some()
     }
@@ -564,7 +566,8 @@ impl Reconcile {
         effects
     }
 
-    /// Returns true if all peers that could know another store of this node have confirmed this one, or can be excused.
+    /// Returns true if all peers that could know another store of this node have confirmed this one, or if the node may
+    /// do without the silent ones.
     fn is_cleared(&self) -> bool {
         let mut silent = self.not_cleared();
         silent.retain(|peer| self.named.is_some() || !self.ended.contains(peer));

@@ -1,4 +1,6 @@
 //! Verifies a store that no node is using. Does not take ownership of the store, and changes nothing.
+//!
+//! A start trusts the last checkpoint. An audit replays the whole chain from the genesis instead.
 
 use std::collections::BTreeMap;
 
@@ -71,7 +73,8 @@ pub(super) fn stored_genesis(
     let first = store.read(Stream::Chain, 0, 0, 0)?;
     let (_, bytes) = first.first().ok_or_else(|| StoreError::missing(&*key))?;
     let genesis: Genesis = record::decode(&key, Kind::Genesis, bytes)?;
-    // A store of a restored bank holds the restore block, or is still catching up (B3).
+    // A restored bank keeps the genesis of the lost one, but has a new cluster id. Its stores either hold the block
+    // that restored it, which needs format level 5, or are still catching up (B3).
     let may_be_restored = identity.made_for >= LEVEL_FIFTH && (head.level >= LEVEL_FIFTH || !head.admitted);
     if genesis.id() != identity.bank && !(may_be_restored && may_descend_from(identity.bank, genesis.id())) {
         return Err(StoreError::corrupt(key, "it does not match the genesis in the store's identity record"));

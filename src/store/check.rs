@@ -1,4 +1,7 @@
 //! Checks that all stores make before they change anything.
+//!
+//! Two stored values guard each write. The *epoch* names the process that owns the store, so a replaced process cannot
+//! write. The *head* summarizes the content after the last write, so no write is applied twice or out of order.
 
 use std::collections::BTreeMap;
 
@@ -64,7 +67,7 @@ pub(super) fn check_write(view: &impl CheckedStore, write: &Write) -> Result<Wri
     }
     let new_head = write.fields.get(field::HEAD).and_then(Option::as_ref);
     if stored_head.is_some() && stored_head.as_ref() == new_head {
-        check_done(view, write)?;
+        check_already_stored(view, write)?;
         return Ok(WriteCheck::Done);
     }
     Err(other_head(stored_head.as_deref(), write))
@@ -111,7 +114,7 @@ fn check_ends(view: &impl CheckedStore, write: &Write) -> Result<(), StoreError>
 }
 
 /// Checks that the store contains everything that the write leaves in it, byte for byte.
-fn check_done(view: &impl CheckedStore, write: &Write) -> Result<(), StoreError> {
+fn check_already_stored(view: &impl CheckedStore, write: &Write) -> Result<(), StoreError> {
     for append in &write.appends {
         let trimmed = write.trims.iter().any(|(stream, first)| *stream == append.stream && append.id < *first);
         if !trimmed && view.record(append.stream, append.id)?.as_ref() != Some(&append.bytes) {

@@ -27,6 +27,7 @@ struct DamageList {
     errors: BTreeMap<u64, StoreError>,
     /// Earlier errors of blocks that were repaired.
     repaired: BTreeMap<u64, StoreError>,
+    /// A peer's copy of a damaged block, until the store takes it.
     copy: Option<Arc<Block>>,
 }
 
@@ -43,8 +44,9 @@ impl DamagedBlocks {
     /// Returns the height of the damaged block that `error` names, if the node can run without this block.
     pub fn height_of(&self, error: &StoreError) -> Option<Height> {
         let StoreError::Corrupt { key, .. } = error else { return None };
-        let height = key.strip_prefix("chain/")?.parse().ok().filter(|height| *height > 0);
-        height.filter(|_| self.has_blocks_file).map(Height)
+        let height: u64 = key.strip_prefix("chain/")?.parse().ok()?;
+        // The genesis is not in the blocks file.
+        (self.has_blocks_file && height > 0).then_some(Height(height))
     }
 
     /// Adds a damaged block. Returns true if it is new.

@@ -1,9 +1,13 @@
-//! The horizons in a store. A *horizon* is the largest forgotten transfer id of an account (R10).
+//! The horizons in a store.
+//!
+//! A node remembers a limited number of transfer ids, so that it executes a repeated request only once. An account's
+//! *horizon* is the largest of its ids that the node has forgotten. A request with an unknown id up to the horizon may
+//! have been executed, so the node does not execute it (R10).
 
 use crate::ledger::Accounts;
 use crate::types::{AccountId, TransferId};
 
-/// The horizon of each account that has one, and the one that all missing accounts share, whose owner is `None`.
+/// The horizon of each account that has one. All accounts that do not exist share one more, whose owner is `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Horizons {
     of_accounts: Accounts<TransferId>,

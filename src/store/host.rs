@@ -1,4 +1,7 @@
 //! The asynchronous interface of a node to its store. The calls of a [`Store`] block, so they run on a separate thread.
+//!
+//! Waking a sleeping thread is slow compared with a quick write. So while small writes follow each other, the node's
+//! thread and the store's thread both *spin* for a moment instead of sleeping. `Pace` decides when.
 
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvError, TryRecvError};
@@ -86,7 +89,7 @@ impl StoreThread {
         Ok(Self { jobs: Some(jobs), thread: Some(thread), closed: Some(closed), damaged, pace, spinner: None })
     }
 
-    /// Keeps the runtime of this thread from sleeping, as long as the pace says.
+    /// Keeps the runtime of this thread from sleeping for as long as [`Pace::spin`] returns true.
     fn stay_awake(&mut self) {
         let is_spinning = self.spinner.as_ref().is_some_and(|spinner| !spinner.is_finished());
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
@@ -130,7 +133,7 @@ struct BackgroundWorker {
 
 /// Limit of [`BackgroundWorker::skip_calls`]. An idle node calls its store every two seconds, so failed
 /// background work is tried again after about two minutes at the latest.
-const PAUSE_MAX: u32 = 64;
+const SKIP_CALLS_MAX: u32 = 64;
 
 impl BackgroundWorker {
     fn run(mut self, queue: &mpsc::Receiver<Job>, pace: &Pace) {
@@ -170,7 +173,8 @@ impl BackgroundWorker {
                     warn!(%error, attempt = self.failures, "could not move settled blocks out of the store");
                 }
                 self.has_work = false;
-                self.skip_calls = PAUSE_MAX.min(1 << self.failures.min(16));
+                // Exponential backoff, counted in calls.
+                self.skip_calls = SKIP_CALLS_MAX.min(1 << self.failures.min(16));
             }
             Err(error) => {
                 self.has_work = false;
@@ -194,7 +198,9 @@ impl StoreHost for StoreThread {
     }
 
     fn close(&mut self) -> LocalBoxFuture<'static, ()> {
+        // Without a sender, the thread ends after its queued calls.
         self.jobs = None;
+        // Detach the thread, so that `drop` does not block on it.
         self.thread = None;
         let closed = self.closed.take();
         Box::pin(async move {
@@ -243,7 +249,9 @@ fn read_until_damage<T>(
         let damaged = store.damaged_blocks();
         let Some(height) = damaged.height_of(&error) else { return Err(error) };
         damaged.note(height.0, &error);
-        if height > request.from.max(Height(1)) { read(store, Height(height.0 - 1)) } else { Err(error) }
+        // Height 0 is the genesis, which is never returned as a block.
+        let first = request.from.max(Height(1));
+        if height > first { read(store, Height(height.0 - 1)) } else { Err(error) }
     })
 }
 

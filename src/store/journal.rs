@@ -7,7 +7,8 @@
 //! All waiting records become one atomic write (R8). Each write contains a new head, which describes the complete
 //! store. So missing data is always detected (R13).
 //!
-//! A checkpoint is a saved state of the bank. It is stored in *parts*, one in each write.
+//! A checkpoint is a saved state of the bank. It is stored in *parts*, one in each write. A *stream* is a sequence of
+//! numbered records, whose beginning can be *trimmed* off. A *field* is a single named value.
 
 mod unwritten;
 
@@ -251,7 +252,8 @@ impl Journal {
             Record::Log { first, operations } => self.add_log(first, operations, draft),
             Record::Extras { first, extras } => {
                 let begin = draft.log.as_ref().map_or(first, |(begin, _)| *begin);
-                let [before, count] = [first.0 - begin.0, self.head.log_last.next().0 - first.0];
+                let before = first.0 - begin.0;
+                let count = self.head.log_last.next().0 - first.0;
                 let to_usize = |entries| usize::try_from(entries).unwrap_or(usize::MAX);
                 draft.extras.append(to_usize(before), to_usize(count), extras);
             }

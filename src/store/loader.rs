@@ -1,6 +1,9 @@
 //! Writes the chain of a restored bank into a new store (B3).
 //!
-//! The store gets the records of a node that catches up, with its checkpoints. It is not admitted.
+//! `paxbank restore` continues the chain of a lost bank with a *restore block*, whose hash is the cluster id of the new
+//! bank. The loader applies the blocks to a [`Home`], and writes the records and checkpoints that this produces, as a
+//! node does that catches up. The store is not *admitted* yet: its node may not vote or approve until the other nodes
+//! have let it in (R11).
 
 use std::sync::Arc;
 
@@ -29,14 +32,14 @@ pub(crate) struct ChainLoader<'a> {
     journal: Journal,
     /// The records of the next write.
     records: Vec<Record>,
-    /// An upper bound for the length of their blocks.
+    /// An upper bound for the length of the blocks in `records`.
     bytes: usize,
 }
 
 impl<'a> ChainLoader<'a> {
     /// Takes the store over, or creates it.
     pub(crate) async fn open(store: &'a mut dyn Store, options: RecoverOptions) -> Result<Self, StoreError> {
-        let (home, journal) = start(store, &options).await?;
+        let (home, journal) = load(store, &options).await?;
         Ok(Self { store, options, home, journal, records: Vec::new(), bytes: 0 })
     }
 
@@ -52,20 +55,22 @@ impl<'a> ChainLoader<'a> {
             let key = Stream::Chain.key(self.bank().height().0);
             return Err(StoreError::corrupt(key, "the next block of the restored chain does not follow it"));
         }
-        self.keep_records(effects);
+        self.queue_records(effects);
         self.bytes += block.bytes_bound();
-        let has_other_nodes = block.change().is_some_and(Change::has_other_nodes);
-        if has_other_nodes || self.bytes >= CHUNK_BYTES {
+        let changes_nodes = block.change().is_some_and(Change::has_other_nodes);
+        if changes_nodes || self.bytes >= CHUNK_BYTES {
             self.write().await?;
         }
-        // A ledger knows one set of nodes (R17).
-        if has_other_nodes && self.bank().tip() != self.options.genesis.cluster() {
-            (self.home, self.journal) = start(self.store, &self.options).await?;
+        // A `Home` knows one set of nodes, so it is loaded again when that changes (R17). No block follows the restore
+        // block.
+        let is_restore_block = self.bank().tip() == self.options.genesis.cluster();
+        if changes_nodes && !is_restore_block {
+            (self.home, self.journal) = load(self.store, &self.options).await?;
         }
         Ok(())
     }
 
-    fn keep_records(&mut self, effects: Vec<Effect<HomeAction>>) {
+    fn queue_records(&mut self, effects: Vec<Effect<HomeAction>>) {
         for effect in effects {
             if let Effect::Persist(record) = effect {
                 self.records.push(record);
@@ -75,9 +80,10 @@ impl<'a> ChainLoader<'a> {
 
     /// Writes the waiting records, and completes the checkpoint that they begin.
     async fn write(&mut self) -> Result<(), StoreError> {
+        // The home hands out a checkpoint in parts, and the journal writes one part at a time.
         while !self.records.is_empty() || self.journal.is_saving() || self.home.is_saving() {
             let effects = self.home.save();
-            self.keep_records(effects);
+            self.queue_records(effects);
             let write = self.journal.write(std::mem::take(&mut self.records));
             patiently(STORE_WAIT, || self.store.write(&write)).await?;
         }
@@ -88,11 +94,14 @@ impl<'a> ChainLoader<'a> {
     }
 }
 
-async fn start(store: &mut dyn Store, options: &RecoverOptions) -> Result<(Home, Journal), StoreError> {
-    let Recovered { incarnation, home, journal, .. } = patiently(STORE_WAIT, || recover(store, options)).await?;
+/// Takes the store over, and builds the ledger and the journal from its content.
+async fn load(store: &mut dyn Store, options: &RecoverOptions) -> Result<(Home, Journal), StoreError> {
+    let Recovered { incarnation, home: stored, journal, .. } =
+        patiently(STORE_WAIT, || recover(store, options)).await?;
     let limits = HomeLimits { ids_remembered_max: options.ids_remembered_max, ..HomeLimits::default() };
     let has_log = |seq: Seq| StoreError::corrupt(Stream::Log.key(seq.0), "a new store has no log");
     // `recover` has already forgotten the ids that do not fit, so the start has nothing to write.
-    let (home, _) = Home::new(options.me, home.bank.voters(), limits, home).map_err(has_log)?;
-    Ok((home.of_store(incarnation, false), journal))
+    let (home, _) = Home::new(options.me, stored.bank.voters(), limits, stored).map_err(has_log)?;
+    let is_admitted = false;
+    Ok((home.of_store(incarnation, is_admitted), journal))
 }

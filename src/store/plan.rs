@@ -33,8 +33,8 @@ pub enum Payload {
     Checkpoint(Box<Checkpoint>),
     /// A vote.
     Slot(Slot),
-    /// The largest forgotten ids of accounts, or of all missing accounts, in the order in which they rose. Each becomes a
-    /// field of its own. A busy node whose memory is full writes one for some dozens of transfers.
+    /// Horizons, in the order in which they rose. A *horizon* is the largest transfer id of an account that the node
+    /// has forgotten; the owner `None` stands for all accounts that do not exist. Each becomes a field of its own.
     Horizons(Vec<(Option<AccountId>, Horizon)>),
     /// A value that is already encoded, because it is short or is compared with the stored one.
     Encoded(Vec<u8>),
@@ -55,7 +55,8 @@ impl Payload {
 }
 
 impl Plan {
-    /// Returns true if the write has the entries of a few callers at most. Otherwise the node has enough to do.
+    /// Returns true if the write has the entries of a few callers at most. Only during such a write do the threads stay
+    /// awake: a busy node does not fall asleep anyway.
     pub(super) fn is_small(&self) -> bool {
         let entries = |payload: &Payload| match payload {
             Payload::Log(_, groups, _) => groups.iter().map(Vec::len).sum(),

@@ -282,8 +282,12 @@ pub fn log(key: &str, first: Seq, groups: &[Vec<Operation>], extras: &Extras) ->
 
 /// Returns true if a [`LogBatch`] needs a higher level than the chain has, and its format would not stop release 0.4.0.
 pub(super) fn is_log_ahead(groups: &[Vec<Operation>], extras: &Extras, chain: u8) -> bool {
-    // The first two conditions spare nearly all writes the look at each entry.
-    chain < LEVEL_WITH_UNIT && !extras.is_blank() && (chain + 1..LOG_AHEAD_VERSION).contains(&log_level(groups, extras))
+    // This guard spares nearly all writes the look at each entry.
+    if chain >= LEVEL_WITH_UNIT || extras.is_blank() {
+        return false;
+    }
+    let needed = log_level(groups, extras);
+    chain < needed && needed < LOG_AHEAD_VERSION
 }
 
 /// Encodes a [`LogBatch`] for which [`is_log_ahead`] is true.

@@ -103,7 +103,9 @@ impl RedbStore {
         let path = absolute_path(&path.into());
         open::open_or_create(&path, |database| {
             let place = WalFile::beside(&path, database.priority.clone());
-            let mut store = Self::from_database(full_name(&path), database, Box::new(place), wal::HALF_PAGES, true)?;
+            let folds_in_background = true;
+            let mut store =
+                Self::from_database(full_name(&path), database, Box::new(place), wal::HALF_PAGES, folds_in_background)?;
             store.path = Some(path.clone());
             Ok(store)
         })
@@ -125,7 +127,8 @@ impl RedbStore {
         let name = name.into();
         let opener = Box::new(move |builder: &Builder| builder.create_with_backend(database()));
         let database = DatabaseHandle::open(&name, opener, CACHE_BYTES, WritePriority::default())?;
-        Self::from_database(name, database, Box::new(wal), half_pages, false)
+        let folds_in_background = false;
+        Self::from_database(name, database, Box::new(wal), half_pages, folds_in_background)
     }
 
     fn from_database(
@@ -199,8 +202,8 @@ impl RedbStore {
                 None => return Ok(()),
             }
         }
-        // The store was closed, but its log was not deleted. All its records should be in the database. Otherwise the
-        // database is older than the log.
+        // If the store was closed, but its log was not deleted, all records of the log should be in the database.
+        // Otherwise the database is older than the log.
         let (wal, records) = Wal::open(file, self.state.store, self.state.folded + 1).map_err(|error| match error {
             WalError::Io(error) => cannot_open(error),
             WalError::Damaged(what) => StoreError::corrupt(&key, what),

@@ -141,7 +141,11 @@ impl RedisStore {
         let reply = request(&mut connection, &self.keys);
         // An error reply leaves the connection usable. After any other error, the next read could return a late reply.
         // `READONLY` means that the server has become a replica. The next call connects again, which checks the server.
-        if reply.as_ref().map_or_else(|error| code(error).is_some_and(|code| code != "READONLY"), |_| true) {
+        let is_usable = match &reply {
+            Ok(_) => true,
+            Err(error) => code(error).is_some_and(|code| code != "READONLY"),
+        };
+        if is_usable {
             self.connection = Some(connection);
         }
         reply.map_err(|error| call.failed(&self.address, &error))

@@ -1,6 +1,10 @@
 //! Computes the state after a stored chain.
 //!
-//! A starting node begins at its last checkpoint. An audit begins at the genesis.
+//! A starting node begins at its last *checkpoint*, a saved state of the bank. An audit begins at the genesis, and
+//! compares its result with the checkpoint.
+//!
+//! The replay also fills the node's [`Memory`]: the ids of its recent entries, by which it recognizes a repeated
+//! request. For these ids a start reads the checkpoint's *tail*: some blocks below the checkpoint's height.
 
 use std::collections::BTreeMap;
 
@@ -160,6 +164,7 @@ impl<'a> ChainReplay<'a> {
         } else if height == self.checkpoint_height && block.hash() != self.bank.tip() {
             return Err(fault("it does not match the block in the checkpoint".to_owned()));
         } else if height > self.read_from.height {
+            // A block of the tail: `read_from` must count only the entries before it.
             let entries = &mut self.read_from.entries;
             *entries = entries.saturating_sub(block.entry_count() as u64);
         }

@@ -1,4 +1,5 @@
-//! Reads a store whose node is gone: its vote, its log, and its chain block by block. Takes no ownership of the store.
+//! Reads a *survivor*: a store that is left of a lost bank, for `paxbank restore`. It gives its node's last vote, its
+//! log, and its chain block by block. Takes no ownership of the store.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ pub(crate) struct Survivor {
     tip: Hash,
     /// The first block that was not read from the store yet.
     unread: Height,
+    /// Blocks that were read from the store, and not returned yet.
     page: VecDeque<Arc<Block>>,
 }
 

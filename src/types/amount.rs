@@ -1,4 +1,4 @@
-//! Amounts of money as whole numbers of the smallest unit. Arithmetic is checked, and never wraps or saturates (R12).
+//! Amounts of money as whole numbers of the smallest unit. Arithmetic on balances is checked, and never wraps (R12).
 
 use std::fmt;
 use std::str::FromStr;
@@ -28,7 +28,7 @@ pub enum AmountError {
 
 /// Returns advice on how to write the amount. If a text could mean two sums, the advice names both or none.
 fn remedy(text: &str) -> String {
-    let (around, number) = around_number(text);
+    let (surroundings, number) = around_number(text);
     let parts: Vec<&str> = number.split(is_between_digits).collect();
     let is_number = !number.is_empty() && parts.iter().all(|part| part.bytes().all(|byte| byte.is_ascii_digit()));
     let is_in_thousands = || parts[0].len() <= 3 && parts[1..].iter().all(|part| part.len() == 3);
@@ -38,9 +38,9 @@ fn remedy(text: &str) -> String {
         _ if text.contains(['e', 'E']) && text.parse::<f64>().is_ok() => {
             "with all its digits: a spreadsheet shortened it".to_owned()
         }
-        _ if !is_number || !around.is_empty() && !is_currency(&around) => "such as 250".to_owned(),
+        _ if !is_number || !surroundings.is_empty() && !is_currency(&surroundings) => "such as 250".to_owned(),
         // People who write a currency mean whole units of it.
-        _ if !around.is_empty() && (parts.len() == 1 || is_in_thousands()) => {
+        _ if !surroundings.is_empty() && (parts.len() == 1 || is_in_thousands()) => {
             format!("without a currency: {digits}00, if that unit is a cent")
         }
         [_] => "such as 250".to_owned(),
@@ -71,10 +71,10 @@ fn is_between_digits(c: char) -> bool {
 /// Returns true if a number has any kind of minus before or after it, or is in brackets, as accountants write it.
 fn is_negative(text: &str) -> bool {
     const MINUS: [char; 9] = ['-', '\u{2010}', '\u{2011}', '\u{2012}', '–', '—', '−', '\u{fe63}', '\u{ff0d}'];
-    let (around, number) = around_number(text);
+    let (surroundings, number) = around_number(text);
     let is_number = !number.is_empty() && number.chars().all(|c| c.is_ascii_digit() || is_between_digits(c));
-    let sign = around.trim_matches(MINUS);
-    let has_minus = sign.len() < around.len() && (sign.is_empty() || is_currency(sign));
+    let sign = surroundings.trim_matches(MINUS);
+    let has_minus = sign.len() < surroundings.len() && (sign.is_empty() || is_currency(sign));
     is_number && (has_minus || text.starts_with('(') && text.ends_with(')'))
 }
 
@@ -129,7 +129,9 @@ impl FromStr for Amount {
     fn from_str(text: &str) -> Result<Self, AmountError> {
         let shown = || text.chars().take(40).collect::<String>();
         if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
-            return Err(if is_negative(text) { AmountError::Negative } else { AmountError::NotANumber }(shown()));
+            let error =
+                if is_negative(text) { AmountError::Negative(shown()) } else { AmountError::NotANumber(shown()) };
+            return Err(error);
         }
         text.parse().map(Self).map_err(|_| AmountError::TooLarge(shown()))
     }

@@ -68,26 +68,22 @@ const SIGNS: &[(&str, &str)] = &[
     ("S/", "PEN"),
 ];
 
-fn lists(codes: &str, code: &str) -> bool {
+/// Returns true if `code` is one of the `codes`, which are separated by spaces.
+fn is_listed(codes: &str, code: &str) -> bool {
     code.len() == 3 && codes.split(' ').any(|listed| listed == code)
 }
 
 /// Returns the decimals of a currency by ISO 4217.
 pub(super) fn decimals_of(code: &str) -> Option<u8> {
-    match () {
-        () if lists(WHOLE, code) => Some(0),
-        () if lists(HUNDREDTHS, code) => Some(2),
-        () if lists(THOUSANDTHS, code) => Some(3),
-        () if lists(TEN_THOUSANDTHS, code) => Some(4),
-        () => None,
-    }
+    let by_decimals = [(WHOLE, 0), (HUNDREDTHS, 2), (THOUSANDTHS, 3), (TEN_THOUSANDTHS, 4)];
+    by_decimals.into_iter().find(|(codes, _)| is_listed(codes, code)).map(|(_, decimals)| decimals)
 }
 
 /// Returns the mark that people write before the decimals of a unit, unless both are common.
 pub(super) fn usual_mark(code: &str) -> Option<DecimalMark> {
     match code {
         "EUR" => None,
-        code if lists(WITH_COMMA, code) => Some(DecimalMark::Comma),
+        code if is_listed(WITH_COMMA, code) => Some(DecimalMark::Comma),
         _ => Some(DecimalMark::Point),
     }
 }
@@ -97,7 +93,7 @@ pub(super) fn has_sign(code: &str, sign: &str) -> bool {
     let sign = sign.strip_suffix('.').unwrap_or(sign);
     // A dollar may have the beginning of its code before it: US$, A$, HK$.
     let sign = if sign.strip_suffix('$').is_some_and(|country| code.starts_with(country)) { "$" } else { sign };
-    SIGNS.iter().any(|(listed, codes)| listed.eq_ignore_ascii_case(sign) && lists(codes, code))
+    SIGNS.iter().any(|(listed, codes)| listed.eq_ignore_ascii_case(sign) && is_listed(codes, code))
 }
 
 /// Returns true for signs such as € and kr, and for texts that look like a code, such as EUR.
@@ -106,10 +102,11 @@ pub(crate) fn is_currency(text: &str) -> bool {
     let sign = text.strip_suffix('.').unwrap_or(text);
     // A single letter is more often the beginning of a code, as in R-5.
     let is_letter = sign.len() == 1 && sign.starts_with(|c: char| c.is_ascii_alphabetic());
-    !is_letter && SIGNS.iter().any(|(listed, _)| listed.eq_ignore_ascii_case(sign))
-        || sign.len() <= 3 && sign.ends_with('$')
-        || text.len() == 3 && text.bytes().all(|byte| byte.is_ascii_uppercase())
-        || !text.is_ascii() && text.chars().count() == 1
+    let is_known_sign = || !is_letter && SIGNS.iter().any(|(listed, _)| listed.eq_ignore_ascii_case(sign));
+    let is_dollar = sign.len() <= 3 && sign.ends_with('$');
+    let is_code = text.len() == 3 && text.bytes().all(|byte| byte.is_ascii_uppercase());
+    let is_single_symbol = !text.is_ascii() && text.chars().count() == 1;
+    is_dollar || is_code || is_single_symbol || is_known_sign()
 }
 
 #[cfg(test)]

@@ -153,6 +153,7 @@ impl Hasher {
     pub(crate) fn padded<const N: usize>(&mut self, padded: &[u8; N], length: usize) -> &mut Self {
         self.number(length as u64);
         append_padded(&mut self.buffer, padded, length);
+        // Adds nothing, but hashes the buffer if it is full.
         self.add(&[]);
         self
     }

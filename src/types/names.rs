@@ -119,6 +119,7 @@ impl AccountId {
     /// Creates the account `name@home`.
     pub fn new(name: &str, home: NodeId) -> Result<Self, NameError> {
         let name_up_to = |max| Name::parse(name, &ACCOUNT_BYTES, max).map(|name| Self { home, name });
+        // Only the name of a remote part may exceed the limit of accounts.
         name_up_to(ACCOUNT_NAME_BYTES_MAX).or_else(|error| {
             name_up_to(PART_NAME_BYTES_MAX).ok().filter(|remote_part| remote_part.is_remote_part()).ok_or(error)
         })
@@ -198,15 +199,16 @@ impl AccountId {
     /// Writes the account with the bytes that serde gives it.
     #[inline]
     pub(crate) fn write(&self, to: &mut ValueWriter<'_>) {
-        let name = self.name.len();
-        let home = self.home.0.len();
-        if name == home && self.name.0.starts_with(&self.home.0.0) {
-            return append_padded(to.text_of(home), &self.home.0.0, home);
+        let name_len = self.name.len();
+        let home_len = self.home.0.len();
+        // `A@A` is written as `A`.
+        if name_len == home_len && self.name.0.starts_with(&self.home.0.0) {
+            return append_padded(to.text_of(home_len), &self.home.0.0, home_len);
         }
-        let text = to.text_of(name + 1 + home);
-        append_padded(text, &self.name.0, name);
+        let text = to.text_of(name_len + 1 + home_len);
+        append_padded(text, &self.name.0, name_len);
         text.push(b'@');
-        append_padded(text, &self.home.0.0, home);
+        append_padded(text, &self.home.0.0, home_len);
     }
 }
 

@@ -1,4 +1,7 @@
 //! Numbers as people write them: their digits, and the marks between thousands and before decimals.
+//!
+//! A *mark* is a point or a comma. Countries differ in which of them stands before decimals, so a single mark before
+//! three digits is *doubtful*: `1.250` may be 1250 or 1.25.
 
 use std::borrow::Cow;
 use std::str::FromStr;
@@ -12,9 +15,9 @@ const FLOAT_DIGITS_MIN: usize = 13;
 const DASHES: [char; 3] = ['-', '–', '—'];
 
 /// The decimal mark that the user of this process has named.
-static SPOKEN: OnceLock<DecimalMark> = OnceLock::new();
+static PROCESS_MARK: OnceLock<DecimalMark> = OnceLock::new();
 
-/// The character before the decimals. It settles whether `1.000` is one or a thousand.
+/// The character before the decimals. It decides whether `1.000` is one or a thousand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DecimalMark {
     Point,
@@ -24,13 +27,13 @@ pub(crate) enum DecimalMark {
 impl DecimalMark {
     /// Returns the mark that the user of this process has named, if any.
     pub(crate) fn spoken() -> Option<Self> {
-        SPOKEN.get().copied()
+        PROCESS_MARK.get().copied()
     }
 
     /// Makes this process read amounts with this mark.
     #[cfg(feature = "cli")]
     pub(crate) fn speak(self) {
-        SPOKEN.get_or_init(|| self);
+        PROCESS_MARK.get_or_init(|| self);
     }
 
     /// Returns the mark of an amount such as `1.000` or `12,500`, which may stand before decimals or between thousands.
@@ -49,7 +52,8 @@ impl DecimalMark {
         let amount = normalize(amount);
         let last = Self::last_in(number_in(&amount)).filter(|_| Self::doubtful_in(&amount).is_none())?;
         let (_, decimals) = split_decimals(number_in(&amount))?;
-        Some(if decimals.is_empty() == (last == Self::Point) { Self::Comma } else { Self::Point })
+        // The last mark stands before the decimals if there are any, and otherwise between thousands.
+        Some(if decimals.is_empty() { last.other() } else { last })
     }
 
     /// Returns the mark that stands between thousands if this one stands before decimals.
@@ -143,8 +147,8 @@ pub(super) fn split_decimals(number: &str) -> Option<(String, &str)> {
     (is_number && are_thousands && (decimals.is_empty() || are_digits(decimals))).then(|| (groups.concat(), decimals))
 }
 
-/// Returns the smallest parts that the decimals of a number are in a unit with `width` decimals. Returns `None` if the
-/// number is more precise than the unit.
+/// Converts the decimals of a number into smallest parts of a unit with `width` decimals: `5` gives 50 cents. Returns
+/// `None` if the number is more precise than the unit.
 ///
 /// Further digits may be zeros, as in `25.0000`, or the error of a floating-point number, as in `12.339999999999996`.
 /// The result may then be a whole unit.
@@ -152,7 +156,8 @@ pub(super) fn parts_in(whole: &str, decimals: &str, width: usize) -> Option<u64>
     let decimals = decimals.trim_end_matches('0');
     let (kept, surplus) = decimals.split_at(decimals.len().min(width));
     let parts: u64 = format!("0{kept:0<width$}").parse().ok()?;
-    match surplus.get(..4).filter(|_| whole.len() + decimals.len() >= FLOAT_DIGITS_MIN) {
+    let may_be_float = whole.len() + decimals.len() >= FLOAT_DIGITS_MIN;
+    match surplus.get(..4).filter(|_| may_be_float) {
         Some("0000") => Some(parts),
         Some("9999") => Some(parts + 1),
         _ => surplus.is_empty().then_some(parts),

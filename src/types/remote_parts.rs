@@ -1,13 +1,15 @@
 //! Names of remote parts. Other sites spend an account's money from remote parts: `alice..A@B` is the part of `alice@A`
 //! that site B can spend. It is *remote*, because B is not the home.
 //!
-//! These functions see only names. Earlier releases opened ordinary accounts with such names, so an account is a remote
-//! part only if the account of the remote part exists (S1): see `Bank::whole_of_remote_part`.
+//! These functions see only names. Earlier releases opened ordinary accounts with such names, so `alice..A@B` is really
+//! a remote part only if `alice@A` exists (S1): see `Bank::whole_of_remote_part`.
+//!
+//! A name is *extended* if releases before 0.5.0 cannot read it: it has more than 32 bytes, or a colon.
 
 use super::{AccountId, NodeId};
 
 /// Separates the name of the account from its home in the name of a remote part. The last one counts.
-const OF: &str = "..";
+const SEPARATOR: &str = "..";
 
 /// The account has no part at this site, because that would have no valid name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -43,7 +45,7 @@ impl AccountId {
         if site == self.home() && !self.is_remote_part() {
             return Ok(self);
         }
-        let remote_part = Self::of_parts(&[self.name(), OF, self.home().as_str()], site);
+        let remote_part = Self::of_parts(&[self.name(), SEPARATOR, self.home().as_str()], site);
         let is_read_back = |remote_part: &Self| !self.is_remote_part() && remote_part.whole_in_name() == Some(self);
         remote_part.filter(is_read_back).ok_or(NoPart { account: self, site })
     }
@@ -78,18 +80,19 @@ impl AccountId {
     /// Returns true if the remote parts of this account have extended names, although its own name is not extended.
     #[cfg(feature = "node")]
     pub(crate) fn has_extended_parts(self) -> bool {
-        let remote_part = Self::of_parts(&[self.name(), OF, self.home().as_str()], self.home());
+        let remote_part = Self::of_parts(&[self.name(), SEPARATOR, self.home().as_str()], self.home());
         !self.is_extended()
             && !self.is_remote_part()
             && remote_part.is_some_and(|remote_part| remote_part.is_extended())
     }
 
+    /// Returns `alice@A` for `alice..A@B`, and `None` for a name that is not that of a remote part.
     fn whole_in_name(self) -> Option<Self> {
         // The fast path of nearly all names.
         if !self.has_dot() {
             return None;
         }
-        let (name, home) = self.name().rsplit_once(OF)?;
+        let (name, home) = self.name().rsplit_once(SEPARATOR)?;
         let whole = Self::new(name, home.parse().ok()?).ok()?;
         (whole.home() != self.home() && !whole.is_remote_part()).then_some(whole)
     }

@@ -24,6 +24,7 @@ pub(super) fn is_visible(c: char, before: Option<char>) -> bool {
         '\u{200c}' | '\u{200d}' => before.is_some_and(|before| before >= '\u{590}'),
         c if c.is_whitespace() => !c.is_control() && !matches!(c, '\u{2028}' | '\u{2029}'),
         // Accents and vowel signs need a letter before them.
+        // `escape_debug` leaves printable characters alone, so two of them stay two.
         c => before.is_some() && ['a', c].iter().collect::<String>().escape_debug().count() == 2,
     }
 }
@@ -58,7 +59,7 @@ fn folded(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_lowercase();
     }
-    // The way through capitals joins ß with ss, ς with σ, and ı with i.
+    // Converting to capitals and back joins ß with ss, ς with σ, and ı with i.
     let letters = text.nfkd().flat_map(char::to_lowercase).flat_map(char::to_uppercase).flat_map(char::to_lowercase);
     let mut before = ' ';
     // These marks exist in only one case: the dot of the Turkish İ, and the accent that Greek capitals leave out.

@@ -93,7 +93,8 @@ pub struct TextReader<R> {
     /// Bytes of UTF-16 that are not decoded yet, such as half a character.
     pending: Vec<u8>,
     /// True if the last line ended with a carriage return. If a line feed follows, it belongs to the same line end.
-    after_return: bool,
+    ended_with_return: bool,
+    /// Number of the last line that was returned.
     number: u64,
 }
 
@@ -117,7 +118,7 @@ impl<R: Read> TextReader<R> {
             buffer: Vec::new(),
             start: 0,
             pending: Vec::new(),
-            after_return: false,
+            ended_with_return: false,
             number: 0,
         }
     }
@@ -148,8 +149,8 @@ impl<R: Read> TextReader<R> {
         };
         let mut searched = 0;
         loop {
-            if self.after_return && self.start < self.buffer.len() {
-                self.after_return = false;
+            if self.ended_with_return && self.start < self.buffer.len() {
+                self.ended_with_return = false;
                 self.start += usize::from(self.buffer[self.start] == b'\n');
             }
             let line = self.start;
@@ -158,7 +159,7 @@ impl<R: Read> TextReader<R> {
                 return Err(TextFault::TooLong(self.line_bytes_max));
             }
             if let Some(end) = end {
-                self.after_return = self.buffer[end] == b'\r';
+                self.ended_with_return = self.buffer[end] == b'\r';
                 self.start = end + 1;
                 return Ok(Some((line..end, true, encoding)));
             }

@@ -1,4 +1,6 @@
 //! The unit of the bank's money, and amounts as people write them. Programs use whole numbers of the smallest part.
+//!
+//! A process that works with one bank sets that bank's units once, like a locale. They are called its *spoken* units.
 
 mod reading;
 

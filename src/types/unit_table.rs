@@ -1,4 +1,7 @@
 //! The units of a bank: its own, and further ones for points or stock. The name of an account determines its unit (U1).
+//!
+//! Each further unit has a *word*, with which the names of its accounts begin: `pts` in `pts-alice@A`. The *spoken*
+//! units are those in which this process reads and prints amounts.
 
 use std::fmt;
 use std::str::FromStr;
@@ -196,7 +199,7 @@ impl UnitTable {
         sorted
     }
 
-    /// Ignores the case of letters, as [`Unit::read`] does.
+    /// Fails if a unit has this name. Ignores the case of letters, as [`Unit::read`] does.
     fn check_name_is_free(&self, unit: Unit) -> Result<(), UnitTableError> {
         let taken = self.iter().find(|known| known.name().eq_ignore_ascii_case(unit.name()));
         taken.map_or(Ok(()), |taken| Err(UnitTableError::NameTaken(taken)))
@@ -242,7 +245,7 @@ impl UnitTable {
         self.position_of(from) == self.position_of(to)
     }
 
-    /// Reads the units in which this process reads and prints amounts.
+    /// Calls `read` with the units in which this process reads and prints amounts.
     pub(crate) fn spoken<T>(read: impl FnOnce(&Self) -> T) -> T {
         read(&SPOKEN.read().unwrap_or_else(PoisonError::into_inner))
     }

@@ -1,4 +1,8 @@
 //! The links with peers that are not trusted: limited sites (T2), and nodes that have left the bank (T5).
+//!
+//! A *limited site* is a shop whose key may be stolen, so the voters enforce a limit on what it spends. It may send its
+//! log, ask for money (PULL) and fetch blocks. It may not propose, and its claims about other nodes are ignored. A node
+//! that has left gets the chain only up to the block that removed it.
 
 use super::{Effects, Link, LinkAction, LinkRefusal, act};
 use crate::paxos::liaison::{Pull, SHOP_PROTOCOL, ShopMessage};

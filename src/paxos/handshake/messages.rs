@@ -7,6 +7,9 @@ use crate::paxos::message::protocol_for;
 use crate::paxos::{Accept, Accepted, Commit, Idle, Message, Nack, NackKind, Prepare, Promise};
 use crate::types::{Ballot, Height, NodeId, Seq};
 
+/// The first protocol version in which ACCEPTED also goes to other nodes than the proposer.
+const VOTES_TO_HOMES_PROTOCOL: u32 = 3;
+
 /// The largest accepted round. A message with a greater one is refused, so that no arithmetic can overflow.
 pub const ROUND_MAX: u64 = 1 << 62;
 
@@ -19,7 +22,7 @@ impl Link {
     /// Returns true if the peer's protocol version has this message.
     pub(super) fn is_known_to_peer(&self, message: &Message) -> bool {
         match message {
-            Message::Accepted(accepted) => accepted.ballot.node == self.peer || self.version >= 3,
+            Message::Accepted(accepted) => accepted.ballot.node == self.peer || self.version >= VOTES_TO_HOMES_PROTOCOL,
             // A peer that cannot read a block of a newer format stays connected until that block is applied.
             Message::Accept(accept) => self.version >= protocol_of(&accept.block),
             Message::Commit(Commit { block: Some(block), .. }) => self.version >= protocol_of(block),
@@ -45,6 +48,7 @@ impl Link {
         let is_node =
             |node: NodeId| self.own.nodes.contains(&node) || self.peer_members_height > self.members.changed();
         let is_valid = |ballot: Ballot| ballot.round <= ROUND_MAX && is_node(ballot.node);
+        // The node that must own the ballot of a message, and the fault if another one does.
         let of_peer = Some((self.peer, "a ballot of another node"));
         let of_own = Some((self.own.node, "an answer to another node's ballot"));
         let (ballot, promised, expected_owner) = match message {

@@ -1,4 +1,5 @@
-//! A link in a bank with shops: the messages of the liaison, and sites that are added while the process runs.
+//! A link in a bank with *shops*, which are sites without a vote. It carries the messages by which a voter settles for
+//! a shop, and learns of sites that are added while the process runs.
 
 use super::{Effects, Link, LinkAction, act};
 use crate::ledger::Addition;
@@ -12,7 +13,8 @@ impl Link {
         self.members.voters().is_some_and(|voters| !voters.contains(&self.own.node) || !voters.contains(&self.peer))
     }
 
-    /// Like [`Link::send`]. A peer of an earlier release only gets PULL, in the form that it knows.
+    /// Like [`Link::send`]. A peer of an earlier release only gets PULL, the request for money, and gets it inside a
+    /// HELLO.
     pub(crate) fn send_shop(&self, message: ShopMessage) -> Effects {
         match message {
             message if self.is_up() && self.version >= SHOP_PROTOCOL => vec![act(LinkAction::SendShop(message))],
@@ -21,7 +23,8 @@ impl Link {
         }
     }
 
-    /// Like [`Link::receive`]. Drops what an earlier process of the peer has numbered.
+    /// Like [`Link::receive`]. Drops a SETTLE or ROSTER of an earlier process of the peer, because its numbers no
+    /// longer count.
     pub(crate) fn receive_shop(&mut self, message: ShopMessage) -> Effects {
         let Some((epoch, _)) = self.greeted else { return Vec::new() };
         let is_current = match &message {
@@ -46,6 +49,7 @@ impl Link {
         self.members.store_of(self.peer).is_some_and(|store| self.known.incarnation.is_some_and(|known| known != store))
     }
 
+    /// Applies a block that has added a shop.
     pub(super) fn on_site_added(&mut self, addition: &Addition, height: Height) -> Effects {
         // The fast path copies no list of nodes. A voter has hundreds of links.
         if addition.known.is_empty() && addition.node != self.peer && !self.lacks_restore && !self.is_peer_ahead() {

@@ -1,5 +1,8 @@
 //! Messages between a shop and a voter. They share a link with those of [`Message`](crate::paxos::Message), and may be
 //! lost, late and duplicated like them.
+//!
+//! A *shop* is a site without a vote. It asks a voter for a *collection*: a round of Paxos that gathers the unsettled
+//! logs into a block. A voter's *roster* tells the shops which sites are on.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,14 +18,17 @@ pub const SHOP_PROTOCOL: u32 = 8;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum ShopMessage {
+    /// From a shop: asks for a collection.
     Settle(Settle),
+    /// From a voter: answers SETTLE.
     Settled(Settled),
+    /// Asks another site for money.
     Pull(Pull),
     /// Asks for the changes of the roster, unless the sender has its newest version.
-    RosterRequest {
-        has: Option<Serial>,
-    },
+    RosterRequest { has: Option<Serial> },
+    /// From a voter: the changes of its roster.
     Roster(Roster),
+    /// From a voter: the state of the limits that it enforces on this shop.
     Allowance(AllowanceNotice),
 }
 
@@ -51,13 +57,14 @@ pub struct Settled {
     pub not_heard: Option<BTreeSet<NodeId>>,
 }
 
-/// PULL on its way through a voter (S5).
+/// PULL: a shop asks another site for money from its parts of some accounts. A voter passes it on (S5).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Pull {
     /// The shop that is short of money.
     pub by: NodeId,
     /// The site that has the money.
     pub giver: NodeId,
+    /// The accounts that are short of money.
     pub lacks: Vec<Lack>,
 }
 
@@ -65,7 +72,7 @@ pub struct Pull {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Roster {
     pub version: Serial,
-    /// The count of the version after which `sites` have changed. With 0, the roster is complete.
+    /// `sites` has the changes after the version with this count. With 0, the roster is complete.
     pub since: u64,
     /// True if the sender and the voters to which it has links are a majority.
     pub has_majority: bool,

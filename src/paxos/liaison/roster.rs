@@ -1,4 +1,7 @@
-//! The roster of a voter: the sites that are on. Shops get only its changes, so an idle bank sends none (D2).
+//! The roster of a voter: the sites to which it has a link. Shops (sites without a vote) may have no links to each
+//! other, so they learn from it whose money they can reach (D2).
+//!
+//! Each change raises the roster's version. Shops get only the changes, so an idle bank sends nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +14,7 @@ use crate::types::{Epoch, NodeId};
 pub(super) struct OwnRoster {
     me: NodeId,
     voters: Voters,
-    /// The admitted nodes among this one and those with a link.
+    /// The nodes that take part in Paxos (R11), among this one and those with a link.
     admitted: BTreeSet<NodeId>,
     /// The other nodes of the bank, each with the count of the version that has changed it last.
     sites: BTreeMap<NodeId, (SiteState, u64)>,
@@ -90,6 +93,7 @@ impl OwnRoster {
         self.publish()
     }
 
+    /// Changes the state of a site. The first change since the last publication starts the timer for the next one.
     fn update(&mut self, node: NodeId, change: impl FnOnce(&SiteState) -> SiteState) -> Steps {
         let Some((site, changed)) = self.sites.get_mut(&node) else { return Vec::new() };
         let new = change(site);

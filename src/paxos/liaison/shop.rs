@@ -1,4 +1,10 @@
-//! The side of a shop: it has a voter settle in its place, and waits for one settlement at a time (D1).
+//! The liaison of a *shop*, a site without a vote. It has a voter settle in its place, and waits for one settlement at
+//! a time (D1). There are three ways, from the cheapest on:
+//!
+//! - If only the shop's own entries wait, it *offers* its log to the voter that has the ballot.
+//! - If an order lacks money, the shop asks other sites for it (PULL). Its SETTLE then names these *givers*, and the
+//!   voter collects only their logs.
+//! - Before an order is refused, SETTLE asks for the logs of all nodes.
 
 use std::collections::BTreeSet;
 
@@ -33,8 +39,10 @@ pub(super) struct ShopSide {
     last_number: Serial,
     /// The sites that were asked for the money of waiting orders since the last SETTLE.
     givers: BTreeSet<NodeId>,
-    /// The oldest waiting order, and the number of settlements that it has seen.
-    oldest: (ArrivalNumber, u32),
+    /// The oldest order that waits for money.
+    oldest: ArrivalNumber,
+    /// Number of settlements that were started while that order was the oldest.
+    settlements_for_oldest: u32,
     phase: ShopPhase,
 }
 
@@ -43,6 +51,7 @@ enum ShopPhase {
     Quiet,
     /// The log was offered for the next height.
     Offered,
+    /// A SETTLE waits for its answer.
     Asking(OpenSettle),
     /// SETTLED has arrived, and this shop lacks blocks up to its height.
     Applying(Height, CollectionOutcome),
@@ -59,6 +68,7 @@ struct OpenSettle {
     /// Number of repetitions since that voter's last PREPARE.
     silences: u32,
     silences_max: u32,
+    /// True once the SETTLE had to be repeated.
     is_overdue: bool,
 }
 
@@ -85,7 +95,8 @@ impl ShopSide {
             preferred: proposer.or(voters.first()).copied().unwrap_or(me),
             last_number: Serial { epoch, count: 0 },
             givers: BTreeSet::new(),
-            oldest: (0, 0),
+            oldest: 0,
+            settlements_for_oldest: 0,
             phase: ShopPhase::Quiet,
         }
     }
@@ -137,14 +148,18 @@ impl ShopSide {
         match demand {
             Demand::OwnLog => self.offer().unwrap_or_else(|| self.ask(None)),
             Demand::Money { oldest, last } => {
-                self.oldest = (oldest, if self.oldest.0 == oldest { self.oldest.1.saturating_add(1) } else { 1 });
-                self.ask((self.oldest.1 > GATHERINGS_MAX).then_some(last))
+                let earlier = if self.oldest == oldest { self.settlements_for_oldest } else { 0 };
+                self.oldest = oldest;
+                self.settlements_for_oldest = earlier.saturating_add(1);
+                let needs_all_logs = self.settlements_for_oldest > GATHERINGS_MAX;
+                self.ask(needs_all_logs.then_some(last))
             }
             Demand::AllLogs(last) => self.ask(Some(last)),
         }
     }
 
-    /// Has the acceptor offer the log, as if the proposer had asked for it (R6). Returns `None` if none is known.
+    /// Has the acceptor offer the log, as if the proposer had asked for it (R6). Returns `None` if no proposer is known
+    /// to take offers.
     fn offer(&mut self) -> Option<Steps> {
         let ballot = self.ballot_for_offers()?;
         let prepare = Prepare { ballot, height: self.height.next(), collection: CollectionNumber::UNASKED };
@@ -238,7 +253,8 @@ impl ShopSide {
                 if let Some(next) = silent.and_then(|silent| self.view.serving_voters(silent).nth(1)) {
                     self.preferred = next;
                     open.voter = Some(next);
-                    (open.silences, open.silences_max) = (0, SILENCES_MAX.min(2 * open.silences_max));
+                    open.silences = 0;
+                    open.silences_max = SILENCES_MAX.min(2 * open.silences_max);
                 }
                 open.send().into_iter().chain([no_result()]).collect()
             }
@@ -261,6 +277,7 @@ impl ShopSide {
         }
     }
 
+    /// Returns the voter to ask now: the preferred one if it can serve, or else the next.
     fn contact(&self) -> Option<NodeId> {
         self.view.serving_voters(self.preferred).next()
     }

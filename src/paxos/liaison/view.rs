@@ -1,4 +1,7 @@
-//! The sites that a shop reaches: over its own links, and through the voters, according to their rosters (D2).
+//! The sites that a shop reaches: over its own links, and through the voters (D2).
+//!
+//! A *shop* is a site without a vote. Each voter sends it a *roster*: the sites to which that voter has a link, and
+//! whether it has a majority. A voter *serves* the shop if it can settle for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,10 +25,11 @@ pub(super) struct ShopView {
     /// The peers with a link.
     linked: BTreeSet<NodeId>,
     /// The peers whose programs know no SETTLE.
-    old: BTreeSet<NodeId>,
+    without_settle: BTreeSet<NodeId>,
     /// The complete rosters of voters with a link.
     rosters: BTreeMap<NodeId, Roster>,
-    /// The voters at which entries of this shop wait for its limits. It sells as if it were cut off then (T3).
+    /// The voters that hold back entries of this shop, because these exceed its limits. The shop then sells as if it
+    /// were cut off (T3).
     held_by: BTreeSet<NodeId>,
 }
 
@@ -35,7 +39,7 @@ impl ShopView {
             me,
             voters,
             linked: BTreeSet::new(),
-            old: BTreeSet::new(),
+            without_settle: BTreeSet::new(),
             rosters: BTreeMap::new(),
             held_by: BTreeSet::new(),
         }
@@ -47,13 +51,13 @@ impl ShopView {
     }
 
     pub(super) fn serves(&self, voter: NodeId) -> bool {
-        self.has_useful_link(voter) && !self.old.contains(&voter) && self.held_by.is_empty()
+        self.has_useful_link(voter) && !self.without_settle.contains(&voter) && self.held_by.is_empty()
     }
 
     /// Returns true if only voters of earlier releases are left, with which a shop must propose by itself.
     pub(super) fn has_only_old_voters(&self) -> bool {
         self.serving_voters(self.me).next().is_none()
-            && self.voters.intersection(&self.old).any(|voter| self.linked.contains(voter))
+            && self.voters.intersection(&self.without_settle).any(|voter| self.linked.contains(voter))
     }
 
     /// Returns the voter that passes a message on to a site: `contact` if it can. `None` for the shop's own link.
@@ -67,8 +71,8 @@ impl ShopView {
 
     pub(super) fn on_hello(&mut self, peer: NodeId, newest: u32) {
         match newest < SHOP_PROTOCOL {
-            true => self.old.insert(peer),
-            false => self.old.remove(&peer),
+            true => self.without_settle.insert(peer),
+            false => self.without_settle.remove(&peer),
         };
     }
 
@@ -86,6 +90,7 @@ impl ShopView {
         steps
     }
 
+    /// Notes whether a voter holds back entries of this shop.
     pub(super) fn set_held(&mut self, voter: NodeId, is_held: bool) -> Steps {
         let has_changed = match is_held && self.linked.contains(&voter) {
             true => self.held_by.insert(voter),
@@ -100,19 +105,22 @@ impl ShopView {
             return Vec::new();
         }
         let known = self.rosters.get(&voter).map(|known| known.version);
+        // Versions of an earlier process of the voter do not count.
         let count = known.filter(|known| known.epoch == new.version.epoch).map(|known| known.count);
-        if count >= Some(new.version.count) || count.unwrap_or(0) < new.since {
-            // The message is late, or follows one that was lost. The next poll brings what is missing.
+        let is_late = count >= Some(new.version.count);
+        let follows_lost_roster = count.unwrap_or(0) < new.since;
+        if is_late || follows_lost_roster {
+            // The next poll brings what is missing.
             return Vec::new();
         }
         let mut changed: BTreeSet<_> = new.sites.keys().copied().chain([voter]).collect();
-        if let Some(mut old) = self.rosters.remove(&voter) {
-            if count.is_none() || old.has_majority != new.has_majority {
-                changed.extend(old.sites.keys());
+        if let Some(mut previous) = self.rosters.remove(&voter) {
+            if count.is_none() || previous.has_majority != new.has_majority {
+                changed.extend(previous.sites.keys());
             }
-            if count.is_some() && old.sites.len() < NODES_EVER_MAX {
-                old.sites.extend(new.sites);
-                new.sites = old.sites;
+            if count.is_some() && previous.sites.len() < NODES_EVER_MAX {
+                previous.sites.extend(new.sites);
+                new.sites = previous.sites;
             }
         }
         self.rosters.insert(voter, new);

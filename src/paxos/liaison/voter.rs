@@ -1,4 +1,5 @@
-//! The side of a voter: it has logs collected for shops (D1), and passes their requests for money on (D2).
+//! The liaison of a voter. *Shops* are sites without a vote. They send it SETTLE to have the logs collected into a
+//! block (D1), and PULL to ask another site for money (D2).
 //!
 //! A SETTLE for all logs waits in the ledger, like a client that asks for a settlement. So R9 holds for its answer, and
 //! one collection answers all that wait.
@@ -11,7 +12,8 @@ use crate::ledger::{Bank, Ticket};
 use crate::paxos::roles::{RoleMessage, RoleStep, ToLiaison};
 use crate::types::{Epoch, Height, NodeId};
 
-/// The index of the tickets of shops. Their batches count from 1.
+/// A [`Ticket`] names a waiting request by its batch and its index in it. Requests of shops have this index, and their
+/// batches count from 1.
 const SHOP_INDEX: u32 = u32::MAX;
 
 /// Returns true if the liaison waits for a collection with this ticket, and no client.
@@ -66,6 +68,7 @@ impl VoterSide {
     }
 
     fn on_settle(&mut self, shop: NodeId, Settle { number, only }: Settle) -> Steps {
+        // A repeated or late SETTLE gets the last answer again, if there is one.
         let order = |number: Serial| (number.epoch, number.count);
         if let Some(last) = self.by_shop.get(&shop).filter(|last| order(last.number) >= order(number)) {
             return last.answer.iter().map(|answer| send(shop, ShopMessage::Settled(answer.clone()))).collect();
@@ -89,6 +92,7 @@ impl VoterSide {
         vec![send(*shop, ShopMessage::Settled(answer.clone()))]
     }
 
+    /// Forgets the last SETTLE of a shop, and stops waiting for its collection.
     fn forget(&mut self, shop: NodeId) -> Steps {
         let unanswered = self.by_shop.remove(&shop).filter(|last| last.answer.is_none());
         unanswered.map(|last| RoleStep::Send(RoleMessage::StopCollectingFor(last.ticket))).into_iter().collect()
@@ -96,7 +100,8 @@ impl VoterSide {
 
     /// Passes on what a shop asks for its own accounts.
     fn pass_on(&self, shop: NodeId, Pull { giver, mut lacks, .. }: Pull) -> Steps {
-        lacks.retain(|lack| *self.heirs.get(&lack.to.home()).unwrap_or(&lack.to.home()) == shop);
+        let home_of = |named_home: NodeId| *self.heirs.get(&named_home).unwrap_or(&named_home);
+        lacks.retain(|lack| home_of(lack.to.home()) == shop);
         vec![send(giver, ShopMessage::Pull(Pull { by: shop, giver, lacks }))]
     }
 }

@@ -1,7 +1,9 @@
 //! Collections that ask only the voters and a few shops (D1).
 //!
-//! A shop whose customer has money at another site needs the logs of these two. A *gathering* asks no other shop, so the
-//! payment does not wait for the slowest of hundreds. No refusal rests on it.
+//! A *collection* is the first phase of Paxos, in which each node sends its log. A *shop* is a site without a vote. If
+//! its customer has money at another site (the *giver*), the shop needs the logs of only these two. A *gathering* is a
+//! collection that asks no other shop, so the payment does not wait for the slowest of hundreds. It lacks logs, so no
+//! request may be refused because of it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +19,7 @@ type ByShop = BTreeMap<NodeId, (Ticket, BTreeSet<NodeId>)>;
 pub(super) struct Gatherings {
     /// Requests that arrived before the current collection began.
     current: ByShop,
+    /// Requests that wait for the next collection.
     next: ByShop,
 }
 
@@ -25,6 +28,7 @@ impl Gatherings {
         !self.next.is_empty()
     }
 
+    /// Assigns the waiting requests to the collection that begins now.
     pub(super) fn begin(&mut self) {
         self.current.append(&mut self.next);
     }
@@ -34,6 +38,7 @@ impl Gatherings {
         self.current.iter().flat_map(|(shop, (_, givers))| givers.iter().chain([shop])).copied().collect()
     }
 
+    /// Answers the requests of the current collection, which has ended at this height.
     pub(super) fn end(&mut self, height: Height) -> impl Iterator<Item = ProposerAction> + use<> {
         let ended = std::mem::take(&mut self.current).into_values();
         ended.map(move |(ticket, _)| ProposerAction::Gathered(ticket, height))

@@ -2,8 +2,8 @@
 //! action sends.
 //!
 //! A *core* has the rules of a role, without I/O: it takes a message, and returns actions for its actor to perform. The
-//! cores have no clocks, so they ignore the distances (answer times) of peers. Their actors use these for timers.
-//! In debug builds, each core of Paxos checks its invariants after each message.
+//! cores have no clocks, so they ignore the `Distance` (answer time) of peers. Their actors use it for timers. In debug
+//! builds, each core of Paxos checks its invariants after each message.
 
 use super::{Examined, HelloHeard, LinkChanged, RoleMessage, ToAcceptor, ToLearner, ToProposer, ToReconcile};
 use crate::ledger::Change;

@@ -1,6 +1,7 @@
 //! The mailbox of each role: all messages that it receives from other roles and from peers.
 //!
-//! A variant is a part of the [`RoleMessage`](super::RoleMessage) or [`Message`] of the same name, which documents it.
+//! A variant has the name of the [`RoleMessage`](super::RoleMessage) or [`Message`] that it comes from, and is
+//! documented there. `route.rs` converts them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

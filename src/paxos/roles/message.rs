@@ -1,4 +1,7 @@
 //! Everything that one role of a node can tell others. `route.rs` says who receives each message.
+//!
+//! A *collection* is the first phase of Paxos, which gathers the unsettled logs for a block. A *shop* is a site without
+//! a vote; it *delegates* its settlements to a voter.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,9 +23,9 @@ use crate::types::{Ballot, CollectionNumber, Hash, Height, Incarnation, NodeId};
 #[non_exhaustive]
 pub enum RoleMessage {
     // ---- From any role
-    /// A message for this node, which can be the sender's own.
+    /// A message to send to the named node, which can be the sender's own.
     Transmit(NodeId, Message),
-    /// A message that has arrived from this node.
+    /// A message that has arrived from the named node.
     Delivered(NodeId, Message),
     /// The sender's node lacks blocks up to this height.
     Gap(Height),
@@ -167,9 +170,9 @@ impl RoleMessage {
 #[derive(Clone, Debug, PartialEq, Eq, ActixMessage)]
 #[rtype(result = "()")]
 pub enum Examine {
-    /// PREPARE from this node.
+    /// PREPARE from the named node.
     Prepare(NodeId, Prepare),
-    /// ACCEPT from this node.
+    /// ACCEPT from the named node.
     Accept(NodeId, Accept),
 }
 

@@ -1,4 +1,7 @@
-//! The receivers of each message between roles.
+//! The routing table of a node: which roles receive each message.
+//!
+//! A sender emits a [`RoleMessage`], and does not know its receivers. [`route`] turns it into one [`Mail`] for each of
+//! them. The variants are documented in `message.rs`.
 
 use super::Mail::{self, Acceptor, Learner, Ledger, Liaison, Link, Links, Proposer, Reconcile, Root};
 use super::{
@@ -88,7 +91,8 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
 /// Routes a message between shops and voters.
 fn route_from_shop_link(me: NodeId, from: NodeId, message: ShopMessage, mut post: impl FnMut(Mail)) {
     match message {
-        // PULL takes the shortest way, so that the gift is in the log before the PREPARE that follows it.
+        // A request for money goes straight to the ledger, so that the money is in the log before the PREPARE that
+        // follows the request.
         ShopMessage::Pull(Pull { by, giver, lacks }) if giver == me => post(Ledger(ToLedger::Pull(by, lacks))),
         ShopMessage::Allowance(ref notice) => {
             post(Ledger(ToLedger::Allowance(notice.clone())));

@@ -13,14 +13,16 @@ const SPIN_MAX: Duration = Duration::from_micros(500);
 /// A write after a longer pause wakes its threads as usual.
 const PAUSE_MAX: Duration = Duration::from_millis(2);
 
-/// Giving way takes longer if another thread has run. The processor is awake then, without a spin.
+/// Longest yield after which a thread keeps spinning. A longer one means that another thread has run, so the processor
+/// is awake without a spin.
 const YIELD_MAX: Duration = Duration::from_micros(30);
 
-/// Giving way takes longer if the other thread has used its whole time slice. A sleeping thread would have interrupted
-/// it, so nothing spins for a while: at first for this time.
+/// A longer yield means that another thread has used its whole time slice: the machine is *crowded*. A thread that
+/// wakes from sleep would have interrupted it, so spinning is slower there. Also the first *backoff*: the time for
+/// which nothing spins.
 const TIME_SLICE: Duration = Duration::from_millis(1);
 
-/// The limit of that time, which doubles as long as the machine stays crowded.
+/// Longest backoff. The backoff doubles as long as the machine stays crowded.
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 /// Time after a backoff within which a machine counts as still crowded.
@@ -36,7 +38,7 @@ struct Writes {
     began: Instant,
     ended: Instant,
     /// True if the next write is expected within [`SPIN_MAX`] after the current one.
-    is_in_a_row: bool,
+    expects_next_soon: bool,
     awake_until: Instant,
     crowded_until: Instant,
     backoff: Duration,
@@ -83,7 +85,7 @@ impl Writes {
             has_cores: true,
             began: now,
             ended: now,
-            is_in_a_row: false,
+            expects_next_soon: false,
             awake_until: now,
             crowded_until: now,
             backoff: Duration::ZERO,
@@ -96,14 +98,14 @@ impl Writes {
         let pause = now - self.ended;
         let spins = self.has_cores && is_small && was_quick && pause <= PAUSE_MAX && now >= self.crowded_until;
         self.began = now;
-        self.is_in_a_row = spins && pause <= SPIN_MAX;
+        self.expects_next_soon = spins && pause <= SPIN_MAX;
         self.awake_until = if spins { now + SPIN_MAX } else { now };
         spins
     }
 
     fn end(&mut self, now: Instant) {
         self.ended = now;
-        self.awake_until = if self.is_in_a_row { now + SPIN_MAX } else { now };
+        self.awake_until = if self.expects_next_soon { now + SPIN_MAX } else { now };
     }
 
     /// Records that a thread gave way at `before`, and did not run again until `now`.
@@ -112,7 +114,7 @@ impl Writes {
         self.backoff = if is_again { (2 * self.backoff).clamp(TIME_SLICE, BACKOFF_MAX) } else { TIME_SLICE };
         self.crowded_until = now + self.backoff;
         self.awake_until = now;
-        self.is_in_a_row = false;
+        self.expects_next_soon = false;
     }
 }
 

@@ -13,17 +13,18 @@ use crate::types::Amount;
 #[repr(align(64))]
 pub(super) struct Account {
     pub(super) balance: Amount,
-    entries: Packed,
-    last: Packed,
-    /// Entries since the last spans of level 1 and 2. Wider spans are so rare that they are computed from the file.
+    entries: U48,
+    last: U48,
+    /// The entries since the last span of level 1, and since that of level 2. Wider spans are so rare that they are
+    /// computed from the file.
     open: [OpenSpan; 2],
 }
 
-/// A number of rows, a position or a time, below 2^48.
+/// A number of rows, a position or a time in 48 bits, so that an [`Account`] fits into a cache line.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-struct Packed(#[serde(with = "serde_bytes")] [u8; 6]);
+struct U48(#[serde(with = "serde_bytes")] [u8; 6]);
 
-impl Packed {
+impl U48 {
     const MAX: Self = Self([u8::MAX; 6]);
     const ZERO: Self = Self([0; 6]);
 
@@ -42,20 +43,20 @@ impl Packed {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct OpenSpan {
     /// The position of the last entry in a span.
-    before: Packed,
-    earliest_ms: Packed,
-    latest_ms: Packed,
+    before: U48,
+    earliest_ms: U48,
+    latest_ms: U48,
 }
 
 impl OpenSpan {
     /// Creates an empty span after this position.
-    fn after(position: Packed) -> Self {
-        Self { before: position, earliest_ms: Packed::MAX, latest_ms: Packed::ZERO }
+    fn after(position: U48) -> Self {
+        Self { before: position, earliest_ms: U48::MAX, latest_ms: U48::ZERO }
     }
 
     fn include(&mut self, earliest_ms: u64, latest_ms: u64) {
-        self.earliest_ms = Packed::new(self.earliest_ms.get().min(earliest_ms));
-        self.latest_ms = Packed::new(self.latest_ms.get().max(latest_ms));
+        self.earliest_ms = U48::new(self.earliest_ms.get().min(earliest_ms));
+        self.latest_ms = U48::new(self.latest_ms.get().max(latest_ms));
     }
 
     fn span(&self, account: u32, level: u8) -> Span {
@@ -67,9 +68,9 @@ impl OpenSpan {
 impl Account {
     pub(super) const NEW: Self = Self {
         balance: Amount::ZERO,
-        entries: Packed::ZERO,
-        last: Packed::ZERO,
-        open: [OpenSpan { before: Packed::ZERO, earliest_ms: Packed::MAX, latest_ms: Packed::ZERO }; 2],
+        entries: U48::ZERO,
+        last: U48::ZERO,
+        open: [OpenSpan { before: U48::ZERO, earliest_ms: U48::MAX, latest_ms: U48::ZERO }; 2],
     };
 
     /// Returns the number of entries.
@@ -85,8 +86,8 @@ impl Account {
     /// Adds an entry at this position.
     pub(super) fn add(&mut self, position: u64, time_ms: u64, balance: Amount) {
         self.balance = balance;
-        self.last = Packed::new(position);
-        self.entries = Packed::new(self.entries() + 1);
+        self.last = U48::new(position);
+        self.entries = U48::new(self.entries() + 1);
         self.open[0].include(time_ms, time_ms);
     }
 

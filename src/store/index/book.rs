@@ -2,7 +2,8 @@
 //!
 //! The file is a sequence of rows of equal size, and a *position* is the number of a row. A *seal* is a row with a
 //! checksum that ends a batch of blocks. A *span* is a row that summarizes consecutive entries of an account, so that
-//! a search can skip them.
+//! a search can skip them. A *snapshot* is a copy of the tables in memory at one seal, so that a start reads only the
+//! rows after it.
 
 use std::io;
 use std::path::Path;
@@ -178,13 +179,19 @@ impl ChainIndex {
             }
         }
         self.rows.truncate(valid_rows)?;
-        Ok(position == valid_rows && self.keys.covered_rows() <= valid_rows || valid_rows == 0)
+        let applied_only_valid_rows = position == valid_rows && self.keys.covered_rows() <= valid_rows;
+        // Without any valid row, the caller resets the index.
+        Ok(applied_only_valid_rows || valid_rows == 0)
     }
 
     /// Empties the tables in memory.
     fn forget_rows(&mut self) {
-        (self.accounts, self.replacements, self.zones, self.sorted) = Default::default();
-        (self.last_snapshot, self.has_references_of_remote_parts) = Default::default();
+        self.accounts = Accounts::default();
+        self.replacements = Replacements::default();
+        self.zones = ZoneMap::default();
+        self.sorted = SortedAccounts::default();
+        self.last_snapshot = LastSnapshot::default();
+        self.has_references_of_remote_parts = false;
         self.summaries = Summaries::default();
         // A table that grows step by step leaves gaps in the heap.
         self.accounts = Accounts::with_room_for(self.genesis.balances().len());
@@ -295,7 +302,7 @@ impl ChainIndex {
         Ok(())
     }
 
-    /// Has the recent keys written if there are enough, and the seal before `end` is in the file.
+    /// Queues the recent keys for a file if there are enough of them, and if the seal before `end` is written.
     fn save_if_due(&mut self, end: u64) {
         if self.keys.recent_len() >= self.recent_keys_max
             && let Some(seal) = self.rows.seal_before(end)

@@ -1,4 +1,8 @@
-//! Reads an entry with the rows that belong to it.
+//! Reads an entry of the index together with the rows that follow it: its details and its spans.
+//!
+//! A *position* is the number of a row. A *span* is a row that summarizes consecutive entries of an account. A refund
+//! to several payers is one entry for each payer. Only the first has the refund's id and reference; the others
+//! *continue* it, with ids that are derived from the first.
 
 use std::io;
 
@@ -37,7 +41,8 @@ impl ChainIndex {
         if rows.is_empty() { Err(unreadable()) } else { Ok(rows) }
     }
 
-    /// Searches the previous entries of a refunding account for the one from whose id that of `rows` is derived.
+    /// Returns the id and reference of the refund that the entry in `rows` continues, if any. Searches the previous
+    /// entries of the refunding account.
     fn find_continued_refund(&self, rows: &[Row]) -> io::Result<Option<RefundLabel>> {
         let [Row::Transfer { id, sides: [debit, _], .. }, Row::Details(own), ..] = rows else { return Ok(None) };
         if own.refund_of.is_none() {
@@ -60,7 +65,8 @@ impl ChainIndex {
             } else if details.debt.is_none() {
                 break;
             }
-            position = sides[usize::from(sides[0].account != debit.account)].previous;
+            let [payer_side, payee_side] = sides;
+            position = if payer_side.account == debit.account { payer_side.previous } else { payee_side.previous };
         }
         Ok(None)
     }

@@ -58,16 +58,17 @@ impl<'a> PaymentFilter<'a> {
     ) -> Option<ListedPayment> {
         let from = whole_of(debited);
         let to = whole_of(credited);
-        let is =
+        let matches =
             |wanted: Option<AccountId>, parties: &[AccountId]| wanted.is_none_or(|wanted| parties.contains(&wanted));
+        let query = self.query;
+        let parties = [from, debited, to, credited];
         // Sites move money between the parts of an account without a payment. An entry of 0 only records a request.
-        let is_wanted = from != to
-            && amount > Amount::ZERO
-            && is(self.query.account, &[from, debited, to, credited])
-            && (self.query.accounts.is_empty()
-                || [from, debited, to, credited].iter().any(|one| self.query.accounts.contains(one)))
-            && is(self.query.payer, &[from, debited])
-            && is(self.query.payee, &[to, credited])
+        let is_payment = from != to && amount > Amount::ZERO;
+        let is_wanted = is_payment
+            && matches(query.account, &parties)
+            && (query.accounts.is_empty() || parties.iter().any(|party| query.accounts.contains(party)))
+            && matches(query.payer, &[from, debited])
+            && matches(query.payee, &[to, credited])
             && (access.may_read(debited) || access.may_read(credited));
         let at = (debited != from).then(|| debited.home());
         is_wanted.then(|| ListedPayment { at, time_ms, ..ListedPayment::new(id, from, to, amount) })

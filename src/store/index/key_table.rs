@@ -4,8 +4,9 @@
 //! thread writes them into a sorted file, and a third one merges files of equal size. Nearly all references are new,
 //! which the Bloom filters show without a read.
 //!
-//! The rows are the log of this tree, and nothing is ever removed from it. A file names the seal at which it ends, and
-//! counts only while the index has that seal.
+//! A *position* is the number of a row in the index, and a *seal* is a row that ends a batch of blocks. The rows are
+//! the write-ahead log of this tree, and no key is ever removed. A file names the seal at which it ends, and is valid
+//! only while the index has that seal.
 
 mod bloom;
 mod recent;
@@ -30,7 +31,7 @@ pub(super) use bloom::BloomFilter;
 use recent::RecentKeys;
 use sorted_file::SortedFile;
 
-/// Number of keys in memory from which on they are written. A start reads the rows of that many.
+/// Number of keys in memory at which they are written to a file. A start reads the rows of up to that many again.
 pub(super) const RECENT_KEYS_MAX: usize = 1 << 20;
 
 /// Number of files of one size that are merged.
@@ -44,6 +45,7 @@ const RETRY_SEALS: u32 = 256;
 pub(super) struct KeyHash(u64);
 
 impl KeyHash {
+    /// The highest of the 56 bits. It marks the keys that are added to Bloom filters; the other 55 bits are the hash.
     const IS_FILTERED: u64 = 1 << 55;
 
     /// Returns the hash of a key that most searches do not find. It takes room in a Bloom filter.

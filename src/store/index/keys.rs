@@ -1,7 +1,8 @@
-//! The keys of settled entries, other than the references of payments: references of holds, releases, openings and
-//! changes of state, and the keys of whole orders (K1, K4).
+//! Finds the settled entry that has used a key.
 //!
-//! Each use of a key is one row, which has a hash in place of the key.
+//! A *key* is a text that an account may use only once (K1, K4): the reference of a hold, a release, an opening or a
+//! change of state, or the key of a whole order. The references of payments are in `references` instead. Each use of a
+//! key is one row, which has a hash in place of the key.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -27,6 +28,7 @@ impl ChainIndex {
         let (payer, payee, amount) = operation.parts();
         let (Some(from), Some(to)) = (self.accounts.number(payer), self.accounts.number(payee)) else { return };
         let is_in_references = details.reference_kind.is_payment() && details.uses_reference(amount);
+        // The first key of such a payment is its reference, which `references` has indexed.
         for (key, amount) in details.keys(amount).skip(is_in_references.into()) {
             let id = operation.id;
             let hash = hash_of(payer, &key);
@@ -36,7 +38,8 @@ impl ChainIndex {
         }
     }
 
-    /// Returns the first entry for which an account used a key, or else another of its parts.
+    /// Returns the first entry for which this account has used a key. If there is none, another part of the account
+    /// counts.
     pub(super) fn find_key(&self, account: AccountId, key: &str) -> io::Result<Option<Used>> {
         let hash = hash_of(account, key);
         let parts = self.parts_of(account);
@@ -44,7 +47,8 @@ impl ChainIndex {
         let name = |number: u32| self.accounts.nth(number as usize).map(|(name, _)| name);
         let _ = self.keys.search(SearchKey::Row(hash).hash(), u64::MAX, &mut |position| {
             if let Row::Key(row) = self.rows_at(position, 1)?[0]
-                && let (true, Some(from), Some(to)) = (row.hash == hash, name(row.from), name(row.to))
+                && row.hash == hash
+                && let (Some(from), Some(to)) = (name(row.from), name(row.to))
             {
                 let KeyRow { id, amount, seq, height, .. } = row;
                 let height = Some(height);
@@ -62,6 +66,8 @@ impl ChainIndex {
             }
             Ok(ControlFlow::Continue(()))
         })?;
-        Ok(uses.into_iter().rev().filter(|used| parts.contains(&used.from)).min_by_key(|used| used.from != account))
+        // The search has found the newest first, and `min_by_key` returns the first of equals.
+        let uses_of_parts = uses.into_iter().rev().filter(|used| parts.contains(&used.from));
+        Ok(uses_of_parts.min_by_key(|used| used.from != account))
     }
 }

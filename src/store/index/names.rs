@@ -97,8 +97,8 @@ impl ChainIndex {
 
     /// Returns the account that a remote part belongs to. Any other account belongs to itself (S1).
     pub(super) fn whole_of(&self, account: AccountId) -> AccountId {
-        Some(account.whole())
-            .filter(|whole| *whole == account || self.accounts.number(*whole).is_some())
-            .unwrap_or(account)
+        let whole = account.whole();
+        let exists = whole == account || self.accounts.number(whole).is_some();
+        if exists { whole } else { account }
     }
 }

@@ -1,4 +1,7 @@
 //! Tells the node's thread that a reference is new, without a trip to the thread of the index.
+//!
+//! Before a request with a reference is decided, the node looks up its *past*: the earlier use of that reference.
+//! Nearly all references are new, and the index's Bloom filters prove that from memory.
 
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -20,28 +23,30 @@ struct Filters {
 }
 
 impl ReferenceFilter {
+    /// Shares the current filters of the index, or none if it is closed.
     pub(super) fn publish(&self, index: Option<&ChainIndex>) {
         let mut filters = index.map(|index| Filters { height: index.height, all: index.keys.filters() });
         // The old filters are freed after the lock.
         std::mem::swap(&mut *self.0.write().unwrap_or_else(PoisonError::into_inner), &mut filters);
     }
 
-    /// Fills in the past of each payment that no block of the index concerns, and removes it from the list. Does nothing
+    /// Removes the requests whose reference is certainly new from the list, and gives them an empty past. Does nothing
     /// if the index is below the height `needed`.
     pub(crate) fn remove_new(&self, requests: &mut Vec<&mut Described>, needed: Height) {
         let filters = self.0.read().unwrap_or_else(PoisonError::into_inner);
         let Some(Filters { height, all }) = filters.as_ref().filter(|filters| filters.height >= needed) else { return };
         // All hashes come first, so that the processor loads their parts of the filters at once.
         let hashes: Vec<_> = requests.iter().map(|request| only_key(request)).collect();
-        let mut are_new =
-            hashes.into_iter().map(|hash| hash.is_some_and(|hash| !all.iter().any(|one| one.may_have(hash))));
+        let is_new = |hash: KeyHash| !all.iter().any(|filter| filter.may_have(hash));
+        let mut are_new = hashes.into_iter().map(|hash| hash.is_some_and(is_new));
         for request in requests.extract_if(.., |_| are_new.next() == Some(true)) {
             request.past = Past { reached: *height, ..Past::default() };
         }
     }
 }
 
-/// Returns the key of a request that needs the index for nothing else: a payment's reference, or an order's key.
+/// Returns the hash of the one key that a request needs looked up: a payment's reference, or an order's key. Returns
+/// `None` for other requests, such as refunds.
 fn only_key(Described { request, details, .. }: &Described) -> Option<KeyHash> {
     if details.reference.is_none() && details.refund_of.is_none() {
         let (key, _) = details.keys(request.amount).next()?;

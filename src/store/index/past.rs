@@ -63,8 +63,9 @@ pub(super) struct BalanceScan {
     /// The next entry of each account that is not summed up yet.
     left: Vec<Cursor>,
     sum: i128,
-    /// The balance after the entries that were passed last, if they are before the end of the period.
-    counted: Option<Amount>,
+    /// The balance after the entries that were just passed, if they count. The next step reads the balance before them,
+    /// and adds the difference to `sum`.
+    balance_after_passed: Option<Amount>,
 }
 
 impl ChainIndex {
@@ -83,6 +84,7 @@ impl ChainIndex {
         names.into_iter().filter_map(cursor).collect()
     }
 
+    /// Reads an entry of an account, and the spans that end with it.
     pub(super) fn find(&self, account: u32, at: EntryLocation) -> io::Result<FoundEntry> {
         let ends_spans = at.number.is_multiple_of(SPAN);
         let rows = self.read_entry(at.position, ends_spans)?;
@@ -175,7 +177,7 @@ impl ChainIndex {
     /// Begins to compute the balance at the end of the period.
     pub(super) fn begin_balance(&self, query: &StatementQuery) -> Option<BalanceScan> {
         let newest = Some(self.newest(query)).filter(|newest| !newest.is_empty())?;
-        Some(BalanceScan { height: self.height, left: newest.clone(), newest, sum: 0, counted: None })
+        Some(BalanceScan { height: self.height, left: newest.clone(), newest, sum: 0, balance_after_passed: None })
     }
 
     /// Reads up to `reads` more entries. Returns true when the balance is complete.
@@ -185,12 +187,13 @@ impl ChainIndex {
         scan: &mut BalanceScan,
         reads: u64,
     ) -> io::Result<bool> {
+        // Entries are not in the order of time, so the balance is the sum of the changes before the end of the period.
         // A transfer between two sites has one time, so its debit and its credit cancel out.
         for _ in 0..reads {
             let Some(Cursor { account, at }) = scan.left.last_mut() else { return Ok(true) };
             let found = if at.number > 0 { Some(self.find(*account, *at)?) } else { None };
             let balance = found.as_ref().map_or(Amount::ZERO, |found| found.entry.balance);
-            if let Some(after) = scan.counted.take() {
+            if let Some(after) = scan.balance_after_passed.take() {
                 scan.sum += i128::from(after.units()) - i128::from(balance.units());
             }
             let Some(found) = found else {
@@ -208,7 +211,7 @@ impl ChainIndex {
                     found.time_ms() < query.to_ms
                 }
             };
-            scan.counted = counts.then_some(balance);
+            scan.balance_after_passed = counts.then_some(balance);
         }
         Ok(scan.left.is_empty())
     }

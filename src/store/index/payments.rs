@@ -1,10 +1,12 @@
 //! Lists settled payments, the newest first.
 //!
-//! A search takes its candidates from the rows with a reference, from the entries of an account, or from all rows
-//! of the period. It ends when the page is full, or after a fixed amount of reading.
+//! A search takes its candidates from the rows with a reference, from the entries of an account, or from all rows of
+//! the period. It ends when the page is full, or after a fixed amount of reading. It skips *spans* (consecutive entries
+//! of an account) and *zones* (consecutive rows of the file) whose times are outside the period.
 //!
-//! A *position* is the number of a row in the file. Positions differ between nodes, because each seals its file after
-//! other blocks. The rows of one block do not. So a cursor has the height of a block, and counts from its first row.
+//! A *position* is the number of a row in the file. Positions differ between nodes, because each ends its batches of
+//! blocks with a row of its own, the *seal*. The rows of one block are the same everywhere. So a cursor has the height
+//! of a block, and counts from its first row.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -21,7 +23,7 @@ use crate::types::{AccountId, Amount, Height};
 use crate::wire::client::{ListedPayment, PaymentCursor, PaymentsPage, PaymentsQuery};
 use crate::wire::lists::{CursorPoint, page_len};
 
-/// The reading of a zone takes about as long as that of so many single entries.
+/// The cost of reading a zone, counted in reads of single entries.
 const READS_PER_ZONE: u64 = ZONE_ROWS / 8;
 
 /// The search for one page.
@@ -123,6 +125,7 @@ impl PageSearch<'_> {
             |named: &&[AccountId]| !named.is_empty() && named.iter().all(|one| self.access.may_read(*one));
         let named = [account.as_slice(), payer.as_slice(), payee.as_slice(), accounts].into_iter().filter(is_readable);
         let entries = named.map(|named| named.iter().flat_map(|one| self.newest_entries(*one)).collect::<Vec<_>>());
+        // Each named account would do, so follow the one with the fewest entries.
         match entries.min_by_key(|parts| parts.iter().map(|part| part.number).sum::<u64>()) {
             Some(parts) => self.search_entries(parts),
             None => self.search_zones(),
@@ -155,8 +158,8 @@ impl PageSearch<'_> {
             let NextEntry { position, number, account } = *next;
             let ends_spans = number.is_multiple_of(SPAN);
             let rows = self.index.read_entry(position, ends_spans)?;
-            // The way to the beginning of the page is short, because it skips spans.
-            // A payment between two of the accounts is an entry of both.
+            // Entries of earlier pages are not counted as reads: few are visited, because spans are skipped. A payment
+            // between two of the accounts is an entry of both, and is examined once.
             let is_new = position < self.examined.map_or(self.end, |(_, examined)| examined);
             if is_new
                 && (self.count_reads(1).is_break()

@@ -1,6 +1,8 @@
 //! References and refunds of settled payments.
 //!
-//! Each payment has up to four [`SearchKey`]s in the key table. That table has only hashes, so a search compares the rows.
+//! Each payment has up to four [`SearchKey`]s in the key table. That table has only hashes, so a search compares the
+//! rows. A *position* is the number of a row in the index. The *canonical* form of a reference is the one that all its
+//! spellings share.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -113,7 +115,11 @@ impl ChainIndex {
     }
 
     /// Reads the payments with details that may have a key, the newest first, while `visit` returns true.
-    fn follow(&self, search_key: SearchKey<'_>, mut visit: impl FnMut(DetailedPayment) -> bool) -> io::Result<()> {
+    fn visit_payments(
+        &self,
+        search_key: SearchKey<'_>,
+        mut visit: impl FnMut(DetailedPayment) -> bool,
+    ) -> io::Result<()> {
         let mut read = |position| match self.detailed_payment(position)?.is_none_or(&mut visit) {
             true => Ok(ControlFlow::Continue(())),
             false => Ok(ControlFlow::Break(())),
@@ -123,7 +129,7 @@ impl ChainIndex {
 
     /// Returns the payment for which an account used a reference, or else the first of another of its parts (S10).
     pub(super) fn find_use(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {
-        // All payers of a list must choose the same one of two sites.
+        // If two sites have used the reference, each payer of a payment with several payers must get the same site.
         let uses = self.uses(account, reference)?;
         let Some(used) = uses.min_by_key(|used| (used.from != account, used.height, used.from.home())) else {
             return Ok(None);
@@ -132,8 +138,8 @@ impl ChainIndex {
         Ok(Some(Used { total: sum(entries.map(|(_, amount)| amount)), ..used }))
     }
 
-    /// Records an entry whose keys are not added yet in `paid_twice` if another site has used its reference for the same
-    /// account. A payment with several payers is recorded once.
+    /// Adds an entry to `paid_twice` if another site has used its reference for the same account. Call it before the
+    /// entry's own keys are added. A payment with several payers is recorded once.
     pub(super) fn check_paid_twice(&mut self, id: TransferId, from: AccountId, details: &Details) -> io::Result<()> {
         let has_other_sites = self.has_references_of_remote_parts || from.is_remote_part();
         let Some(reference) = details.reference.as_ref().filter(|_| has_other_sites) else { return Ok(()) };
@@ -153,7 +159,7 @@ impl ChainIndex {
         let key = canonical(reference);
         let mut by_part = BTreeMap::new();
         let mut exact = Vec::new();
-        self.follow(SearchKey::Use(account, &key), |entry| {
+        self.visit_payments(SearchKey::Use(account, &key), |entry| {
             let DetailedPayment { id, height, amount, sides, row, .. } = entry;
             if let [Some((from, _)), Some((to, _))] = sides.map(|side| self.accounts.nth(side.account as usize))
                 && self.whole_of(from) == self.whole_of(account)
@@ -219,7 +225,7 @@ impl ChainIndex {
         // paid.
         let payers: Vec<_> = self.parts_of(payer).into_iter().filter_map(|part| self.accounts.number(part)).collect();
         let mut all = Vec::new();
-        self.follow(SearchKey::Refund(account, payment), |entry| {
+        self.visit_payments(SearchKey::Refund(account, payment), |entry| {
             let payee = entry.row.sale.payee.unwrap_or(entry.sides[0].account);
             all.extend((payee == account && entry.details.refund_of == Some(payment)).then_some(entry));
             true
@@ -289,7 +295,7 @@ impl ChainIndex {
         let key = canonical(reference);
         let mut found = Vec::<Referred>::new();
         let mut reads = 0;
-        self.follow(SearchKey::Reference(&key), |entry| {
+        self.visit_payments(SearchKey::Reference(&key), |entry| {
             reads += 1;
             if entry.has_reference(&key) {
                 let name = |side: TransferSide| self.accounts.nth(side.account as usize).map(|(name, _)| name);
@@ -300,6 +306,7 @@ impl ChainIndex {
                     if may_read(from) || may_read(to) {
                         found.push(entry);
                     } else {
+                        // The client may not read this entry. Drop the entries that only name further payers of it.
                         while found.pop_if(|later| later.only_names_payer_of(&entry)).is_some() {}
                     }
                 }

@@ -1,4 +1,5 @@
-//! Frozen accounts that were emptied into others (L18). Refunds of their payments can go to these.
+//! Replacements of accounts: a frozen account, such as a lost card, was emptied into a new one (L18). Refunds of the
+//! old account's payments can go to the new one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +23,9 @@ impl Replacements {
     }
 
     /// Returns the accounts that `account` has replaced, the latest first, and then those that these had replaced.
+    /// `unsettled` has the replacements that are in no block yet.
     pub(super) fn replaced_by(&self, account: AccountId, unsettled: &Self) -> Vec<AccountId> {
+        // A breadth-first search, with `found` as its queue. The account itself is removed at the end.
         let mut found = vec![account.whole()];
         let mut seen = BTreeSet::from([account.whole()]);
         let mut next = 0;

@@ -1,4 +1,8 @@
 //! The rows of an index: 72 bytes each, of eleven kinds.
+//!
+//! Each entry of the chain that opens an account or moves money has a row, which points to the previous entry of each
+//! of its accounts. So a statement follows one account backwards through the file. Numbers are stored little endian, in
+//! as few bytes as they need: `number::<5>` has five.
 
 use std::io::Write as _;
 
@@ -34,8 +38,8 @@ const _: () = assert!(FIRST_TEXT_BYTES + (DETAILS_ROWS_MAX - 1) * TEXT_BYTES >= 
 /// The version of the format. A file with another version is built again. Version 2 compared references as they were
 /// written.
 ///
-/// A node sells nothing with a reference until then, and cursors of lists count rows at any node. So a new version is a
-/// last resort.
+/// Until its index is built again, a node decides no payment with a reference. Also, a cursor of a list counts rows,
+/// and must be valid at every node. So a new version is a last resort.
 const FORMAT: u64 = 3;
 
 /// A row of the file. A position is the number of a row. No row refers to the first one, so 0 means "none".
@@ -114,7 +118,7 @@ pub(super) struct DetailsRow {
     /// The seq of the entry at its home.
     pub(super) seq: Seq,
     pub(super) refund_of: Option<TransferId>,
-    /// A refund out of a hold has no room for it.
+    /// The origin of the money. For a refund out of a hold it is unrecorded, because the row has room for only one id.
     pub(super) source: Source,
     pub(super) debt: Option<DebtMark>,
     /// True if the payee takes the place of a frozen account (L18).
@@ -341,7 +345,11 @@ impl Row {
                 Self::Supply { id, height, amount, side, time_ms: from.number::<6>() }
             }
             kind @ (DETAILS | LINKED_DETAILS) => {
-                let mut account = || u32::try_from(from.number::<5>().checked_sub(1).filter(|_| kind == DETAILS)?).ok();
+                // A number is stored plus 1, and 0 is `None`. The old kind of row has other data in these bytes.
+                let mut account = || {
+                    let number = from.number::<5>().checked_sub(1).filter(|_| kind == DETAILS)?;
+                    u32::try_from(number).ok()
+                };
                 let sale = SaleAccounts { payer: account(), payee: account() };
                 from.at = 1 + LINK_BYTES;
                 let seq = Seq(from.number::<8>());

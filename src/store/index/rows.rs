@@ -109,7 +109,8 @@ impl Rows {
     /// Returns the seal before the position `end`, if the file has one there.
     pub(super) fn seal_before(&self, end: u64) -> Option<SealMark> {
         let mut bytes = [0; ROW_BYTES];
-        self.read(end.checked_sub(1).filter(|_| end <= self.written)?, &mut bytes).ok()?;
+        let position = end.checked_sub(1).filter(|_| end <= self.written)?;
+        self.read(position, &mut bytes).ok()?;
         let Row::Seal { height, tip, checksum } = Row::decode(&bytes, &[])? else { return None };
         Some(SealMark { end, height, tip, checksum })
     }
@@ -118,8 +119,8 @@ impl Rows {
         self.seal_before(seal.end).is_some_and(|own| own.checksum == seal.checksum)
     }
 
-    /// Has the first `count` rows checked when they are first read. Checks their last chunk now, because the next
-    /// snapshot computes its sum again.
+    /// Marks the first `count` rows as skipped, so that each chunk of them is checked when it is first read. Checks
+    /// their last chunk now, because the next snapshot computes its sum again.
     pub(super) fn check_when_read(&mut self, count: u64, chunk_sums: &[u64]) -> io::Result<()> {
         self.skipped = count;
         self.unchecked = chunk_sums.iter().map(|sum| Cell::new(Some(*sum))).collect();

@@ -1,4 +1,6 @@
-//! Finds the accounts of a payment whose refund names others: a new card (C5), or the account of another shop (C6).
+//! Finds the payment that a refund gives back, if the refund names other accounts than the payment did.
+//!
+//! The customer may have a new card that has replaced the one that paid (C5), or return the goods at another shop (C6).
 
 use std::io;
 use std::iter::once;
@@ -16,11 +18,11 @@ pub(crate) struct SaleQuery {
     pub(crate) is_of_any_shop: bool,
 }
 
-/// The payee of a refund, or an account that it has replaced.
+/// An account that may have made the refunded payment: the payee of the refund, or an account that it has replaced.
 #[derive(Clone, Copy)]
 pub(crate) struct PossiblePayer {
     pub(crate) account: AccountId,
-    /// The account that it has paid under the id.
+    /// The account that it has paid under the payment's id, or `None` if it has paid nothing.
     pub(crate) payee: Option<AccountId>,
 }
 
@@ -48,7 +50,8 @@ impl ChainIndex {
         self.parts_of(own).into_iter().chain(namesakes).filter(move |other| *other != own)
     }
 
-    /// Returns the payer for which release 0.5.0 has made a refund to a successor. Its rows do not name that account.
+    /// Returns the account that `to` has replaced, and that has paid `payee` under this id. Refunds of release 0.5.0
+    /// need this search, because their rows do not name that account.
     pub(super) fn first_replaced_payer(&self, to: u32, payee: u32, id: TransferId) -> io::Result<Option<u32>> {
         let [Some((to, _)), Some((payee, _))] = [to, payee].map(|number| self.accounts.nth(number as usize)) else {
             return Ok(None);

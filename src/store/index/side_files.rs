@@ -1,4 +1,5 @@
-//! The files beside the rows of an index. Their names are that of the rows, a dot and a suffix.
+//! The files beside the main file of an index: its snapshot, and its sorted keys. Their names are that of the main file
+//! (`rows_path`), a dot and a suffix.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};

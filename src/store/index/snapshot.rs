@@ -1,4 +1,7 @@
-//! A copy of the index's memory at one seal, so that a start reads only the rows after it.
+//! A copy of the index's tables in memory, so that a start reads only the rows that were added after it.
+//!
+//! A snapshot is taken at a *seal*: a row that ends a batch of blocks. It has a checksum for each *chunk* of the rows
+//! before that seal, so that those can be checked later, when they are first read.
 //!
 //! The file is a sequence of records, each with its length and its checksum: the head, the checksums of the rows, and
 //! the accounts in portions.
@@ -30,7 +33,7 @@ const PORTION_ACCOUNTS: usize = 4096;
 /// Number of new rows for each account after which a snapshot is worth writing.
 const ROWS_PER_ACCOUNT: u64 = 4;
 
-/// A snapshot also grows with the rows, so it waits for at least one new row for so many old ones.
+/// Number of old rows for each further new row that a snapshot waits for, because a snapshot also grows with the rows.
 const OLD_ROWS_PER_NEW: u64 = 400;
 
 pub(super) struct IndexSnapshot {
@@ -51,6 +54,7 @@ struct SnapshotHead {
 /// The facts that the next snapshot builds on.
 #[derive(Default)]
 pub(super) struct LastSnapshot {
+    /// Number of rows that the last snapshot covers.
     rows: u64,
     /// The checksums of the rows. The thread that writes a snapshot extends them.
     chunk_sums: Arc<Mutex<Vec<u64>>>,
@@ -60,7 +64,8 @@ impl ChainIndex {
     /// Returns a snapshot at the last seal, if one is due.
     pub(super) fn take_snapshot(&mut self, seal: &SealMark) -> Option<IndexSnapshot> {
         let new_rows = seal.end - self.last_snapshot.rows;
-        if new_rows < ROWS_PER_ACCOUNT * self.accounts.len() as u64 + seal.end / OLD_ROWS_PER_NEW {
+        let new_rows_min = ROWS_PER_ACCOUNT * self.accounts.len() as u64 + seal.end / OLD_ROWS_PER_NEW;
+        if new_rows < new_rows_min {
             return None;
         }
         self.last_snapshot.rows = seal.end;

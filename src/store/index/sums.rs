@@ -30,7 +30,8 @@ use crate::wire::client::{Failure, FailureCode, ReplyBody, ReportCall, ReportCur
 /// A question that is answered in turns.
 pub(crate) struct Scan {
     work: Work,
-    /// The position and the content of the last seal at the first turn.
+    /// The position and the content of the last row at the first turn. It is a seal, whose checksum identifies the
+    /// file.
     seal: Option<(u64, Row)>,
 }
 
@@ -69,7 +70,7 @@ impl Scan {
 
     fn begin(mut self, index: &mut ChainIndex) -> io::Result<ScanTurn> {
         if index.lacks_summary()? {
-            // Each batch of blocks adds one summary, also an empty batch.
+            // Each batch of blocks adds one summary. An empty batch does so too, and adds nothing else.
             index.add(&[])?;
             return Ok(ControlFlow::Continue(self));
         }

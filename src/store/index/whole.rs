@@ -28,8 +28,8 @@ impl ChainIndex {
         }
         let name = |cursor: &Cursor| self.accounts.nth(cursor.account as usize).map(|(name, _)| name);
         let parts: Vec<_> = newest.iter().filter_map(name).collect();
-        // The search skips spans outside the period, and so passes entries that count for numbers and balances. A
-        // second set of cursors follows it to each entry of the page.
+        // The search skips *spans* (summaries of consecutive entries) outside the period. But skipped entries count for
+        // numbers and balances. So a second set of cursors, `counted`, follows it to each entry of the page.
         let mut counted = self.seek_number(newest, query.before.unwrap_or(u64::MAX))?;
         let mut search = counted.clone();
         loop {

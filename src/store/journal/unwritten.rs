@@ -9,7 +9,7 @@ use crate::types::Height;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct UnwrittenCheckpoint {
     pub(super) parts: VecDeque<Checkpoint>,
-    /// The height of the checkpoint's state.
+    /// The height of the checkpoint's state, or `None` if no part has arrived.
     height: Option<Height>,
     /// True if no more parts will arrive.
     pub(super) complete: bool,

@@ -1,7 +1,7 @@
 //! The blocks file of an embedded store. It only grows, and a start reads only its first page and its last block.
 //!
-//! Blocks arrive when the write-ahead log is folded. First they are synced here. Then the database commits the new
-//! length of the file, and only then are they part of the store.
+//! Blocks arrive when the write-ahead log is *folded*: moved into the permanent files. First they are synced here. Then
+//! the database commits the new length of the file (`settled`), and only then are they part of the store.
 //!
 //! A running node does not need old blocks. If one is damaged, the node reports it and continues. If a single byte is
 //! damaged, the store can compute the correct one, and repairs the block at once.
@@ -25,6 +25,12 @@ use crate::types::Hash;
 
 /// Largest number of remembered positions.
 const POSITIONS_MAX: usize = 4_096;
+
+/// A bound of the search for a block. The block of this height begins at the byte `at`, or soon after it.
+struct SearchPoint {
+    height: u64,
+    at: u64,
+}
 
 /// An open blocks file.
 pub(super) struct SettledBlocks {
@@ -159,6 +165,7 @@ impl SettledBlocks {
         let failed = |error: io::Error| StoreError::Unread(format!("{}: {error}", self.name));
         let mut window = file.window(settled.end);
         let (mut next, mut at) = self.find(&mut window, settled, from).map_err(failed)?;
+        // Skip from the block that `find` has found to the wanted one.
         while next < from {
             // Also accept frames of later blocks. Otherwise this would search the rest of the file if the block's frame
             // is damaged.
@@ -279,28 +286,33 @@ impl SettledBlocks {
 
     /// Returns a block at or below `height`, and a position at which it begins or after which it follows soon.
     fn find(&self, window: &mut Window<'_>, settled: &BlocksFileEnd, height: u64) -> io::Result<(u64, u64)> {
-        let copied = |(height, at): (&u64, &u64)| (*height, *at);
-        let (mut low, mut high) = {
-            let positions = self.positions.borrow();
-            let low = positions.range(..=height).next_back().map_or((0, PAGE as u64), copied);
-            (low, positions.range(height + 1..).next().map_or((settled.height + 1, settled.end), copied))
-        };
-        while low.0 < height && high.1.saturating_sub(low.1) > WINDOW_BYTES as u64 {
-            let middle = low.1 + (high.1 - low.1) / 2;
-            match window.find_frame(middle..high.1, &(low.0 + 1..=high.0 - 1))? {
+        let to_point = |(height, at): (&u64, &u64)| SearchPoint { height: *height, at: *at };
+        let file_start = SearchPoint { height: 0, at: PAGE as u64 };
+        let file_end = SearchPoint { height: settled.height + 1, at: settled.end };
+        let mut low = self.positions.borrow().range(..=height).next_back().map_or(file_start, to_point);
+        let mut high = self.positions.borrow().range(height + 1..).next().map_or(file_end, to_point);
+        // A binary search, until the rest fits into one read.
+        while low.height < height && high.at.saturating_sub(low.at) > WINDOW_BYTES as u64 {
+            let middle = low.at + (high.at - low.at) / 2;
+            match window.find_frame(middle..high.at, &(low.height + 1..=high.height - 1))? {
                 Some(frame) => {
                     self.remember(frame.height, frame.at);
-                    if frame.height <= height { low = (frame.height, frame.at) } else { high = (frame.height, middle) }
+                    if frame.height <= height {
+                        low = SearchPoint { height: frame.height, at: frame.at };
+                    } else {
+                        high = SearchPoint { height: frame.height, at: middle };
+                    }
                 }
-                None => high.1 = middle,
+                None => high.at = middle,
             }
         }
-        Ok((low.0.max(1), low.1))
+        Ok((low.height.max(1), low.at))
     }
 
     fn remember(&self, height: u64, at: u64) {
         let mut positions = self.positions.borrow_mut();
         if positions.len() >= POSITIONS_MAX {
+            // Keep every second position, so that they stay spread over the file.
             let mut count = 0;
             positions.retain(|_, _| {
                 count += 1;

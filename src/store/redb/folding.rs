@@ -1,6 +1,7 @@
 //! Folding: moves records from the write-ahead log into the database, one half of the log at a time, or all at the end.
 //!
-//! The *frozen* segment holds the records of the full half until they are folded.
+//! A *segment* is the records of one half, in memory. The *current* segment gets new writes. The *frozen* segment holds
+//! the records of the full half until they are folded.
 
 use std::sync::Arc;
 

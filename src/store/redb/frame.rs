@@ -80,6 +80,7 @@ impl RecordFrame {
     /// Corrects a record of which one word is damaged. The caller must verify the checksum of the result.
     pub(super) fn restore_record(&self, record: &[u8]) -> Option<Vec<u8>> {
         let [sum, weighted] = sums(record);
+        // See `sums`: the two differences give the error of the word, and its position from 1 on.
         let error = sum.wrapping_sub(self.sums[0]).cast_signed();
         let position = weighted.wrapping_sub(self.sums[1]).cast_signed().checked_div(error)?;
         let start = usize::try_from(position.checked_sub(1)?).ok()?.checked_mul(WORD_BYTES)?;

@@ -1,4 +1,5 @@
-//! Replaces damaged blocks by copies from peers.
+//! Replaces damaged blocks in the blocks file by copies from peers. A copy is not trusted: it must have the hash that
+//! the next block names as its parent.
 
 use tracing::{info, warn};
 

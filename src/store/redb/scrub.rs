@@ -1,7 +1,7 @@
 //! The scrub: reads all settled blocks slowly in the background, so that damage is found before a block is needed.
 //!
-//! The scrub runs while no call waits. Every two seconds the node checks its epoch, and allows the scrub to read a
-//! bounded number of bytes.
+//! The scrub runs while no call waits. Every two seconds the node makes an *epoch check*, to see that it still owns the
+//! store. The scrub uses that call as its clock: each allows it to read a bounded number of bytes.
 
 use super::RedbStore;
 use crate::store::StoreError;

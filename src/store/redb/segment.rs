@@ -20,7 +20,9 @@ use crate::types::codec::{self, DecodeError};
 /// the end of the vote, and are not written again.
 #[derive(Serialize)]
 struct WalRecord<'a> {
+    /// For each record: the number of its stream, its id, and its bytes.
     appends: Vec<(u8, u64, &'a Bytes)>,
+    /// For each trimmed stream: its number, and the first id that stays.
     trims: Vec<(u8, u64)>,
     fields: Vec<(&'a str, Option<&'a Bytes>)>,
     /// For each block: its height, the header of its record, and its length.

@@ -165,6 +165,7 @@ impl Wal {
             self.file.read(first * PAGE as u64, &mut chunk)?;
             for (page, bytes) in (first..).zip(chunk.chunks(PAGE)) {
                 let Some(mark) = RecordMark::parse(bytes).filter(|mark| mark.number >= from) else { continue };
+                // A mark without a length is a seal.
                 match mark.length() {
                     None if mark.matches_content(&self.hasher, None) => last = last.max(mark.number),
                     None => {}
@@ -185,7 +186,8 @@ impl Wal {
 
     /// Returns the content of the record that begins on a page, or `None` if its length exceeds the half.
     fn content(&self, page: u64, length: u64) -> io::Result<Option<Vec<u8>>> {
-        let half_end = if page <= self.header.half_pages { 1 } else { 2 } * self.header.half_pages + 1;
+        let halves_up_to_page = if page <= self.header.half_pages { 1 } else { 2 };
+        let half_end = 1 + halves_up_to_page * self.header.half_pages;
         let start = page * PAGE as u64 + MARK_BYTES as u64;
         let fits = length <= half_end * PAGE as u64 - start;
         let Some(length) = usize::try_from(length).ok().filter(|_| fits) else { return Ok(None) };

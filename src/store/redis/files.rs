@@ -16,7 +16,8 @@ use crate::store::record::{self, Kind};
 use crate::store::{Head, field};
 use crate::types::{Epoch, NodeId};
 
-/// Progress of a store: the number of its epoch, and of its last write. Both are 0 if the file does not show them.
+/// Progress of a store: the number of its epoch (which counts its owners), and of its last write. Both are 0 if the
+/// file does not show them.
 pub(super) type StoreProgress = (u64, u64);
 
 /// Default names of a server's files.
@@ -105,6 +106,7 @@ fn find_stores(mut file: impl Read, database: u32, stores: &mut BTreeMap<NodeId,
         let read = file.by_ref().take(CHUNK_BYTES).read_to_end(&mut bytes)?;
         // A match near the end may be incomplete. It is examined again with the next chunk.
         let to = if read == 0 { bytes.len() } else { bytes.len().saturating_sub(MATCH_BYTES_MAX) };
+        // `SELECT` and the keys of stores both begin with this letter.
         while let Some(at) = bytes.get(from..to).and_then(|rest| rest.iter().position(|byte| *byte == b'S')) {
             let (before, found) = bytes.split_at(from + at);
             from += at + 1;

@@ -117,6 +117,8 @@ impl<'a> Info<'a> {
     pub(super) fn may_be_creating_log(&self) -> bool {
         let rewrites = self.rewrites();
         let requested = self.calls("bgrewriteaof");
+        // The numbers are those of changed settings, and of resets of the statistics. After a reset, the counts of
+        // rewrites prove nothing.
         match self.settings_changed() {
             _ if self.was_replica() => self.is_rewriting(),
             Some((0, 0)) => false,
@@ -165,19 +167,21 @@ impl<'a> Info<'a> {
     /// Returns an error if the server cannot be a store at all, even if unsafe settings are accepted.
     pub(super) fn check(&self, address: &RedisAddress) -> Result<(), StoreError> {
         let refuse = |setting: &str, needed: String| unsafe_error(address, setting, self.get(setting), needed);
-        match () {
-            () if self.version() < VERSION_MIN => {
-                Err(refuse("redis_version", format!("{}.{} or newer", VERSION_MIN.0, VERSION_MIN.1)))
-            }
-            // Valkey has another name for the field.
-            () if [self.get("redis_mode"), self.get("server_mode")].contains(&"sentinel") => {
-                Err(unsafe_error(address, "redis_mode", "sentinel", "standalone".to_owned()))
-            }
-            // In a cluster, the keys of a node would be on different servers, and a script can only use one of them.
-            () if self.get("cluster_enabled") != "0" => Err(refuse("cluster_enabled", "0".to_owned())),
-            () if self.get("role") != "master" => Err(unsafe_role(address, self.get("role"))),
-            () => Ok(()),
+        if self.version() < VERSION_MIN {
+            return Err(refuse("redis_version", format!("{}.{} or newer", VERSION_MIN.0, VERSION_MIN.1)));
         }
+        // Valkey has another name for the field.
+        if [self.get("redis_mode"), self.get("server_mode")].contains(&"sentinel") {
+            return Err(unsafe_error(address, "redis_mode", "sentinel", "standalone".to_owned()));
+        }
+        // In a cluster, the keys of a node would be on different servers, and a script can only use one of them.
+        if self.get("cluster_enabled") != "0" {
+            return Err(refuse("cluster_enabled", "0".to_owned()));
+        }
+        if self.get("role") != "master" {
+            return Err(unsafe_role(address, self.get("role")));
+        }
+        Ok(())
     }
 }
 

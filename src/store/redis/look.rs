@@ -12,8 +12,7 @@ impl RedisStore {
     /// # Errors
     /// Like [`RedisStore::open`], if the server cannot be reached, or is unusable whatever its settings.
     pub fn fault(address: &RedisAddress) -> Result<Option<StoreError>, StoreError> {
-        let lenient = RedisAddress { accept_unsafe: true, ..address.clone() };
-        RedisConnection::open(&lenient, &mut true)?.fault(address)
+        connect_despite_settings(address)?.fault(address)
     }
 
     /// Like [`RedisStore::fault`], with a separate error for each setting. Each contains the advice for all of them.
@@ -41,8 +40,7 @@ impl RedisStore {
     /// # Errors
     /// [`StoreError::Untrusted`] with advice, and errors of [`RedisStore::fault`].
     pub fn check_unread(address: &RedisAddress, held: &[NodeId]) -> Result<(), StoreError> {
-        let lenient = RedisAddress { accept_unsafe: true, ..address.clone() };
-        RedisConnection::open(&lenient, &mut true)?.check_unloaded_files(address, None, held)
+        connect_despite_settings(address)?.check_unloaded_files(address, None, held)
     }
 
     /// Returns the used memory of the Redis and its limit. A full Redis rejects writes.
@@ -50,8 +48,7 @@ impl RedisStore {
     /// # Errors
     /// Like [`RedisStore::faults`].
     pub fn memory(address: &RedisAddress) -> Result<RedisMemory, StoreError> {
-        let lenient = RedisAddress { accept_unsafe: true, ..address.clone() };
-        RedisConnection::open(&lenient, &mut true)?.memory(address)
+        connect_despite_settings(address)?.memory(address)
     }
 
     /// Returns the nodes that have keys in the Redis, ordered by name.
@@ -59,7 +56,7 @@ impl RedisStore {
     /// # Errors
     /// Like [`RedisStore::open`].
     pub fn nodes(address: &RedisAddress) -> Result<Vec<NodeId>, StoreError> {
-        let mut connection = RedisConnection::open(address, &mut true)?;
+        let mut connection = connect_without_warning(address)?;
         let mut nodes = Vec::new();
         let mut cursor = "0".to_owned();
         loop {
@@ -80,4 +77,15 @@ impl RedisStore {
         nodes.dedup();
         Ok(nodes)
     }
+}
+
+/// Connects to a Redis even if its settings are unsafe.
+pub(super) fn connect_despite_settings(address: &RedisAddress) -> Result<RedisConnection, StoreError> {
+    connect_without_warning(&RedisAddress { accept_unsafe: true, ..address.clone() })
+}
+
+/// Connects to a Redis, and logs no warning about accepted unsafe settings.
+fn connect_without_warning(address: &RedisAddress) -> Result<RedisConnection, StoreError> {
+    let mut has_warned = true;
+    RedisConnection::open(address, &mut has_warned)
 }

@@ -9,6 +9,7 @@ use ::redis::{RedisError, Value};
 
 use super::connection::{CallKind, RedisConnection};
 use super::info::Info;
+use super::look::connect_despite_settings;
 use super::{RedisAddress, RedisStore};
 use crate::store::StoreError;
 
@@ -45,8 +46,7 @@ impl RedisStore {
     /// # Errors
     /// [`StoreError::Unsafe`] if the server is too old to wait for replicas, and errors of [`RedisStore::fault`].
     pub fn replicas(address: &RedisAddress) -> Result<usize, StoreError> {
-        let lenient = RedisAddress { accept_unsafe: true, ..address.clone() };
-        let output = RedisConnection::open(&lenient, &mut true)?.info(address)?;
+        let output = connect_despite_settings(address)?.info(address)?;
         Info::parse(&output).online_replicas(address)
     }
 
@@ -57,8 +57,7 @@ impl RedisStore {
     /// # Errors
     /// [`StoreError::Unread`] if the server rejects the write, and errors of [`RedisStore::fault`].
     pub fn confirming_replicas(address: &RedisAddress, needed: u8) -> Result<usize, StoreError> {
-        let lenient = RedisAddress { accept_unsafe: true, ..address.clone() };
-        let mut connection = RedisConnection::open(&lenient, &mut true)?;
+        let mut connection = connect_despite_settings(address)?;
         let written = connection.run::<Value>(PROBE_SCRIPT, &[PROBE_KEY.to_owned()], &[]);
         let synced = written.and_then(|_| connection.count_synced(0, needed, REPLICA_TIMEOUT));
         let synced = synced.map_err(|error| CallKind::Read.failed(address, &error))?;
@@ -87,7 +86,7 @@ impl RedisStore {
 
 impl RedisConnection {
     /// Returns the number of replicas that have synced the writes of this connection, as soon as there are enough.
-    /// If `local` is 1, the server itself must have synced them, too.
+    /// `local` is the first argument of `WAITAOF`: 1 if the server itself must have synced them too, and otherwise 0.
     fn count_synced(&mut self, local: u8, needed: u8, within: Duration) -> Result<i64, RedisError> {
         let mut timeout = POLL_MIN;
         let mut waited = Duration::ZERO;

@@ -39,7 +39,7 @@ pub(super) struct RedisState {
     on_old_log: bool,
     /// True if the server will rewrite its log after another background task.
     will_rewrite: bool,
-    /// Number of changed settings when the server was last not rewriting its log.
+    /// The result of [`Info::settings_changed`] when the server was last not rewriting its log.
     settings_changed: Option<(u64, u64)>,
     /// Number of changes of the server's role at that time.
     role_changes: u64,
@@ -57,6 +57,8 @@ pub struct RedisMemory {
 }
 
 impl RedisConnection {
+    /// Checks the server of a new connection, and selects the database. `warned` is true once a warning about accepted
+    /// unsafe settings was logged.
     pub(super) fn check(&mut self, address: &RedisAddress, warned: &mut bool) -> Result<(), StoreError> {
         let output = self.wait_for_info(address, |info| info.may_be_creating_log())?;
         let info = Info::parse(&output);
@@ -91,10 +93,11 @@ impl RedisConnection {
         let output = self.info(address)?;
         let info = Info::parse(&output);
         let last = &mut self.last_state;
-        let changes = (info.settings_changed(), info.role_changes());
+        let has_changed = last.settings_changed != info.settings_changed() || last.role_changes != info.role_changes();
         if !info.is_rewriting() {
-            (last.settings_changed, last.role_changes) = changes;
-        } else if info.may_be_creating_log() && (last.settings_changed, last.role_changes) != changes {
+            last.settings_changed = info.settings_changed();
+            last.role_changes = info.role_changes();
+        } else if info.may_be_creating_log() && has_changed {
             // The log may have been off in between, and the server may just be creating a new one.
             return Err(not_ready_error(address, "its settings were changed, and it is writing a new log", &info));
         }

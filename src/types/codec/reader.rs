@@ -2,7 +2,7 @@
 
 use rmp::decode::{read_array_len, read_map_len};
 
-use super::markers::{BYTES, NOTHING, ROW, SHORT_TEXT, STRUCT, TEXT, U8, U16, U32, U64};
+use super::markers::{BIN8, FIXARRAY, FIXMAP, FIXSTR, NIL, STR8, U8, U16, U32, U64};
 
 /// Reads values in the order in which this project writes them.
 ///
@@ -35,7 +35,7 @@ impl<'a> ValueReader<'a> {
     /// Reads the beginning of an array with this number of values, fewer than 16.
     #[inline]
     pub(crate) fn row(&mut self, values: u8) -> Option<()> {
-        self.after::<0>(ROW | values).map(drop)
+        self.after::<0>(FIXARRAY | values).map(drop)
     }
 
     /// Reads an array of values that each need at least `bytes_min` bytes.
@@ -53,8 +53,9 @@ impl<'a> ValueReader<'a> {
     #[inline]
     pub(crate) fn text(&mut self) -> Option<&'a [u8]> {
         let length = match *self.0.split_off_first()? {
-            short @ SHORT_TEXT..NOTHING => short - SHORT_TEXT,
-            TEXT => *self.0.split_off_first()?,
+            // The markers of short texts end just below `NIL`.
+            short @ FIXSTR..NIL => short - FIXSTR,
+            STR8 => *self.0.split_off_first()?,
             _ => return None,
         };
         self.take(length.into())
@@ -63,7 +64,7 @@ impl<'a> ValueReader<'a> {
     /// Reads `N` bytes.
     #[inline]
     pub(crate) fn bytes<const N: usize>(&mut self) -> Option<[u8; N]> {
-        let [length] = self.after(BYTES)?;
+        let [length] = self.after(BIN8)?;
         self.take(length.into())?.try_into().ok()
     }
 
@@ -71,7 +72,8 @@ impl<'a> ValueReader<'a> {
     #[inline]
     pub(crate) fn number(&mut self) -> Option<u64> {
         match *self.0.first()? {
-            ..STRUCT => self.0.split_off_first().map(|small| (*small).into()),
+            // A byte below `FIXMAP` is no marker, but a number from 0 to 127.
+            ..FIXMAP => self.0.split_off_first().map(|small| (*small).into()),
             U8 => self.after(U8).map(|bytes| u8::from_be_bytes(bytes).into()),
             U16 => self.after(U16).map(|bytes| u16::from_be_bytes(bytes).into()),
             U32 => self.after(U32).map(|bytes| u32::from_be_bytes(bytes).into()),
@@ -85,10 +87,10 @@ impl<'a> ValueReader<'a> {
         if self.nothing().is_some() { Some(None) } else { self.number().map(Some) }
     }
 
-    /// Reads a missing value. Consumes no other one.
+    /// Reads a `None`. Consumes nothing if the input has another value.
     #[inline]
     pub(crate) fn nothing(&mut self) -> Option<()> {
-        self.0 = self.0.strip_prefix(&[NOTHING])?;
+        self.0 = self.0.strip_prefix(&[NIL])?;
         Some(())
     }
 

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::encode_into;
-use super::markers::{BYTES, NOTHING, ROW, SHORT_TEXT, STRUCT, TEXT, U8, U16, U32, U64};
+use super::markers::{BIN8, FIXARRAY, FIXMAP, FIXSTR, NIL, STR8, U8, U16, U32, U64};
 
 /// Appends values with the bytes that [`encode_into`] gives them.
 pub(crate) struct ValueWriter<'a>(pub(crate) &'a mut Vec<u8>);
@@ -11,7 +11,7 @@ pub(crate) struct ValueWriter<'a>(pub(crate) &'a mut Vec<u8>);
 impl ValueWriter<'_> {
     /// Writes the beginning of a struct with fewer than 16 fields.
     pub(crate) fn begin(&mut self, fields: u8) -> &mut Self {
-        self.0.push(STRUCT | fields);
+        self.0.push(FIXMAP | fields);
         self
     }
 
@@ -29,7 +29,7 @@ impl ValueWriter<'_> {
     /// Writes the beginning of an array with fewer than 16 values.
     #[inline]
     pub(crate) fn row(&mut self, values: u8) -> &mut Self {
-        self.0.push(ROW | values);
+        self.0.push(FIXARRAY | values);
         self
     }
 
@@ -45,8 +45,8 @@ impl ValueWriter<'_> {
     #[inline]
     pub(crate) fn text_of(&mut self, length: usize) -> &mut Vec<u8> {
         match u8::try_from(length).expect("the text is short") {
-            short @ ..32 => self.0.push(SHORT_TEXT | short),
-            length => self.0.extend_from_slice(&[TEXT, length]),
+            short @ ..32 => self.0.push(FIXSTR | short),
+            length => self.0.extend_from_slice(&[STR8, length]),
         }
         self.0
     }
@@ -54,7 +54,7 @@ impl ValueWriter<'_> {
     /// Writes 16 bytes.
     #[inline]
     pub(crate) fn bytes(&mut self, bytes: &[u8; 16]) -> &mut Self {
-        self.0.extend_from_slice(&[BYTES, 16]);
+        self.0.extend_from_slice(&[BIN8, 16]);
         self.0.extend_from_slice(bytes);
         self
     }
@@ -77,13 +77,14 @@ impl ValueWriter<'_> {
     pub(crate) fn optional(&mut self, number: Option<u64>) -> &mut Self {
         match number {
             Some(number) => return self.number(number),
-            None => self.0.push(NOTHING),
+            None => self.0.push(NIL),
         }
         self
     }
 }
 
-/// Appends the first `length` bytes of `padded`. A copy of a constant length needs no call.
+/// Appends the first `length` bytes of `padded`. It copies the padding too, and cuts it off: a copy of a constant
+/// length needs no call of `memcpy`.
 #[inline]
 pub(crate) fn append_padded<const N: usize>(to: &mut Vec<u8>, padded: &[u8; N], length: usize) {
     let end = to.len() + length;

@@ -38,8 +38,9 @@ pub enum NameError {
 impl NameError {
     /// Returns the error for an invalid account that is an e-mail address, with or without `@NODE` after it.
     pub(super) fn of_email_address(text: &str) -> Option<Self> {
+        // The address ends before the second `@`.
         let address = text.match_indices('@').nth(1).map_or(text, |(end, _)| &text[..end]);
-        // A valid name at a node with a dot may be too long, and no address.
+        // With a long name, `NAME@my.node` is more likely an account whose name is too long.
         let is_long_name = address == text && text.find('@') > Some(ACCOUNT_NAME_BYTES_MAX);
         (is_email_address(address) && !is_long_name)
             .then(|| Self::Character { name: address.to_owned(), character: '@' })

@@ -1,6 +1,7 @@
 //! Names of accounts without their padding, for tables with millions of them.
 //!
-//! An [`AccountId`] has 80 bytes. Packed, it has 24, and the part of its name beyond 16 bytes.
+//! An [`AccountId`] has 80 bytes, most of them padding. A [`PackedName`] has 24: the *start* of the name (16 bytes),
+//! and two positions in its [`NamePacker`]. The packer stores each home once, and the *rest* of each longer name.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -128,7 +129,7 @@ fn is_full(part: &[u8]) -> bool {
     part.last() != Some(&0)
 }
 
-/// Returns the words of the rest with which `words` begins.
+/// Returns the words of one name's rest, which is at the beginning of `words`.
 #[inline]
 fn first_rest(words: &[Word]) -> &[Word] {
     let last = words.iter().take(REST_WORDS_MAX).position(|word| !is_full(word));

@@ -1,12 +1,16 @@
 //! The bytes of a name, in an array of a fixed size.
+//!
+//! Names are compared, hashed and measured for each transfer. So the functions here treat 8 or 16 bytes as one number
+//! instead of looping over bytes. The padding is zeros, which no name contains.
 
 use super::NameError;
 
 /// Number of characters that an error repeats of a name that is too long.
 const SHOWN_CHARACTERS: usize = 12;
 
-/// Longest name that all releases read, in bytes. Most names are no longer, so only these bytes are read at first.
-const SHORT_BYTES: usize = 32;
+/// Longest name that releases before 0.5.0 read, in bytes. Most names fit into this *start*, so the rest of the array
+/// is rarely looked at.
+const START_BYTES: usize = 32;
 
 /// The bytes in the names of nodes and clients.
 pub(super) const NODE_BYTES: AllowedBytes = AllowedBytes::alphanumeric_and(b"-_.");
@@ -55,8 +59,8 @@ impl<const N: usize> std::hash::Hash for Name<N> {
     #[inline]
     fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
         // Numbers are quicker to hash than a slice.
-        let (short, rest) = self.parts();
-        short.iter().for_each(|part| state.write_u128(u128::from_le_bytes(*part)));
+        let (start, rest) = self.parts();
+        start.iter().for_each(|part| state.write_u128(u128::from_le_bytes(*part)));
         if self.is_long() {
             rest.iter().for_each(|part| state.write_u128(u128::from_le_bytes(*part)));
         }
@@ -86,24 +90,24 @@ impl<const N: usize> Name<N> {
         }
         let mut name = [0; N];
         match bytes.len() {
-            ..=16 => name[..16].copy_from_slice(&short_name(bytes).to_le_bytes()),
+            ..=16 => name[..16].copy_from_slice(&padded_to_16_bytes(bytes).to_le_bytes()),
             length => name[..length].copy_from_slice(bytes),
         }
         Some(Self(name))
     }
 
-    /// Returns the first [`SHORT_BYTES`] and the rest, in parts of 16 bytes.
+    /// Returns the first [`START_BYTES`] and the rest, in parts of 16 bytes.
     #[inline]
     fn parts(&self) -> (&[[u8; 16]], &[[u8; 16]]) {
-        self.0.as_chunks().0.split_at(N.min(SHORT_BYTES) / 16)
+        self.0.as_chunks().0.split_at(N.min(START_BYTES) / 16)
     }
 
     #[inline]
     fn is_long(&self) -> bool {
-        self.0.get(SHORT_BYTES).is_some_and(|byte| *byte != 0)
+        self.0.get(START_BYTES).is_some_and(|byte| *byte != 0)
     }
 
-    /// Returns true if the name is long, or has a colon.
+    /// Returns true if releases before 0.5.0 cannot read the name, because it is too long for them or has a colon.
     #[inline]
     pub(super) fn is_extended(&self) -> bool {
         self.is_long() || self.contains(b':')
@@ -112,24 +116,30 @@ impl<const N: usize> Name<N> {
     /// Returns true if the name has this byte.
     #[inline]
     pub(super) fn contains(&self, byte: u8) -> bool {
-        const ONES: u64 = u64::from_le_bytes([1; 8]);
-        // Checks 8 bytes at a time. Of ASCII bytes, only a zero gets its highest bit from the subtraction.
-        let has_byte =
-            |word: &[u8; 8]| (u64::from_le_bytes(*word) ^ (ONES * u64::from(byte))).wrapping_sub(ONES) & ONES << 7 != 0;
-        self.0.as_chunks::<8>().0.iter().take_while(|word| word[0] != 0).any(has_byte)
+        const LOWEST_BITS: u64 = u64::from_le_bytes([0x01; 8]);
+        const HIGHEST_BITS: u64 = u64::from_le_bytes([0x80; 8]);
+        let wanted_in_each_byte = LOWEST_BITS * u64::from(byte);
+        let has_byte = |word: &[u8; 8]| {
+            // The XOR turns the wanted byte into 0. Of all ASCII bytes, only 0 gets its highest bit by subtracting 1.
+            let differences = u64::from_le_bytes(*word) ^ wanted_in_each_byte;
+            differences.wrapping_sub(LOWEST_BITS) & HIGHEST_BITS != 0
+        };
+        let (words, _) = self.0.as_chunks::<8>();
+        let is_used = |word: &&[u8; 8]| word[0] != 0;
+        words.iter().take_while(is_used).any(has_byte)
     }
 
     #[inline]
     pub(super) fn len(&self) -> usize {
-        // Checks 16 bytes at a time, because this runs for each transfer that is stored, sent or hashed.
+        // In a little-endian number, the padding is the leading zeros.
         let length = |parts: &[[u8; 16]]| -> usize {
             parts.iter().map(|part| 16 - u128::from_le_bytes(*part).leading_zeros() as usize / 8).sum()
         };
-        let (short, rest) = self.parts();
+        let (start, rest) = self.parts();
         if self.0.get(16).is_none_or(|byte| *byte == 0) {
-            return length(&short[..1]);
+            return length(&start[..1]);
         }
-        if self.is_long() { SHORT_BYTES + length(rest) } else { length(short) }
+        if self.is_long() { START_BYTES + length(rest) } else { length(start) }
     }
 
     pub(super) fn as_bytes(&self) -> &[u8] {
@@ -145,12 +155,12 @@ impl<const N: usize> Name<N> {
 ///
 /// Two overlapping reads cover any length. A copy of the bytes would need a call, and stall the next read of the name.
 #[inline(always)]
-fn short_name(bytes: &[u8]) -> u128 {
+fn padded_to_16_bytes(bytes: &[u8]) -> u128 {
     let joined =
         |first: u64, last: u64, width: usize| u128::from(first) | u128::from(last) << (8 * (bytes.len() - width));
-    if let (Some(first), Some(last)) = (bytes.first_chunk(), bytes.last_chunk()) {
+    if let (Some(first), Some(last)) = (bytes.first_chunk::<8>(), bytes.last_chunk::<8>()) {
         joined(u64::from_le_bytes(*first), u64::from_le_bytes(*last), 8)
-    } else if let (Some(first), Some(last)) = (bytes.first_chunk(), bytes.last_chunk()) {
+    } else if let (Some(first), Some(last)) = (bytes.first_chunk::<4>(), bytes.last_chunk::<4>()) {
         joined(u32::from_le_bytes(*first).into(), u32::from_le_bytes(*last).into(), 4)
     } else {
         bytes.iter().rev().fold(0, |part: u64, byte| part << 8 | u64::from(*byte)).into()

@@ -28,7 +28,7 @@ impl SavedText {
             bytes.push(b'\n');
             if reader.number == 1 {
                 saved.has_mark = reader.buffer.starts_with(MARK);
-                saved.has_returns = reader.after_return;
+                saved.has_returns = reader.ended_with_return;
             }
         }
         Ok(match String::from_utf8(bytes) {

@@ -1,6 +1,8 @@
 //! Reads amounts as people, spreadsheets and databases write them.
 //!
-//! An amount is *doubtful* if it has a single mark before three digits: `1.250` may be 1250 or 1.25.
+//! A *mark* is a point or a comma. An amount is *doubtful* if it has a single mark before three digits: `1.250` may be
+//! 1250 or 1.25. A number without decimals is ambiguous too: `50` may count whole units (50.00) or smallest parts
+//! (0.50).
 
 use super::{DECIMALS_MAX, NAME_MAX, Unit};
 use crate::types::amount::{Amount, AmountError};
@@ -89,15 +91,15 @@ impl Unit {
         self.read_with(text, DecimalMark::spoken())
     }
 
-    /// Like [`Unit::read`]. `mark` settles a doubtful amount.
+    /// Like [`Unit::read`]. `mark` is the writer's decimal mark, if known. It decides a doubtful amount.
     pub(crate) fn read_with(self, text: &str, mark: Option<DecimalMark>) -> Result<Amount, SumError> {
         self.read_counting(text, mark, false)
     }
 
     /// Reads an amount in the settings of a bank. `has_point` is true if its point stands before decimals.
     ///
-    /// That only settles amounts with three or more decimals. Otherwise a setting such as `1.000 EUR` would change its
-    /// value with an upgrade.
+    /// `has_point` only matters in units with three or more decimals. Otherwise a setting such as `1.000 EUR` would
+    /// change its value with an upgrade.
     pub(crate) fn read_setting(self, text: &str, has_point: bool) -> Result<Amount, SumError> {
         self.read_with(text, (has_point && self.is_extended()).then_some(DecimalMark::Point))
     }
@@ -120,13 +122,14 @@ impl Unit {
         let (whole, decimals) = split_decimals(digits).ok_or_else(|| self.no_sum(text))?;
         let number = Number { text, whole: &whole, decimals, counts_units: counts_units || is_named };
         let Some(written) = DecimalMark::doubtful_in(digits) else { return self.value_of(&number) };
-        // No flag and no column turns $7.125 into thousands.
+        // $7.125 never means thousands, even if the user has named the comma as the decimal mark.
         let is_dollars = is_named && self.decimals > 0 && written == DecimalMark::Point && self.is_dollar_with_point();
         match mark.filter(|mark| *mark == written || !is_dollars) {
             Some(mark) if mark == written => self.value_of(&number).map_err(|_| self.mark_doubt(text)),
             None if !self.assumes_thousands(written) => Err(self.mark_doubt(text)),
             _ => {
-                // Like 1250, thousands could count cents. Nobody groups the smallest parts of a more precise unit.
+                // The mark stands between thousands. The digits could still count cents, as 1250 could. In a more
+                // precise unit, nobody writes smallest parts with marks.
                 let counts_units = number.counts_units || self.is_extended();
                 self.value_of(&Number { text, whole: &format!("{whole}{decimals}"), decimals: "", counts_units })
             }
@@ -177,7 +180,7 @@ impl Unit {
         has_sign(self.name(), "$") && usual_mark(self.name()) == Some(DecimalMark::Point)
     }
 
-    /// Returns the error for a doubtful amount that nothing settles.
+    /// Returns the error for a doubtful amount whose decimal mark is unknown.
     pub(crate) fn mark_doubt(self, text: &str) -> SumError {
         let normal = normalize(text);
         let (whole, decimals) = split_decimals(number_in(&normal)).unwrap_or_default();
@@ -198,6 +201,7 @@ impl Unit {
         }
     }
 
+    /// Converts a number into smallest parts. Fails if it is too precise, too large, or could count units or parts.
     fn value_of(self, &Number { text, whole, decimals, counts_units }: &Number<'_>) -> Result<Amount, SumError> {
         let too_precise =
             || SumError::TooPrecise { text: shown(text), unit: self.name().to_owned(), decimals: self.decimals };

@@ -1,11 +1,13 @@
 //! A split block Bloom filter: all bits of a key are in one cache line, one in each word.
+//!
+//! The filter answers whether a key may have been added. It is never wrong about "no".
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::KeyHash;
 
-/// Number of keys from which on a filter saves memory. Each filter adds its false positives, so the small ones have
-/// next to none.
+/// Number of keys from which on a filter is *large*, and gets fewer bits for each key. A search asks all filters, and
+/// their false positives add up. So the many small ones get enough bits to have almost none.
 const LARGE_KEYS: u64 = 16 << 20;
 
 /// Bits for each key of a small and of a large filter. About 1 in 25,000 and 1 in 1,100 other keys pass.
@@ -31,7 +33,9 @@ impl BloomFilter {
     /// Returns the words of a key, each with its bit. Sorted keys fill the filter from its beginning to its end.
     #[inline]
     fn bits(&self, KeyHash(hash): KeyHash) -> impl Iterator<Item = (&AtomicU64, u64)> {
+        // The 55 bits of the hash, as a fraction of 1, select the line.
         let line = (u128::from(hash << 9) * self.0.len() as u128) >> 64;
+        // Fibonacci hashing gives 48 further bits. Each word takes 6 of them as the number of its bit.
         let mixed = hash.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 16;
         let words = self.0[line as usize].0.iter().enumerate();
         words.map(move |(number, word)| (word, 1 << ((mixed >> (6 * number)) & 63)))

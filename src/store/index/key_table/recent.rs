@@ -1,4 +1,7 @@
-//! The keys that are in no file yet.
+//! The keys of the index that are in no file yet, as a hash table with chaining.
+//!
+//! A *posting* is the hash of a key with the position of its row. Keys that most searches do not find are *filtered*:
+//! they are also added to a Bloom filter.
 
 use std::sync::Arc;
 
@@ -7,7 +10,8 @@ use super::{BloomFilter, KeyHash, Posting, RECENT_KEYS_MAX};
 /// Number of linked lists. Their ends fit into the processor's cache.
 const LISTS: usize = 1 << 16;
 
-/// Postings in the order of their rows, linked by their hashes. Links are indexes plus 1, and 0 ends a list.
+/// Postings in the order of their rows. Those whose hashes fall into one bucket form a linked list, the newest first. A
+/// link is an index into `postings` plus 1, and 0 ends a list.
 #[derive(Default)]
 pub(super) struct RecentKeys {
     postings: Vec<LinkedPosting>,
@@ -48,7 +52,8 @@ impl RecentKeys {
     pub(super) fn positions(&self, hash: KeyHash) -> impl Iterator<Item = u64> {
         let may_have = !hash.is_filtered() || self.filter().is_some_and(|filter| filter.may_have(hash));
         let follow = move |link: u32| self.postings.get((link as usize).checked_sub(1)?);
-        let newest = self.newest_by_list.get(list_of(hash)).copied().filter(|_| may_have).and_then(follow);
+        let newest_link = if may_have { self.newest_by_list.get(list_of(hash)).copied() } else { None };
+        let newest = newest_link.and_then(follow);
         let list = std::iter::successors(newest, move |linked| follow(linked.previous));
         let postings = list.map(|linked| Posting::from_bytes(&linked.posting));
         postings.filter(move |posting| posting.hash() == hash).map(Posting::position)

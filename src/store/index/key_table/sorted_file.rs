@@ -1,4 +1,6 @@
-//! A file with the sorted keys of consecutive rows. It never changes.
+//! A file with the sorted keys of consecutive rows of the index. It never changes.
+//!
+//! A *posting* is the hash of a key with the position of its row. A *seal* is a row that ends a batch of blocks.
 //!
 //! All pages have one size, and end with a checksum. The first has the [`FileHead`]. Then follow the postings, the first
 //! posting of each of their pages, and the Bloom filter. The last two are also in memory, so a search reads one page.
@@ -38,6 +40,7 @@ struct FileHead {
     /// Number of merges that the keys have been through.
     merges: u8,
     postings: usize,
+    /// Number of the postings that are in the Bloom filter.
     filtered: u64,
 }
 
@@ -60,7 +63,7 @@ pub(super) fn list(rows_path: &Path) -> impl Iterator<Item = (u64, PathBuf)> + u
         let (first, end) = suffix.strip_prefix("keys-")?.trim_end_matches(".new").split_once('-')?;
         let first: u64 = first.parse().ok()?;
         let end: u64 = end.parse().ok()?;
-        // An unfinished file follows on no other.
+        // An unfinished file gets a first row that no file can have, so the caller deletes it.
         Some((if suffix.ends_with(".new") { u64::MAX } else { first }, Reverse(end), path_of(rows_path, suffix)))
     };
     let mut files: Vec<_> = suffixes(rows_path).iter().filter_map(with_rows).collect();
@@ -105,7 +108,7 @@ impl SortedFile {
             let least = (0..next.len()).min_by_key(|number| next[*number]).unwrap_or_default();
             Ok(std::mem::replace(&mut next[least], readers[least].next()?))
         })?;
-        // The next start deletes a file that stays.
+        // If a file cannot be deleted now, the next start deletes it.
         files.iter().for_each(|file| drop(fs::remove_file(file.head.path_beside(rows_path))));
         Ok(merged)
     }
@@ -116,6 +119,7 @@ impl SortedFile {
         mut next: impl FnMut(usize) -> io::Result<Posting>,
     ) -> io::Result<Self> {
         let path = head.path_beside(rows_path);
+        // An estimate: the filter needs less than 4 bytes for each key.
         let bytes = (head.postings * Posting::BYTES) as u64 + 4 * head.filtered;
         let mut pages = PageWriter { file: NewFile::create(&path, bytes)?, page: Vec::new(), number: 0 };
         pages.push(&rmp_serde::to_vec(&head).map_err(io::Error::other)?)?;

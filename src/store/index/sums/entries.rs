@@ -1,4 +1,8 @@
-//! Reads entries for sums, which need none of their texts.
+//! Reads entries of the index for reports and turnover. These need amounts and times but no texts, so the entries here
+//! are *bare*: without reference and note.
+//!
+//! A *position* is the number of a row. A *span* is a row that summarizes consecutive entries of an account, so that a
+//! search can skip them. A [`Cursor`] points to one entry of one account, and moves backwards.
 
 use std::io;
 use std::ops::Range;
@@ -26,6 +30,7 @@ pub(super) struct BareTransfer {
 }
 
 impl BareTransfer {
+    /// Returns the transfer in `row`, if it is one. `following` is the next row, which may have its details.
     fn new(row: &Row, following: &Row) -> Option<Self> {
         let Row::Transfer { id, amount, sides: [debit, credit], time_ms, .. } = *row else { return None };
         let (is_refund, is_debt) = match following {

@@ -1,4 +1,7 @@
-//! The rows of summaries.
+//! The rows of summaries, and their bytes.
+//!
+//! The index file is divided into *stretches* of consecutive rows. The *summary* of a stretch is one [`SumsRow::Sum`]
+//! for each subject and quarter of an hour, and then a [`SumsRow::End`]. A *position* is the number of a row.
 
 use std::ops::Range;
 
@@ -16,8 +19,9 @@ pub(in crate::store::index) enum SumsRow {
 
 /// The accounts that a sum covers. Sites and accounts have their numbers.
 ///
-/// The index does not know the units. But payer and payee of a further unit both have its word (U1), so payments are
-/// kept apart by such a common word, and a question merges the words that name no unit.
+/// The index does not know the bank's units. But the names of all accounts of a further unit begin with the same
+/// *word*, such as `pts` (U1). So payments whose payer and payee share a word are summed apart, and a query merges the
+/// words that name no unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(in crate::store::index) enum Subject {
     Bank { word: Option<UnitWord> },
@@ -28,7 +32,7 @@ pub(in crate::store::index) enum Subject {
 /// The description of a stretch and its sums. The default describes the empty stretch at the beginning of the file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::store::index) struct Summary {
-    /// The rows of the stretch.
+    /// The position of the first row of the stretch, and the position after its last.
     pub(super) start: u64,
     pub(super) stretch_end: u64,
     /// The position of the first sum.
@@ -104,13 +108,22 @@ impl SumsRow {
                     SITE => Subject::Site { site: number.try_into().ok()?, word },
                     _ => Subject::Account(number),
                 };
-                let [quarter, payments, refunds] = [(); 3].map(|()| from.number::<6>());
-                let [amount, refunded] = [(); 2].map(|()| i128::from_le_bytes(from.bytes()));
+                let quarter = from.number::<6>();
+                let payments = from.number::<6>();
+                let refunds = from.number::<6>();
+                let amount = i128::from_le_bytes(from.bytes());
+                let refunded = i128::from_le_bytes(from.bytes());
                 Self::Sum { subject, quarter, sums: Turnover { payments, amount, refunds, refunded, unsettled: 0 } }
             }
             END => {
-                let [start, stretch_end, first_sum, end, previous_end] = [(); 5].map(|()| from.number::<5>());
-                let [earliest_ms, latest_ms, latest_ever_ms] = [(); 3].map(|()| from.number::<8>());
+                let start = from.number::<5>();
+                let stretch_end = from.number::<5>();
+                let first_sum = from.number::<5>();
+                let end = from.number::<5>();
+                let previous_end = from.number::<5>();
+                let earliest_ms = from.number::<8>();
+                let latest_ms = from.number::<8>();
+                let latest_ever_ms = from.number::<8>();
                 let has_advances = from.number::<8>() != 0;
                 let summary = Summary {
                     start,
@@ -123,7 +136,8 @@ impl SumsRow {
                     latest_ever_ms,
                     has_advances,
                 };
-                (previous_end.max(stretch_end) <= first_sum && first_sum < end).then_some(Self::End(summary))?
+                let is_in_order = previous_end.max(stretch_end) <= first_sum && first_sum < end;
+                is_in_order.then_some(Self::End(summary))?
             }
             _ => return None,
         })

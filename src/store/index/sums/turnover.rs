@@ -1,4 +1,9 @@
-//! Finds the turnover of periods in the tail of the file, and then in the summaries from the newest on.
+//! Adds up the turnover of periods from the index.
+//!
+//! The index file is divided into *stretches* of rows. Each has a *summary* with its turnover by quarter of an hour: of
+//! the bank, of each site, and of each account that was *busy* in it. The rows after the last stretch are the *tail*. A
+//! scan reads the tail, and then the summaries from the newest on. It works in short *turns*, so that look-ups for
+//! payments get the index in between.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -87,7 +92,8 @@ impl TurnoverScan {
         }
         let period_ms = self.query.period_ms();
         for _ in 0..TURN_STEPS {
-            if self.summary.end == 0 || self.summary.latest_ever_ms < period_ms.start {
+            let has_passed_period = self.summary.end == 0 || self.summary.latest_ever_ms < period_ms.start;
+            if has_passed_period {
                 return self.page(index).map(Some);
             }
             if self.summary.overlaps(&period_ms) {
@@ -110,6 +116,7 @@ impl TurnoverScan {
     }
 
     fn add_all_accounts(&mut self, index: &ChainIndex) -> io::Result<()> {
+        // Subjects sort as bank, sites, accounts. So each kind is a range.
         let first_site = Subject::Site { site: 0, word: None };
         let subjects =
             if self.query.by_site { first_site..Subject::Account(0) } else { Subject::Bank { word: None }..first_site };
