@@ -1,4 +1,4 @@
-//! Accepts connections, also while the system lacks resources, and limits the log lines about strangers.
+//! Accepts connections, also while the system lacks resources, and limits the log lines that unknown callers can cause.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -14,12 +14,12 @@ use crate::wire::access::identity::Fingerprint;
 /// Pause after the system could not accept a connection, because it lacks a resource.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// The connection of a client, with what a voter says of the client if it forwards the connection.
+/// A new connection of a client. If a voter has forwarded it, the second field says who the client is.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
 pub(crate) struct AcceptedStream(pub(crate) TcpStream, pub(crate) ForwardedClient);
 
-/// A client, as the voter knows it that forwards its connection.
+/// The origin of a forwarded connection, as the forwarding voter reports it. Both fields are `None` for a direct one.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct ForwardedClient {
     pub(crate) address: Option<SocketAddr>,
@@ -65,7 +65,8 @@ const LINE_INTERVAL: Duration = Duration::from_secs(10);
 /// Number of lines that were left out; `None` if there are none, so that the log does not mention them.
 pub(super) type SuppressedLines = Option<u64>;
 
-/// Limits the log lines about events that strangers can cause at any rate.
+/// Limits the log lines about events that anybody can cause at any rate. It is a token bucket: [`BURST`] lines at once,
+/// and then one in each [`LINE_INTERVAL`].
 #[derive(Debug, Default)]
 pub(crate) struct LogLimiter {
     /// Lines of the burst that are used, as of `refilled_at`.

@@ -1,7 +1,10 @@
 //! The Acceptor: answers PREPARE and ACCEPT. Upholds R1, R3, R5, R6, R13 through [`crate::paxos::Acceptor`].
 //!
-//! A PREPARE or ACCEPT goes through the Ledger first, which adds the node's height, log and verdict. It waits on the
-//! Ledger and on Persistence.
+//! A PREPARE or ACCEPT goes through the Ledger first, which adds the node's height, its log, and whether the block is
+//! valid. So this actor waits for the Ledger and for Persistence.
+//!
+//! The actor also *watches* its last vote. If no block of that height arrives in time, the proposer may have died, and
+//! this node starts a round to learn the outcome.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,6 +35,7 @@ pub struct AcceptorActor {
     core: Acceptor,
     neighbours: Arc<dyn Neighbours>,
     outbox: Outbox<AcceptorAction>,
+    /// The shortest time after which the actor asks for the outcome of a vote.
     watch: Duration,
     /// Timer that checks if the last vote has an outcome. Earlier votes need none, and an actor polls all its timers
     /// whenever it runs.
@@ -68,8 +72,8 @@ impl AcceptorActor {
     }
 
     fn run(&mut self, effects: Vec<Effect<AcceptorAction>>, ctx: &mut Context<Self>) {
-        let free = self.outbox.push(effects);
-        self.act(free, ctx);
+        let released = self.outbox.push(effects);
+        self.act(released, ctx);
     }
 
     fn act(&mut self, actions: Vec<AcceptorAction>, ctx: &mut Context<Self>) {
@@ -90,6 +94,7 @@ impl AcceptorActor {
         let watch_timer = ctx.run_later(watch, move |actor, ctx| {
             if actor.core.unresolved(ballot, height) {
                 warn!(%ballot, %height, "a vote has no outcome yet: starting a round to find out");
+                // Request number 0 asks for the logs of all nodes, without allowing any refusal.
                 actor.neighbours.send(RoleMessage::Settle(Some(0)));
                 actor.watch_vote(ballot, height, ctx);
             }

@@ -9,7 +9,8 @@ use crate::types::shell::paxbank;
 /// The command that lets the bank accept a node with a new store.
 const REPLACE_HINT: &str = " (paxbank members replace)";
 
-/// The beginning of the refusal for a node of a lost bank, and of the reason why a shop then stops (B8).
+/// The beginning of the text with which a restored bank refuses a node of the lost one. A shop that stops because of
+/// that refusal gives it as its reason (B8).
 pub(crate) const RESTORED: &str = "the bank was restored";
 
 /// Returns a store error as text, with the command that helps.

@@ -82,6 +82,7 @@ impl Counts {
     }
 
     fn count(&self, wait: Wait, answer: &Answer, cause: Option<&Cause>) {
+        // The numbers are positions in `ENDS`.
         let end = match (answer, cause) {
             (Answer::Approved(_), Some(Cause::PaidBefore(_))) => 1,
             (Answer::Approved(_), _) => 0,

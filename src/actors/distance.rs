@@ -1,5 +1,8 @@
 //! Measures how long each peer takes to answer, from messages that are sent anyway. The roles add these times to their
 //! fixed timeouts, so that a peer on another continent is waited for.
+//!
+//! A peer's *distance* is that time. It is zero for a *near* peer, for which the fixed timeouts are enough. Each link
+//! measures with a `RoundTripTimer`, and each role keeps the results in its `Distances`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -81,6 +84,7 @@ pub(super) struct RoundTripTimer {
     shortest: Option<Duration>,
     /// The smoothed time of an answer, and how much it varies.
     smoothed: Option<(Duration, Duration)>,
+    /// The answer time that the roles were told last.
     reported: Option<Duration>,
     /// A RECONCILE_REQUEST was given up. Its answer may still come.
     overdue: bool,
@@ -138,7 +142,9 @@ impl RoundTripTimer {
         // would make a far peer look near.
         let is_reconcile = question == PeerRequest::Reconcile;
         let before = self.asked.len();
-        self.asked.retain(|asked| !is_reconcile || asked.question != question || asked.first + ROUND_TRIP_MAX > now);
+        let is_given_up =
+            |asked: &SentRequest| is_reconcile && asked.question == question && asked.first + ROUND_TRIP_MAX <= now;
+        self.asked.retain(|asked| !is_given_up(asked));
         self.overdue |= self.asked.len() < before;
         if let Some(asked) = self.asked.iter_mut().find(|asked| !is_reconcile && asked.question == question) {
             let is_block = matches!(question, PeerRequest::Accept(..));
@@ -183,6 +189,7 @@ impl RoundTripTimer {
             self.shortest = Some(self.shortest.map_or(took, |shortest| shortest.min(took)));
         }
         let within = self.add_sample(took);
+        // Nothing is reported before an answer without a write has shown whether the peer is near.
         self.shortest?;
         let within = if self.is_near() { Duration::ZERO } else { within };
         let has_changed = self.reported.is_none_or(|reported| within.abs_diff(reported) > reported / 4);

@@ -1,8 +1,8 @@
 //! Feeds the index, and passes questions about past payments to it.
 //!
-//! The Board sends each block once it is applied and durable. The actor reads all other blocks from the store: after a
-//! start, after an upgrade, or if blocks arrive faster than its mailbox takes them. It reads a few blocks at a time and
-//! pauses between them, so that payments go first.
+//! The Board, which collects the events of the node, sends each block once it is applied and durable. The actor reads
+//! all other blocks from the store: after a start, after an upgrade, or if blocks arrive faster than its mailbox takes
+//! them. It reads a few blocks at a time and pauses between them, so that payments go first.
 
 mod health;
 

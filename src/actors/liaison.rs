@@ -1,7 +1,8 @@
-//! The Liaison: at a shop it asks the voters for settlements, and at a voter it serves the shops. Upholds D1 and D2
-//! through [`Liaison`]. Only a bank with named voters has this role.
+//! The Liaison, which connects *shops* (sites without a vote) with the voters. At a shop it asks a voter for
+//! settlements, and at a voter it serves the shops. Only a bank with named voters has this role.
 //!
-//! It writes nothing. At a voter it waits on the Ledger and the Proposer.
+//! The rules D1 and D2 are in [`Liaison`]; this actor adds the timers. It writes nothing. At a voter it waits on the
+//! Ledger and the Proposer.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,10 +19,12 @@ use crate::paxos::liaison::{Liaison, LiaisonTimer, RelayedSite, ShopMessage};
 use crate::paxos::roles::{RoleStep, ToLiaison};
 use crate::types::{Epoch, Height, NodeId};
 
+/// Time between two checks of a shop that it has missed no ROSTER, a voter's list of the sites that are on.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Shortest time in which a voter gathers changes for one ROSTER.
 const PUBLISH_DELAY: Duration = Duration::from_millis(100);
 
-/// A ROSTER goes to each shop that is on. So a voter sends at most 200 a second, also while all shops open at once.
+/// Time that each shop adds to that. A ROSTER goes to each shop that is on, so a voter sends at most 200 a second.
 const PUBLISH_DELAY_PER_SHOP: Duration = Duration::from_millis(5);
 
 /// A message of a node to a network that supports shops. On any other network, all sites need links with each other.

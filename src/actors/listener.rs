@@ -69,6 +69,7 @@ impl ListenerActor {
     /// Returns an actor that accepts clients of `service` on `listener`.
     pub fn new(listener: TcpListener, service: Service) -> Self {
         let clients_max = clients_max(files_max());
+        // A forwarded connection needs two files, so an eighth of the files gives them a quarter.
         let eighth = files_max().and_then(|files| usize::try_from(files / 8).ok());
         let forwards_max = eighth.map_or(FORWARDED_MAX, |eighth| eighth.min(FORWARDED_MAX));
         Self {
@@ -156,7 +157,8 @@ fn longest_idle<T: Ord>(quiet: impl Iterator<Item = (u64, bool, T)>, clients_max
     let mut clients = Vec::new();
     let mut strangers = Vec::new();
     for (number, greeted, since) in quiet {
-        if greeted { &mut clients } else { &mut strangers }.push((since, number));
+        let group = if greeted { &mut clients } else { &mut strangers };
+        group.push((since, number));
     }
     let client = clients.into_iter().min();
     let stranger = strangers.iter().min().map(|(_, number)| *number);

@@ -13,8 +13,8 @@
 //! another bank or an older process does not disturb a working link, and a restarted peer replaces the connection of
 //! its older process at once.
 //!
-//! Three things are *shown* here. A peer's store is shown to operators, in the status (`StoreShown`). A block is shown
-//! to a peer when an ACCEPT carries it (`ShownBlocks`). A peer shows its certificate in the TLS handshake.
+//! Two things are *shown* here. A peer's store is shown to operators, in the status (`StoreShown`). A peer shows its
+//! certificate in the TLS handshake.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

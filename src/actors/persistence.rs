@@ -154,7 +154,9 @@ impl PersistenceActor {
         let some_writes = self.took.saturating_mul(PUT_OFF_WRITES).min(PUT_OFF_LONGEST);
         ctx.run_later(self.timing.put_off_max.max(some_writes), |actor, ctx| {
             actor.is_timer_running = false;
-            actor.urgent = actor.urgent.max(usize::from(!actor.waiting.is_empty()));
+            if !actor.waiting.is_empty() {
+                actor.urgent = actor.urgent.max(1);
+            }
             actor.proceed(ctx);
         });
     }

@@ -4,6 +4,8 @@
 //! - It sends PREPARE, ACCEPT and IDLE, asks the Ledger for blocks, and tells it when a collection has ended.
 //! - [`ProposerTiming`] has its timeouts. `patience.rs` decides how long a request waits for a slow peer.
 //!
+//! A *collection* is the first phase of Paxos, in which each PROMISE carries its sender's log.
+//!
 //! It writes nothing itself: its ballot becomes durable as a promise of this node's own Acceptor, before anything is
 //! proposed under it. It waits on the Acceptor and on the Ledger.
 
@@ -55,9 +57,12 @@ const ANSWERS_IN_A_ROUND: u32 = 4;
 const DOUBLED_MAX: u32 = 3;
 
 /// Kinds of timers. At most one of each kind is running.
-const REPEAT: u8 = 0;
-const GRACE: u8 = 1;
-const WAIT: u8 = 2;
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum TimerKind {
+    Repeat,
+    Grace,
+    Wait,
+}
 
 /// The actor of the Proposer role.
 pub struct ProposerActor {
@@ -65,7 +70,7 @@ pub struct ProposerActor {
     neighbours: Arc<dyn Neighbours>,
     timing: ProposerTiming,
     entropy: Entropy,
-    timers: BTreeMap<u8, SpawnHandle>,
+    timers: BTreeMap<TimerKind, SpawnHandle>,
     distances: Distances,
     patience: Patience,
     /// Number of successive repetitions. Only set while the timer for the next one is handled.
@@ -81,8 +86,17 @@ impl ProposerActor {
         timing: ProposerTiming,
         entropy: Entropy,
     ) -> Self {
-        let (distances, (timers, patience)) = (Distances::among(core.voters()), Default::default());
-        Self { core, neighbours, timing, entropy, timers, distances, patience, repeated: 0, counts: None }
+        Self {
+            distances: Distances::among(core.voters()),
+            core,
+            neighbours,
+            timing,
+            entropy,
+            timers: BTreeMap::new(),
+            patience: Patience::default(),
+            repeated: 0,
+            counts: None,
+        }
     }
 
     fn act(&mut self, actions: Vec<ProposerAction>, ctx: &mut Context<Self>) {
@@ -122,7 +136,9 @@ impl ProposerActor {
             counts.round();
         }
         // The grace period belongs to the previous collection.
-        self.timers.remove(&GRACE).map(|timer| ctx.cancel_future(timer));
+        if let Some(timer) = self.timers.remove(&TimerKind::Grace) {
+            ctx.cancel_future(timer);
+        }
     }
 
     /// Counts a lost ballot if another node's ballot has replaced `before`.
@@ -135,9 +151,9 @@ impl ProposerActor {
     /// Starts a timer of the core, and cancels the running one of the same kind.
     fn start(&mut self, timer: ProposerTimer, ctx: &mut Context<Self>) {
         let (kind, delay) = match timer {
-            ProposerTimer::Repeat => (REPEAT, Some(self.repeat())),
-            ProposerTimer::Grace => (GRACE, self.grace()),
-            ProposerTimer::Wait { attempt } => (WAIT, Some(self.wait(attempt))),
+            ProposerTimer::Repeat => (TimerKind::Repeat, Some(self.repeat())),
+            ProposerTimer::Grace => (TimerKind::Grace, self.grace()),
+            ProposerTimer::Wait { attempt } => (TimerKind::Wait, Some(self.wait(attempt))),
         };
         let Some(delay) = delay else { return };
         let repeated = self.repeated;

@@ -58,7 +58,7 @@ pub struct ReconcileActor {
     outbox: Outbox<ReconcileAction>,
     timing: ReconcileTiming,
     timers: BTreeMap<ReconcileTimer, SpawnHandle>,
-    ahead: Option<Ahead>,
+    prefetched: Option<ReadAhead>,
     /// Fetches copies of the blocks that are damaged in this node's store.
     mending: BlockRepair,
     distances: Distances,
@@ -68,7 +68,7 @@ pub struct ReconcileActor {
 }
 
 /// The blocks that a peer will request next. They are read while the previous ones are on their way.
-struct Ahead {
+struct ReadAhead {
     peer: NodeId,
     from: Height,
     blocks: oneshot::Receiver<StoredRead>,
@@ -89,7 +89,7 @@ impl ReconcileActor {
             outbox,
             timing,
             timers: BTreeMap::new(),
-            ahead: None,
+            prefetched: None,
             mending: BlockRepair::default(),
             distances: Distances::default(),
             portion: Portion::default(),
@@ -117,8 +117,8 @@ impl ReconcileActor {
     }
 
     fn run(&mut self, effects: Vec<Effect<ReconcileAction>>, ctx: &mut Context<Self>) {
-        let free = self.outbox.push(effects);
-        self.act(free, ctx);
+        let released = self.outbox.push(effects);
+        self.act(released, ctx);
     }
 
     fn act(&mut self, actions: Vec<ReconcileAction>, ctx: &mut Context<Self>) {
@@ -143,9 +143,11 @@ impl ReconcileActor {
 
     /// Reads the requested blocks, unless they were read ahead, and sends them to the peer.
     fn serve(&mut self, to: NodeId, request: BlocksRequest, ctx: &mut Context<Self>) {
-        let ahead = self.ahead.take_if(|ahead| ahead.peer == to && ahead.from == request.from);
+        let prefetched = self.prefetched.take_if(|prefetched| prefetched.peer == to && prefetched.from == request.from);
         // A busy node does not answer, and the peer asks another one.
-        let Some(blocks) = ahead.map(|ahead| ahead.blocks).or_else(|| self.read(request)) else { return };
+        let Some(blocks) = prefetched.map(|prefetched| prefetched.blocks).or_else(|| self.read(request)) else {
+            return;
+        };
         let answer = blocks.into_actor(self).map(move |read, actor, _| match read {
             Ok(Ok(mut blocks)) => {
                 blocks.retain(|block| block.height() <= request.to);
@@ -176,7 +178,7 @@ impl ReconcileActor {
         let next = served.last().map(|block| block.height().next()).filter(|next| *next <= request.to);
         let read = next.and_then(|from| Some((from, self.read(BlocksRequest { from, ..request })?)));
         if let Some((from, blocks)) = read {
-            self.ahead = Some(Ahead { peer, from, blocks });
+            self.prefetched = Some(ReadAhead { peer, from, blocks });
         }
     }
 
@@ -256,7 +258,7 @@ impl Handler<ToReconcile> for ReconcileActor {
                 self.portion.on_response(response.blocks.len(), self.distances.all_answer_within());
             }
             ToReconcile::LinkChanged(LinkChanged { peer, up: false, .. }) => {
-                self.ahead.take_if(|ahead| ahead.peer == *peer);
+                self.prefetched.take_if(|prefetched| prefetched.peer == *peer);
             }
             _ => {}
         }

@@ -37,9 +37,10 @@ impl SteadyClock {
 
     /// Returns the time on this clock.
     pub fn now(&self) -> Deadline {
-        let ms =
-            self.machine_ms.map_or_else(|| self.began.elapsed().as_millis().try_into().unwrap_or(u64::MAX), |ms| ms());
-        Deadline(ms)
+        match self.machine_ms {
+            Some(machine_ms) => Deadline(machine_ms()),
+            None => Deadline(self.began.elapsed().as_millis().try_into().unwrap_or(u64::MAX)),
+        }
     }
 }
 

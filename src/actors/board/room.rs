@@ -1,4 +1,4 @@
-//! The free space on the disk of the store.
+//! Warnings in the node's status when the disk of its store fills up.
 
 use std::ops::Range;
 
@@ -6,7 +6,7 @@ use tokio::sync::watch;
 
 use crate::store::room::{HARDLY_ANY_ROOM, LITTLE_ROOM};
 
-/// The number of free bytes, if they are watched.
+/// The number of free bytes on that disk, or `None` if nothing measures it.
 #[derive(Default)]
 pub(super) struct Room(pub(super) Option<watch::Receiver<Option<u64>>>);
 
@@ -21,6 +21,7 @@ impl Room {
         self.advice(0..HARDLY_ANY_ROOM)
     }
 
+    /// Returns the warning if the number of free bytes is in this range.
     fn advice(&self, bytes: Range<u64>) -> Option<String> {
         let left = self.0.as_ref().and_then(|room| *room.borrow()).filter(|left| bytes.contains(left))?;
         let advice = "make room there, or the node will approve and settle nothing";

@@ -1,4 +1,8 @@
-//! The status in a bank with shops: sites that a shop reaches through a voter (D2), and sites that are added (V6).
+//! The node's status in a bank with *shops*, which are sites without a vote. The [`Board`] is the actor that keeps the
+//! status.
+//!
+//! A shop may have no link to another shop. It reaches that one through a voter, which *relays* its state (D2). Shops
+//! can also be added while this process runs (V6).
 
 use actix::{Context, Handler, Message as ActixMessage, Recipient};
 use tokio::time::Instant;
@@ -12,7 +16,7 @@ use crate::types::NodeId;
 #[rtype(result = "()")]
 pub(crate) struct Relayed(pub(crate) Vec<RelayedSite>);
 
-/// The status and the welcome of this node name a further site.
+/// Announces that a site was added, and that the status and the greeting of clients name it now.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
 pub(crate) struct BankGrown;
@@ -45,6 +49,7 @@ impl Handler<Relayed> for Board {
 }
 
 impl Board {
+    /// Adds a site that a block has added to the bank.
     pub(super) fn add_site(&mut self, site: NodeId) {
         if site != self.status.node {
             self.status.homes.entry(site).or_default();
@@ -57,7 +62,8 @@ impl Board {
     /// Returns the voter through which this node reaches a site to which it has no link.
     pub(super) fn way_to(&self, site: NodeId) -> Option<NodeId> {
         let (voter, state) = self.relayed.get(&site)?;
-        (state.is_on && !self.links_up.contains(&site) && self.status.homes.contains_key(&site)).then_some(*voter)
+        let is_known = self.status.homes.contains_key(&site);
+        (is_known && state.is_on && !self.links_up.contains(&site)).then_some(*voter)
     }
 
     /// Updates the status of a peer from this node's own link, or else from what the voters say.

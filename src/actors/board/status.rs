@@ -1,4 +1,7 @@
 //! Builds the node's status from the facts that the Board has, with advice for the operator.
+//!
+//! The *Board* is the actor that collects the events of a node. A node is a *baby* while its new store is not admitted,
+//! and a *zombie* until it has learned which blocks it missed. `voters` is empty if all nodes vote.
 
 use std::collections::BTreeSet;
 
@@ -40,9 +43,9 @@ impl Handler<ReadStatus> for Board {
         let index = self.index_health.as_ref().filter(|_| self.status.state == State::Ready);
         let troubles = || join_reasons([self.trouble(), index.and_then(IndexHealth::trouble)]);
         let reason = self.status.reason.clone().or_else(|| join_reasons([troubles(), self.remark.clone()]));
-        let read = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
+        let readable_levels = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
         // The level of the chain is known to the store, and not to the Board.
-        let mut levels = Levels::new(LEVEL_FIRST, read.chain([(self.status.node, LEVEL_NEWEST)]).collect());
+        let mut levels = Levels::new(LEVEL_FIRST, readable_levels.chain([(self.status.node, LEVEL_NEWEST)]).collect());
         levels.voters.clone_from(&self.voters);
         if let Some(totals) = &self.money {
             levels.set_totals(totals);
@@ -80,17 +83,20 @@ impl Board {
         // Nodes that want to join the bank are included.
         let peers: BTreeSet<_> = self.status.homes.keys().chain(self.stores.newcomers()).collect();
         let peers = peers.into_iter().filter(|peer| **peer != self.status.node);
-        let of = |peer: &NodeId| {
-            let mut seen = PeerStatus::default();
+        let status_of = |peer: &NodeId| {
+            let mut peer_status = PeerStatus::default();
             let downtime = self.down_since.get(peer).map(Instant::elapsed);
-            seen.away_ms = downtime.map(|downtime| u64::try_from(downtime.as_millis()).unwrap_or(u64::MAX));
-            seen.through = self.way_to(*peer);
-            seen.last_heard = downtime.and_then(|_| self.absences.as_ref()?.last_heard(*peer, self.status.height));
-            self.stores.describe(peer, self.status.peers_up.contains(peer), &mut seen);
-            (*peer, seen)
+            peer_status.away_ms = downtime.map(|downtime| u64::try_from(downtime.as_millis()).unwrap_or(u64::MAX));
+            peer_status.through = self.way_to(*peer);
+            peer_status.last_heard =
+                downtime.and_then(|_| self.absences.as_ref()?.last_heard(*peer, self.status.height));
+            self.stores.describe(peer, self.status.peers_up.contains(peer), &mut peer_status);
+            (*peer, peer_status)
         };
-        let seen = peers.map(of);
-        seen.filter(|(peer, seen)| seen.newcomer.is_some() || self.status.homes.contains_key(peer)).collect()
+        let is_listed = |(peer, peer_status): &(NodeId, PeerStatus)| {
+            peer_status.newcomer.is_some() || self.status.homes.contains_key(peer)
+        };
+        peers.map(status_of).filter(is_listed).collect()
     }
 
     fn has_majority(&self) -> bool {

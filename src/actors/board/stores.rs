@@ -1,4 +1,7 @@
-//! The stores with which peers connect, and whether their links are encrypted.
+//! The stores with which peers connect, and whether their links are encrypted. The status reports them.
+//!
+//! A peer *shows* its store in its HELLO. The store is *let in* if the bank knows the peer with it. Otherwise it is a
+//! *newcomer*, which waits until an operator admits it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,8 +13,8 @@ use crate::ledger::voters::SITES_MAX;
 use crate::types::{Incarnation, NodeId};
 use crate::wire::client::PeerStatus;
 
-/// The time after which a new store is not shown to operators any more, because its process may have ended.
-const SHOWN_FOR: Duration = Duration::from_secs(30);
+/// Time after its last connection for which the status lists a newcomer. Afterwards its process may have ended.
+const NEWCOMER_LISTED_FOR: Duration = Duration::from_secs(30);
 
 /// A peer has connected with this store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ActixMessage)]
@@ -27,7 +30,7 @@ pub struct StoreShown {
     pub secured: bool,
 }
 
-/// A shop of the lost bank has stopped, and waits until this new store is let in (B8).
+/// A shop of a lost bank has asked the restored bank to admit this new store, and waits for that (B8).
 #[derive(Clone, Copy, ActixMessage)]
 #[rtype(result = "()")]
 pub(crate) struct ReturnShown(pub(crate) NodeId, pub(crate) Incarnation);
@@ -44,13 +47,13 @@ pub(super) struct Stores {
 }
 
 impl Stores {
-    /// Records the store of a peer, which `is_up` if it has a link.
+    /// Records the store of a peer. A newcomer is ignored while the peer has a link (`is_up`) with another store.
     pub(super) fn record(&mut self, StoreShown { peer, incarnation, let_in, secured }: StoreShown, is_up: bool) {
         if let_in {
             self.let_in.insert(peer, (incarnation, secured));
             self.newcomers.remove(&peer);
         } else if !is_up {
-            self.newcomers.retain(|_, (_, shown)| shown.elapsed() < SHOWN_FOR);
+            self.newcomers.retain(|_, (_, shown)| shown.elapsed() < NEWCOMER_LISTED_FOR);
             // The number is bounded, because anybody can connect under any name.
             if self.newcomers.len() < SITES_MAX || self.newcomers.contains_key(&peer) {
                 self.newcomers.insert(peer, (incarnation, Instant::now()));
@@ -74,7 +77,7 @@ impl Stores {
             seen.store = Some(*store);
             seen.secured = is_up && *secured;
         }
-        let newcomer = self.newcomers.get(peer).filter(|(_, shown)| shown.elapsed() < SHOWN_FOR);
+        let newcomer = self.newcomers.get(peer).filter(|(_, shown)| shown.elapsed() < NEWCOMER_LISTED_FOR);
         seen.newcomer = newcomer.map(|(incarnation, _)| *incarnation);
         seen.returns = seen.newcomer.is_some_and(|store| self.returning.get(peer) == Some(&store));
     }

@@ -1,4 +1,8 @@
-//! Answers questions about the balance and the holds of an account.
+//! Answers a client's questions about the balance and the holds of an account.
+//!
+//! A [`ReadLevel`] says how recent a balance must be: a `Settled` one comes from the chain, and for a `Fresh` one the
+//! logs of all nodes are settled first. `seen` is the greatest height that the client has seen; a node with a shorter
+//! chain does not answer.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -74,7 +78,8 @@ impl Service {
         let not_heard = self.collect_if_fresh(read, within).await?;
         let AccountView { height, settled, spendable, state } = self.account(account).await?;
         check_height(height, seen)?;
-        let settled = settled.or(spendable.filter(|_| read != ReadLevel::Settled).map(|_| Amount::ZERO));
+        let is_opened_in_log = spendable.is_some() && read != ReadLevel::Settled;
+        let settled = settled.or(is_opened_in_log.then_some(Amount::ZERO));
         let Some(settled) = settled else { return Err(self.unknown_account(account, height).await) };
         Ok(Balance { account, spendable, settled, height, not_heard, state })
     }
@@ -117,6 +122,7 @@ impl Service {
             let read = ReadHoldsAfter { account, after, count: batch_len, reply_to };
             self.ports.holds_after.send(read).await.map_err(|_| stopped())?;
             let batch = await_reply(batch, PATIENCE).await?;
+            // A short batch was the last one.
             after = batch.last().filter(|_| batch.len() == batch_len).map(|(id, _)| *id);
             holds.extend(batch.into_iter().map(Hold::from).filter(|hold| reads.may_read_hold(hold)));
             if after.is_none() || holds.len() > count {

@@ -1,5 +1,9 @@
 //! Reads the calls of a client one after the other. *Orders*, such as transfers and openings, go to the Ledger. All
 //! other calls are *questions*, and go to the `Answerer`.
+//!
+//! The *window* limits the calls that are read and not answered; `room` is a call's share of it. An open order has a
+//! *slot*, the number by which the Ledger's answers find it. A [`Shortcut`] brings the orders of a client in this
+//! process as values, without the socket.
 
 use std::time::Duration;
 
@@ -75,6 +79,7 @@ impl ClientConnection {
             Err(error) => {
                 debug!(%error, "a client connection is closing");
                 if matches!(error, FrameError::TooLong { .. } | FrameError::Malformed(_)) {
+                    // The call could not be read, so its tag is unknown.
                     self.refuse(0, None, failure(FailureCode::BadCall, error.to_string()), ctx);
                 }
                 false
@@ -223,7 +228,8 @@ impl ClientConnection {
         }
     }
 
-    /// Adds the progress of a follower to the metrics. It asks for the next blocks when it has stored the earlier ones.
+    /// Adds the progress of a *follower*, a client that copies the chain, to the metrics. It asks for the next blocks
+    /// when it has stored the earlier ones.
     fn count_follower(&self, ask: &CallBody) {
         if let CallBody::Chain { from, to: Height(u64::MAX) } = ask
             && let (Some(counts), Some(client)) = (&self.counts, self.caller.name())

@@ -1,4 +1,5 @@
-//! Answers the question who owes a float what, and prepares the chain for advances (A5).
+//! Answers a client's questions about advances: the debts to a float, and the limits of the sites that lend. Also
+//! raises the format level of the chain to the one that advances need (A5).
 
 use std::time::Duration;
 

@@ -1,4 +1,8 @@
 //! Prepares the requests whose keys need format level 6, and answers the question whether a key is used (K1 to K5).
+//!
+//! A *key* is a text that an account may use only once: the reference of a hold, an opening or a change of state, or
+//! the key of a whole order. A *leg* is one payment of an order, with a *part* for each of its payers. The *past* of a
+//! request is the earlier use of its key, which the index finds.
 
 use std::time::Duration;
 
@@ -21,7 +25,7 @@ use crate::wire::client::{Failure, FailureCode, ReadLevel, ReplyBody};
 const LOOKUP_WITHIN: Duration = Duration::from_secs(1);
 
 impl Service {
-    /// Turns a key that is the reference of its leg into a question, so that it is not recorded (K4).
+    /// Handles an order key that is also the reference of its leg. Such a key is not recorded, but only looked up (K4).
     pub(super) fn ask_about_key(&self, leg: &mut Leg) {
         let order_key = leg.payment.details.order_key.filter(|key| key.1 == OrderKey::AS_REFERENCE);
         if order_key.is_none() {
@@ -79,6 +83,7 @@ impl Service {
         Ok(None)
     }
 
+    /// Returns true if the account of this part has money at more than one site.
     async fn has_other_sites(&self, part: AccountId) -> bool {
         part.is_remote_part()
             || matches!(self.whole_balance(part, ReadLevel::Settled, Height(0), Duration::ZERO).await,

@@ -1,5 +1,5 @@
-//! Answers queries for lists. The index finds the payments, and the names of the accounts. The Ledger has their
-//! balances, states and holds.
+//! Answers a client's queries for lists of accounts and of payments. The index finds the payments, and the names of the
+//! accounts. The Ledger has their balances, states and holds. [`Reads`] says which accounts the client may see.
 
 use tokio::sync::oneshot;
 
@@ -66,7 +66,8 @@ impl ReadAccess for Reads {
     }
 
     fn treats_alike(&self, one: AccountId, other: AccountId) -> bool {
-        // A unit or a name hides only its own accounts, whatever the patterns cover.
-        !self.hides(one) && !self.is_granted(|grants, _| !grants.reads_alike(one, other))
+        // An account that is hidden because of its unit or its name says nothing about its neighbours.
+        let rights_differ = || self.is_granted(|grants, _| !grants.reads_alike(one, other));
+        !self.hides(one) && !rights_differ()
     }
 }

@@ -1,5 +1,9 @@
 //! Calls of operators about the nodes of the bank: to replace a lost store (R16), to add a node (R17), to remove one
 //! (R18), to name the voters (V1). The *heir* of a removed node becomes the home of its accounts.
+//!
+//! Each call checks the change against a [`View`] of the bank, raises the format level if necessary, and has the Ledger
+//! propose a block with the change. It then reads the result from the chain, because another change may have come
+//! first. An *incarnation* is the id of a store.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,6 +26,14 @@ use crate::wire::client::{Failure, FailureCode, MemberStatus, ReplyBody, Status}
 use crate::wire::connect::is_dial_out;
 use crate::wire::members::{entries_wait, name_is_used_up};
 use crate::wire::version::KNOWS_VOTERS;
+
+/// The reason why a store enters the bank.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Admission {
+    NewNode,
+    /// The store replaces the lost one of a node.
+    Replacement,
+}
 
 impl Service {
     /// Returns the nodes that belong to the bank, according to `members`.
@@ -76,7 +88,9 @@ impl Service {
         within: Duration,
         client_version: u32,
     ) -> Result<ReplyBody, Failure> {
-        Ok(ReplyBody::Added { height: self.admit_store(node, store, within, client_version, false).await? })
+        Ok(ReplyBody::Added {
+            height: self.admit_store(node, store, within, client_version, Admission::NewNode).await?,
+        })
     }
 
     /// Gives a node this new store in place of its lost one, if that is possible.
@@ -87,17 +101,20 @@ impl Service {
         within: Duration,
         client_version: u32,
     ) -> Result<ReplyBody, Failure> {
-        Ok(ReplyBody::Replaced { height: self.admit_store(node, store, within, client_version, true).await? })
+        let height = self.admit_store(node, store, within, client_version, Admission::Replacement).await?;
+        Ok(ReplyBody::Replaced { height })
     }
 
+    /// Has a block name the store of a node. Returns a height at which the chain has that block.
     async fn admit_store(
         &self,
         node: NodeId,
         incarnation: Incarnation,
         within: Duration,
         client_version: u32,
-        replaces: bool,
+        admission: Admission,
     ) -> Result<Height, Failure> {
+        let replaces = admission == Admission::Replacement;
         let until = Instant::now() + within;
         self.check_ready().await?;
         let members = self.read_members().await?;
@@ -207,6 +224,7 @@ impl Service {
         }
     }
 
+    /// Collects the facts that decide whether a change of the nodes is possible.
     pub(super) async fn view<'a>(&self, members: &'a Members, status: &'a Status) -> View<'a> {
         let newcomers = status.peers.iter().filter_map(|(node, peer)| Some((*node, peer.newcomer?))).collect();
         let in_chain = |node| members.nodes().get(node)?.address.as_deref();

@@ -1,5 +1,9 @@
-//! Keeps from the clients of earlier releases what their programs cannot read (N3, U8). They would take the whole reply for
+//! Removes from replies what the clients of earlier releases cannot read (N3, U8). They would take the whole reply for
 //! damage, and close the connection.
+//!
+//! Names and units are *extended* if releases before 0.5.0 cannot read them: a name with a colon or more than 32 bytes,
+//! a unit with more than two decimals. The name of a remote part (`alice..A@B`) is longer than that of its account, so
+//! it may be extended although the account's is not.
 
 use std::time::Duration;
 
@@ -95,8 +99,8 @@ impl Service {
         client_version < READS_EXTENDED && self.ports.ordinary.level() >= LEVEL_FIFTH && account.has_extended_parts()
     }
 
-    /// Checks that the answer of this node is the whole truth about a cancelled id. A client that cannot name the
-    /// remote parts of the account asks no other site, and takes a refusal for that of all sites.
+    /// Fails if another site may have approved an id that the client wants to cancel. A client that cannot name the
+    /// remote parts of the account asks no other site, and takes this node's refusal for that of all sites.
     pub(super) async fn check_cancel(&self, id: TransferId, account: AccountId) -> Result<(), Failure> {
         let recalled = self.recall(vec![(id, account)], &Reads::All).await?;
         if matches!(&recalled, ReplyBody::Recalled { known, .. } if matches!(known[..], [Known::Approved])) {

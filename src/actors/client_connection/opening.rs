@@ -1,4 +1,9 @@
-//! Opens the connection of a client. With an access file, the connection may use TLS, and the client is identified.
+//! Opens the connection of a client, in three steps:
+//!
+//! 1. `open_socket`: if the node has an access file, accepts TLS, and identifies the client by the certificate that it
+//! has *shown*, or later by its token.
+//! 2. `begin`: reads the first frame, which may ask to forward the connection to a peer.
+//! 3. `serve`: starts the tasks that read calls, answer questions and write replies.
 
 use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
 use tokio::sync::mpsc;
@@ -81,6 +86,7 @@ impl ClientConnection {
             let statements = self.statements.clone();
             (queue, Answerer { service, clock: self.clock.clone(), statements, asked, replies: replies.clone() })
         };
+        // `recall` decides where a payment goes, so it has a queue of its own and never waits behind a slow question.
         let (recalls, of_recalls) = answerer();
         let (others, of_others) = answerer();
         self.answerers = Some([of_recalls, of_others].map(|answerer| Task::spawn(answerer.run())));

@@ -2,6 +2,9 @@
 //!
 //! Some orders are prepared first (`preparing.rs`). The orders of a connection reach the Ledger in the order of their
 //! arrival all the same, except for those that wait for a settlement: no sale queues behind a refund.
+//!
+//! A *leg* is one payment of an order, with a *part* for each of its payers. A *slot* is the number of an open call on
+//! this connection. [`Reads`] has the client's rights.
 
 use std::time::Duration;
 
@@ -56,7 +59,11 @@ pub(super) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
         CallBody::Cancel { id, account } => (Ok(Order::Cancel { id, account }), WITHIN_MAX),
         _ => (Err(bad_call("a query is not an order")), WITHIN_MAX),
     };
-    (order.and_then(|order| order.check_form().map(|()| order).map_err(|error| bad_call(error.to_string()))), within)
+    let checked = order.and_then(|order| {
+        order.check_form().map_err(|error| bad_call(error.to_string()))?;
+        Ok(order)
+    });
+    (checked, within)
 }
 
 /// Returns the order for the transfers of a call. `details` are those of some transfers, by their index.
@@ -80,7 +87,7 @@ fn read_payments(
         };
         leg.payment.details = details;
     }
-    // A group is a whole call, and its first transfer has its size.
+    // A group is a whole call, and its first transfer states its size. A matching size is taken out of the details.
     let size = &mut legs[0].payment.details.together;
     let together = *size as usize == count && std::mem::take(size) > 1;
     Ok(Order::Legs { legs, together })
@@ -112,7 +119,10 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
     };
     // `collect` would make room for four of these large values.
     let mut read = Vec::with_capacity(legs.len());
-    legs.into_iter().try_for_each(|leg| read_leg(leg).map(|leg| read.push(leg))).map(|()| read)
+    for leg in legs {
+        read.push(read_leg(leg)?);
+    }
+    Ok(read)
 }
 
 fn check_count(count: usize) -> Result<(), Failure> {
@@ -183,9 +193,11 @@ impl ClientConnection {
             let mut prepared = Box::pin(async move { service.prepare(&index, order, version).await });
             // Most preparations wait for nothing.
             if let Some(prepared) = prepared.as_mut().now_or_never() {
-                return self.go_on(slot, prepared, ctx);
+                return self.on_prepared(slot, prepared, ctx);
             }
-            ctx.spawn(prepared.into_actor(self).map(move |prepared, actor, ctx| actor.go_on(slot, prepared, ctx)));
+            ctx.spawn(
+                prepared.into_actor(self).map(move |prepared, actor, ctx| actor.on_prepared(slot, prepared, ctx)),
+            );
         } else if self.queued.is_empty() || matches!(order, Order::Cancel { .. }) {
             self.submit(slot, Ok(order), ctx);
         } else {
@@ -194,7 +206,7 @@ impl ClientConnection {
     }
 
     /// Takes an order whose preparation has ended, and sends all orders whose turn has come.
-    fn go_on(&mut self, slot: u32, prepared: Result<Prepared, Failure>, ctx: &mut Context<Self>) {
+    fn on_prepared(&mut self, slot: u32, prepared: Result<Prepared, Failure>, ctx: &mut Context<Self>) {
         let Some(position) = self.queued.iter().position(|queued| queued.slot == slot) else { return };
         match prepared {
             Ok(Prepared::Ready(order)) => self.queued[position].order = Some(order),

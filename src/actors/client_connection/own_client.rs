@@ -1,4 +1,8 @@
-//! The client with which a shop that has returned to a restored bank repeats its lost approvals (B8).
+//! The node's own client, which repeats the sales that a restored bank has lost (B8).
+//!
+//! A bank that is restored from a backup may lack the last approvals of a shop. When the shop returns with a new store,
+//! its process reads them from the old store, and sends them again as a client. The connection recognizes that client
+//! by its token.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,6 +32,7 @@ impl OwnClient {
         }
     }
 
+    /// Lets all clients send orders from now on.
     pub(crate) fn let_others_in(&self) {
         self.goes_first.store(false, Ordering::Relaxed);
     }

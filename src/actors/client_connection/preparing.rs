@@ -1,5 +1,10 @@
-//! Prepares an order for the Ledger. The home must be allowed the format level for it, and the index reports earlier
-//! payments with the same reference, and earlier refunds. Some orders also wait for a settlement.
+//! Prepares an order for the Ledger, which decides from memory alone. There are three steps:
+//!
+//! 1. If the order uses a feature that needs a higher format level, the level is raised.
+//! 2. The index finds the order's *past*: earlier payments with the same reference, and earlier refunds.
+//! 3. Some orders wait for a settlement, because the log of another site may matter.
+//!
+//! A *leg* is one payment of an order, with a *part* for each of its payers. `what` names a feature for error messages.
 
 use std::time::Duration;
 
@@ -39,7 +44,8 @@ pub(super) enum Prepared {
 #[derive(Clone, Copy)]
 pub(super) struct AwaitedSettlement {
     pub(super) within: Duration,
-    /// The time from which the Ledger decides the order although the settlement has failed.
+    /// The time from which the Ledger decides the order although the settlement has failed. With 0 it always does, and
+    /// with `NEVER` the order fails with the settlement.
     pub(super) optional_from: Deadline,
 }
 

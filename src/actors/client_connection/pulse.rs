@@ -1,4 +1,7 @@
-//! The activity of a connection, which the listener reads when it has to choose an idle client.
+//! The state of a connection that its actor, its tasks and the Listener share. The Listener reads the activity when it
+//! has to close an idle client.
+//!
+//! The *window* limits the calls that are read and not answered yet. A call holds its share until it is answered.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -10,7 +13,7 @@ use super::{QUESTION, WINDOW};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{CallFrame, TRANSFERS_MAX};
 
-/// Activity and greeting of one connection.
+/// The window, the activity and the `hello` of one connection.
 pub(crate) struct Pulse {
     /// Limits the size of the client's open calls.
     pub(super) window: Arc<Semaphore>,
@@ -26,16 +29,13 @@ pub(crate) struct Pulse {
 impl Pulse {
     /// Returns the activity of a new connection.
     pub(super) fn new() -> Self {
-        let greeted = Cell::new(false);
-        let token = Cell::new(None);
-        let last_active = Cell::new(Instant::now());
         Self {
             window: Arc::new(Semaphore::new(WINDOW)),
-            greeted,
+            greeted: Cell::new(false),
             forwarded: Cell::new(false),
             newest: Cell::new(0),
-            token,
-            last_active,
+            token: Cell::new(None),
+            last_active: Cell::new(Instant::now()),
         }
     }
 

@@ -1,4 +1,5 @@
-//! Answers `recall`, with which clients choose the site for a request (S10).
+//! Answers `recall`: whether this node can decide requests now, and whether it has decided some ids before. A client
+//! asks this to choose the site for a request, so that a repeated request is not paid at a second site (S10).
 //!
 //! The answer comes from memory, and waits for no write. So it is quick, also while the store hangs.
 

@@ -1,5 +1,12 @@
-//! Prepares refunds: finds the accounts of their payments (C5, C6), and the refunds that need a settlement, because their
-//! payments may be in the log of another site (R15, A4).
+//! Prepares refunds for the Ledger, in two steps:
+//!
+//! - [`Service::find_sales`] finds the accounts of the refunded payment. The customer may have a new card that has
+//!   replaced the one that paid (C5), or return the goods at another shop (C6).
+//! - [`Service::settlement_for_refunds`] asks for a settlement if the payment is unknown here, because it may be in the
+//!   log of another site (R15, A4).
+//!
+//! A *leg* is one payment or refund of an order, with a *part* for each of the customer's accounts. A leg `is_alone` if
+//! this site may decide it without the others.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,7 +22,8 @@ use crate::types::{AccountId, Amount};
 use crate::wire::client::Failure;
 
 impl Service {
-    /// Gives each refund a part for each payer that its payees have replaced, and names the shop that was paid.
+    /// Rewrites each refund so that it names the accounts of its payment: the replaced account that has paid, and the
+    /// shop's account that was paid.
     pub(super) async fn find_sales(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
         let is_as_sent = |part: &Described| part.details.replaces.is_none() && part.details.paid_to.is_none();
         let is_open = |leg: &&mut Leg| leg.payment.details.refund_of.is_some() && leg.parts().all(is_as_sent);
@@ -95,6 +103,7 @@ impl Service {
         let is_unknown = |leg: &&Leg| {
             let is_paid =
                 |found: &Found| matches!(found.verdict, Verdict::Approved(_)) && found.to == leg.payment.request.from;
+            // `count` consumes all answers for this leg, which `any` would not.
             found.by_ref().take(leg.parts().count()).flatten().filter(is_paid).count() == 0
         };
         Ok(missing.into_iter().filter(is_unknown).map(|leg| leg.payment.until).min())
@@ -123,7 +132,8 @@ fn assign_payers(leg: &mut Leg, payers: &[Vec<PossiblePayer>]) {
             let mut part = named.clone();
             part.details.replaces = (account != named.request.to).then(|| account.into());
             part.details.paid_to = payee.filter(|payee| *payee != named.request.from).map(Box::new);
-            parts.extend((account == named.request.to || assigned.insert(account)).then_some(part));
+            let gets_part = account == named.request.to || assigned.insert(account);
+            parts.extend(gets_part.then_some(part));
         }
         if parts.len() == count {
             parts.push(named.clone());

@@ -1,4 +1,8 @@
-//! The calls that concern the approvals of a lost store (R19): the orders that repeat them, and searches for their ids.
+//! The calls that concern the approvals of a lost store (R19).
+//!
+//! A node that loses its store also loses the approvals that were not settled. A client that has recorded them can
+//! *repeat* them at the node's new store, with their old ids and times. The chain records a bound for the ids that the
+//! lost store may have approved (`lost_up_to`).
 
 use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
 

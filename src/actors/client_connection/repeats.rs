@@ -1,5 +1,7 @@
-//! Adds the refunds of a payment to the answer that repeats its approval (R10). Without them, a shop would deliver an
-//! order that it has refunded. First answers never come here.
+//! Adds the refunds of a payment to the answer for a repeated request (R10).
+//!
+//! A request that was approved before gets the same approval again. If the payment was refunded since, the answer must
+//! say so, or a shop would deliver an order that it has refunded. First answers never come here.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +17,7 @@ use crate::ledger::answers::RepeatedEntry;
 use crate::store::index::Question;
 use crate::types::{AccountId, Amount, sum};
 
-/// Time limit for the index. The payment itself is decided.
+/// Time limit for the index. After it the answer is sent anyway, because the payment itself is decided.
 const WITHIN: Duration = Duration::from_secs(2);
 
 /// The sum of the refunds of each payment that has any, by the number of its request.

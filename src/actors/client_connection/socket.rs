@@ -1,4 +1,8 @@
 //! Reads calls from a client's socket, and writes replies to it.
+//!
+//! Replies are of two kinds. *Outcomes* of orders are written at once if the socket accepts them, and otherwise by the
+//! [`FrameWriter`] task. *Answers* to questions always go through that task. The *window* limits the calls that are
+//! read and not answered yet.
 
 use std::cell::Cell;
 use std::rc::Rc;

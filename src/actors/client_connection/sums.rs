@@ -1,4 +1,7 @@
 //! Answers calls for reports and turnover. The index has the settled entries, and the log has the others (A7).
+//!
+//! The index computes sums with a [`Scan`], which works in short *turns* so that look-ups for payments get in between.
+//! *Gaps* say which sites may have payments that an answer lacks.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -91,7 +94,10 @@ impl Service {
             let is_debt = details.is_some_and(|details| details.debt.is_some());
             entries.insert(seq, (operation.action, time_ms, is_debt));
             if entries.len() > count {
-                next.log = entries.pop_last().map(|(seq, _)| next.log.map_or(seq, |later| later.min(seq)));
+                // The page is full. The next one begins with the lowest seq that does not fit.
+                if let Some((seq, _)) = entries.pop_last() {
+                    next.log = Some(next.log.map_or(seq, |later| later.min(seq)));
+                }
             }
         };
         self.visit_own_entries(height, first..Seq(u64::MAX), visit).await?;

@@ -1,4 +1,8 @@
 //! Keeps a client from reading or writing amounts in a unit that it does not know (U5, U7, U8).
+//!
+//! A client may not know a unit because its program is too old, or because the bank got the unit after the client had
+//! parsed an amount. *Further* units are those besides the bank's own. A unit is *extended* if it has more than two
+//! decimals.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,7 +27,8 @@ pub(super) fn uses_own_unit(client_version: u32, unit: Unit) -> bool {
 
 /// Returns true if a client of this version can use the accounts of a further unit.
 pub(super) fn uses_further_unit(client_version: u32, unit: Unit) -> bool {
-    client_version >= if unit.is_extended() { READS_EXTENDED } else { KNOWS_FURTHER_UNITS }
+    let version_needed = if unit.is_extended() { READS_EXTENDED } else { KNOWS_FURTHER_UNITS };
+    client_version >= version_needed
 }
 
 /// Returns true if a client of this version can use the unit of an account.
@@ -89,11 +94,12 @@ impl CallerUnits {
     }
 }
 
-/// Makes the replies of one sender, and adds the further units to the first reply after each new one. A
-/// welcome gets the earlier cluster ids and the voters.
+/// Wraps the replies of one sender into frames. The first frame after the bank got a unit lists the further units. The
+/// frame of a welcome also gets the earlier cluster ids and the voters.
 pub(super) struct ReplyEncoder {
     ordinary: OrdinaryAccounts,
-    units_told: usize,
+    /// Number of further units that the client has received.
+    units_sent: usize,
     earlier: Option<Arc<[Fork]>>,
     voters: BTreeSet<NodeId>,
 }
@@ -102,7 +108,7 @@ impl ReplyEncoder {
     pub(super) fn new(ports: &ClientPorts) -> Self {
         Self {
             ordinary: ports.ordinary.clone(),
-            units_told: 0,
+            units_sent: 0,
             earlier: ports.earlier.clone(),
             voters: ports.voters.clone(),
         }
@@ -111,11 +117,12 @@ impl ReplyEncoder {
     pub(super) fn reply(&mut self, tag: u64, told: ReplyBody, client_version: u32) -> ReplyFrame {
         let units = self.ordinary.units();
         let further = || further_units_for(client_version, &units);
-        let is_news = further().count() > self.units_told;
-        if is_news {
-            self.units_told = further().count();
+        let has_new_units = further().count() > self.units_sent;
+        if has_new_units {
+            self.units_sent = further().count();
         }
-        let mut frame = ReplyFrame::new(tag, told, if is_news { further().copied().collect() } else { Vec::new() });
+        let mut frame =
+            ReplyFrame::new(tag, told, if has_new_units { further().copied().collect() } else { Vec::new() });
         if let ReplyBody::Welcome(_) = &frame.told {
             frame.earlier = self.earlier.as_deref().unwrap_or_default().to_vec();
             frame.voters.clone_from(&self.voters);

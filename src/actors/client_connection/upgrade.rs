@@ -1,6 +1,8 @@
 //! Calls about the bank as a whole: its format level, its units, and the total of each.
 //!
-//! The format level is raised by an operator, or by the first use of a new feature.
+//! The format level is raised by an operator, or by the first use of a new feature. `what` names that feature for error
+//! messages. In [`Levels`], `chain` is the present level, `read` has the newest level that each node can read, and
+//! `rises_to` is the highest one that the chain may reach without an operator.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -163,7 +165,8 @@ impl Service {
         let status = self.status().await?;
         let levels = levels(&status)?;
         let read_by_all = nodes.iter().map(|node| levels.read.get(node).copied().unwrap_or(LEVEL_FIRST));
-        Ok(read_by_all.chain([most, levels.rises_to]).fold(LEVEL_FOURTH, Ord::min).max(needed))
+        let possible = read_by_all.chain([most, levels.rises_to]).fold(LEVEL_FOURTH, Ord::min);
+        Ok(possible.max(needed))
     }
 
     /// Waits until all nodes have reported the levels that they read. If one is missing, the failure names it and is

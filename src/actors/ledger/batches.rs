@@ -1,5 +1,7 @@
-//! Batches of requests with missing answers, by their number, and by client and tag. So the batches of a client that
-//! stops waiting are found quickly.
+//! The batches of requests that the Ledger has not answered completely, and where to send their answers.
+//!
+//! A *batch* is the requests of one order. The Ledger gives it a *number*. The client knows it by a *tag* of its own,
+//! so batches are also indexed by client and tag, for a client that stops waiting.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +17,7 @@ pub(super) struct UnansweredBatch {
     pub(super) tag: u64,
     /// Ids of the requests, if debug logs are on.
     pub(super) ids: Vec<TransferId>,
+    /// Number of requests without an answer.
     pub(super) open: usize,
     pub(super) reply_to: Recipient<Answers>,
 }
@@ -28,6 +31,7 @@ pub(super) struct Batches {
     by_number: BTreeMap<u64, UnansweredBatch>,
     /// First tag and number of each batch, by client.
     clients: Clients,
+    /// Number of the newest batch.
     last: u64,
 }
 

@@ -1,4 +1,8 @@
-//! Answers to the acceptor: the height, the log, and whether a proposed block is valid.
+//! The Ledger's part in answering PREPARE and ACCEPT.
+//!
+//! The acceptor does not know the chain, so the Ledger *examines* each of these messages first: it adds the height, the
+//! log, and whether a proposed block is valid. A *collection* is the first phase of Paxos, in which each PROMISE
+//! carries its sender's log.
 
 use super::held::HeldAction;
 use super::{LedgerActor, VIEWS_MAX};
@@ -11,7 +15,7 @@ use crate::types::{Height, NodeId};
 /// The Ledger's side of the acceptor's questions.
 pub(super) struct Examiner {
     me: NodeId,
-    /// The acceptor waits for this height, because it was asked for a higher one.
+    /// The height that the acceptor must reach before it can answer a proposer that is ahead.
     awaited: Height,
     /// The PREPARE of this node's own collection, while it waits for the logs of the peers.
     own_prepare: Option<Prepare>,

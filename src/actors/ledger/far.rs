@@ -23,9 +23,10 @@ pub(super) struct Far {
     /// Clients that were answered, and may send another request.
     expected: Option<Expected>,
     /// Time of the last settlement of entries that had not aged.
-    early: Option<Instant>,
+    last_early_settlement: Option<Instant>,
 }
 
+/// The requests for which the next block waits.
 struct Expected {
     /// Number of waiting requests when all clients have sent another one.
     waiting: usize,
@@ -62,12 +63,12 @@ impl Far {
         if answers_within.is_zero() {
             return age;
         }
-        let next = self.early.map(|early| (early + answers_within).saturating_duration_since(Instant::now()));
+        let next = self.last_early_settlement.map(|at| (at + answers_within).saturating_duration_since(Instant::now()));
         next.unwrap_or_default().min(age)
     }
 
     /// Records that a settlement begins, here or at a peer, so that `settles_after` delays the next one.
     pub(super) fn settles(&mut self) {
-        self.early = Some(Instant::now());
+        self.last_early_settlement = Some(Instant::now());
     }
 }

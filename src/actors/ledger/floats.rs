@@ -1,4 +1,5 @@
-//! The floats of a node (A5): their settings, their debts, and warnings about those that cannot advance.
+//! The Ledger's messages about floats, the accounts out of which a node makes advances (A5): their settings, their
+//! debts, and warnings about those that cannot advance.
 
 use std::time::Duration;
 
@@ -63,6 +64,7 @@ impl Handler<ReadDebts> for LedgerActor {
 
     fn handle(&mut self, ReadDebts { float, after, count, reply_to }: ReadDebts, _: &mut Context<Self>) {
         let page = self.core.debts_page(float, after, count);
+        // The size limits the answers that may wait for the store.
         let size = 1 + page.as_ref().map_or(0, |page| page.debts.len()) / super::readers::ENTRIES;
         self.reply_to_reader(reply_to, page, size);
     }

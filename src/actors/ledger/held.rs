@@ -1,4 +1,7 @@
-//! The Ledger's outbox, and the counts that limit it while the store does not answer.
+//! The Ledger's outbox, which *holds* each action until the writes before it are durable, and then *releases* it.
+//!
+//! If the store does not answer, held actions would fill the memory. So the outbox counts them by kind, and the Ledger
+//! takes no more work of a kind that is at its limit.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,5 +1,8 @@
-//! The Ledger's messages about limited sites: their limits, their allowances, and their requests for money (T3, T5),
-//! and the news that their entries wait (T7).
+//! The Ledger's messages about limited sites (T3, T5, T7).
+//!
+//! A *limited site* is a shop that the voters do not trust. Its *allowance* is what its limits let it settle now.
+//! Entries beyond that are *held*: they wait in its log, and are its *backlog*. A voter reports all this to its peers
+//! in ALLOWANCE messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,7 +20,7 @@ use crate::paxos::roles::RoleMessage;
 use crate::types::NodeId;
 use crate::wire::client::SiteRemains;
 
-/// The number of ticks after which ALLOWANCE is repeated.
+/// Number of ticks, one each second, after which ALLOWANCE is repeated.
 const TICKS_PER_NOTICE: u64 = 10;
 
 /// Gives the Ledger the limits in the access file.
@@ -25,6 +28,7 @@ const TICKS_PER_NOTICE: u64 = 10;
 #[rtype(result = "()")]
 pub(crate) struct UseSiteLimits(pub(crate) BTreeMap<NodeId, SiteLimits>);
 
+/// Reads the allowance of each limited site.
 #[derive(ActixMessage)]
 #[rtype(result = "BTreeMap<NodeId, SiteAllowance>")]
 pub(crate) struct ReadAllowances;
@@ -48,7 +52,7 @@ pub(super) struct Notices {
     /// The sites that were told last that their entries wait.
     held: BTreeSet<NodeId>,
     /// The peers that have had a recent ALLOWANCE on their present link.
-    told: BTreeSet<NodeId>,
+    notified: BTreeSet<NodeId>,
     /// The backlogs that the Board and the peers were told last.
     backlogs: Backlogs,
     board: Option<Recipient<BacklogsKnown>>,
@@ -61,7 +65,7 @@ impl Notices {
         Self {
             neighbours,
             held: BTreeSet::new(),
-            told: BTreeSet::new(),
+            notified: BTreeSet::new(),
             backlogs: Backlogs::default(),
             board: None,
             ticks: 0,
@@ -74,22 +78,22 @@ impl Notices {
         self.ticks += 1;
         self.tell_held_sites(home);
         if self.ticks.is_multiple_of(TICKS_PER_NOTICE) {
-            self.told.clear();
+            self.notified.clear();
         }
         let linked = home.peers_to_notify();
-        linked.difference(&self.told).for_each(|site| self.tell_allowance(home, *site));
-        self.told = linked;
+        linked.difference(&self.notified).for_each(|site| self.send_allowance(home, *site));
+        self.notified = linked;
     }
 
     /// Tells the Board if the backlogs have changed. A voter also tells its peers of each that is new or has grown.
     pub(super) fn tell_backlogs(&mut self, home: &Home) {
         let known = home.backlogs();
-        let told = &self.backlogs;
-        if known == told {
+        let reported = &self.backlogs;
+        if known == reported {
             return;
         }
-        if known.iter().any(|(site, backlog)| Some(backlog) > told.get(site)) {
-            home.peers_to_notify().into_iter().for_each(|peer| self.tell_allowance(home, peer));
+        if known.iter().any(|(site, backlog)| Some(backlog) > reported.get(site)) {
+            home.peers_to_notify().into_iter().for_each(|peer| self.send_allowance(home, peer));
         }
         self.board.iter().for_each(|board| board.do_send(BacklogsKnown(known.clone())));
         self.backlogs = known.clone();
@@ -98,7 +102,7 @@ impl Notices {
     /// Informs the sites whose entries wait, or wait no longer.
     pub(super) fn tell_held_sites(&mut self, home: &Home) {
         let held = home.held_sites();
-        held.union(&self.held).for_each(|site| self.tell_allowance(home, *site));
+        held.union(&self.held).for_each(|site| self.send_allowance(home, *site));
         for site in held.difference(&self.held) {
             if let Some(unsaid) = self.lines.admit() {
                 warn!(unsaid, "{site} {}", home.site_allowance(*site));
@@ -107,7 +111,7 @@ impl Notices {
         self.held = held;
     }
 
-    fn tell_allowance(&self, home: &Home, peer: NodeId) {
+    fn send_allowance(&self, home: &Home, peer: NodeId) {
         let notice = ShopMessage::Allowance(home.allowance_notice(peer));
         self.neighbours.send(RoleMessage::TransmitShop(peer, notice));
     }

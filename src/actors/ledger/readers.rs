@@ -1,5 +1,8 @@
 //! Queries to the Ledger, which change nothing. Each answer waits until the state that it reveals is durable (R3),
 //! except for [`Recall`], [`FindUse`] and [`ReadReplacements`], whose answers are no outcomes.
+//!
+//! Some callers wait for a *collection*: a round of Paxos that settles the logs of all nodes. Changes of the bank are
+//! requested here too, because they end with a collection. A [`Ticket`] identifies such a caller in the ledger.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -27,7 +30,7 @@ const HELD_MAX: usize = 1_024;
 pub(super) const ENTRIES: usize = 64;
 
 /// Batch of the tickets that wait for a collection. Batches of transfers begin at 1.
-const BATCH: u64 = 0;
+const READERS_BATCH: u64 = 0;
 
 /// Readers that wait for an answer.
 #[derive(Default)]
@@ -51,7 +54,7 @@ impl Readers {
     pub(super) fn forget_disconnected(&mut self, home: &mut Home) {
         let gone = self.collecting.iter().filter(|(_, waiting)| waiting.is_closed());
         for index in gone.map(|(index, _)| *index).collect::<Vec<_>>() {
-            self.stop_collecting(home, Ticket { batch: BATCH, index });
+            self.stop_collecting(home, Ticket { batch: READERS_BATCH, index });
         }
     }
 
@@ -63,7 +66,7 @@ impl Readers {
         }
         self.last_index = self.last_index.wrapping_add(1);
         self.collecting.insert(self.last_index, reply_to);
-        Some(Ticket { batch: BATCH, index: self.last_index })
+        Some(Ticket { batch: READERS_BATCH, index: self.last_index })
     }
 
     fn stop_collecting(&mut self, home: &mut Home, ticket: Ticket) {

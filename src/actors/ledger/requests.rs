@@ -1,4 +1,7 @@
 //! Orders to the Ledger. Each order is a batch of requests, and each request gets one answer.
+//!
+//! Plain transfers come by the thousand, so they queue and are decided in *turns* of limited length (`turns.rs`). Any
+//! other order is decided at once. If the store does not keep up, requests are rejected without a decision.
 
 use std::fmt::Debug;
 use std::time::Duration;

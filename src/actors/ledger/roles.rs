@@ -1,4 +1,8 @@
-//! Handles the messages that the Ledger gets from the other roles.
+//! Handles the messages that the Ledger gets from the other roles. [`RoleMessage`] documents each of them.
+//!
+//! A *collection* is the first phase of Paxos, which gathers the logs from which the Ledger *composes* a block. A shop
+//! *delegates* its collections to a voter. A [`Lack`] is a peer's request for money from this site's part of an
+//! account.
 
 use std::sync::Arc;
 
@@ -103,7 +107,8 @@ impl LedgerActor {
 
     fn apply(&mut self, block: &Arc<Block>, urgency: Urgency, ctx: &mut Context<Self>) {
         // The Learner hurries only the blocks that were fetched.
-        self.core.count_for_limits(block, urgency == Urgency::Now);
+        let was_fetched = urgency == Urgency::Now;
+        self.core.count_for_limits(block, was_fetched);
         let urgency = if self.examiner.is_awaited(block.height()) { Urgency::Now } else { urgency };
         self.keep_time();
         if matches!(block.change(), Some(Change::FurtherUnit(_))) {

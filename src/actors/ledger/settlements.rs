@@ -1,5 +1,7 @@
-//! Decides when the Ledger asks for a settlement. A request may wait for unwritten blocks, or for the next requests of
-//! clients (`far.rs`). The age of the oldest entry starts one, too.
+//! Decides when the Ledger asks for a settlement.
+//!
+//! Such a request may be deferred until applied blocks are written, or until clients that were just answered have sent
+//! their next payments (`far.rs`). An entry that has been in the log for too long starts a settlement, too.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,7 @@
-//! The start and the stop of a shop, a site without a vote (V8).
+//! The start and the stop of a *shop*, a site without a vote (V8).
+//!
+//! A shop is *drained* before it stops: it moves its parts of the customers' accounts to other sites, so that the money
+//! can be spent while it is off. After its start it asks for that money back.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -34,11 +37,12 @@ impl Handler<OpenShop> for LedgerActor {
 }
 
 impl LedgerActor {
-    /// Asks once. If the request is lost, each account gets its money with its first payment.
+    /// Asks once for the money, one interval after the node has become ready. If the request is lost, each account gets
+    /// its money with its first payment.
     fn take_funds_back(&mut self, was_ready: bool, ctx: &mut Context<Self>) {
         self.keep_time();
         // The links to the last voters come up a moment after those to a majority.
-        if let Some(effects) = was_ready.then(|| self.core.take_funds_back()).flatten() {
+        if was_ready && let Some(effects) = self.core.take_funds_back() {
             return self.run(effects, ctx);
         }
         let is_ready = self.core.is_ready();

@@ -190,6 +190,7 @@ impl Turns {
     /// Records that decisions were written, and how long that took.
     pub(super) fn written(&mut self, count: usize, after: Duration) {
         self.unwritten -= count;
+        // A moving average, which follows a faster write at once.
         self.write_time = after.min((15 * self.write_time + after) / 16);
     }
 

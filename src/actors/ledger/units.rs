@@ -1,4 +1,5 @@
-//! Further units at the Ledger: the request for one, and orders that were checked before the bank got one.
+//! The Ledger's messages about *further units*, those besides the bank's own: the request to add one, and orders that
+//! were checked before the bank got one.
 //!
 //! A connection checks amounts and limits in the units that the node knows at that moment. No order may be approved in
 //! a unit that the bank got after this check (U5, U6).

@@ -1,7 +1,9 @@
-//! Connections from a client to a shop that nobody can dial (D3).
+//! Connections from a client to a shop that nobody can dial, such as one behind a router (D3). The client connects to a
+//! voter instead.
 //!
-//! The voter sends CALL over the link. The shop dials a further connection, shows the ticket, and serves it like one that
-//! it has accepted. So no block waits behind a call, and the client has its own TLS session with the shop.
+//! The voter sends CALL with a random *ticket* over its link with the shop. The shop dials a further connection, shows
+//! the ticket, and serves it like one that it has accepted. So no block waits behind a client's call, and the client
+//! has its own TLS session with the shop.
 
 use actix::{AsyncContext as _, Context, Handler, Message as ActixMessage, Recipient, WrapFuture as _};
 use tokio::net::TcpStream;
@@ -29,7 +31,7 @@ pub(crate) struct CallShop {
 /// A CALL that was sent.
 pub(crate) struct PlacedCall {
     pub(crate) stream: oneshot::Receiver<TcpStream>,
-    /// Closed when the connection of the link ends. The shop's router has probably forgotten this one, too.
+    /// Closed when the connection of the link ends. The shop's router has then probably dropped `stream`, too.
     pub(crate) line: watch::Receiver<()>,
 }
 

@@ -1,4 +1,8 @@
 //! A connection between two nodes, from its first byte to its last.
+//!
+//! One node dials and the other accepts, with TLS if they have certificates. Each sends a HELLO, and may refuse the
+//! other's. Then [`Connection::exchange_messages`] carries the messages of the link until it returns why the connection
+//! has [`Ended`]. A *limited* site is a shop whose certificate says that the voters do not trust it.
 
 mod traffic;
 
@@ -35,7 +39,7 @@ use crate::wire::{FrameError, read_frame};
 /// The longest reason that is sent, or logged for a peer, in characters.
 pub(super) const REASON_MAX: usize = 400;
 
-/// The first byte of a TLS connection, at the place of the highest byte of a frame's length.
+/// The first byte of a TLS connection. A node without TLS reads it as the highest byte of a frame's length.
 const HANDSHAKE: usize = 0x16;
 
 /// The time for which a refused peer can read the reason.

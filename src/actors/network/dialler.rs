@@ -1,4 +1,6 @@
 //! Connects to a peer, and reconnects after each failure.
+//!
+//! Of two nodes, usually only one dials. [`Turn`] says whether that is this one. A *shop* is a site without a vote.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -37,7 +39,8 @@ type Greeted = (Connection, Hello);
 pub(super) enum Turn {
     /// The peer waits for this node.
     First,
-    /// The peer is a shop. That of an earlier release waits for this voter, and any other one also dials.
+    /// The peer is a shop. One of an earlier release waits for this voter. A newer one also dials, so the voter dials
+    /// only while there is no link.
     FirstUnlessLinked,
     /// The peer is a voter that should dial this shop, and may not reach it (D2).
     Second,

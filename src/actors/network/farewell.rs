@@ -10,7 +10,7 @@ use crate::actors::board::SiteClosed;
 use crate::paxos::{Message, Refused};
 use crate::types::Height;
 
-/// The reason, which the height follows.
+/// The text of the reason. The height follows it.
 const CLOSED_AT: &str = "it has stopped with everything settled at height ";
 
 /// Tells all connected peers that this site approves nothing more, and that the chain has all its entries at this height.
@@ -34,7 +34,8 @@ impl Handler<SayFarewell> for TcpNetwork {
         let farewell = Message::Refused(Refused { reason: format!("{CLOSED_AT}{height}") });
         for connection in self.connections.values_mut() {
             // A peer that misses the farewell goes on warning, which is the safe side.
-            connection.queue.push_message(farewell.clone(), false, |_| {});
+            let is_one_of_many_shops = false;
+            connection.queue.push_message(farewell.clone(), is_one_of_many_shops, |_| {});
         }
     }
 }

@@ -1,4 +1,7 @@
-//! Gives a new shop the genesis of its bank, and the addresses of the voters (D4).
+//! Gives a new shop (a site without a vote) the genesis of its bank, and the addresses of the voters (D4).
+//!
+//! The shop knows only the cluster id and one peer. It sends GENESIS_REQUEST in place of a HELLO, and gets the genesis
+//! in parts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,8 +39,9 @@ enum GenesisFrame {
 
 /// Fetches the genesis of the bank `cluster` for the node `me` from a peer.
 ///
-/// The id proves the genesis. That of a restored bank only rules out mistakes, but no other genesis leads to its restore
-/// block, without which no node is admitted (B2, B3).
+/// The cluster id is the hash of the genesis, so it proves that the genesis is the right one. The id of a restored bank
+/// only rules out mistakes. But no other genesis leads to its restore block, without which no node is admitted (B2,
+/// B3).
 pub(crate) async fn fetch_genesis(
     me: NodeId,
     cluster: Hash,
@@ -111,6 +115,7 @@ impl Handler<ReadGenesis> for TcpNetwork {
 
     fn handle(&mut self, ReadGenesis(cluster): ReadGenesis, _: &mut Context<Self>) -> Self::Result {
         let bank = self.bank.as_ref().filter(|bank| bank.genesis.cluster() == cluster)?;
+        // Shops that ask at the same time share one encoded copy.
         let bytes = self.genesis_bytes.upgrade().unwrap_or_else(|| {
             let mut bytes = Vec::new();
             codec::encode_into(&mut bytes, &*bank.genesis);

@@ -1,6 +1,7 @@
-//! The addresses of nodes that want to join the bank (V6).
+//! The addresses of *newcomers*: nodes that want to join the bank (V6).
 //!
-//! Such a node adds its address to the first HELLO of a connection. The block that adds the node takes it from here.
+//! A newcomer adds its address to the first HELLO of a connection. The network remembers it as an [`Applicant`], by the
+//! node's name and the id (incarnation) of its store. When an operator adds the node, the block gets that address.
 
 use actix::{Context, Handler, Message as ActixMessage};
 use serde::{Deserialize, Serialize};
@@ -42,7 +43,7 @@ pub(crate) struct Applicant {
 }
 
 impl TcpNetwork {
-    /// Records the address at which a node accepts peers that has connected with this store, and is not of the bank.
+    /// Records the address at which a newcomer accepts peers.
     pub(super) fn record_newcomer(&mut self, newcomer: (NodeId, Incarnation), address: String, newest: u32) {
         // The map is bounded, because anybody can connect under any name. Nodes that still wait connect again.
         if self.newcomers.len() > 2 * SITES_MAX {

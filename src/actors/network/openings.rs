@@ -46,10 +46,11 @@ impl Openings {
         if all.len() <= OPENING_MAX {
             return false;
         }
-        let places = |from: IpAddr| all.values().filter(|opening| opening.from == from).count();
+        let count_from = |from: IpAddr| all.values().filter(|opening| opening.from == from).count();
         // `max_by_key` returns the last of several maxima. In reverse order, that is the oldest connection.
-        let crowd = all.iter().rev().max_by_key(|(_, opening)| places(opening.from)).map(|(number, _)| *number);
-        let gone = crowd.and_then(|number| all.remove(&number));
+        let oldest_of_most =
+            all.iter().rev().max_by_key(|(_, opening)| count_from(opening.from)).map(|(number, _)| *number);
+        let gone = oldest_of_most.and_then(|number| all.remove(&number));
         // Dropping the task frees its place, which borrows this map.
         drop(all);
         gone.inspect(|opening| opening.task.abort()).is_some()

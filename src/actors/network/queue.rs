@@ -1,4 +1,9 @@
-//! The frames that wait for the connection with a peer.
+//! The frames that wait for the connection with a peer. The queue saves bandwidth in three ways:
+//!
+//! - A COMMIT leaves out a block that the peer has received in an ACCEPT.
+//! - Only one *bulky* message (one with a log or blocks) of each kind may wait, so repetitions do not pile up.
+//! - In a bank with many shops, blocks for a shop that is not *involved* in them are *held* for a moment, and sent
+//!   together.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -24,7 +29,7 @@ pub(super) struct SendQueue {
     peer: NodeId,
     queue: mpsc::Sender<Queued>,
     bulky: BulkyPermits,
-    shown: ShownBlocks,
+    sent_blocks: SentBlocks,
     involved_until: Instant,
     /// Frames for which nobody waits. They leave with the next other frame, or with [`SendQueue::flush`].
     held: Vec<Frame>,
@@ -46,20 +51,20 @@ impl SendQueue {
             peer,
             queue,
             bulky: BulkyPermits::new(),
-            shown: ShownBlocks::default(),
+            sent_blocks: SentBlocks::default(),
             held: Vec::new(),
             held_bytes: 0,
             involved_until: Instant::now(),
         }
     }
 
-    /// Queues a message, and shows it to `record`. Returns false if the queue is full, or still has a bulky message of
+    /// Queues a message, and passes it to `record`. Returns false if the queue is full, or still has a bulky message of
     /// the same kind.
     ///
     /// A peer that is `one_of_many` shops gets the blocks in which it is not involved after the nodes that wait for them.
     pub(super) fn push_message(&mut self, message: Message, one_of_many: bool, record: impl FnOnce(&Message)) -> bool {
         let may_wait = one_of_many && self.may_wait(&message);
-        let message = self.shown.shorten(message);
+        let message = self.sent_blocks.shorten(message);
         let is_held = may_wait && self.reserve_held_bytes(&message);
         let kind = self.bulky.of(&message).filter(|_| !is_held);
         let Ok(permit) = kind.map(|kind| kind.clone().try_acquire_owned()).transpose() else { return false };
@@ -67,7 +72,7 @@ impl SendQueue {
             return false;
         }
         if let Message::Accept(accept) = &message {
-            self.shown.record(accept.block.hash());
+            self.sent_blocks.record(accept.block.hash());
         }
         record(&message);
         if !is_held {
@@ -112,6 +117,7 @@ impl SendQueue {
         self.held_bytes <= HELD_BYTES_MAX && self.queue.capacity() == self.queue.max_capacity()
     }
 
+    /// Returns true if nobody waits for the peer to get this message. Notes when the peer was last involved.
     fn may_wait(&mut self, message: &Message) -> bool {
         let is_involved = match message {
             Message::Prepare(_) => true,
@@ -136,12 +142,12 @@ impl Drop for SendQueue {
 /// Hashes of the last blocks that this connection has brought to the peer in an ACCEPT. A later COMMIT need not contain
 /// these blocks again. If the peer was too busy to keep one, it notices at the next HELLO that it lacks a block.
 #[derive(Default)]
-struct ShownBlocks(VecDeque<Hash>);
+struct SentBlocks(VecDeque<Hash>);
 
 /// The number of remembered blocks: one at the current height, and one at the next.
-const SHOWN_MAX: usize = 2;
+const SENT_BLOCKS_MAX: usize = 2;
 
-impl ShownBlocks {
+impl SentBlocks {
     /// Removes the block from a COMMIT if the peer has already received it.
     fn shorten(&self, message: Message) -> Message {
         match message {
@@ -154,7 +160,7 @@ impl ShownBlocks {
 
     fn record(&mut self, hash: Hash) {
         if !self.0.contains(&hash) {
-            self.0.truncate(SHOWN_MAX - 1);
+            self.0.truncate(SENT_BLOCKS_MAX - 1);
             self.0.push_front(hash);
         }
     }
@@ -234,16 +240,20 @@ mod tests {
             let block = has_block.then(|| blocks[of].clone());
             Message::Commit(Commit { height: blocks[of].height(), hash: blocks[of].hash(), block })
         };
-        let mut shown = ShownBlocks::default();
-        assert_eq!(shown.shorten(commit(0, true)), commit(0, true));
+        let mut sent_blocks = SentBlocks::default();
+        assert_eq!(sent_blocks.shorten(commit(0, true)), commit(0, true));
         for of in [0, 0, 1, 1] {
-            shown.record(blocks[of].hash());
+            sent_blocks.record(blocks[of].hash());
         }
         for of in [0, 1] {
-            assert_eq!(shown.shorten(commit(of, true)), commit(of, false));
+            assert_eq!(sent_blocks.shorten(commit(of, true)), commit(of, false));
         }
-        shown.record(blocks[2].hash());
-        assert_eq!(shown.shorten(commit(0, true)), commit(0, true), "what was shown long ago may be forgotten there");
-        assert_eq!(shown.shorten(commit(2, true)), commit(2, false));
+        sent_blocks.record(blocks[2].hash());
+        assert_eq!(
+            sent_blocks.shorten(commit(0, true)),
+            commit(0, true),
+            "what was shown long ago may be forgotten there"
+        );
+        assert_eq!(sent_blocks.shorten(commit(2, true)), commit(2, false));
     }
 }

@@ -1,7 +1,7 @@
-//! A shop of a lost bank meets a voter of the restored one (B8).
+//! Brings a shop (a site without a vote) back after its bank was lost and restored under a new cluster id (B8).
 //!
-//! The voter refuses its HELLO, and the shop stops. It then proposes a new store with RETURN, until an operator has let
-//! that in. The old store is untouched until then.
+//! A voter of the restored bank refuses the shop's HELLO, and the shop stops. It then proposes a new store with RETURN,
+//! until an operator has let that in. The old store is untouched until then.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -86,7 +86,7 @@ impl Handler<MetRestored> for TcpNetwork {
 
     fn handle(&mut self, MetRestored(peer, refusal): MetRestored, _: &mut Context<Self>) {
         let Some(bank) = self.bank.as_ref().filter(|_| self.is_voter(peer) && !self.is_voter(self.me)) else { return };
-        // A bank that still settles is not lost, so the peer is a rehearsal.
+        // If a majority of its voters is still connected, this bank is not lost: somebody is rehearsing a restore.
         if Voters::named(&bank.voters).are_enough(self.connections.keys()) {
             return;
         }

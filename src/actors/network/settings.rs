@@ -1,4 +1,8 @@
-//! The settings that voters pass on: their addresses and their access file (D4).
+//! The settings that voters pass on to the other nodes: the addresses of the voters, their access file, and the
+//! withdrawn certificates (D4).
+//!
+//! So a shop (a site without a vote) needs no copy of these by hand. It uses the access file that a majority of the
+//! voters has.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -77,6 +81,7 @@ impl TcpNetwork {
         }
     }
 
+    /// Takes the settings that a voter has sent, unless its connection lacks TLS although this node has certificates.
     pub(super) fn on_settings(&mut self, voter: NodeId, settings: Arc<VoterSettings>) {
         let Some(bank) = self.bank.as_ref().filter(|bank| bank.voters.contains(&voter)) else { return };
         if !self.connections.get(&voter).is_some_and(|connection| connection.secured || self.access.is_none()) {

@@ -1,4 +1,4 @@
-//! Answers [`ReadHead`].
+//! Answers [`ReadHead`]. The *head* is the store's summary of its content, such as the height of its chain.
 //!
 //! A client hears that its payment is settled before this node has written the block (R3). The status and the chain that
 //! it reads next must have that block, so a reader of the head waits for the blocks that have arrived before it.

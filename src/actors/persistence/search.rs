@@ -10,6 +10,7 @@ use crate::actors::message::StoreMissing;
 /// The result of the last check.
 #[derive(Default)]
 pub(super) struct StoreSearch {
+    /// The Ledger, which stops approving while the store is missing.
     home: Option<Recipient<StoreMissing>>,
     /// True if no other node has this node's chain.
     alone: bool,

@@ -22,7 +22,10 @@ impl BlockRepair {
     pub(super) fn ask(&mut self, peers: &[NodeId]) -> Option<(NodeId, BlocksRequest)> {
         self.asked = self.damaged.next();
         let height = self.asked?;
-        let peer = *peers.get(self.turn % peers.len().max(1))?;
+        if peers.is_empty() {
+            return None;
+        }
+        let peer = peers[self.turn % peers.len()];
         self.turn += 1;
         Some((peer, BlocksRequest { from: height, to: height }))
     }

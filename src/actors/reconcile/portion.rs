@@ -44,9 +44,9 @@ impl Portion {
     pub(super) fn on_response(&mut self, blocks: usize, distance: Duration) {
         let Some(asked) = self.asked.take().filter(|_| blocks > 0) else { return };
         let took = asked.elapsed().saturating_sub(distance);
-        let per_frame = RESPONSE_TIME_TARGET.as_micros() * blocks as u128 / took.as_micros().max(1);
+        let blocks_in_target_time = RESPONSE_TIME_TARGET.as_micros() * blocks as u128 / took.as_micros().max(1);
         let grown = self.blocks_max.saturating_mul(GROWTH);
-        self.blocks_max = u64::try_from(per_frame).unwrap_or(u64::MAX).clamp(1, grown);
+        self.blocks_max = u64::try_from(blocks_in_target_time).unwrap_or(u64::MAX).clamp(1, grown);
     }
 }
 
