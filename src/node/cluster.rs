@@ -81,7 +81,7 @@ pub struct Cluster {
     config: ClusterConfig,
     entropy: Entropy,
     network: Addr<InProcessNetwork>,
-    board: Addr<EventBoard>,
+    event_board: Addr<EventBoard>,
     disks: BTreeMap<NodeId, Disk>,
     running: BTreeMap<NodeId, RunningNode>,
     cut: Cut,
@@ -101,9 +101,9 @@ impl Cluster {
         }
         let disks = config.genesis.nodes().iter().map(|node| (*node, Disk::new())).collect();
         let network = InProcessNetwork::new(tap).start();
-        let board = EventBoard::default().start();
+        let event_board = EventBoard::default().start();
         let mut started =
-            Self { config, entropy, network, board, disks, running: BTreeMap::new(), cut: Cut::default() };
+            Self { config, entropy, network, event_board, disks, running: BTreeMap::new(), cut: Cut::default() };
         for node in started.config.genesis.nodes().clone() {
             started.revive(node).await?;
         }
@@ -128,7 +128,7 @@ impl Cluster {
         let Some(running) = self.running.remove(&id) else { return };
         running.kill().await;
         self.network.do_send(DetachNode(id));
-        self.board.do_send(Forget(id));
+        self.event_board.do_send(Forget(id));
     }
 
     /// Starts a node with its store, and connects it to the running nodes.
@@ -142,7 +142,7 @@ impl Cluster {
             store: Box::new(StoreThread::spawn(store).map_err(failed)?),
             network: self.network.clone().recipient(),
             entropy: self.entropy.split(),
-            events: self.board.clone().recipient(),
+            events: self.event_board.clone().recipient(),
         };
         let ClusterConfig { genesis, limits, timing, .. } = self.config.clone();
         let config = NodeConfig { limits, timing, ..NodeConfig::new(id, genesis) };
@@ -202,7 +202,7 @@ impl Cluster {
     async fn wait_for(&self, node: NodeId, condition: NodeCondition) -> Result<(), ClusterError> {
         self.node(node)?;
         let (reply_to, met) = oneshot::channel();
-        self.board.do_send(WaitFor { node, condition, reply_to });
+        self.event_board.do_send(WaitFor { node, condition, reply_to });
         match met.await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(reason)) => Err(ClusterError::Halted { node, reason }),
@@ -244,6 +244,7 @@ struct NodeState {
 }
 
 impl NodeState {
+    /// Returns `None` while the node may still meet the condition, and an error if it has stopped without.
     fn meets(&self, condition: &NodeCondition) -> Option<Result<(), HaltReason>> {
         let met = match condition {
             NodeCondition::Ready => self.ready,

@@ -1,4 +1,7 @@
-//! The links of a node to its peers. In a bank with named voters, a block may add one while the process runs (V6).
+//! The addresses of a node's link actors, one for each peer.
+//!
+//! In a bank with named voters, a block may add a site while the process runs (V6). This *growth* starts a further link
+//! without a restart.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,8 +26,8 @@ pub(super) struct Links(Arc<Mutex<LinkTable>>);
 
 struct LinkTable {
     by_peer: BTreeMap<NodeId, Addr<PeerLinkActor>>,
-    /// Set while the node starts a link to each site that is added. The link is the pattern for new ones: it is never
-    /// connected, and hears all that the others hear.
+    /// Set while the node starts a link to each site that is added. The `Link` is the template for new ones: it is
+    /// never connected, but gets each block that the others get, so that a copy of it is up to date.
     growth: Option<(LinkStarter, Link)>,
 }
 
@@ -85,17 +88,17 @@ impl Links {
     pub(super) fn broadcast(&self, message: &ToLink, neighbours: impl FnOnce() -> Arc<dyn Neighbours>) {
         let LinkTable { by_peer, growth } = &mut *self.table();
         by_peer.values().for_each(|link| link.do_send(message.clone()));
-        let Some((starter, pattern)) = growth else { return };
-        // Without a connection, the pattern has no effects.
+        let Some((starter, template)) = growth else { return };
+        // Without a connection, the template returns no effects.
         let block = match message {
             ToLink::Applied(block) => block,
-            ToLink::Admitted => return drop(pattern.admit()),
+            ToLink::Admitted => return drop(template.admit()),
             _ => return,
         };
-        drop(pattern.on_applied(block));
+        drop(template.on_applied(block));
         if let (Some(addition), Some(network)) = (block.change().and_then(Change::added_site), &starter.shop_network) {
             let site = addition.node;
-            let link = starter.run(Context::new(), neighbours(), site, pattern.copy_for(site));
+            let link = starter.run(Context::new(), neighbours(), site, template.copy_for(site));
             network.do_send(ToShopNetwork::LinkAdded(Box::new(AddedLink {
                 from: starter.me,
                 epoch: starter.epoch,

@@ -1,4 +1,8 @@
 //! The root of a node. It stops all roles together, and reports events to the owner of the node.
+//!
+//! It also tells the owner when the node has to be started again: after a block has changed the bank's nodes, or after
+//! an operator has *let in* the new store of a node that had lost its disk. *Strangers* are nodes outside this node's
+//! chain that may know it with another store.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -56,7 +60,7 @@ pub(super) struct Root {
     /// True if the links learn of ordinary blocks from the root.
     tells_links: bool,
     /// The last block, until the links know it.
-    untold: Option<Arc<Block>>,
+    unannounced_block: Option<Arc<Block>>,
     restart_timer: Option<SpawnHandle>,
     shop_network: Option<Recipient<ToShopNetwork>>,
     /// True if the process goes on after a block that adds a site (V6).
@@ -83,7 +87,7 @@ impl Root {
             met: BTreeSet::new(),
             asks_strangers: false,
             tells_links: false,
-            untold: None,
+            unannounced_block: None,
             restart_timer: None,
             shop_network: None,
             grows: false,
@@ -140,16 +144,16 @@ impl Root {
             }
             Some(change) if change.has_other_nodes() => self.request_restart(),
             None if self.tells_links => {
-                if self.untold.replace(block).is_none() {
-                    ctx.run_later(LINKS_TOLD_AFTER, |root, _| root.tell_links());
+                if self.unannounced_block.replace(block).is_none() {
+                    ctx.run_later(LINKS_TOLD_AFTER, |root, _| root.announce_block());
                 }
             }
             Some(_) | None => {}
         }
     }
 
-    fn tell_links(&mut self) {
-        let Some(block) = self.untold.take() else { return };
+    fn announce_block(&mut self) {
+        let Some(block) = self.unannounced_block.take() else { return };
         self.links.for_each(|link| link.do_send(ToLink::Applied(block.clone())));
     }
 

@@ -1,5 +1,7 @@
-//! Lets real clients reach a node in a simulation: without sockets, and with an index whose thread takes no virtual time.
-//! Also has the JSON of the command line and of HTTP, which the simulation compares with the chain.
+//! Lets real clients reach a node in a simulation: without sockets, and with an index whose thread takes no virtual
+//! time.
+//!
+//! It also exposes the JSON of `paxbank outcome` and `paxbank follow`, which the simulation compares with the chain.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -113,6 +115,7 @@ impl Handler<ReadPast> for SimulatedListener {
                 return question.fail(Failure { code: FailureCode::NotReady, message: "the index is behind".into() });
             }
             actor.index.answer(question);
+            // An empty batch waits until the index has answered, before virtual time goes on.
             actor.feed(Vec::new());
         }));
     }

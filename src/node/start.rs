@@ -1,4 +1,8 @@
 //! Creates each role of a node from the content of its store.
+//!
+//! A *core* has the rules of a role, and its actor adds the IO. An *incarnation* identifies a store, and an *epoch* the
+//! process that owns it. A *shop* is a site without a vote; one that *dials out* accepts no connections from other
+//! sites.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -69,7 +73,8 @@ impl Start {
         let is_member = bank.nodes().any(|node| node == me);
         if !is_member {
             // Approvals that no block contains are lost when a node leaves the bank (R18).
-            (home.log, extras) = Default::default();
+            home.log = Vec::new();
+            extras = Default::default();
         }
         let slot = recovered.slot.filter(|_| is_member);
         let admitted = recovered.admitted && is_member;
@@ -163,8 +168,8 @@ impl Start {
     /// Returns true if this process goes on after a block that adds a site (V6). One whose own place in the bank is
     /// still open restarts.
     pub(super) fn grows(&self) -> bool {
-        let is_settled = self.bank.nodes().any(|node| node == self.me) && self.strangers.is_empty();
-        self.shop_network.is_some() && self.bank.voters().is_named() && is_settled && !self.lacks_restore()
+        let has_its_place = self.bank.nodes().any(|node| node == self.me) && self.strangers.is_empty();
+        self.shop_network.is_some() && self.bank.voters().is_named() && has_its_place && !self.lacks_restore()
     }
 
     /// Returns what starts the links to sites that are added later, if this process needs them.
@@ -286,7 +291,8 @@ impl Start {
         let core = Link::new(identity, peer, self.admitted, self.bank.height(), known_incarnation);
         let mut core = core.with_newest(known.map_or(0, |known| known.newest)).lacking_restore(self.lacks_restore());
         // The link is not connected yet, so these calls have no effects besides their new state.
-        drop((core.set_level(self.bank.level()), core.set_members(self.bank.members().clone())));
+        drop(core.set_level(self.bank.level()));
+        drop(core.set_members(self.bank.members().clone()));
         core
     }
 

@@ -48,7 +48,8 @@ struct Addresses {
     reconcile: Addr<ReconcileActor>,
     liaison: Option<Addr<LiaisonActor>>,
     links: Links,
-    /// True if the root tells the links of ordinary blocks, and only of the last one now and then.
+    /// True if blocks without a change of the bank reach the links through the root. It passes on only the newest one
+    /// from time to time, because a voter may have hundreds of links.
     root_tells_links: bool,
 }
 
@@ -68,25 +69,25 @@ pub(super) fn wire(
     let root_tells_links = !start.summary.voters.is_empty();
     let links = contexts.links.iter().map(|(peer, link)| (*peer, link.address())).collect();
     let links = Links::new(links, start.link_growth(network.clone()));
-    let mut at = Addresses { root_tells_links, ..contexts.addresses(start.me, links) };
+    let mut addresses = Addresses { root_tells_links, ..contexts.addresses(start.me, links) };
     if let Some(core) = start.liaison() {
-        at.liaison = Some(contexts.liaison.address());
-        start.run_liaison(contexts.liaison, at.neighbours(), core);
+        addresses.liaison = Some(contexts.liaison.address());
+        start.run_liaison(contexts.liaison, addresses.neighbours(), core);
     }
-    start.run_ledger(contexts.ledger, at.neighbours(), home);
-    start.run_acceptor(contexts.acceptor, at.neighbours());
-    start.run_learner(contexts.learner, at.neighbours());
-    start.run_proposer(contexts.proposer, at.neighbours(), entropy.split());
-    start.run_reconcile(contexts.reconcile, at.neighbours(), store.damaged_blocks());
+    start.run_ledger(contexts.ledger, addresses.neighbours(), home);
+    start.run_acceptor(contexts.acceptor, addresses.neighbours());
+    start.run_learner(contexts.learner, addresses.neighbours());
+    start.run_proposer(contexts.proposer, addresses.neighbours(), entropy.split());
+    start.run_reconcile(contexts.reconcile, addresses.neighbours(), store.damaged_blocks());
     for (peer, context) in contexts.links {
-        start.run_link(context, at.neighbours(), peer, network.clone());
+        start.run_link(context, addresses.neighbours(), peer, network.clone());
     }
     let steady = SteadyClock::start();
-    at.ledger.do_send(UseSteadyClock(steady));
-    let informed = (at.root.clone().recipient(), at.ledger.clone().recipient());
+    addresses.ledger.do_send(UseSteadyClock(steady));
+    let informed = (addresses.root.clone().recipient(), addresses.ledger.clone().recipient());
     start.run_persistence(contexts.persistence, informed, store, journal);
-    let root =
-        Root::new(start.me, at.roles(), at.links.clone(), events).with_shops(start.shop_network.clone(), start.grows());
+    let root = Root::new(start.me, addresses.roles(), addresses.links.clone(), events)
+        .with_shops(start.shop_network.clone(), start.grows());
     contexts.root.run(root.asking_strangers(!start.strangers.is_empty()).telling_links(root_tells_links));
     Ok(Node {
         id: start.me,
@@ -96,13 +97,13 @@ pub(super) fn wire(
         is_limited: start.others.is_limited,
         epoch: start.epoch,
         earlier: start.earlier().map(Arc::from),
-        links: at.links.map(port_of),
-        shop_links: at.links.map(|link| link.clone().recipient()),
+        links: addresses.links.map(port_of),
+        shop_links: addresses.links.map(|link| link.clone().recipient()),
         summary: start.summary,
-        ledger: at.ledger,
-        persistence: at.persistence,
-        proposer: at.proposer,
-        root: at.root,
+        ledger: addresses.ledger,
+        persistence: addresses.persistence,
+        proposer: addresses.proposer,
+        root: addresses.root,
         steady,
     })
 }

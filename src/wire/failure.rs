@@ -1,4 +1,4 @@
-//! Failures of calls.
+//! The error that a node sends in place of an answer, with a code that says whether the call may be retried.
 
 use std::fmt;
 

@@ -1,4 +1,7 @@
 //! The parts of the bank that a list, a statement or a report may lack (A7).
+//!
+//! A node answers from its own chain. That lacks the unsettled entries of sites that it cannot reach, and those of
+//! *limited sites* that wait until the limits of their site allow them.
 
 use std::collections::BTreeSet;
 
@@ -37,7 +40,7 @@ impl Gaps {
     }
 
     /// Like [`Gaps::of`], for an answer about the time from `from_ms` on. A site that has stopped since with everything
-    /// settled is no gap. One that stopped before may have started without a line (V10).
+    /// settled is no gap. One that stopped before may have started again without a connection (V10).
     pub fn since(status: &Status, from_ms: u64) -> Option<Self> {
         let mut gaps = Self::of(status)?;
         let has_closed = |site| status.last_heard(site).is_some_and(|last| last.is_closed && last.at_ms >= from_ms);

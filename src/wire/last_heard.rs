@@ -1,4 +1,4 @@
-//! The last news of a site that is off (V10).
+//! The last contact with a site that is off. It tells whether that site may have unsettled entries (V10).
 
 use std::fmt;
 use std::time::{Duration, UNIX_EPOCH};
@@ -14,7 +14,8 @@ const YEAR_9999_MS: u64 = 253_402_300_799_000;
 pub struct LastHeard {
     /// The time by the clock of the node, in milliseconds since 1970.
     pub at_ms: u64,
-    /// The site stopped then, and the node's chain has all its entries. It may have started since without a line.
+    /// True if the site stopped at that time, and the node's chain has all its entries. It may have started since
+    /// without a connection.
     pub is_closed: bool,
 }
 

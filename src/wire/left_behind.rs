@@ -1,4 +1,5 @@
-//! The marks that a stolen site has left on accounts (T5).
+//! The freezes, holds and debts that remain of a site which was removed because it was stolen (T5). The thief may have
+//! made some of them, so the operator gets a list.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! A leg in the call [`CallBody::Order`], and the earlier calls that have one leg.
+//! A *leg* is one payment of the call [`CallBody::Order`]. Earlier calls with a single payment are converted to such an
+//! order here.
 
 use serde::{Deserialize, Serialize};
 
@@ -35,7 +36,7 @@ impl CallLeg {
         Self { transfers, ..Self::default() }
     }
 
-    /// Returns true if the leg could be the record of a reference: one payer pays 0, and it has only texts.
+    /// Returns true if the leg could only record a reference: one payer pays 0, and the details have only texts.
     pub(crate) fn has_form_of_record(&self) -> bool {
         let is_plain = self.price.is_fixed() && !self.up_to;
         let has_only_texts = self.details.reference.is_some() && self.details.refund_of.is_none();
@@ -49,18 +50,16 @@ impl CallLeg {
 impl CallBody {
     /// Returns the [`CallBody::Order`] that an earlier call with one leg stands for, or `None` for any other call.
     pub(crate) fn as_order(&self) -> Option<Self> {
-        let single = |transfer: &Transfer, details: &Details, up_to, alone| CallLeg {
+        let single = |transfer: &Transfer, details: &Details| CallLeg {
             details: details.clone(),
-            up_to,
-            alone,
             ..CallLeg::new(vec![*transfer])
         };
         let (wait, &within_ms, &until_ms, leg) = match self {
             Self::PayUpTo { within_ms, until_ms, transfer, details } => {
-                (Wait::Local, within_ms, until_ms, single(transfer, details, true, false))
+                (Wait::Local, within_ms, until_ms, CallLeg { up_to: true, ..single(transfer, details) })
             }
             Self::PayAlone { within_ms, until_ms, transfer, details, up_to } => {
-                (Wait::Local, within_ms, until_ms, single(transfer, details, *up_to, true))
+                (Wait::Local, within_ms, until_ms, CallLeg { up_to: *up_to, alone: true, ..single(transfer, details) })
             }
             &Self::PayBalancing {
                 wait,

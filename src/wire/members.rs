@@ -1,4 +1,6 @@
 //! The nodes of a bank, as one of them sees it.
+//!
+//! An [`Incarnation`] is the id of a node's store. A *shop* is a site without a vote.
 
 use std::collections::BTreeMap;
 

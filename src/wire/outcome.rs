@@ -1,4 +1,8 @@
 //! Outcomes of transfers in a compact form, because a reply has thousands.
+//!
+//! An outcome is an array of five values. The last one is empty in a plain approval. Otherwise it has the grounds of a
+//! refusal, or a [`Split`]: further facts, such as the amounts of a *balancing* payment. That is one whose amounts the
+//! home chooses, for example among several payers.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -7,6 +11,12 @@ use crate::types::codec::ValueReader;
 #[cfg(feature = "node")]
 use crate::types::codec::ValueWriter;
 use crate::types::{Amount, Height, NodeId, Seq, TransferId};
+
+/// Number of values in an outcome.
+const FIELDS: u8 = 5;
+
+/// Length of the shortest encoded outcome: the array's marker, and one byte for each value.
+const BYTES_MIN: usize = 1 + FIELDS as usize;
 
 /// Outcome of one transfer of a call. On the wire it is an array of its fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +42,7 @@ impl<'de> Deserialize<'de> for TransferOutcome {
     }
 }
 
+/// The last value of an outcome. Its variants have no tag on the wire, and differ by their fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 enum More {
@@ -162,9 +173,10 @@ impl TransferOutcome {
     /// Writes an array of outcomes, with the bytes that serde gives it.
     #[cfg(feature = "node")]
     pub(super) fn write_all(outcomes: &[Self], to: &mut ValueWriter<'_>) {
-        to.rows(outcomes.len(), 16);
+        const TYPICAL_BYTES: usize = 16;
+        to.rows(outcomes.len(), TYPICAL_BYTES);
         for Self { index, kind, seq, height, more } in outcomes {
-            to.row(5).number((*index).into()).number(*kind as u64);
+            to.row(FIELDS).number((*index).into()).number(*kind as u64);
             to.optional(seq.map(|seq| seq.0)).optional(height.map(|height| height.0));
             match more {
                 Some(more) => to.value(more),
@@ -175,8 +187,8 @@ impl TransferOutcome {
 
     /// Reads an array of outcomes whose last elements are empty.
     pub(super) fn read_all(from: &mut ValueReader<'_>) -> Option<Vec<Self>> {
-        from.rows(6, |from| {
-            from.row(5)?;
+        from.rows(BYTES_MIN, |from| {
+            from.row(FIELDS)?;
             let index = from.number()?.try_into().ok()?;
             let kind = u8::try_from(from.number()?).ok()?.try_into().ok()?;
             let seq = from.optional()?.map(Seq);

@@ -1,4 +1,7 @@
 //! The answer to `recall`: whether a node can decide requests now, and what it remembers of some ids.
+//!
+//! Several sites can spend from one account. So before a client repeats a request at another site, it asks whether one
+//! of them has decided it already (S10).
 
 use serde::{Deserialize, Serialize};
 

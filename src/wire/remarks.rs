@@ -1,4 +1,6 @@
-//! The beginnings of those reasons in a node's status or failures that commands pass on, and a shared clause.
+//! Texts that a node puts into its status or a failure, and that commands recognize by their beginning.
+//!
+//! A *shop* is a site without a vote, and a *limited site* is a shop whose spending the voters limit.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +13,7 @@ pub(crate) const UNDRAINED: &str = "accounts that keep money here, because it is
 /// The access file that a limited site has got from its voters has no section for it (T3).
 pub(crate) const NO_LIMITS: &str = "the access file of most voters lacks its limits, so it sells nothing";
 
-/// A shop has returned to a restored bank, and is at work on its lost approvals (B8).
+/// A shop has returned to a restored bank, and is sending the approvals again that the bank has lost (B8).
 pub(crate) const REPEATING: &str = "it is repeating its approvals of the lost bank";
 
 /// A shop that has returned could not repeat all of its lost approvals.
@@ -27,7 +29,7 @@ pub(crate) fn waiting_text(sites: &BTreeSet<NodeId>) -> String {
 }
 
 impl Status {
-    /// Returns the one of the node's reasons that begins like this.
+    /// Returns the reason in the node's status that begins with this text, if there is one.
     pub(crate) fn remark(&self, beginning: &str) -> Option<&str> {
         self.reason.as_deref()?.split("; ").find(|reason| reason.starts_with(beginning))
     }

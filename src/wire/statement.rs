@@ -138,8 +138,8 @@ impl Referred {
         self.height > Height(0)
     }
 
-    /// Tells each entry of a node's answer all payers of its payment, and removes the entries that only name a payer
-    /// (L15). A payment of nothing keeps its first entry, which is its last one in the answer.
+    /// Gives each entry of a node's answer the list of all payers of its payment, and removes the entries of 0 that
+    /// only name a payer (L15). A payment of 0 keeps its first entry, which is its last one in the answer.
     pub(crate) fn join_payers(entries: &mut Vec<Self>) {
         let mut joined = Vec::with_capacity(entries.len());
         for payment in entries.chunk_by(Self::is_same_payment) {

@@ -11,7 +11,7 @@ use crate::types::{AccountId, Height, NodeId, UnitWord};
 #[cfg(feature = "node")]
 use crate::types::{Amount, TransferId};
 
-/// The grain of the sums. Hours and days begin with a quarter of an hour in all time zones.
+/// The shortest period of the sums: a quarter of an hour. In all time zones, hours and days begin with one.
 pub(crate) const QUARTER_MS: u64 = 15 * 60 * 1_000;
 
 /// Maximum number of periods in a query.
@@ -189,10 +189,14 @@ pub(crate) struct CountedEntry {
 #[cfg(feature = "node")]
 impl<Seller: Copy + Eq> PaymentCounter<Seller> {
     pub(crate) fn count(&mut self, id: TransferId, seller: Seller, amount: Amount, is_refund: bool) -> CountedEntry {
-        let begun = self.latest.filter(|latest| {
-            latest.seller == seller && (id == latest.id || is_refund && id == refund_part_id(latest.id, latest.entries))
-        });
-        self.latest.insert(begun.unwrap_or(BegunPayment { id, seller, entries: 0 })).entries += 1;
+        let is_same_payment = |latest: &BegunPayment<Seller>| {
+            // The further entries of a refund have ids that are derived from the first.
+            let continues_refund = || is_refund && id == refund_part_id(latest.id, latest.entries);
+            latest.seller == seller && (id == latest.id || continues_refund())
+        };
+        let begun = self.latest.filter(is_same_payment);
+        let payment = self.latest.insert(begun.unwrap_or(BegunPayment { id, seller, entries: 0 }));
+        payment.entries += 1;
         CountedEntry { amount, is_refund, is_first: begun.is_none() }
     }
 }

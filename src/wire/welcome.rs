@@ -1,4 +1,4 @@
-//! The greeting of a node.
+//! The greeting of a node: its versions of the protocol, its bank, and the addresses of the other nodes.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,7 @@
 //! The network between the nodes of a cluster in one process.
+//!
+//! It has no sockets: it hands each message to the receiver's [`LinkPort`]. Tests can split it into groups with a
+//! [`Cut`], and inspect or drop messages with a [`Tap`].
 
 use std::collections::BTreeMap;
 
@@ -27,6 +30,7 @@ impl Cut {
 
 /// Delivers messages between nodes in order and without loss, unless the partition or the tap drops them.
 pub(super) struct InProcessNetwork {
+    /// For each running node: the epoch that identifies its process, and its link to each peer.
     ports: BTreeMap<NodeId, (Epoch, BTreeMap<NodeId, LinkPort>)>,
     cut: Cut,
     tap: Tap,

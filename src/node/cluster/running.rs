@@ -1,4 +1,7 @@
 //! A node in this process that can be crashed and paused.
+//!
+//! All tasks of a node run on a `LocalSet` of their own ([`Apart`]). Dropping that set is a crash, and not polling it
+//! is a pause.
 
 use std::cell::Cell;
 use std::pin::Pin;
@@ -26,9 +29,9 @@ impl Apart {
         let (started, result) = oneshot::channel();
         let run = async {
             let result = start.await;
-            let runs = result.is_ok();
+            let has_started = result.is_ok();
             drop(started.send(result));
-            if runs {
+            if has_started {
                 std::future::pending::<()>().await;
             }
         };

@@ -72,7 +72,7 @@ pub(crate) enum DemoOrder {
     Kill(NodeId),
     /// Starts a killed node with its store.
     Revive(NodeId),
-    /// Cuts a link, or heals it.
+    /// Cuts a link (`true`), or heals it.
     Wire(Link, bool),
 }
 
@@ -130,7 +130,9 @@ pub(crate) struct Demo {
     wires: BTreeMap<Link, TcpProxy>,
     running: BTreeMap<NodeId, Running>,
     monitored: Monitored,
-    orders: (mpsc::Sender<Ordered>, mpsc::Receiver<Ordered>),
+    /// The channel for orders. [`Demo::orders`] hands out its sender.
+    order_sender: mpsc::Sender<Ordered>,
+    order_receiver: mpsc::Receiver<Ordered>,
 }
 
 impl Demo {
@@ -155,7 +157,7 @@ impl Demo {
                 wires.insert((from, to), TcpProxy::new(listen(None).await?, addresses[&to].peers, Duration::ZERO)?);
             }
         }
-        let orders = mpsc::channel(ORDERS_MAX);
+        let (order_sender, order_receiver) = mpsc::channel(ORDERS_MAX);
         let mut demo = Self {
             genesis,
             floats,
@@ -164,7 +166,8 @@ impl Demo {
             wires,
             running: BTreeMap::new(),
             monitored: Monitored::default(),
-            orders,
+            order_sender,
+            order_receiver,
         };
         for (node, sockets) in sockets {
             demo.run(node, sockets).await?;
@@ -180,7 +183,7 @@ impl Demo {
 
     /// Returns a sender for orders. [`Demo::obey`] executes them.
     pub(crate) fn orders(&self) -> Orders {
-        Orders(self.orders.0.clone())
+        Orders(self.order_sender.clone())
     }
 
     /// Returns the node that answers monitors.
@@ -194,7 +197,7 @@ impl Demo {
         loop {
             tokio::select! {
                 biased;
-                ordered = self.orders.1.recv() => {
+                ordered = self.order_receiver.recv() => {
                     let Some((order, reply_to)) = ordered else { return };
                     let done = self.execute(&order).await;
                     drop(reply_to.send(done.map(|()| self.state())));

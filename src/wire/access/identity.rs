@@ -1,4 +1,5 @@
-//! The identity file of a party: a PEM file with its key, its certificate and the authorities that it trusts.
+//! The identity file of a *party*, which is a node or a client: a PEM file with its key, its certificate and the
+//! authorities that it trusts.
 
 use std::fmt;
 use std::fs::File;
@@ -280,6 +281,7 @@ fn is_self_signed(authority: &CertificateDer<'_>) -> bool {
 fn check_key_permissions(file: &File) -> Result<(), String> {
     use std::os::unix::fs::PermissionsExt as _;
     let mode = file.metadata().map_err(|error| error.to_string())?.permissions().mode();
+    // The bits for writing by the group, and for any access by others.
     match mode & 0o027 {
         0 => Ok(()),
         _ => Err(format!("it holds a key, and other users may use it (mode {:o}); run chmod 600", mode & 0o777)),

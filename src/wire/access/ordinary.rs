@@ -1,7 +1,9 @@
-//! The facts about a bank that the checks of calls depend on: its level, its units, and the accounts that must not be
-//! mistaken for remote parts.
+//! The facts about a bank that the checks of calls depend on: its format level, its units, the nodes that have left,
+//! and its *ordinary* accounts.
 //!
-//! A remote part is the money of an account that another node, its site, can spend on its own.
+//! A *remote part*, such as `alice..A@B`, is the money of `alice@A` that site B can spend, and rights to the account
+//! cover it. Earlier releases could open a normal account with such a name. That one is called ordinary, and must not
+//! be mistaken for a remote part.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -47,8 +49,8 @@ impl OrdinaryAccounts {
         if is_ordinary { account } else { account.whole() }
     }
 
-    /// Adds those of a bank's accounts that were opened after the first `known`, and removes accounts that have become
-    /// remote parts. Returns how many accounts are known now.
+    /// Updates all facts from the bank. Adds the ordinary accounts that were opened after the first `known`, and
+    /// removes those that have become remote parts. Returns how many accounts are known now.
     pub(crate) fn update(&self, bank: &Bank, known: usize) -> usize {
         self.level.store(bank.level(), Ordering::Relaxed);
         if *self.units() != *bank.units() {

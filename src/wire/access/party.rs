@@ -1,4 +1,6 @@
 //! The parties of a bank, nodes and clients, as their certificates name them.
+//!
+//! A *limited site* is a node without a vote whose key may be stolen, so the voters limit what it can settle.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,4 +1,8 @@
 //! The credentials with which a node checks others: its identity and its access file. Both are renewed while it runs.
+//!
+//! [`Credentials`] is one version of these files, and [`Access`] always has the newest. A [`Shown`] is the certificate
+//! that the other side of a connection has presented. It is *let in* if a trusted authority has signed it, and it is
+//! not *withdrawn*.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -166,6 +170,7 @@ impl Credentials {
         let ends_s = shown.ends_s(self.identity.authorities())?;
         match shown.party {
             _ if self.withdrawn.contains(&shown.fingerprint) => None,
+            // A node stays connected after its certificate has expired. Otherwise the bank would stop.
             Party::Node(_) => Some(u64::MAX),
             Party::Client(_) => Some(ends_s).filter(|ends_s| *ends_s >= wall_clock_ms() / 1_000),
         }

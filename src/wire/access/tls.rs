@@ -131,7 +131,8 @@ fn key_error_text(error: Error) -> String {
 }
 
 /// Returns the first and the last second in which a certificate is valid, if one of these authorities has signed it.
-/// The errors of the verifier contain these dates.
+/// The library does not expose these dates, but its errors contain them. So this verifies the certificate at a time far
+/// in the past, and at one far in the future.
 pub(super) fn dates(
     certificate: &CertificateDer<'_>,
     intermediates: &[CertificateDer<'_>],

@@ -1,4 +1,6 @@
 //! The questions and requests of clients.
+//!
+//! "Version" is the first version of the client protocol that has a call. A *leg* is one payment of an order.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Summaries of messages between nodes.
+//! Turns a message between nodes into a [`SentMessage`]: its name, and the few numbers that people want to see.
 
 use super::SentMessage;
 use crate::ledger::LogOffer;
@@ -10,9 +10,19 @@ impl SentMessage {
     ///
     /// A HELLO in which the node asks its peer for funds is reported as PULL.
     pub fn new(number: u64, at_ms: u64, to: NodeId, message: &Message) -> Option<Self> {
-        let (ballot, height, last, hash, seq, entries, why) = Default::default();
-        let name = message.name().into();
-        let bare = Self { number, at_ms, to, name, ballot, height, last, hash, seq, entries, why };
+        let bare = Self {
+            number,
+            at_ms,
+            to,
+            name: message.name().into(),
+            ballot: None,
+            height: None,
+            last: None,
+            hash: None,
+            seq: None,
+            entries: None,
+            why: None,
+        };
         let count = |count: usize| Some(count as u64);
         Some(match message {
             Message::Hello(hello) if !hello.known.lacks.is_empty() => {

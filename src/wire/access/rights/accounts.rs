@@ -1,4 +1,4 @@
-//! Patterns for the accounts that a right covers.
+//! Patterns for the accounts that a right in an access file covers.
 
 use std::cmp::Ordering;
 use std::fmt;

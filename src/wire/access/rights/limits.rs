@@ -1,4 +1,8 @@
-//! The largest transfer that a client may make in each unit (U6).
+//! The largest transfer that a client may make in each unit: `most` in the access file (U6).
+//!
+//! A limit is either a number of smallest parts, or *written* with decimals or a unit (`50.00`, `500 PTS`). A written
+//! one is parsed when it is used, because the bank may get its units after the file was read. `Grants::most` is 0 if
+//! there are only written limits.
 
 use std::sync::Arc;
 
@@ -22,7 +26,9 @@ impl Grants {
     /// Returns the largest amount of one transfer in the bank's own unit. Zero if no limit is an amount in this unit.
     pub fn most_in(&self, unit: Unit) -> Option<Amount> {
         let written = self.written_most().iter().filter_map(|written| read_limit(unit, written).ok());
-        written.chain(self.most.filter(|parts| *parts > Amount::ZERO)).min().or(self.most)
+        let in_parts = self.most.filter(|parts| *parts > Amount::ZERO);
+        // Without a valid limit, `most` is `None` for a client without limits, and otherwise 0.
+        written.chain(in_parts).min().or(self.most)
     }
 
     /// Returns the largest amount of one transfer in a further unit. Zero if the client has limits, and none names this
