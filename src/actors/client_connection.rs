@@ -76,6 +76,7 @@ mod referred;
 mod refunds;
 mod repeating;
 mod repeats;
+mod schedules;
 mod search;
 mod service;
 mod socket;

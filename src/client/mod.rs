@@ -82,8 +82,11 @@ pub use paying::order::{AccountChange, ManyLegs, Order};
 #[doc(hidden)]
 pub use paying::payments::Payment;
 pub use paying::receipt::Receipt;
+pub use paying::schedules::Sweep;
 pub(crate) use paying::sending::Delivery;
 pub use paying::sending::Legs;
+#[cfg(feature = "cli")]
+pub(crate) use paying::transfers::AccountRequest;
 pub use reading::findings::{Findings, Traced};
 pub use reading::pages::{ChainPages, LogPages};
 pub use reading::reads::FromNode;
@@ -96,8 +99,8 @@ pub(crate) use sites::payer::Payer;
 pub use sites::payer::parts_at;
 
 pub use crate::ledger::{
-    Debt, DebtMark, DebtsPage, Details, DetailsError, LeftBehind, Obstacle, PartBalance, PayerBalance, PaymentPart,
-    WholeBalance,
+    Debt, DebtMark, DebtsPage, Details, DetailsError, DueMark, End, ExpiryRule, LeftBehind, Obstacle, PartBalance,
+    PayerBalance, PaymentPart, Period, Refill, Term, WholeBalance, ZoneName,
 };
 pub use crate::wire::client::{
     AccountsPage, AccountsQuery, Balance, CursorError, Gaps, Hold, HoldPage, LastHeard, ListedAccount, ListedPayment,

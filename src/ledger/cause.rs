@@ -110,6 +110,14 @@ causes! {
     NotOpen = "not_open",
     /// Only the site that the reason names as not heard can refund the payment now.
     RefundElsewhere = "refund_elsewhere",
+    /// The account that the reason names has expired, or else the debit account.
+    AccountExpired = "account_expired",
+    /// No expiry rule covers the account that was to get an end.
+    NoExpiryRule = "no_expiry_rule",
+    /// The account whose refill was to be stopped never had one.
+    NoRefill = "no_refill",
+    /// The source of a refill has another home than the account.
+    OtherHome = "other_home",
 }
 
 impl Cause {
@@ -135,6 +143,10 @@ impl Cause {
                 | Withheld
                 | Self::Replaced
                 | Self::NotOpen
+                | Self::AccountExpired
+                | Self::NoExpiryRule
+                | Self::NoRefill
+                | Self::OtherHome
         )
     }
 }

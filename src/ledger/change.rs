@@ -2,8 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
+use super::level::{
+    LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_SEVENTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT,
+};
 use super::members::{Addition, Election, Removal, Replacement, Restoration};
+use super::schedule::ExpiryRule;
 use crate::types::{AccountId, Amount, FurtherUnit, Hasher, NodeId, TransferId, Unit};
 
 /// A change of the bank itself. A block with one has no entries.
@@ -29,6 +32,8 @@ pub enum Change {
     Voters(Election),
     /// Ends all stores of a lost bank, which continues under a new cluster id (B1). No node proposes it.
     Restore(Restoration),
+    /// Adds an expiry rule, or replaces the one with the same beginning (E1).
+    Expiry(ExpiryRule),
 }
 
 /// New money for an account. It names the new total, so that a repeated request creates nothing.
@@ -77,6 +82,7 @@ impl Change {
             Self::Unit(unit) => unit.hash_into(hasher.text("unit")),
             Self::Supply(supply) => supply.hash_into(hasher),
             Self::FurtherUnit(further) => further.hash_into(hasher.text("further unit")),
+            Self::Expiry(rule) => rule.hash_into(hasher),
         }
     }
 
@@ -132,6 +138,7 @@ impl Change {
             Self::Unit(unit) | Self::FurtherUnit(FurtherUnit { unit, .. }) if unit.is_extended() => LEVEL_FIFTH,
             Self::Unit(_) | Self::Supply(_) => LEVEL_WITH_UNIT,
             Self::FurtherUnit(_) => LEVEL_FOURTH,
+            Self::Expiry(_) => LEVEL_SEVENTH,
         }
     }
 
@@ -153,6 +160,7 @@ impl Change {
             Self::Unit(_) => 32,
             Self::Supply(_) => 192,
             Self::FurtherUnit(_) => 64,
+            Self::Expiry(_) => 320,
         }
     }
 }

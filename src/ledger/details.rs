@@ -1,7 +1,7 @@
 //! The details of an entry: its reference, its note, and its relation to other entries.
 //!
 //! *Terms* are the details that need format level 3: those of holds and groups. The mark of an advance or
-//! a repayment is stored with them, and needs level 5. `keys.rs` has the details that need level 6.
+//! a repayment is stored with them, and needs level 5. `keys.rs` has the details that need level 6 or 7.
 
 pub(super) mod keys;
 
@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize, Serializer};
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::debts::DebtMark;
-use super::level::{LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
+use super::level::{LEVEL_FIFTH, LEVEL_SEVENTH, LEVEL_SIXTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
+use super::schedule::{DueMark, Schedule};
 use crate::types::codec::ValueReader;
 use crate::types::{AccountId, Amount, Hasher, NoPart, NodeId, TransferId};
 use keys::{OrderKey, ReferenceKind, RelatedAccount, StoredKeys};
@@ -52,6 +53,10 @@ pub struct Details {
     pub successor: Option<Box<AccountId>>,
     /// The account that got the payment which another account refunds (C6). A node rejects a request that has it.
     pub paid_to: Option<Box<AccountId>>,
+    /// Marks a sweep or a refill (E4, F2). A node rejects a request that has it.
+    pub due: Option<DueMark>,
+    /// The change of an account's end or refill that the entry makes. A node rejects a payment that has it.
+    pub schedule: Option<Box<Schedule>>,
 }
 
 /// The reason why texts cannot be details.
@@ -176,6 +181,14 @@ impl Details {
 
     /// Removes all details that need a higher format level than this one, for a program that does not know them.
     pub(crate) fn leave_out_above(&mut self, level: u8) {
+        if level < LEVEL_SEVENTH {
+            self.due = None;
+            self.schedule = None;
+            if self.reference_kind == ReferenceKind::Schedule {
+                self.reference = None;
+                self.reference_kind = ReferenceKind::Payment;
+            }
+        }
         if level < LEVEL_SIXTH {
             (self.reference_kind, self.order_key, self.successor, self.paid_to) = Default::default();
         }
@@ -191,11 +204,17 @@ impl Details {
     /// Returns the lowest level of a chain that may contain the details.
     pub(crate) fn level(&self) -> u8 {
         match NodeMark::of(self) {
+            _ if self.is_scheduled() => LEVEL_SEVENTH,
             _ if StoredKeys::of(self).is_some() => LEVEL_SIXTH,
             Some(_) => LEVEL_FIFTH,
             None if self.has_terms() => LEVEL_WITH_UNIT,
             None => LEVEL_WITH_EXTRAS,
         }
+    }
+
+    /// Returns true if the details are about an end or a refill.
+    pub(crate) fn is_scheduled(&self) -> bool {
+        self.due.is_some() || self.schedule.is_some() || self.reference_kind == ReferenceKind::Schedule
     }
 
     /// Returns true if the details are about a hold or a group, or have a mark.
@@ -365,7 +384,7 @@ impl<Text: AsRef<str>> TryFrom<StoredDetails<Text>> for Details {
             _ => return Err(DetailsError::Refund),
         };
         let StoredTerms(until_ms, from_hold, together, mark) = terms.unwrap_or_default();
-        let StoredKeys(kind, order_key, related) = keys.unwrap_or_default();
+        let StoredKeys(kind, order_key, related, due, schedule) = keys.unwrap_or_default();
         let (successor, paid_to) = match related {
             Some(RelatedAccount::Successor(account)) => (Some(account), None),
             Some(RelatedAccount::PaidTo(account)) => (None, Some(account)),
@@ -378,7 +397,19 @@ impl<Text: AsRef<str>> TryFrom<StoredDetails<Text>> for Details {
         };
         let until_ms = (until_ms > 0).then_some(until_ms);
         let texts = Self::as_stored(reference.as_ref(), note.as_ref(), refund_of)?.naming(kind);
-        Ok(Self { until_ms, from_hold, together, debt, replaces, order_key, successor, paid_to, ..texts })
+        Ok(Self {
+            until_ms,
+            from_hold,
+            together,
+            debt,
+            replaces,
+            order_key,
+            successor,
+            paid_to,
+            due,
+            schedule,
+            ..texts
+        })
     }
 }
 

@@ -28,6 +28,9 @@ pub const LEVEL_FIFTH: u8 = 5;
 /// of accounts (C1), and refunds at other shops (C6).
 pub const LEVEL_SIXTH: u8 = 6;
 
+/// Adds expiry rules, the ends of accounts, and refills (E1, F1).
+pub const LEVEL_SEVENTH: u8 = 7;
+
 /// The highest level that this program can read.
 pub const LEVEL_NEWEST: u8 = LEVELS.len() as u8;
 
@@ -53,6 +56,7 @@ pub(crate) const LEVELS: &[Versions] = &[
     Versions { program: "0.4.0", protocol: 6, export: 6, growing_export: 7 },
     Versions { program: "0.5.0", protocol: 7, export: 8, growing_export: 9 },
     Versions { program: "0.6.0", protocol: 8, export: 10, growing_export: 11 },
+    Versions { program: "0.7.0", protocol: 9, export: 12, growing_export: 13 },
 ];
 
 /// Returns the versions of a level, or those of the nearest one that this program knows.

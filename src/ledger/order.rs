@@ -11,6 +11,7 @@ use super::extras::TOGETHER_MAX;
 use super::leg::Leg;
 use super::past::{Described, Past};
 use super::request::{Opening, Request, Wait};
+use super::schedule::Schedule;
 use crate::types::{AccountId, AccountList, Amount, PAYERS_MAX, TransferId};
 use released::UpTo;
 
@@ -57,7 +58,7 @@ pub enum Order {
         /// True if all legs are made, or none (L6).
         together: bool,
     },
-    /// Like [`Order::Open`] and [`Order::Set`], with a reference.
+    /// Like [`Order::Open`] and [`Order::Set`], with a reference. Also changes the end or the refill of an account.
     Account(Box<AccountOrder>),
     /// Makes approvals of a lost store again, under their first ids (R19).
     #[non_exhaustive]
@@ -69,7 +70,7 @@ pub enum Order {
     },
 }
 
-/// An opening or a change of state, with its reference.
+/// An opening, or a change of an account's state, end or refill, with its reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AccountOrder {
@@ -77,11 +78,11 @@ pub struct AccountOrder {
     pub operation: Operation,
     /// The event that the client waits for.
     pub wait: Wait,
-    /// The reference and the successor, if there are any.
+    /// The reference, the successor, and the end or the refill, if there are any.
     pub details: Details,
     /// The earlier use of the reference, from the index.
     pub past: Past,
-    /// The largest sum that the client may move to a successor.
+    /// The largest sum that the client may move to a successor, or have refilled.
     pub most: Option<Amount>,
 }
 
@@ -101,6 +102,30 @@ impl AccountOrder {
         Self { operation: Operation { id, action }, wait, details, past: Past::default(), most: None }
     }
 
+    /// Returns the order that changes the end or the refill of an account, or that `opens` it with an end.
+    pub fn scheduling(mut self, schedule: Schedule, opens: bool) -> Self {
+        if !opens {
+            // The home chooses the payee of this transfer of 0.
+            self.operation.action = Action::Transfer { from: self.account(), to: self.account(), amount: Amount::ZERO };
+            self.details = self.details.naming(ReferenceKind::Schedule);
+        }
+        self.details.schedule = Some(schedule.into());
+        self
+    }
+
+    pub(crate) fn schedule(&self) -> Option<&Schedule> {
+        self.details.schedule.as_deref()
+    }
+
+    /// Returns false if no client can ask for the end or the refill of this order.
+    fn has_valid_schedule(&self) -> bool {
+        match (self.operation.action, self.schedule()) {
+            (Action::Open { account }, Some(end @ Schedule::End(_))) => end.is_request() && !account.is_remote_part(),
+            (Action::Transfer { .. }, Some(schedule)) => schedule.is_request(),
+            (_, schedule) => schedule.is_none(),
+        }
+    }
+
     pub(crate) fn account(&self) -> AccountId {
         self.operation.account()
     }
@@ -109,7 +134,7 @@ impl AccountOrder {
         self.details.successor.as_deref().copied()
     }
 
-    /// Returns the new state, or `None` for an opening.
+    /// Returns the new state, if the order sets one.
     pub(crate) fn state(&self) -> Option<AccountState> {
         if let Action::Set { state, .. } = self.operation.action { Some(state) } else { None }
     }
@@ -138,6 +163,10 @@ pub(crate) enum FormError {
     List,
     #[error("the reference names another kind of request")]
     ReferenceKind,
+    #[error("only a node makes sweeps and refills, and no payment changes an end or a refill")]
+    Scheduled,
+    #[error("an end or a refill needs a whole account, a time before the year 9999, and a zone that the node knows")]
+    Schedule,
 }
 
 impl Order {
@@ -152,6 +181,7 @@ impl Order {
             Self::Account(order) if order.successor().is_some() && order.state() != Some(AccountState::Frozen) => {
                 Err(FormError::RelatedAccount)
             }
+            Self::Account(order) if !order.has_valid_schedule() => Err(FormError::Schedule),
             _ if self.new_state().is_some() && self.ids() == [EXPIRY_ID.into()] => Err(FormError::ReservedId),
             _ => Ok(()),
         }
@@ -279,6 +309,7 @@ fn check_leg(leg: &Leg, is_group_alone: bool) -> Result<(), FormError> {
     };
     match details {
         _ if details.debt.is_some() => Err(FormError::DebtMark),
+        _ if details.is_scheduled() => Err(FormError::Scheduled),
         _ if details.replaces.is_some() => Err(FormError::Replaces),
         _ if details.successor.is_some() || details.paid_to.is_some() => Err(FormError::RelatedAccount),
         _ if details.together > 0 => Err(FormError::Group),

@@ -56,7 +56,11 @@ impl From<Refusal> for RefusalRecord {
 impl From<RefusalRecord> for Refusal {
     fn from(record: RefusalRecord) -> Self {
         let RefusalRecord { id, from, to, amount, reason, cause, is_hold, from_hold } = record;
-        let action = refused_action(from, to, amount, is_hold, &reason, cause.as_ref());
+        let action = match refused_action(from, to, amount, is_hold, &reason, cause.as_ref()) {
+            // A change of an end or a refill is a transfer of 0, which has the parts of a release.
+            Action::Hold { .. } if !is_hold && from_hold.is_none() => Action::Transfer { from, to, amount },
+            action => action,
+        };
         Self { id, action, from_hold, grounds: Grounds { reason, cause } }
     }
 }

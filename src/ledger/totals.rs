@@ -78,7 +78,8 @@ impl Totals {
             | Change::Add(_)
             | Change::Remove(_)
             | Change::Voters(_)
-            | Change::Restore(_) => {}
+            | Change::Restore(_)
+            | Change::Expiry(_) => {}
         }
         Ok(())
     }

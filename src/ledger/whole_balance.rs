@@ -9,6 +9,7 @@ use std::iter::once;
 use serde::{Deserialize, Serialize};
 
 use super::entry::AccountState;
+use super::schedule::Refill;
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, sum};
 
 /// The money of an account at all sites: the state of one chain, and the unsettled entries of the sites that answered.
@@ -32,6 +33,15 @@ pub struct WholeBalance {
     pub parts: Vec<PartBalance>,
     /// Nodes whose unsettled entries a fresh read does not include.
     pub not_heard: BTreeSet<NodeId>,
+    /// The first moment at which the account has expired, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_ms: Option<u64>,
+    /// True if that moment has come, by the time of the node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_expired: bool,
+    /// The refill of the account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refill: Option<Refill>,
 }
 
 /// The money of an account at one site.
@@ -86,13 +96,25 @@ impl WholeBalance {
         let total = sum(parts.iter().map(|part| part.amount));
         let held = sum(parts.iter().map(|part| part.held));
         let owed = sum(parts.iter().map(|part| part.owed));
-        Self { account, height, total, held, owed, state, parts, not_heard: BTreeSet::new() }
+        Self {
+            account,
+            height,
+            total,
+            held,
+            owed,
+            state,
+            parts,
+            not_heard: BTreeSet::new(),
+            expires_ms: None,
+            is_expired: false,
+            refill: None,
+        }
     }
 
-    /// Returns the amount that the account can spend at the sites that answered, less its debts: 0 if it is frozen
-    /// or closed.
+    /// Returns the amount that the account can spend at the sites that answered, less its debts: 0 if it is frozen,
+    /// closed or expired.
     pub fn can_spend(&self) -> Amount {
-        let parts = self.current_parts().filter(|_| self.state.is_open());
+        let parts = self.current_parts().filter(|_| self.state.is_open() && !self.is_expired);
         let free = sum(parts.map(|part| part.amount.checked_sub(part.held).unwrap_or_default()));
         free.checked_sub(self.owed).unwrap_or_default()
     }
@@ -117,7 +139,12 @@ impl WholeBalance {
 
     /// Returns the same balance with only these parts.
     pub(crate) fn with_parts(&self, parts: Vec<PartBalance>) -> Self {
-        Self { not_heard: self.not_heard.clone(), ..Self::new(self.account, self.height, self.state, parts) }
+        let balance = Self::new(self.account, self.height, self.state, parts);
+        Self { not_heard: self.not_heard.clone(), ..balance }.with_schedule_of(self)
+    }
+
+    fn with_schedule_of(self, other: &Self) -> Self {
+        Self { expires_ms: other.expires_ms, is_expired: other.is_expired, refill: other.refill.clone(), ..self }
     }
 
     /// Adds the unsettled entries from the answers of other sites, which may have any heights.
@@ -146,9 +173,11 @@ impl WholeBalance {
         }
         let current =
             once(self).chain(others).filter(|answer| answer.height >= chain.height || answer.continues(chain));
+        // The log of the home has the last refill, and most changes of the end.
+        let at_home = current.clone().find(|answer| answer.parts.first().is_some_and(|own| own.spendable.is_some()));
         let mut states = once(chain).chain(current).map(|answer| answer.state);
         let state = states.find(|state| !state.is_open()).unwrap_or(AccountState::Open);
-        Self { height: chain.height, state, ..self.with_parts(parts) }
+        Self { height: chain.height, state, ..self.with_parts(parts) }.with_schedule_of(at_home.unwrap_or(chain))
     }
 
     /// Returns true if the chains of both answers have the same money in each part, and the same state.

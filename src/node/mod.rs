@@ -487,6 +487,8 @@ impl Node {
             is_limited: self.is_limited,
             own_client: None,
             allowances: self.ledger.clone().recipient(),
+            schedules: self.ledger.clone().recipient(),
+            expiry_rule: self.ledger.clone().recipient(),
             left_behind: self.ledger.clone().recipient(),
             floats: Vec::new(),
             peer_floats: None,

@@ -233,7 +233,7 @@ impl Link {
             Some(change @ Change::Add(addition)) if change.adds_site() => self.on_site_added(addition, block.height()),
             // All nodes restart after such a change.
             Some(Change::Add(_) | Change::Remove(_) | Change::Voters(_) | Change::Restore(_)) => Vec::new(),
-            Some(Change::Unit(_) | Change::FurtherUnit(_) | Change::Supply(_)) | None => Vec::new(),
+            Some(Change::Unit(_) | Change::FurtherUnit(_) | Change::Supply(_) | Change::Expiry(_)) | None => Vec::new(),
         }
     }
 

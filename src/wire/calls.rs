@@ -9,7 +9,7 @@ use std::fmt::Display;
 use super::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, KNOWS_ALL_SITES, ORDERS, READS_EXTENDED, RECALLS, Sellers, Transfer,
 };
-use super::version::{LISTS_UNSETTLED, SUMS_UP};
+use super::version::{LISTS_UNSETTLED, SCHEDULES, SUMS_UP};
 use crate::ledger::{Details, LEVEL_SIXTH};
 use crate::types::{AccountId, FurtherUnit, TransferId};
 
@@ -41,6 +41,9 @@ pub(crate) enum Right<'a> {
     Freeze(AccountId),
     /// Freezing the first account, and spending from both: the second one pays the debts of the first.
     Replace(AccountId, AccountId),
+    /// Changing the end or the refill of this account. A refill also needs spending from its `source`, and reading the
+    /// account.
+    Schedule { account: AccountId, opens: bool, source: Option<AccountId> },
     /// Reading this account.
     Read(AccountId),
     /// Reading all accounts.
@@ -114,6 +117,12 @@ impl CallBody {
                 ("replace-account", ORDERS, Right::Replace(*account, *new), About(account), Order(*id))
             }
             Self::Account { id, account, .. } => ("set", ORDERS, Right::Freeze(*account), About(account), Order(*id)),
+            &Self::Schedule { id, ref account, ref schedule, opens, .. } => {
+                let right =
+                    Right::Schedule { account: *account, opens, source: schedule.refill().map(|one| one.source) };
+                (if opens { "open" } else { "schedule" }, SCHEDULES, right, About(account), Order(id))
+            }
+            Self::Expiry { rule, .. } => ("expiry", SCHEDULES, Right::Members, About(&rule.prefix), Question),
             Self::Used { account, .. } => ("used", ORDERS, Right::Cancel(*account), Never, Lookup),
             Self::Lenders { account } => ("lenders", ORDERS, Right::Read(*account), Never, Question),
             Self::Holds { account } => ("holds", 5, Right::Read(*account), About(account), Question),
@@ -170,6 +179,7 @@ impl CallBody {
         match (self.row().right, self) {
             (Right::Debit(transfers, _), _) => transfers.iter().find_map(among),
             (Right::Replace(old, new), _) => [old, new].into_iter().find(matches),
+            (Right::Schedule { account, source, .. }, _) => [account].into_iter().chain(source).find(matches),
             (Right::Legs(legs), _) => legs.iter().flat_map(|leg| &leg.transfers).find_map(among),
             (Right::Cancel(account) | Right::Open(account) | Right::Freeze(account) | Right::Read(account), _)
             | (_, &Self::Supply { to: account, .. }) => Some(account).filter(matches),
@@ -179,7 +189,10 @@ impl CallBody {
 
     /// Returns true if the call has amounts, which a person may have typed.
     pub(crate) fn has_amounts(&self) -> bool {
-        matches!(self.row().right, Right::Debit(..) | Right::Legs(_) | Right::Supply)
+        matches!(
+            self.row().right,
+            Right::Debit(..) | Right::Legs(_) | Right::Supply | Right::Schedule { source: Some(_), .. }
+        )
     }
 
     /// Returns true if the call has an extended unit (U8) or name (N2), also in a filter or a cursor.

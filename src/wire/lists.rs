@@ -8,7 +8,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use super::gaps::Gaps;
-use crate::ledger::{AccountState, Details};
+use crate::ledger::{AccountState, Details, Refill};
 use crate::types::{AccountId, Amount, Height, NameError, NodeId, Seq, TransferId};
 
 /// Maximum number of accounts or payments in a reply.
@@ -92,6 +92,15 @@ pub struct ListedAccount {
     /// The sum of its open advances. Version 8.
     #[serde(default, skip_serializing_if = "is_nothing")]
     pub owed: Amount,
+    /// The first moment at which it has expired, in milliseconds since 1970. Version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_ms: Option<u64>,
+    /// True if that moment has come, by the time of the node. Version 9.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_expired: bool,
+    /// Its refill. Version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refill: Option<Refill>,
 }
 
 fn is_nothing(amount: &Amount) -> bool {
@@ -101,7 +110,16 @@ fn is_nothing(amount: &Amount) -> bool {
 impl ListedAccount {
     /// Returns an open account without holds.
     pub fn new(account: AccountId, total: Amount) -> Self {
-        Self { account, state: AccountState::Open, total, held: Amount::ZERO, owed: Amount::ZERO }
+        Self {
+            account,
+            state: AccountState::Open,
+            total,
+            held: Amount::ZERO,
+            owed: Amount::ZERO,
+            expires_ms: None,
+            is_expired: false,
+            refill: None,
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use super::access_status::AccessStatus;
 use super::last_heard::LastHeard;
 use super::members::PeerStatuses;
 use super::welcome::homes;
-use crate::ledger::{SiteAllowance, Totals, Voters};
+use crate::ledger::{DueWork, ExpiryRule, SiteAllowance, Totals, Voters};
 use crate::types::text;
 use crate::types::{AccountId, Amount, Ballot, FurtherUnit, Hash, Height, NodeId, Unit, UnitTable};
 
@@ -189,6 +189,12 @@ pub struct Levels {
     /// The voters. Empty unless a block has named them. Version 7.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub voters: BTreeSet<NodeId>,
+    /// The rules for accounts that can expire. Version 9.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub expiry_rules: Vec<ExpiryRule>,
+    /// The sweeps and refills that the node has to make. Version 9.
+    #[serde(default, skip_serializing_if = "DueWork::is_empty")]
+    pub due: DueWork,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
@@ -208,6 +214,8 @@ impl Levels {
             further_units: Vec::new(),
             floats: Vec::new(),
             voters: BTreeSet::new(),
+            expiry_rules: Vec::new(),
+            due: DueWork::default(),
         }
     }
 

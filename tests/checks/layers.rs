@@ -100,7 +100,7 @@ fn the_actors_and_their_parts_import_each_other_in_no_circle() {
 #[test]
 fn the_concerns_of_a_home_do_not_know_the_home() {
     let home = source().join("ledger/home");
-    let concerns = ["advances", "holds", "limited", "local", "parts", "references", "successors"];
+    let concerns = ["advances", "holds", "limited", "local", "parts", "references", "schedules", "successors"];
     for concern in concerns {
         let mut files = rust_files(&home.join(concern));
         files.push(home.join(concern).with_extension("rs"));

@@ -59,7 +59,8 @@ impl Service {
     /// Looks up the reference of an opening or a change of state, or removes it if it cannot count (K5).
     pub(super) async fn prepare_reference(&self, index: &Statements, order: &mut AccountOrder) -> Result<(), Failure> {
         if index.is_err() || !self.allow_level_if_possible(LEVEL_SIXTH, "references of accounts").await? {
-            order.details = Details { successor: order.details.successor.take(), ..Details::default() };
+            order.details.reference = None;
+            order.details.reference_kind = ReferenceKind::Payment;
         } else if let Ok(Ok(past)) = timeout(LOOKUP_WITHIN, self.past_of(index, order.account(), &order.details)).await
         {
             order.past = past;

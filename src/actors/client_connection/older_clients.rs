@@ -12,12 +12,13 @@ use super::units::{further_units_for, unusable_unit, uses_further_unit, uses_own
 use super::{Service, failure};
 use crate::ledger::level::program_for;
 use crate::ledger::voters::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
-use crate::ledger::{Found, LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_UNIT, Verdict};
+use crate::ledger::{AccountState, DueWork, Found, LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_UNIT, Verdict};
 use crate::types::{AccountId, Height, TransferId, Unit};
 use crate::wire::client::{
     CallBody, Failure, FailureCode, Known, Levels, READS_EXTENDED, ReadLevel, Referred, ReplyBody, StatementPage,
     Status, Welcome, client_protocol_for,
 };
+use crate::wire::version::SCHEDULES;
 
 /// Replaces the extended name of a remote part in a balance. Clients tell the parts apart by their sites.
 const UNNAMED_PART: &str = "..";
@@ -60,6 +61,9 @@ impl Service {
     ) -> Result<ReplyBody, Failure> {
         if let ReplyBody::Welcome(welcome) = &response {
             check_node_count(welcome, client_version)?;
+        }
+        if client_version < SCHEDULES {
+            hide_schedules(&mut response);
         }
         if client_version >= READS_EXTENDED {
             return Ok(response);
@@ -123,6 +127,34 @@ impl Service {
         let whole = self.whole_balance(account, ReadLevel::Settled, Height(0), Duration::ZERO).await?;
         Ok(matches!(whole, ReplyBody::WholeBalance { balance, .. }
             if balance.parts.iter().any(|part| part.account.is_extended())))
+    }
+}
+
+/// Removes ends and refills from an answer. An expired account is called frozen, so that it is shown as unable to pay.
+fn hide_schedules(response: &mut ReplyBody) {
+    let hide_end = |is_expired: &mut bool, state: &mut AccountState| {
+        if std::mem::take(is_expired) {
+            *state = AccountState::Frozen.max(*state);
+        }
+    };
+    match response {
+        ReplyBody::WholeBalance { balance, .. } => {
+            hide_end(&mut balance.is_expired, &mut balance.state);
+            balance.expires_ms = None;
+            balance.refill = None;
+        }
+        ReplyBody::Accounts(page) => {
+            for listed in &mut page.accounts {
+                hide_end(&mut listed.is_expired, &mut listed.state);
+                listed.expires_ms = None;
+                listed.refill = None;
+            }
+        }
+        ReplyBody::Status(Status { levels: Some(levels), .. }) => {
+            levels.expiry_rules.clear();
+            levels.due = DueWork::default();
+        }
+        _ => {}
     }
 }
 

@@ -56,6 +56,12 @@ pub(super) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
             let order = texts.map(|texts| AccountOrder::new((id, account, state), wait, texts));
             (order.map(|order| Order::Account(order.into())), within(within_ms))
         }
+        CallBody::Schedule { id, account, schedule, opens, reference, wait, within_ms } => {
+            let texts = Details::new(&reference, "", None).map_err(|error| bad_call(error.to_string()));
+            let order =
+                texts.map(|texts| AccountOrder::new((id, account, None), wait, texts).scheduling(schedule, opens));
+            (order.map(|order| Order::Account(order.into())), within(within_ms))
+        }
         CallBody::Cancel { id, account } => (Ok(Order::Cancel { id, account }), WITHIN_MAX),
         _ => (Err(bad_call("a query is not an order")), WITHIN_MAX),
     };

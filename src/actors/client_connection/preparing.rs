@@ -15,8 +15,8 @@ use super::{Service, bad_call, stopped};
 use crate::actors::index::{ReadPast, Statements};
 use crate::ledger::home::PATIENCE_MS;
 use crate::ledger::{
-    AccountState, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_SIXTH, LEVEL_WITH_EXTRAS,
-    LEVEL_WITH_UNIT, Leg, Order, Past,
+    AccountState, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_SEVENTH, LEVEL_SIXTH,
+    LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Leg, Order, Past, Schedule,
 };
 use crate::store::index::{PastQuery, Question};
 use crate::types::{AccountId, Height};
@@ -74,6 +74,10 @@ impl Service {
             if order.successor().is_some() {
                 self.allow_level(LEVEL_SIXTH, "replaced accounts").await?;
             }
+            // An end needs a rule, which has raised the level.
+            if order.schedule().and_then(Schedule::refill).is_some() {
+                self.allow_level(LEVEL_SEVENTH, "refills").await?;
+            }
             self.prepare_reference(index, order).await?;
         }
         let settlement = match (order.new_state(), &mut order) {
@@ -88,10 +92,8 @@ impl Service {
                 }
             }
             // The logs of other sites may have debts, and the opening of the successor (C1).
-            (_, Order::Account(order)) if order.successor().is_some() => {
-                let within = Duration::from_millis(PATIENCE_MS);
-                (!self.is_cut_off().await?).then_some(AwaitedSettlement { within, optional_from: Deadline(0) })
-            }
+            (_, Order::Account(order)) if order.successor().is_some() => self.short_settlement().await?,
+            (_, Order::Account(order)) if order.schedule().is_some() => self.settlement_for_schedule(order).await?,
             (Some(state), _) => {
                 self.allow_level(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
                 // Payments from other homes must arrive before the account is closed.
@@ -104,6 +106,12 @@ impl Service {
             Some(settlement) => Prepared::AwaitsSettlement(order, settlement),
             None => Prepared::Ready(order),
         })
+    }
+
+    /// Returns a settlement that an order can do without, unless this node is cut off.
+    pub(super) async fn short_settlement(&self) -> Result<Option<AwaitedSettlement>, Failure> {
+        let within = Duration::from_millis(PATIENCE_MS);
+        Ok((!self.is_cut_off().await?).then_some(AwaitedSettlement { within, optional_from: Deadline(0) }))
     }
 
     /// Waits for the settlement that an order needs, and looks up the payments that it has brought.

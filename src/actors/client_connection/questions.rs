@@ -216,7 +216,10 @@ impl Service {
     async fn answer_client(&self, ask: CallBody, client_version: u32) -> Result<ReplyBody, Failure> {
         match ask {
             CallBody::Hello { .. } | CallBody::Greet { .. } => self.welcome().await,
-            CallBody::Status => self.status_with_allowances(client_version).await.map(ReplyBody::Status),
+            CallBody::Status => {
+                let status = self.status_with_allowances(client_version).await?;
+                Ok(ReplyBody::Status(self.with_schedules(status).await))
+            }
             CallBody::Genesis { .. } | CallBody::Chain { .. } if self.ports.earlier.is_none() => {
                 Err(failure(FailureCode::NotReady, "this node does not have the block that restored the bank yet"))
             }
@@ -253,6 +256,7 @@ impl Service {
             CallBody::Supply { to, total, within_ms } => {
                 self.supply(to, total, CallerUnits::ALL, within(within_ms)).await
             }
+            CallBody::Expiry { rule, within_ms } => self.set_expiry_rule(rule, within(within_ms)).await,
             CallBody::Members => self.members().await,
             CallBody::Sent { after } => match &self.ports.network {
                 Some(network) => network.send(ReadSent { after }).await.map(ReplyBody::Sent).map_err(|_| stopped()),

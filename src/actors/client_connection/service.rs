@@ -8,7 +8,8 @@ use actix::Recipient;
 use super::{ChainSearches, OwnClient};
 use crate::actors::board::{ReadPeerFloats, ReadStatus};
 use crate::actors::ledger::{
-    AddUnit, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, SubmitChecked, UseLevel,
+    AddUnit, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, ReadSchedules, SetExpiryRule, SubmitChecked,
+    UseLevel,
 };
 use crate::actors::message::{
     ChangeBank, Collect, FindUse, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed,
@@ -30,6 +31,8 @@ pub struct ClientPorts {
     pub(crate) debts: Recipient<ReadDebts>,
     pub(crate) allowances: Recipient<ReadAllowances>,
     pub(crate) left_behind: Recipient<ReadLeftBehind>,
+    pub(crate) schedules: Recipient<ReadSchedules>,
+    pub(crate) expiry_rule: Recipient<SetExpiryRule>,
     pub stop_waiting: Recipient<StopWaiting>,
     pub account: Recipient<ReadAccount>,
     pub whole_balance: Recipient<ReadWholeBalance>,

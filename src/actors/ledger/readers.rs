@@ -20,7 +20,7 @@ use crate::actors::task::next_turn;
 use crate::ledger::effect::Effect;
 use crate::ledger::home::Tracing;
 use crate::ledger::{Action, Change, Found, Home, HomeAction, Ticket};
-use crate::types::sum;
+use crate::types::{Amount, sum};
 use crate::wire::client::{AccountsPage, Condition, ListedAccount};
 
 /// Maximum size of the answers that wait for a store that does not answer. Further readers have to ask again.
@@ -105,8 +105,10 @@ impl Handler<ReadAccount> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, ReadAccount { account, reply_to }: ReadAccount, _: &mut Context<Self>) {
+        self.keep_time();
         let bank = self.core.bank();
-        let spendable = self.core.spendable(account);
+        let spendable =
+            self.core.spendable(account).map(|free| if self.core.has_expired(account) { Amount::ZERO } else { free });
         let state = self.core.state_of(account);
         let view = AccountView { height: bank.height(), settled: bank.balance(account), spendable, state };
         self.reply_to_reader(reply_to, view, 1);
@@ -128,6 +130,7 @@ impl Handler<ReadListed> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, ReadListed { accounts, may_read, reply_to }: ReadListed, _: &mut Context<Self>) {
+        self.keep_time();
         let bank = self.core.bank();
         let row = |account| {
             let parts: Vec<_> =
@@ -135,7 +138,16 @@ impl Handler<ReadListed> for LedgerActor {
             let total = sum(parts.iter().map(|(_, at)| *bank.balances().at(*at)));
             let held = sum(parts.iter().map(|(part, _)| bank.marks().held_of(*part)));
             let owed = sum(parts.iter().map(|(part, _)| bank.marks().debts().owed_by(*part)));
-            ListedAccount { account, state: self.core.state_of(account), total, held, owed }
+            ListedAccount {
+                account,
+                state: self.core.state_of(account),
+                total,
+                held,
+                owed,
+                expires_ms: self.core.expires_ms(account),
+                is_expired: self.core.has_expired(account),
+                refill: self.core.refill_of(account),
+            }
         };
         let page = AccountsPage {
             height: bank.height(),
@@ -151,6 +163,7 @@ impl Handler<ReadWholeBalance> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, ReadWholeBalance { account, reply_to }: ReadWholeBalance, _: &mut Context<Self>) {
+        self.keep_time();
         self.reply_to_reader(reply_to, self.core.whole_balance(account), 1);
     }
 }

@@ -116,6 +116,7 @@ fn sentence(grants: &Grants) -> String {
     let Grants { read, debit, most, settle, members, supply, freeze, .. } = grants;
     let open = grants.may_open();
     let freezes = grants.may_freeze();
+    let schedules = grants.may_schedule();
     let written = grants.written_most();
     let parts = most.filter(|parts| parts.units() > 0 || written.is_empty()).map(|parts| parts.to_string());
     let limits: Vec<&str> = parts.as_deref().into_iter().chain(written.iter().map(AsRef::as_ref)).collect();
@@ -126,6 +127,7 @@ fn sentence(grants: &Grants) -> String {
         ("spend from", debit, most.as_str()),
         ("open", &open, ""),
         ("freeze and close", &freezes, ""),
+        ("set ends and refills of", &schedules, ""),
     ];
     for (verb, accounts, more) in lists {
         if !accounts.is_empty() {
@@ -160,7 +162,7 @@ fn json_of(grants: &Grants) -> Value {
     let mut json = json!({
         "read": texts(read), "debit": texts(debit), "open": texts(&grants.may_open()), "settle": settle,
         "advance": grants.may_advance(),
-        "freeze_accounts": texts(&grants.may_freeze()),
+        "freeze_accounts": texts(&grants.may_freeze()), "schedule": texts(&grants.may_schedule()),
         "members": members, "supply": supply, "freeze": freeze, "tokens": tokens.len(), "except": texts(grants.except()),
     });
     set_amount(&mut json, "most", *most);

@@ -32,8 +32,9 @@ use crate::wire::access::rights::{GrantedAccounts, Grants};
 const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client", "site"];
 /// The keys outside the sections of clients.
 const GENERAL: &[&str] = &["plain-nodes", "withdrawn"];
-const GRANTS: &[&str] = &["tokens", "read", "debit", "open", "freeze", "most", "may", "except", "at", "till", "notes"];
-const POWERS: &[&str] = &["settle", "members", "supply", "freeze", "advance"];
+const GRANTS: &[&str] =
+    &["tokens", "read", "debit", "open", "freeze", "schedule", "most", "may", "except", "at", "till", "notes"];
+const POWERS: &[&str] = &["settle", "members", "supply", "freeze", "schedule", "advance"];
 const ACCOUNTS: &str = "a list of accounts, such as [\"shop@A\", \"card*@A\", \"*@B\"]";
 
 /// The reason why an access file is invalid. An invalid file grants no rights, because a part of a file could grant
@@ -208,7 +209,7 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
     }
     file.check_keys(table, GRANTS)?;
     check_key_order(file, table, "most", &["debit"])?;
-    check_key_order(file, table, "except", &["read", "debit", "open", "freeze"])?;
+    check_key_order(file, table, "except", &["read", "debit", "open", "freeze", "schedule"])?;
     let mut grants = Grants::default();
     let named = |key: &'static str| match table.get(key) {
         Some(value) => list(file, key, value, ACCOUNTS, GrantedAccounts::from_str),
@@ -221,6 +222,7 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
     };
     (grants.read, grants.debit, grants.open) = (accounts("read")?, accounts("debit")?, accounts("open")?);
     grants.grant_freezing(accounts("freeze")?);
+    grants.grant_scheduling(accounts("schedule")?);
     if let Some(value) = table.get("tokens") {
         let expected = "a list as paxbank certs token prints it, such as [\"sha256:6b1f...\"]";
         grants.tokens = list(file, "tokens", value, expected, Fingerprint::from_str)?;
@@ -240,9 +242,13 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
         if has("advance") {
             grants.grant_advances();
         }
-        if grants.freeze && table.get("freeze").is_some() {
+        if has("schedule") {
+            grants.grant_scheduling("*@*".parse().map(|all: GrantedAccounts| all.except(except.clone())));
+        }
+        if let Some(right) = ["freeze", "schedule"].into_iter().find(|right| has(right) && table.get(*right).is_some())
+        {
             let what =
-                "\"freeze\" in may covers all accounts; remove it, so that the list freeze limits the right".into();
+                format!("\"{right}\" in may covers all accounts; remove it, so that the list {right} limits the right");
             return Err(AccessFileError::Value { place: file.place(value.span().start), what });
         }
     }

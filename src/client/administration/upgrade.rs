@@ -1,4 +1,4 @@
-//! Changes of the bank as a whole: its format level, its units, and the total of each.
+//! Changes of the bank as a whole: its format level, its units, the total of each, and its expiry rules.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use crate::client::error::{ClientError, NodeError};
 use crate::client::reading::reads::{FromNode, Missed, MoreAnswers, Retry, too_old};
 use crate::client::sites::survey::Ability;
 use crate::client::{Client, millis, moment_after};
-use crate::ledger::LEVEL_NEWEST;
 use crate::ledger::level::program_for;
+use crate::ledger::{ExpiryRule, LEVEL_NEWEST};
 use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Unit};
-use crate::wire::client::{CallBody, Failure, FailureCode, Levels, ReplyBody, Status};
+use crate::wire::client::{CallBody, Failure, FailureCode, Levels, ReplyBody, State, Status};
 
 impl Client {
     /// Raises the chain to the newest format level that this program reads, and returns that level with the height.
@@ -197,7 +197,34 @@ impl Client {
         self.change_money(deadline, ask, |levels| levels.total_for(to) >= Some(total)).await
     }
 
-    /// Asks a node for a change of the unit or of the total, and waits until the other nodes have it.
+    /// Adds a rule for accounts that can expire, or replaces the one with the same beginning. Accounts that exist keep
+    /// their ends. Repeating the call has no effect.
+    ///
+    /// Returns the height of the chain that contains the rule. All reachable nodes have that height.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if the account for the rest is missing, has another unit or has an end,
+    /// or if a node runs too old a program.
+    pub async fn set_expiry_rule(&self, rule: ExpiryRule, deadline: Duration) -> Result<FromNode<Height>, ClientError> {
+        let ask = |within| CallBody::Expiry { rule: rule.clone(), within_ms: millis(within) };
+        self.change_money(deadline, ask, |levels| levels.expiry_rules.contains(&rule)).await
+    }
+
+    /// Returns the expiry rules of the bank, ordered by their beginnings.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn expiry_rules(&self, deadline: Duration) -> Result<Vec<ExpiryRule>, ClientError> {
+        match self.ask(self.able_node(deadline).await, true, deadline, |_| CallBody::Status).await? {
+            (_, ReplyBody::Status(Status { state: State::Ready, levels, .. })) => {
+                Ok(levels.map(|levels| levels.expiry_rules).unwrap_or_default())
+            }
+            (node, ReplyBody::Status(_)) => Err(self.not_ready(node).await),
+            (node, _) => Err(self.unexpected_response(node, "its status")),
+        }
+    }
+
+    /// Asks a node for a change of a unit, a total or an expiry rule, and waits until the other nodes have it.
     async fn change_money(
         &self,
         deadline: Duration,

@@ -66,6 +66,9 @@ pub fn block_text(block: &Block) -> String {
         }
         Some(Change::Unit(unit)) => shown.push(format!("the unit is {unit} from here on")),
         Some(Change::FurtherUnit(further)) => shown.push(format!("the unit is {further} from here on")),
+        Some(Change::Expiry(rule)) => {
+            shown.push(format!("the rest of expired accounts {}* goes to {} from here on", rule.prefix, rule.rest_to));
+        }
         Some(Change::Supply(more)) => {
             let [added, after] = [more.added(), more.after].map(|amount| Unit::of(more.to).show(amount));
             shown.push(format!("{added} more on {}: {after} in all from here on", more.to));

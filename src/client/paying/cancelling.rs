@@ -11,6 +11,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 
 use super::payments::interrupted;
+use super::schedules::change_of_schedule;
 use super::transfers::Cancelling;
 use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use crate::client::reading::reads::{Missed, MoreAnswers, Retry, is_impossible_part};
@@ -374,7 +375,9 @@ pub(in crate::client) fn is_same_request(one: &Action, other: &Action) -> bool {
         // A change of state names its part twice.
         (discriminant(action), Some(to).filter(|to| *to != from), amount)
     };
-    content(one) == content(other)
+    // The site chooses the payee of a new end or refill.
+    let is_schedule = *one == change_of_schedule(one.account());
+    content(one) == content(other) || is_schedule && matches!(other, Action::Transfer { amount: Amount::ZERO, .. })
 }
 
 pub(in crate::client) fn has_expired(receipt: &Receipt) -> bool {

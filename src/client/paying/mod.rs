@@ -14,9 +14,10 @@ pub(super) mod payments;
 pub(super) mod receipt;
 pub(super) mod refunds;
 mod replacing;
+pub(super) mod schedules;
 mod states;
 mod successors;
-mod transfers;
+pub(super) mod transfers;
 
 pub(super) mod sending;
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::leg::OneLeg;
-use crate::ledger::{AccountState, Details, DetailsError, Price, Wait};
+use crate::ledger::{AccountState, Details, DetailsError, End, Price, Refill, Schedule, Wait};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
 
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(10);
@@ -39,13 +39,14 @@ pub struct ManyLegs {
     pub(in crate::client) key: Option<String>,
 }
 
-/// The opening of an account, or a change of its state.
+/// The opening of an account, or a change of its state, end or refill.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccountChange {
     pub(in crate::client) id: Option<TransferId>,
     pub(in crate::client) account: AccountId,
-    /// The new state, or `None` for an opening.
+    pub(in crate::client) opens: bool,
     pub(in crate::client) state: Option<AccountState>,
+    pub(in crate::client) schedule: Option<Schedule>,
     pub(in crate::client) successor: Option<AccountId>,
     pub(in crate::client) site: Option<NodeId>,
     pub(in crate::client) texts: Result<Details, DetailsError>,
@@ -190,7 +191,9 @@ impl Order<AccountChange> {
         Self::of(AccountChange {
             id: None,
             account,
+            opens: true,
             state: None,
+            schedule: None,
             successor: None,
             site: None,
             texts: Ok(Details::default()),
@@ -199,7 +202,7 @@ impl Order<AccountChange> {
 
     /// Returns an order that freezes, closes or reopens an account, like [`set_state`](crate::client::Client::set_state).
     pub fn set_state(account: AccountId, state: AccountState) -> Self {
-        Self::of(AccountChange { state: Some(state), ..Self::open(account).legs })
+        Self::of(AccountChange { opens: false, state: Some(state), ..Self::open(account).legs })
     }
 
     /// Returns an order that freezes `old`, pays its debts, and moves the rest of its money to `new`, which must be open.
@@ -211,7 +214,40 @@ impl Order<AccountChange> {
         Self::of(AccountChange { successor: Some(new), ..Self::set_state(old, AccountState::Frozen).legs })
     }
 
-    /// Sends a change of state or a replacement to this site only, which may be cut off. An opening goes to its home.
+    /// Returns an order that sets the end of an account, which an [`ExpiryRule`](crate::ledger::ExpiryRule) must cover.
+    ///
+    /// Any site that is not limited can decide the order, and the last end in the chain counts. A later end revives an
+    /// expired account. The receipt then has the money that was `swept`.
+    pub fn expire(account: AccountId, end: End) -> Self {
+        Self::schedule(account, Schedule::End(end))
+    }
+
+    /// Returns an order that has the home of an account fill it up once in each period.
+    ///
+    /// The first refill is made at once. If the present period is paid already, the order counts from the next one.
+    pub fn refill(account: AccountId, refill: Refill) -> Self {
+        Self::schedule(account, Schedule::Refill(refill))
+    }
+
+    /// Returns an order that stops the refills of an account.
+    pub fn stop_refill(account: AccountId) -> Self {
+        Self::schedule(account, Schedule::StopRefill)
+    }
+
+    fn schedule(account: AccountId, schedule: Schedule) -> Self {
+        Self::of(AccountChange { opens: false, schedule: Some(schedule), ..Self::open(account).legs })
+    }
+
+    /// Gives a new account this end, in place of the one of its rule. Any other order stays as it is.
+    pub fn expires(mut self, end: End) -> Self {
+        if self.legs.opens {
+            self.legs.schedule = Some(Schedule::End(end));
+        }
+        self
+    }
+
+    /// Sends a change of state, a replacement or an end to this site only, which may be cut off. An opening or a refill
+    /// goes to the home.
     pub fn at(mut self, site: NodeId) -> Self {
         self.legs.site = Some(site);
         self

@@ -83,16 +83,11 @@ impl Client {
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
         let Opening { id, account, wait } = opening;
-        self.send_account_request(
-            AccountRequest { id, account, state: None, reference, successor: None },
-            wait,
-            deadline,
-        )
-        .await
+        self.send_account_request(AccountRequest::opening(id, account, reference), wait, deadline).await
     }
 
     /// Sends an opening or a change of state to the site of its account.
-    pub(super) async fn send_account_request(
+    pub(crate) async fn send_account_request(
         &self,
         request: AccountRequest<'_>,
         wait: Wait,

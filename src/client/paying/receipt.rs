@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::leg::CheckedLeg;
+use super::schedules::Sweep;
 use crate::client::error::Outcome;
 use crate::ledger::{AccountState, Cause, LeftBehind, Obstacle, PayerBalance, PaymentPart};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
@@ -61,6 +62,9 @@ pub struct Receipt {
     pub obstacle: Option<Obstacle>,
     /// Limited sites whose entries wait for their limits, if that may have caused a refusal.
     pub waiting: BTreeSet<NodeId>,
+    /// After a new [end](crate::client::Order::expire): the sweeps of the account that are not refunded, the newest
+    /// first. Empty if the client may not read the account.
+    pub swept: Vec<Sweep>,
     /// False if the earlier request with the same reference is no payment.
     pub(crate) is_payment: bool,
 }
@@ -93,6 +97,7 @@ impl Receipt {
             left_behind: None,
             obstacle: None,
             waiting: BTreeSet::new(),
+            swept: Vec::new(),
             is_payment: true,
         }
     }

@@ -21,6 +21,8 @@ use super::keys::reference_for;
 use super::leg::{CheckedLeg, OneLeg, OrderError};
 use super::order::{AccountChange, ManyLegs, Order};
 use super::payments::interrupted;
+use super::schedules::change_of_schedule;
+use super::transfers::AccountRequest;
 use super::transfers::LegRequest;
 use crate::client::{Client, ClientError, ClockLead, Receipt, moment_after};
 use crate::ledger::exclusions::REPLACED_HOLD_AMONG_LEGS;
@@ -110,7 +112,7 @@ impl Legs for AccountChange {
     type Receipts = Receipt;
 
     async fn send(order: &Order<Self>, client: &Client) -> Result<Receipt, OrderError> {
-        let Self { id: given, account, state, successor, site, .. } = order.legs.clone();
+        let Self { id: given, account, opens, state, schedule, successor, site, .. } = order.legs.clone();
         let wait = order.wait;
         let texts = order.legs.texts.clone()?;
         let delivery = Delivery::new(wait, order.deadline);
@@ -120,14 +122,24 @@ impl Legs for AccountChange {
         let mut ids_left = if given.is_some() { 1 } else { IDS_MAX };
         loop {
             let result = match (state, successor) {
+                _ if schedule.is_some() => {
+                    let schedule = schedule.as_ref();
+                    let request = AccountRequest { schedule, opens, ..AccountRequest::opening(id, account, reference) };
+                    Box::pin(client.send_schedule(request, named.1, delivery)).await
+                }
                 (_, Some(new)) => client.replace_account(id, reference, named, new, wait, delivery.left()).await,
                 (Some(state), _) => client.set_state_of(id, reference, named, state, wait, delivery.left()).await,
                 (None, _) => client.open_account(Opening { id, account, wait }, reference, delivery.left()).await,
             };
             ids_left -= 1;
             if ids_left == 0 || !is_time_rejected(&result, delivery.left()) {
-                let action = state.map_or(Action::Open { account }, |state| Action::Set { account, state });
-                return Ok(client.resolve_request(result?, id, action, delivery.left()).await?);
+                let action = match state {
+                    Some(state) => Action::Set { account, state },
+                    None if opens => Action::Open { account },
+                    None => change_of_schedule(account),
+                };
+                let receipt = client.resolve_request(result?, id, action, delivery.left()).await?;
+                return Ok(Receipt { amount: None, ..receipt });
             }
             (id, _) = client.renew_id(id).await;
         }

@@ -141,7 +141,7 @@ impl Client {
     }
 
     /// Returns the part of an account at the only site that takes the orders of this client, if it has one (T4).
-    async fn part_at_bound_site(&self, account: AccountId, until: Instant) -> Option<AccountId> {
+    pub(super) async fn part_at_bound_site(&self, account: AccountId, until: Instant) -> Option<AccountId> {
         if self.directory.homes().is_empty() && self.directory.greeter.identity().is_some() {
             self.directory.connection(None, until).await.ok()?;
         }
@@ -172,7 +172,12 @@ impl Client {
 
     async fn send_state(&self, part: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
         let StateChange { id, reference, state, successor, wait, .. } = change;
-        let request = AccountRequest { id, account: part, state: Some(state), reference, successor };
+        let request = AccountRequest {
+            opens: false,
+            state: Some(state),
+            successor,
+            ..AccountRequest::opening(id, part, reference)
+        };
         let receipt = self.send_account_request(request, wait, change.time_left()).await?;
         // Another site has reopened its part under the reference. This one may have missed that request, or have frozen
         // the account since. Its memory of the first id tells which (K1).

@@ -26,7 +26,8 @@ use crate::client::{Client, millis, moment_after};
 use crate::ledger::{Answer, Approval, Reason, Split, Wait};
 use crate::types::{Height, NodeId, TransferId};
 use crate::wire::client::{FailureCode, KEEPS_DEADLINES};
-pub(in crate::client) use orders::{AccountRequest, Cancelling, ClientOrder, LegRequest, Terms};
+pub(crate) use orders::AccountRequest;
+pub(in crate::client) use orders::{Cancelling, ClientOrder, LegRequest, Terms};
 
 /// The state of a request that is not decided yet.
 #[derive(Clone, Copy, Default)]

@@ -22,7 +22,7 @@ impl Bank {
 
 /// Returns the fault of a change. A new variant of `BlockFault` or `EntryFault` would break programs that match on all
 /// variants. No entry has seq 0, so that marks a change.
-fn change_fault(origin: NodeId, fault: EntryFault) -> BlockFault {
+pub(super) fn change_fault(origin: NodeId, fault: EntryFault) -> BlockFault {
     BlockFault::Entry { origin, seq: Seq(0), fault }
 }
 

@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Details, canonical};
+use crate::ledger::schedule::{DueMark, Schedule};
 use crate::types::{AccountId, Amount, Hasher};
 
 /// The kind of request that a reference names. Each kind has references of its own.
@@ -26,6 +27,8 @@ pub enum ReferenceKind {
     Opening,
     /// A change of an account's state.
     State,
+    /// A change of an account's end or refill.
+    Schedule,
 }
 
 impl ReferenceKind {
@@ -42,6 +45,7 @@ impl ReferenceKind {
             Self::Release => "release",
             Self::Opening => "opening",
             Self::State => "state",
+            Self::Schedule => "schedule",
         }
     }
 }
@@ -61,12 +65,14 @@ impl OrderKey {
     pub(crate) const AS_REFERENCE: u64 = 0;
 }
 
-/// The stored form of the details that need format level 6. Missing ones at the end are omitted.
+/// The stored form of the details that need format level 6, and then of those that need 7. Missing ones at the end are omitted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 pub(super) struct StoredKeys(
     pub(super) ReferenceKind,
     #[serde(default)] pub(super) Option<OrderKey>,
     #[serde(default)] pub(super) Option<RelatedAccount>,
+    #[serde(default)] pub(super) Option<DueMark>,
+    #[serde(default)] pub(super) Option<Box<Schedule>>,
 );
 
 /// The stored form of [`Details::successor`] and [`Details::paid_to`]. No entry has both.
@@ -80,9 +86,12 @@ pub(super) enum RelatedAccount {
 impl Serialize for StoredKeys {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            Self(kind, None, None) => (kind,).serialize(serializer),
-            Self(kind, order_key, None) => (kind, order_key).serialize(serializer),
-            Self(kind, order_key, related) => (kind, order_key, related).serialize(serializer),
+            Self(kind, None, None, None, None) => (kind,).serialize(serializer),
+            Self(kind, order_key, None, None, None) => (kind, order_key).serialize(serializer),
+            Self(kind, order_key, related, None, None) => (kind, order_key, related).serialize(serializer),
+            Self(kind, order_key, related, due, schedule) => {
+                (kind, order_key, related, due, schedule).serialize(serializer)
+            }
         }
     }
 }
@@ -91,16 +100,20 @@ impl StoredKeys {
     pub(super) fn of(details: &Details) -> Option<Self> {
         let successor = details.successor.clone().map(RelatedAccount::Successor);
         let related = successor.or_else(|| details.paid_to.clone().map(RelatedAccount::PaidTo));
-        Some(Self(details.reference_kind, details.order_key, related)).filter(|keys| *keys != Self::default())
+        let keys = Self(details.reference_kind, details.order_key, related, details.due, details.schedule.clone());
+        Some(keys).filter(|keys| *keys != Self::default())
     }
 
     pub(super) fn bytes_bound(&self) -> usize {
-        if self.2.is_some() { 128 } else { 32 }
+        let Self(_, _, related, due, schedule) = self;
+        let keys = if related.is_some() { 128 } else { 32 };
+        keys + due.map_or(0, |_| 12) + schedule.as_deref().map_or(0, Schedule::bytes_bound)
     }
 
     pub(super) fn hash_into(self, hasher: &mut Hasher) {
-        let Self(kind, order_key, related) = self;
-        hasher.text(kind.name()).number(u64::from(order_key.is_some()) + 2 * u64::from(related.is_some()));
+        let Self(kind, order_key, related, due, schedule) = self;
+        let present = [order_key.is_some(), related.is_some(), due.is_some(), schedule.is_some()];
+        hasher.text(kind.name()).number((0..).zip(present).map(|(bit, is_set)| u64::from(is_set) << bit).sum());
         if let Some(OrderKey(key, legs)) = order_key {
             hasher.number(key).number(legs);
         }
@@ -109,6 +122,10 @@ impl StoredKeys {
             Some(RelatedAccount::PaidTo(account)) => account.hash_into(hasher.text("paid_to")),
             None => {}
         }
+        if let Some(due) = due {
+            hasher.text(due.name());
+        }
+        schedule.into_iter().for_each(|schedule| schedule.hash_into(hasher));
     }
 }
 
@@ -136,9 +153,13 @@ impl Details {
     }
 
     /// Returns the keys that an entry of this amount uses, each with the number that a retry must have, too: the amount
-    /// for the reference, and the hash of the legs for the key of an order.
+    /// for the reference, or the fingerprint of a new end or refill, and the hash of the legs for the key of an order.
     pub(crate) fn keys(&self, amount: Amount) -> impl Iterator<Item = (Cow<'_, str>, Amount)> {
-        let reference = self.reference_key().filter(|_| self.uses_reference(amount)).map(|key| (key, amount));
+        let number = || match (self.reference_kind, &self.schedule) {
+            (ReferenceKind::Schedule, Some(schedule)) => schedule.fingerprint(),
+            _ => amount,
+        };
+        let reference = self.reference_key().filter(|_| self.uses_reference(amount)).map(|key| (key, number()));
         let order = self.order_key.map(|OrderKey(key, legs)| (format!("order\n{key:x}").into(), Amount::new(legs)));
         reference.into_iter().chain(order)
     }
@@ -149,7 +170,7 @@ impl Details {
             ReferenceKind::Payment => true,
             ReferenceKind::Hold => self.until_ms.is_some(),
             ReferenceKind::Release => self.from_hold.is_some() && amount == Amount::ZERO,
-            ReferenceKind::Opening | ReferenceKind::State => false,
+            ReferenceKind::Opening | ReferenceKind::State | ReferenceKind::Schedule => false,
         }
     }
 }

@@ -153,7 +153,7 @@ impl Floats {
         match self.float_of(local, account).filter(|first| *first != float) {
             _ if local.spendable(account).is_none() => Err(FloatFault::Missing),
             _ if local.bank.whole_of_remote_part(account).is_some() => Err(FloatFault::RemotePart),
-            _ if !local.state_of(account).is_open() => Err(FloatFault::NotOpen),
+            _ if !local.state_of(account).is_open() || local.has_expired(account) => Err(FloatFault::NotOpen),
             Some(first) => Err(FloatFault::Second(first.account())),
             None => {
                 let limit = float.limit(local.bank.units()).map_err(FloatFault::Limit)?;

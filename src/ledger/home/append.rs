@@ -5,6 +5,7 @@
 use super::own_entry::OwnEntry;
 use super::{Home, Step, TransferAccounts};
 use crate::ledger::answers::Facts;
+use crate::ledger::bank::schedules::ScheduleEvent;
 use crate::ledger::encumbrances::AccountEvent;
 use crate::ledger::{Action, Details, Operation, Refusal, Request, Ticket, Wait};
 use crate::types::{AccountId, Seq, TransferId};
@@ -59,15 +60,27 @@ impl Home {
         self.append_metadata(step, seq, operation, details);
         step.appended.push(*operation);
         step.settle |= self.limits.settle_at_entries.is_some_and(|limit| self.local.book.len() >= limit);
-        if self.local.encumbrances.has_successors() && !self.local.are_plain(accounts) {
-            for account in operation.action.accounts() {
-                self.forwarding.note_if_replaced(&self.local, *account);
-            }
+        if let Some(event) = ScheduleEvent::of(operation, Some(self.clock.wall_ms()), details) {
+            self.local.apply_schedule(event);
+        }
+        if !self.local.are_plain(accounts) {
+            self.note_moved_money(operation, details);
         }
         if !self.local.own_debts().is_empty() {
             self.repay_after(step, operation, details);
         }
         seq
+    }
+
+    /// Has the accounts of an entry examined if they are replaced, or if they have an end and get money.
+    fn note_moved_money(&mut self, operation: &Operation, details: Option<&Details>) {
+        let [from, to] = operation.action.accounts();
+        self.forwarding.note_if_replaced(&self.local, *from);
+        self.forwarding.note_if_replaced(&self.local, *to);
+        self.agenda.note_money(&self.local, *to);
+        if details.is_some_and(|details| details.from_hold.is_some()) {
+            self.agenda.note_money(&self.local, *from);
+        }
     }
 
     /// Passes the event of an entry that is approved now, or a state that another site has settled, to all concerns.

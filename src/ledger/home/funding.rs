@@ -49,7 +49,7 @@ impl Home {
     }
 
     /// Makes the requests of a search. Returns true if a part at this home sent money at once.
-    fn search_funds(&mut self, step: &mut Step, mut search: FundsSearch) -> bool {
+    pub(super) fn search_funds(&mut self, step: &mut Step, mut search: FundsSearch) -> bool {
         let mut has_received = false;
         while let Some(lack) = search.next_lack(&self.local) {
             match self.local.bank.home_of(lack.from) {

@@ -20,6 +20,7 @@ impl Home {
     /// [`IDS_AHEAD_MAX`](super::IDS_AHEAD_MAX) after that time. Without a call of this function it accepts all.
     pub fn keep_time(&mut self, wall_ms: u64) {
         self.clock.set_wall_ms(wall_ms);
+        self.local.wall_ms = self.clock.wall_ms();
         self.holds.start_quiet_period(self.clock.now());
     }
 

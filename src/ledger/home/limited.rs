@@ -134,7 +134,10 @@ impl LimitedSites {
         self.has_caught_up &= self.budgets.is_empty() || !links.is_cut_off(local);
         let Self { budgets, own, cut_logs, refilled_ms, .. } = self;
         let elapsed_ms = now_ms - refilled_ms.replace(now_ms).unwrap_or(now_ms);
-        budgets.values_mut().chain(own).for_each(|budget| budget.refill(elapsed_ms));
+        for budget in budgets.values_mut().chain(own) {
+            budget.refill(elapsed_ms);
+            budget.wall_ms = local.wall_ms;
+        }
         cut_logs.retain(|site, cut| cut.log.last() > Some(local.bank.watermark(*site)));
         for (site, cut) in cut_logs.iter_mut().filter(|(_, cut)| cut.is_held) {
             let budget = budgets.get(site).cloned().unwrap_or_default();

@@ -5,15 +5,18 @@
 //! - `places.rs`: which accounts exist, and where they are in the table of balances.
 //! - `money.rs`: what an account can spend and what it owes, here and at other sites.
 //! - `encumbrances.rs`: open holds, and frozen and closed accounts.
+//! - `schedules.rs`: the ends and refills of accounts.
 //! - `level.rs`: the format level that new entries may use.
 
 mod encumbrances;
 mod level;
 mod money;
 mod places;
+mod schedules;
 
 use super::Mode;
 use super::book::Book;
+use crate::ledger::bank::schedules::Schedules;
 use crate::ledger::{Bank, Cause, Details, Encumbrances, Entry, Extras, Grounds, Operation, Reason, Request, Voters};
 use crate::types::{AccountId, NodeId, Seq};
 use level::LevelRaise;
@@ -31,6 +34,10 @@ pub(super) struct LocalBank {
     pub(super) book: Book,
     /// The open holds and debts of this node's accounts, and the states of all accounts, by the chain and the log.
     pub(super) encumbrances: Encumbrances,
+    /// The ends and refills that the log changes.
+    unsettled_schedules: Schedules,
+    /// The time of this node, by which accounts expire here (E3).
+    pub(super) wall_ms: u64,
     log_entries_max: usize,
     raise: LevelRaise,
 }
@@ -45,6 +52,8 @@ impl LocalBank {
             book: Book::new(me, &bank),
             bank,
             encumbrances: Encumbrances::default(),
+            unsettled_schedules: Schedules::default(),
+            wall_ms: 0,
             log_entries_max,
             raise: LevelRaise::default(),
         };

@@ -62,7 +62,12 @@ impl FundsSearch {
     /// Returns the search for the money that `to` owes. Each site is asked for all of it, because the richest one may
     /// be down.
     pub(super) fn for_debts(local: &LocalBank, to: AccountId, id: TransferId) -> Self {
-        Self { to, has: Amount::ZERO, id, lacks: local.owed_by(to), is_split: false, givers: givers_of(local, to) }
+        Self::for_amount(local, to, local.owed_by(to), id)
+    }
+
+    /// Returns the search that asks each other part for an amount.
+    pub(super) fn for_amount(local: &LocalBank, to: AccountId, lacks: Amount, id: TransferId) -> Self {
+        Self { to, has: Amount::ZERO, id, lacks, is_split: false, givers: givers_of(local, to) }
     }
 
     /// Returns the request to the next part that has money.

@@ -6,7 +6,7 @@ use super::advances::FloatFault;
 use super::{Home, Tracing, holds, successors};
 use crate::ledger::{
     AccountState, AllowanceNotice, Answer, Backlogs, Bank, DebtsPage, Details, Entry, Extras, Found, Held, HoldId,
-    Operation, Past, SiteAllowance, Used, WholeBalance,
+    Operation, Past, Refill, SiteAllowance, Used, WholeBalance,
 };
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
@@ -34,7 +34,24 @@ impl Home {
 
     /// Returns the balance of an account at all sites. It has no parts if the account does not exist.
     pub fn whole_balance(&self, account: AccountId) -> WholeBalance {
-        self.local.whole_balance(account)
+        let balance = self.local.whole_balance(account);
+        let refill = self.refill_of(account);
+        WholeBalance { expires_ms: self.expires_ms(account), is_expired: self.has_expired(account), refill, ..balance }
+    }
+
+    /// Returns the end of an account, in milliseconds since 1970.
+    pub fn expires_ms(&self, account: AccountId) -> Option<u64> {
+        self.local.expires_ms(account)
+    }
+
+    /// Returns true if an account has expired by the time of this node.
+    pub fn has_expired(&self, account: AccountId) -> bool {
+        self.local.has_expired(account)
+    }
+
+    /// Returns the refill of an account, unless it is stopped.
+    pub fn refill_of(&self, account: AccountId) -> Option<Refill> {
+        self.local.refill_of(account).filter(|refill| !refill.is_stopped).cloned()
     }
 
     /// Returns the state of an account, including changes that are only in the log of this node.

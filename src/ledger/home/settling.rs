@@ -139,6 +139,7 @@ impl Home {
             Change::Unit(_) => bank.unit().is_none(),
             Change::Supply(supply) => supply.after > bank.totals().of(supply.to),
             Change::FurtherUnit(further) => !bank.units().further().contains(further),
+            Change::Expiry(rule) => !bank.expiry_rules().contains(rule),
         };
         let mut change = change.clone();
         match &mut change {
@@ -154,7 +155,8 @@ impl Home {
             | Change::Voters(_)
             | Change::Restore(_)
             | Change::Unit(_)
-            | Change::FurtherUnit(_) => {}
+            | Change::FurtherUnit(_)
+            | Change::Expiry(_) => {}
         }
         is_missing.then_some(change)
     }

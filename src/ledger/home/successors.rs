@@ -8,7 +8,8 @@ mod forward;
 use std::collections::BTreeSet;
 
 use super::LocalBank;
-use crate::ledger::{AccountOrder, AccountState, Cause, Grounds, Reason};
+use super::schedules::naming_expired;
+use crate::ledger::{AccountOrder, Cause, Grounds, Reason};
 use crate::types::AccountId;
 pub(super) use forward::{ForwardQueue, Succession, funded_parts};
 
@@ -27,6 +28,11 @@ fn successor_of(local: &LocalBank, account: AccountId) -> Option<AccountId> {
     named_successors(local, account).next()
 }
 
+/// Returns true if another account has taken the place of this one.
+pub(super) fn is_replaced(local: &LocalBank, account: AccountId) -> bool {
+    successor_of(local, account).is_some()
+}
+
 /// Returns the end of a chain of replacements, or `None` if there is no replacement, or if they form a circle.
 fn last_successor(local: &LocalBank, account: AccountId) -> Option<AccountId> {
     let mut last = successor_of(local, account)?;
@@ -40,7 +46,7 @@ fn last_successor(local: &LocalBank, account: AccountId) -> Option<AccountId> {
 /// Returns the last successor of an account, if it can be paid. Blocks do not check successors (L1).
 fn receiver_for(local: &LocalBank, old: AccountId) -> Option<AccountId> {
     let exists = |new: &AccountId| local.usable_place(*new).is_some() && local.bank.units().is_one_unit(old, *new);
-    last_successor(local, old).filter(exists).filter(|new| local.state_of(*new) != AccountState::Closed)
+    last_successor(local, old).filter(exists).filter(|new| !local.takes_no_money(*new))
 }
 
 /// Returns true if the id or the reference of a replacement was used for a freeze that did not name its successor.
@@ -63,6 +69,7 @@ pub(super) fn grounds_against_successor(local: &LocalBank, order: &AccountOrder)
     };
     Some(match successor_of(local, old) {
         _ if old == new => Reason::SameAccount.into(),
+        Some(named) if named == new && local.has_expired(new) => naming_expired(local, new),
         // The successor was closed since, or the replacements form a circle.
         Some(named) if named == new && receiver_for(local, old).is_none() => naming(new, Some(Cause::NotOpen)),
         Some(named) if named == new => return None,
@@ -70,6 +77,8 @@ pub(super) fn grounds_against_successor(local: &LocalBank, order: &AccountOrder)
         None if local.usable_place(new).is_none() => naming(new, None),
         None if !local.bank.units().is_one_unit(old, new) => because(Cause::OtherUnit),
         None if !local.state_of(new).is_open() => naming(new, Some(Cause::NotOpen)),
+        None if local.has_expired(old) => naming_expired(local, old),
+        None if local.has_expired(new) => naming_expired(local, new),
         None if order.most.is_some_and(|most| moved() > most) => because(Cause::OverLimit),
         None => return None,
     })

@@ -420,7 +420,8 @@ impl ChainIndex {
         self.rows.push(&encode_transfer(id, time_ms, height, amount, &[debit, credit]));
         self.zones.add(position, time_ms);
         self.keys.add(SearchKey::Payment(credit.account, id).hash(), position);
-        if let Some(details) = details {
+        // The reference of a new end or refill is only a key.
+        if let Some(details) = details.filter(|details| details.reference_kind.is_payment()) {
             let [payer, payee] = [&details.replaces, &details.paid_to].map(|one| self.accounts.number(**one.as_ref()?));
             for row in details_rows(details, seq, SaleAccounts { payer, payee }) {
                 self.push(&row);

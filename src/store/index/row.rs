@@ -8,7 +8,7 @@ use std::io::Write as _;
 
 use super::sums::SumsRow;
 use crate::ledger::details::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
-use crate::ledger::{DebtMark, Details, Source};
+use crate::ledger::{DebtMark, Details, DueMark, Source};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, PART_NAME_BYTES_MAX, Seq, TransferId};
 
 pub(super) const ROW_BYTES: usize = 72;
@@ -121,6 +121,7 @@ pub(super) struct DetailsRow {
     /// The origin of the money. For a refund out of a hold it is unrecorded, because the row has room for only one id.
     pub(super) source: Source,
     pub(super) debt: Option<DebtMark>,
+    pub(super) due: Option<DueMark>,
     /// True if the payee takes the place of a frozen account (L18).
     pub(super) replaces: bool,
     pub(super) sale: SaleAccounts,
@@ -157,14 +158,15 @@ pub(super) fn details_rows(details: &Details, seq: Seq, sale: SaleAccounts) -> i
     let mut all = [0; FIRST_TEXT_BYTES + (DETAILS_ROWS_MAX - 1) * TEXT_BYTES];
     let mut rest = &mut all[..];
     let length: usize = [reference, note].iter().map(|text| rest.write(text.as_bytes()).unwrap_or_default()).sum();
-    let Details { refund_of, from_hold, debt, .. } = *details;
+    let Details { refund_of, from_hold, debt, due, .. } = *details;
     let source = match (from_hold, refund_of) {
         (None, _) => Source::Balance,
         (Some(hold), None) => Source::Hold(hold),
         (Some(_), Some(_)) => Source::Unrecorded,
     };
     let text = std::array::from_fn(|index| all[index]);
-    let head = DetailsRow { seq, refund_of, source, debt, replaces: details.replaces.is_some(), sale, lengths, text };
+    let head =
+        DetailsRow { seq, refund_of, source, debt, due, replaces: details.replaces.is_some(), sale, lengths, text };
     let more = 0..length.saturating_sub(FIRST_TEXT_BYTES).div_ceil(TEXT_BYTES);
     std::iter::once(Row::Details(head))
         .chain(more.map(move |row| Row::Text(all[FIRST_TEXT_BYTES..].as_chunks().0[row])))
@@ -181,7 +183,7 @@ pub(super) fn decode_details(rows: &[Row]) -> Option<(DetailsRow, Details)> {
     let note = rest.get(..head.lengths[1].into())?;
     let text = |bytes| std::str::from_utf8(bytes).ok();
     let details = Details::as_stored(text(reference)?, text(note)?, head.refund_of).ok()?;
-    Some((head, Details { debt: head.debt, ..details }))
+    Some((head, Details { debt: head.debt, due: head.due, ..details }))
 }
 
 // The first byte of each kind of row.
@@ -207,9 +209,11 @@ const IS_REFUND: u64 = 1;
 const IS_ADVANCE: u64 = 2;
 const IS_REPAYMENT: u64 = 4;
 const REPLACES: u64 = 8;
-// Releases up to 0.6.0 neither write nor read these two.
+// Releases up to 0.6.0 neither write nor read these.
 const OUT_OF_BALANCE: u64 = 16;
 const OUT_OF_HOLD: u64 = 32;
+const IS_SWEEP: u64 = 64;
+const IS_REFILL: u64 = 128;
 
 impl Row {
     /// Returns the height of an entry or a seal. Heights never fall from one row to the next.
@@ -255,7 +259,7 @@ impl Row {
                 bytes[..1].copy_from_slice(&SUPPLY.to_le_bytes()[..1]);
                 return bytes;
             }
-            Self::Details(DetailsRow { seq, refund_of, source, debt, replaces, sale, lengths, text }) => {
+            Self::Details(DetailsRow { seq, refund_of, source, debt, due, replaces, sale, lengths, text }) => {
                 to.number::<1>(DETAILS);
                 for account in [sale.payer, sale.payee] {
                     to.number::<5>(account.map_or(0, |number| u64::from(number) + 1));
@@ -269,6 +273,8 @@ impl Row {
                     (*replaces, REPLACES),
                     (*source == Source::Balance, OUT_OF_BALANCE),
                     (hold.is_some(), OUT_OF_HOLD),
+                    (*due == Some(DueMark::Expired), IS_SWEEP),
+                    (*due == Some(DueMark::Refill), IS_REFILL),
                 ];
                 to.number::<1>(flags.iter().filter(|(is_set, _)| *is_set).fold(mark, |all, (_, flag)| all | flag));
                 to.bytes(&refund_of.or(hold).unwrap_or(0.into()).to_bytes());
@@ -367,11 +373,17 @@ impl Row {
                     IS_REPAYMENT => Some(DebtMark::Repayment),
                     _ => None,
                 };
+                let due = match flags & (IS_SWEEP | IS_REFILL) {
+                    IS_SWEEP => Some(DueMark::Expired),
+                    IS_REFILL => Some(DueMark::Refill),
+                    _ => None,
+                };
                 Self::Details(DetailsRow {
                     seq,
                     refund_of,
                     source,
                     debt,
+                    due,
                     replaces,
                     sale,
                     lengths: from.bytes(),

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use self::accounts::GrantedAccounts;
 #[doc(hidden)]
 pub use self::accounts::GrantedAccounts as Accounts;
-use self::accounts::any_covers;
+use self::accounts::{Purpose, any_covers};
 pub use self::denial::Denial;
 use crate::ledger::Price;
 use crate::types::{AccountId, Amount, ClientName};
@@ -44,7 +44,8 @@ pub struct Grants {
     /// The accounts that it may spend from and read.
     pub debit: Vec<GrantedAccounts>,
     /// The accounts that it may open: see [`may_open`](Self::may_open). The list also carries the patterns of
-    /// [`may_freeze`](Self::may_freeze), because released programs name all fields of this struct.
+    /// [`may_freeze`](Self::may_freeze) and [`may_schedule`](Self::may_schedule), because released programs name all
+    /// fields of this struct.
     pub open: Vec<GrantedAccounts>,
     /// The largest amount of one transfer. Zero if the limit is written in the unit of the bank: see
     /// [`most_in`](Self::most_in).
@@ -75,6 +76,7 @@ impl Grants {
             freeze: true,
         };
         grants.grant_advances();
+        grants.grant_scheduling(all());
         grants
     }
 
@@ -90,17 +92,31 @@ impl Grants {
 
     /// Returns the accounts that the client may open.
     pub fn may_open(&self) -> Vec<GrantedAccounts> {
-        self.open.iter().filter(|accounts| !accounts.is_for_freezing()).cloned().collect()
+        self.granted_for(Purpose::Open)
     }
 
     /// Returns the accounts that the client may freeze, close and reopen even without [`freeze`](Self::freeze).
     pub fn may_freeze(&self) -> Vec<GrantedAccounts> {
-        self.open.iter().filter(|accounts| accounts.is_for_freezing()).cloned().collect()
+        self.granted_for(Purpose::Freeze)
+    }
+
+    /// Returns the accounts whose ends and refills the client may change.
+    pub fn may_schedule(&self) -> Vec<GrantedAccounts> {
+        self.granted_for(Purpose::Schedule)
+    }
+
+    fn granted_for(&self, purpose: Purpose) -> Vec<GrantedAccounts> {
+        self.open.iter().filter(|accounts| accounts.purpose == purpose).cloned().collect()
+    }
+
+    /// Allows the client to change the ends and refills of these accounts.
+    pub fn grant_scheduling(&mut self, accounts: impl IntoIterator<Item = GrantedAccounts>) {
+        self.open.extend(accounts.into_iter().map(|accounts| accounts.with_purpose(Purpose::Schedule)));
     }
 
     /// Allows the client to freeze, close and reopen these accounts.
     pub fn grant_freezing(&mut self, accounts: impl IntoIterator<Item = GrantedAccounts>) {
-        self.open.extend(accounts.into_iter().map(GrantedAccounts::for_freezing));
+        self.open.extend(accounts.into_iter().map(|accounts| accounts.with_purpose(Purpose::Freeze)));
     }
 
     /// Returns the accounts that are excepted from all grants.
@@ -182,6 +198,14 @@ impl Grants {
                 unless(self.may_freeze_in(ordinary, old), Denial::Freeze(old))?;
                 let may_debit = |account| unless(any_covers(&self.debit, account, ordinary), Denial::Debit(account));
                 may_debit(old).and(may_debit(new))
+            }
+            Right::Schedule { account, opens, source } => {
+                unless(any_covers(&self.may_schedule(), account, ordinary), Denial::Schedule(account))?;
+                unless(!opens || any_covers(&self.may_open(), account, ordinary), Denial::Open(account))?;
+                let Some(source) = source else { return Ok(()) };
+                unless(any_covers(&self.debit, source, ordinary), Denial::Debit(source))?;
+                // The amounts of the refills reveal the balance.
+                unless(self.may_read_in(ordinary, account), Denial::Read(account))
             }
             Right::Read(account) => unless(self.may_read_in(ordinary, account), Denial::Read(account)),
             Right::ReadAll => unless(self.may_read_all(), Denial::ReadAll),

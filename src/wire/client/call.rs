@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::{AccountsQuery, CallLeg, PaymentsQuery, ReadLevel, ReportCall, StatementQuery, Transfer, TurnoverQuery};
-use crate::ledger::{AccountState, Details, Price, Wait};
+use crate::ledger::{AccountState, Details, ExpiryRule, Price, Schedule, Wait};
 use crate::types::{AccountId, Amount, FurtherUnit, Height, Incarnation, NodeId, Seq, TransferId, Unit};
 
 /// The questions and requests of clients.
@@ -381,5 +381,31 @@ pub enum CallBody {
     Lenders {
         /// The account.
         account: AccountId,
+    },
+    /// Adds an expiry rule, or replaces the one with the same beginning. Answered by
+    /// [`ReplyBody::Settled`](super::ReplyBody::Settled). Version 9.
+    Expiry {
+        /// The rule.
+        rule: ExpiryRule,
+        /// Time limit in milliseconds.
+        within_ms: u64,
+    },
+    /// Changes the end or the refill of an account, or opens it with an end. Answered as [`CallBody::Open`]. Version 9.
+    Schedule {
+        /// Id of the request.
+        id: TransferId,
+        /// The account. Any other site than its home can change the end, and gets the name of its own part.
+        account: AccountId,
+        /// The change.
+        schedule: Schedule,
+        /// True if the account is to be opened.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        opens: bool,
+        /// A name of the request, which the account uses once, or an empty text.
+        reference: Box<str>,
+        /// Event to wait for.
+        wait: Wait,
+        /// Waiting time in milliseconds, as for transfers.
+        within_ms: u64,
     },
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use paxos_banking::codec;
 use paxos_banking::ledger::{
-    AccountState, Answer, Approval, Cause, Debt, DebtsPage, Details, LEVEL_FIRST, Operation, OrderKey, PartBalance,
-    PaymentPart, Price, Reason, ReferenceKind, Split, Trace, Verdict, Wait, WholeBalance,
+    AccountState, Answer, Approval, Cause, Debt, DebtsPage, Details, End, ExpiryRule, LEVEL_FIRST, Operation, OrderKey,
+    PartBalance, PaymentPart, Price, Reason, ReferenceKind, Schedule, Split, Trace, Verdict, Wait, WholeBalance,
 };
 use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
@@ -131,6 +131,11 @@ fn asks() -> Vec<Example> {
         Upgrade: "call.upgrade" => CallBody::Upgrade { without: [node("C")].into(), within_ms: 10_000 },
         Unit: "call.unit" => CallBody::Unit { unit: "EUR:2".parse().unwrap(), within_ms: 10_000 },
         FurtherUnit: "call.further_unit" => CallBody::FurtherUnit { further: points(), within_ms: 10_000 },
+        Expiry: "call.expiry" => CallBody::Expiry { rule: ExpiryRule::new("gift-", account("A")), within_ms: 10_000 },
+        Schedule: "call.schedule" => CallBody::Schedule {
+            id: id('V'), account: account("gift-1@A"), schedule: Schedule::End(End::At(1_800_000_000_000)),
+            opens: false, reference: "".into(), wait: Wait::Settled, within_ms: 5_000,
+        },
         Set: "call.set" => CallBody::Set {
             id: id('V'), account: account("x@A"), state: AccountState::Frozen, wait: Wait::Settled, within_ms: 5_000,
         },

@@ -20,7 +20,7 @@ pub(super) fn read(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Restricti
         restrictions.sites.insert(site, site_limits(file, section)?);
     }
     for (client, section) in sections(file, table, "client")? {
-        check_key_order(file, section, "at", &["debit", "open", "freeze", "may"])?;
+        check_key_order(file, section, "at", &["debit", "open", "freeze", "schedule", "may"])?;
         check_key_order(file, section, "notes", &["debit"])?;
         if let Some(value) = section.get("at") {
             let site = value.get_ref().as_str().and_then(|site| site.parse().ok());

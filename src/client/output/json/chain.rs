@@ -202,7 +202,7 @@ impl BlockJson {
                 let unit = UnitJson::further_of(more.to);
                 supplied = Some(Supplied { id: more.id, to: more.to, amount, amount_text, total, total_text, unit });
             }
-            None => {}
+            Some(Change::Expiry(_)) | None => {}
         }
         let height = block.height();
         let hash = block.hash();

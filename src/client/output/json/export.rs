@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::ledger::level::{LEVELS, versions_of};
-use crate::ledger::{Block, BlockError, Extras, Genesis, LEVEL_NEWEST, Run};
+use crate::ledger::{Block, BlockError, ExpiryRule, Extras, Genesis, LEVEL_NEWEST, Run};
 use crate::types::{AccountId, Amount, FurtherUnit, Hash, Height, Incarnation, NodeId, Unit, UnitTable};
 use change::{AddLine, RemoveLine, ReplaceLine, RestoreLine, SupplyLine, VotersLine};
 use entry::EntryLine;
@@ -67,6 +67,9 @@ pub(crate) struct BlockLine {
     /// Creation of money.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     supply: Option<SupplyLine>,
+    /// New expiry rule.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    expiry: Option<ExpiryRule>,
     entries: Vec<EntryLine>,
 }
 
@@ -111,6 +114,7 @@ pub(crate) fn block_line(block: &Block) -> String {
         unit: None,
         further_unit: None,
         supply: None,
+        expiry: None,
         entries,
     };
     if let Some(change) = block.change() {

@@ -68,7 +68,7 @@ pub(crate) struct ListedAccountJson {
 
 impl From<&ListedAccount> for ListedAccountJson {
     fn from(listed: &ListedAccount) -> Self {
-        let ListedAccount { account, state, total, held, owed } = *listed;
+        let ListedAccount { account, state, total, held, owed, .. } = *listed;
         Self {
             account,
             state,

@@ -61,6 +61,15 @@ Cause::SiteLimit => "the limits of this site do not allow it ([site.NAME] in the
             "only {} can refund this payment now; other shops must hear it, and need format level 6",
             named_in(reason)
         ),
+        Cause::AccountExpired => match reason {
+            Reason::UnknownAccount { account, .. } => format!("{account} has expired; a later end revives it"),
+            _ => "the payer's account has expired; a later end revives it".to_owned(),
+        },
+        Cause::NoExpiryRule => {
+            "no expiry rule covers the account; `paxbank expiry` adds one, which names who gets the rest".to_owned()
+        }
+        Cause::NoRefill => "the account has no refill".to_owned(),
+        Cause::OtherHome => "a refill needs a whole account, and a source with the same home".to_owned(),
         Cause::CutOff(total) => format!(
             "at this site, {}; as far as it knows, the account has {} at all sites",
             reason_text_in(reason, unit),

@@ -3,12 +3,13 @@
 use std::borrow::Cow;
 
 use crate::client::paying::leg::CheckedLeg;
-use crate::ledger::{AccountState, Details, LEVEL_FIFTH, Manner, ReferenceKind, Wait};
+use crate::ledger::{AccountState, Details, LEVEL_FIFTH, Manner, ReferenceKind, Schedule, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{
     BALANCES, CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, DECIDES_ALONE, DESCRIBED_MAX, ORDERS, READS_EXTENDED,
     TRANSFERS_MAX, Transfer,
 };
+use crate::wire::version::SCHEDULES;
 
 /// Settings for all requests of a call.
 #[derive(Clone, Copy)]
@@ -213,15 +214,22 @@ fn call_of_older_home(leg: &CheckedLeg, Terms { wait, within_ms, until_ms, versi
     CallBody::PayBalancing { wait, within_ms, until_ms, transfers, details, price, up_to, alone }
 }
 
-/// The opening of an account, or a change of its state.
+/// The opening of an account, or a change of its state, end or refill.
 #[derive(Clone, Copy)]
-pub(in crate::client) struct AccountRequest<'a> {
-    pub(in crate::client) id: TransferId,
-    pub(in crate::client) account: AccountId,
-    /// The new state, or `None` for an opening.
-    pub(in crate::client) state: Option<AccountState>,
-    pub(in crate::client) reference: Option<&'a str>,
-    pub(in crate::client) successor: Option<AccountId>,
+pub(crate) struct AccountRequest<'a> {
+    pub(crate) id: TransferId,
+    pub(crate) account: AccountId,
+    pub(crate) opens: bool,
+    pub(crate) state: Option<AccountState>,
+    pub(crate) schedule: Option<&'a Schedule>,
+    pub(crate) reference: Option<&'a str>,
+    pub(crate) successor: Option<AccountId>,
+}
+
+impl<'a> AccountRequest<'a> {
+    pub(crate) fn opening(id: TransferId, account: AccountId, reference: Option<&'a str>) -> Self {
+        Self { id, account, opens: true, state: None, schedule: None, reference, successor: None }
+    }
 }
 
 impl ClientOrder for AccountRequest<'_> {
@@ -229,6 +237,9 @@ impl ClientOrder for AccountRequest<'_> {
 
     fn version_of_call(&self) -> (u32, &'static str) {
         match self.state {
+            _ if self.schedule.is_some() => {
+                (SCHEDULES, "it does not support ends and refills; run a later version of paxbank there")
+            }
             _ if self.successor.is_some() => {
                 (ORDERS, "it cannot replace accounts; run a later version of paxbank there")
             }
@@ -250,7 +261,11 @@ impl ClientOrder for AccountRequest<'_> {
     }
 
     fn ask(orders: &[Self], Terms { wait, within_ms, version, .. }: Terms) -> CallBody {
-        let Self { id, account, state, reference, successor } = orders[0];
+        let Self { id, account, opens, state, schedule, reference, successor } = orders[0];
+        if let Some(schedule) = schedule.cloned() {
+            let reference = reference.unwrap_or_default().into();
+            return CallBody::Schedule { id, account, schedule, opens, reference, wait, within_ms };
+        }
         // An older home gets the request without its reference (K5).
         match (reference.filter(|_| version >= ORDERS).or(successor.map(|_| "")), state) {
             (Some(reference), _) => {

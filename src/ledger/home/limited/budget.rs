@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::replacements::limited_namers;
-use crate::ledger::{AccountState, Action, Bank, Details, LimitUse, Operation, SiteAllowance, SiteLimits};
+use crate::ledger::home::IDS_AHEAD_MAX;
+use crate::ledger::{AccountState, Action, Bank, Details, DueMark, LimitUse, Operation, SiteAllowance, SiteLimits};
 use crate::types::{AccountId, Amount, NodeId, UnitTable, sum};
 
 const DAY_MS: u128 = 24 * 3_600 * 1_000;
@@ -60,6 +61,8 @@ pub(super) struct Budget {
     pub(super) entries: Bucket,
     /// In the order of the bank's units.
     money: Vec<Bucket>,
+    /// The time of this node, by which sweeps are due.
+    pub(super) wall_ms: u64,
 }
 
 impl Budget {
@@ -115,6 +118,9 @@ impl Budget {
     pub(super) fn take_money(&mut self, bank: &Bank, operation: &Operation, details: Option<&Details>) -> bool {
         let account = operation.account();
         let cost = cost(bank, &operation.action, details);
+        if self.is_due_sweep(bank, &operation.action, details) {
+            return true;
+        }
         // A site cannot refuse to forward for head office (C2). More than its limit would hold its sales back for ever.
         if self.namers_if_forwarded(bank, &operation.action, details).is_some_and(|namers| namers.is_empty()) {
             return true;
@@ -125,6 +131,22 @@ impl Budget {
             Action::Set { .. } if money.limit > 0 => money.take(cost.units().min(money.limit)),
             _ => money.take(cost.units()),
         }
+    }
+
+    /// Returns true if an entry sweeps an account to the account of its rule, and the grace has passed (E7).
+    ///
+    /// Any other sweep counts as a payment. It cannot wait, because a later end may have overtaken an honest one.
+    fn is_due_sweep(&self, bank: &Bank, action: &Action, details: Option<&Details>) -> bool {
+        let (&Action::Transfer { from, to, .. }, Some(Details { due: Some(DueMark::Expired), debt: None, .. })) =
+            (action, details)
+        else {
+            return false;
+        };
+        let Some(rule) = bank.expiry_rule_for(from).filter(|rule| rule.rest_to == to) else { return false };
+        let start_ms = bank.schedules().ends.get(&from).and_then(|record| record.grace_start_ms());
+        // The clock of this voter may be a little behind those of the majority.
+        let now_ms = u128::from(self.wall_ms) + IDS_AHEAD_MAX.as_millis();
+        start_ms.is_some_and(|start_ms| u128::from(start_ms.saturating_add(rule.grace_ms)) <= now_ms)
     }
 
     /// Returns the limited sites on whose word an entry forwards money to a settled successor, if it does that.
@@ -175,6 +197,36 @@ pub(super) fn cost(bank: &Bank, action: &Action, details: Option<&Details>) -> A
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn e7_only_a_sweep_that_is_due_and_goes_to_the_account_of_the_rule_is_free() {
+        use crate::ledger::home::sites::{Sites, account};
+        use crate::ledger::{AccountOrder, Change, End, ExpiryRule, LEVEL_SEVENTH, Order, Schedule, Wait};
+
+        const END_MS: u64 = 1_800_000_000_000;
+        Sites::run(&[("gift@A", 30), ("rest@C", 0)], |sites| {
+            sites.change("A", Change::Level(LEVEL_SEVENTH));
+            sites.change("A", Change::Expiry(ExpiryRule::new("gift", account("rest@C"))));
+            let order = AccountOrder::new((1.into(), account("gift@A"), None), Wait::Local, Details::default());
+            sites.at("A").execute(1, &Order::Account(order.scheduling(Schedule::End(End::At(END_MS)), false).into()));
+            sites.settle(&["A"]);
+            let bank = sites.running("A").bank();
+            let is_free = |to, due, wall_ms| {
+                let action = Action::Transfer { from: account("gift@A"), to: account(to), amount: Amount::new(30) };
+                let details = Details { due, ..Details::default() };
+                Budget { wall_ms, ..Budget::default() }.take_money(
+                    bank,
+                    &Operation { id: 2.into(), action },
+                    Some(&details),
+                )
+            };
+            let due_ms = END_MS + crate::ledger::calendar::DAY_MS;
+            assert!(is_free("rest@C", Some(DueMark::Expired), due_ms));
+            assert!(!is_free("rest@C", Some(DueMark::Expired), due_ms - 61_000));
+            assert!(!is_free("shop@B", Some(DueMark::Expired), due_ms));
+            assert!(!is_free("rest@C", None, due_ms));
+        });
+    }
 
     #[test]
     fn a_limit_refills_evenly_and_never_above_one_day() {

@@ -4,7 +4,7 @@ use super::LimitedSites;
 use super::budget::{Budget, cost};
 use crate::ledger::home::paying::attempt::Plan;
 use crate::ledger::home::{Links, LocalBank};
-use crate::ledger::{AccountOrder, AllowanceNotice, Details, Request};
+use crate::ledger::{AccountOrder, Action, AllowanceNotice, Details, Request};
 use crate::types::{AccountId, Amount, sum};
 
 /// With less than one in this number of its entries left, a site gives no money to others.
@@ -60,12 +60,14 @@ impl LimitedSites {
                 && budget.allows_entry(&local.bank, local.me, &request.action(details), details)
     }
 
-    /// Returns true if the limits allow an opening, or a change of a state.
+    /// Returns true if the limits allow an opening, or a change of a state. Only an opening can have an end (E2, F1).
     pub(in crate::ledger::home) fn may_decide_account(&self, local: &LocalBank, order: &AccountOrder) -> bool {
         let Some(budget) = self.own_budget() else { return true };
         let action = &order.operation.action;
         let details = Some(&order.details);
-        budget.allows_entry(&local.bank, local.me, action, details)
+        // A change without a payee is refused for that.
+        !matches!(action, Action::Transfer { from, to, .. } if from != to)
+            && budget.allows_entry(&local.bank, local.me, action, details)
             && cost(&local.bank, action, details) <= budget.daily_for(&local.bank, order.account())
     }
 
@@ -104,6 +106,13 @@ impl LimitedSites {
     pub(in crate::ledger::home) fn entries_left(&self, local: &LocalBank) -> Option<u64> {
         let full = local.bank.watermark(local.me).0.saturating_add(self.own_budget()?.entries.limit);
         Some(self.last_seq.map_or(full, |seq| seq.0).saturating_sub(local.last_seq().0))
+    }
+
+    /// Returns false if half of the entries are used, or if entries wait. The other half is kept for sales (E7).
+    pub(in crate::ledger::home) fn has_entries_for_sweeps(&self, local: &LocalBank) -> bool {
+        self.own_budget().is_none_or(|budget| {
+            !self.has_backlog(local.me) && self.entries_left(local) > Some(budget.entries.limit / 2)
+        })
     }
 
     /// Returns false if the rest of the entries is kept for sales. Otherwise a thief's PULLs could use them up.

@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::budget::Budget;
+use crate::ledger::calendar::TIME_MAX_MS;
 use crate::ledger::encumbrances::AccountEvent;
-use crate::ledger::{AccountState, Action, Bank, Debt, DebtMark, Details, HoldId, LogOffer, Operation};
+use crate::ledger::{
+    AccountState, Action, Bank, Debt, DebtMark, Details, DueMark, HoldId, LogOffer, Operation, Schedule,
+};
 use crate::types::{AccountId, Amount, NodeId, sum};
-
-/// The beginning of the year 9999. Later times cannot be written in every time zone.
-const TIME_MAX_MS: u64 = 253_370_764_800_000;
 
 /// The reason why an entry waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
@@ -69,6 +69,15 @@ pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) 
     (LogOffer { operations, extras, ..nothing }, checked.err())
 }
 
+/// Returns false for a refill, and for an end that is not that of a new account (E2, F1).
+fn may_schedule(action: &Action, details: &Details) -> bool {
+    match (action, details.schedule.as_deref()) {
+        _ if details.due == Some(DueMark::Refill) => false,
+        (Action::Open { account }, Some(end @ Schedule::End(_))) => end.is_request() && !account.is_remote_part(),
+        (_, schedule) => schedule.is_none(),
+    }
+}
+
 /// The changes that the checked entries make to the accounts of the site.
 struct Screening<'a> {
     bank: &'a Bank,
@@ -84,6 +93,7 @@ struct Screening<'a> {
 
 impl Screening<'_> {
     fn check(&mut self, operation: &Operation, details: Option<&Details>) -> Result<(), WaitReason> {
+        require(details.is_none_or(|details| may_schedule(&operation.action, details)), WaitReason::Invalid)?;
         self.apply(operation, details).ok_or(WaitReason::Invalid)?;
         require(self.budget.allows_entry(self.bank, self.site, &operation.action, details), WaitReason::Parts)?;
         require(self.budget.entries.take(1), WaitReason::Entries)?;

@@ -33,7 +33,7 @@ impl LocalBank {
         self.encumbrances.state(part) == AccountState::Frozen
     }
 
-    /// Returns true if both accounts exist, are open, and count in the bank's own unit. This holds for nearly all
+    /// Returns true if both accounts exist, are open, have no end, and count in the bank's own unit. This holds for nearly all
     /// requests.
     #[inline]
     pub(in crate::ledger::home) fn are_plain(&self, accounts: TransferAccounts) -> bool {
@@ -45,6 +45,7 @@ impl LocalBank {
         let state = self.state_of(account);
         let parts = self.usable_parts(account).collect::<Vec<_>>();
         parts.into_iter().for_each(|(_, at)| self.book.set_state(at, state));
+        self.cache_end(account);
     }
 
     /// Applies the event of an entry that is approved now, or the state that another site has settled. Money of a hold

@@ -58,6 +58,19 @@ impl LocalBank {
         WholeBalance::new(account, self.bank.height(), self.state_of(account), parts)
     }
 
+    /// Returns the money of an account at all sites, with this home's unsettled payments to its parts elsewhere. Without
+    /// these, two requests that share a collection would both fill the account.
+    pub(in crate::ledger::home) fn total_with_credits(&self, account: AccountId) -> Amount {
+        let whole = self.bank.whole_of(account);
+        let credits = self.log().filter_map(|operation| match operation.action {
+            Action::Transfer { from, to, amount } if to.whole() == account.whole() && !self.is_home_of(to) => {
+                (self.bank.whole_of(to) == whole && self.bank.whole_of(from) != whole).then_some(amount)
+            }
+            _ => None,
+        });
+        sum(credits.chain([self.whole_balance(account).total]))
+    }
+
     fn part_balance(&self, part: AccountId) -> PartBalance {
         let site = self.bank.home_of(part);
         let settled = self.bank.balance(part).unwrap_or_default();

@@ -9,7 +9,7 @@ use super::AdmittedOrder;
 use super::attempt::Attempt;
 use super::rules::{GroupTrial, Judge, Objection};
 use crate::ledger::home::LocalBank;
-use crate::ledger::{AccountState, Action, Cause, Described, Details, Grounds, Leg, Price, Reason, Request};
+use crate::ledger::{AccountState, Cause, Described, Details, Grounds, Leg, Price, Reason, Request};
 use crate::types::{AccountId, Amount, TransferId, sum};
 
 /// A payer of a bill.
@@ -140,7 +140,7 @@ impl Judge<'_> {
         order.legs.iter().enumerate().map(bill).collect()
     }
 
-    /// Finds the payers that the rules allow. One that is frozen or closed, or lacks the hold, is passed over.
+    /// Finds the payers that the rules allow. One that is frozen, closed or expired, or lacks the hold, is passed over.
     fn make_bill<'a, 'p>(
         &self,
         trial: &mut GroupTrial,
@@ -175,7 +175,7 @@ impl Judge<'_> {
             return Err(Objection::Refused(self.local.grounds_for(request, Cause::MoreThanHeld)));
         }
         let payee_has =
-            if leg.price == Price::FillTo { total_with_credits(self.local, request.to) } else { Amount::ZERO };
+            if leg.price == Price::FillTo { self.local.total_with_credits(request.to) } else { Amount::ZERO };
         // A refund is smaller if it has passed over a closed account.
         Ok(Bill { leg, parts, amount: request.amount.min(most), payee_has })
     }
@@ -198,19 +198,6 @@ pub(in crate::ledger::home) fn naming_closed_payee(local: &LocalBank, refund: &R
         return grounds;
     }
     Grounds { reason: Reason::UnknownAccount { height: local.bank.height(), account: refund.to.whole() }, ..grounds }
-}
-
-/// Returns the money of an account at all sites, with this home's unsettled payments to its parts elsewhere. Without
-/// these, two requests that share a collection would both fill the account.
-fn total_with_credits(local: &LocalBank, account: AccountId) -> Amount {
-    let whole = local.bank.whole_of(account);
-    let credits = local.log().filter_map(|operation| match operation.action {
-        Action::Transfer { from, to, amount } if to.whole() == account.whole() && !local.is_home_of(to) => {
-            (local.bank.whole_of(to) == whole && local.bank.whole_of(from) != whole).then_some(amount)
-        }
-        _ => None,
-    });
-    sum(credits.chain([local.whole_balance(account).total]))
 }
 
 /// Divides the prices of bills, one after the other. Each payer pays what it `has`, until the price is paid. Later
@@ -267,7 +254,7 @@ pub(in crate::ledger::home) fn divide(
 /// Returns true if a payer that is refused on these grounds leaves the price to the next one.
 fn is_passed_over(leg: &Leg, grounds: &Grounds) -> bool {
     match grounds.cause {
-        Some(Cause::Closed | Cause::NotHeld) => true,
+        Some(Cause::Closed | Cause::AccountExpired | Cause::NotHeld) => true,
         // To pass over a frozen account would leave money behind, of which the caller wants all.
         Some(Cause::Frozen) => leg.price != Price::All,
         _ => false,

@@ -289,9 +289,11 @@ impl Home {
         Facts::new((leg.may_pay_less() && paid < leg.payment.request.amount).then_some(paid), split)
     }
 
-    /// Returns the money of a leg's payers at all sites, as far as this one knows it, less their debts.
+    /// Returns the money of a leg's payers at all sites, as far as this one knows it, less their debts. That of
+    /// expired payers does not count.
     fn balance_of_payers(&self, leg: &Leg) -> PayerBalance {
-        let balances: Vec<_> = leg.payers().map(|part| self.local.whole_balance(part.request.from)).collect();
+        let payers = leg.payers().map(|part| part.request.from).filter(|payer| !self.local.has_expired(*payer));
+        let balances: Vec<_> = payers.map(|payer| self.local.whole_balance(payer)).collect();
         let left = balances.iter().map(|balance| balance.total.checked_sub(balance.owed).unwrap_or_default());
         let mut parts = balances.iter().flat_map(|balance| &balance.parts);
         PayerBalance::new(sum(left), parts.any(|part| self.links.unheard().contains(&part.site)))

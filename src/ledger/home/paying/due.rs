@@ -8,12 +8,15 @@ use crate::ledger::{Answer, Cause, Deadline, Request, Split};
 use crate::types::{FurtherUnit, NodeId};
 
 impl Home {
-    /// Returns the time of the next deadline, end of a patience or of a hold, or request for money that is owed.
+    /// Returns the time of the next deadline, end of a patience or of a hold, request for money that is owed, or turn
+    /// of the sweeps and refills.
     pub fn next_deadline(&self) -> Option<Deadline> {
-        self.pending.next_deadline().into_iter().chain(self.next_hold_end()).chain(self.next_debt_request()).min()
+        let times =
+            [self.pending.next_deadline(), self.next_hold_end(), self.next_debt_request(), self.next_due_turn()];
+        times.into_iter().flatten().min()
     }
 
-    /// Ends the waits that are over, ends holds, and asks for money that is owed.
+    /// Ends the waits that are over, ends holds, asks for money that is owed, and sweeps and refills accounts.
     pub fn pass_deadlines(&mut self) -> Vec<Effect<HomeAction>> {
         let mut step = Step::default();
         if !self.is_halted() {
@@ -25,6 +28,7 @@ impl Home {
                 }
             }
             self.request_owed_funds(&mut step);
+            self.take_due_turn(&mut step);
         }
         self.finish(step)
     }

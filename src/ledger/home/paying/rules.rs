@@ -7,7 +7,7 @@ use super::known_ids::KnownIds;
 use crate::ledger::home::advances::Floats;
 use crate::ledger::home::limited::LimitedSites;
 use crate::ledger::home::references::{Claims, Refunds};
-use crate::ledger::home::{Clock, Links, LocalBank, TransferAccounts, holds, successors};
+use crate::ledger::home::{Clock, Links, LocalBank, TransferAccounts, holds, schedules, successors};
 use crate::ledger::{Answer, Cause, Details, Grounds, HoldId, Reason, Request};
 use crate::types::{AccountId, Amount, sum};
 
@@ -131,7 +131,7 @@ impl Judge<'_> {
     ) -> Result<(), Objection> {
         let refused = |cause| Err(Objection::Refused(self.local.grounds_for(request, cause)));
         // Only homes mark transfers (A6). Connections reject such a call, and this is for callers in the same process.
-        if details.is_some_and(|details| details.debt.is_some()) {
+        if details.is_some_and(|details| details.debt.is_some() || details.is_scheduled()) {
             return Err(Objection::NotNow(Answer::Conflict));
         }
         if !self.local.bank.units().is_one_unit(request.from, request.to) {
@@ -147,6 +147,11 @@ impl Judge<'_> {
                 Some(grounds) => Err(Objection::Refused(grounds)),
                 None => refused(cause),
             };
+        }
+        // An approval of a lost store is judged by its first time (R19).
+        let time_ms = || self.ids.repetitions.repeated_ms(request.from, request.id).unwrap_or(self.local.wall_ms);
+        if let Some(grounds) = schedules::grounds_if_expired(self.local, time_ms, request, details, accounts) {
+            return Err(Objection::Refused(grounds));
         }
         let hold = details.and_then(|details| details.from_hold).map(|id| (request.from, id));
         if hold.is_some_and(|id| trial.ended_holds.contains(&id)) {

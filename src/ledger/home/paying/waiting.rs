@@ -33,6 +33,9 @@ impl Home {
         }
         let mut step = Step::default();
         self.decide_pending(&mut step, for_orders.map(|not_heard| CompleteCollection { began, not_heard }));
+        if let Some(not_heard) = for_orders {
+            self.agenda.note_collection(began, not_heard, self.clock.now());
+        }
         if let Some(not_heard) = not_heard {
             let waiting: Vec<_> = self.pending.take_collected(began).collect();
             let tries = waiting.iter().filter_map(|ticket| self.membership.count_drain_attempt(*ticket)).max();
@@ -51,7 +54,8 @@ impl Home {
                 });
             }
         }
-        step.settle |= self.local.raise_needs_settlement() || self.pending.needs_settlement();
+        step.settle_all |= self.agenda.awaits_collection();
+        step.settle |= self.local.raise_needs_settlement() || self.pending.needs_settlement() || step.settle_all;
         self.finish(step)
     }
 

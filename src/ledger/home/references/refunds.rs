@@ -6,9 +6,10 @@ use crate::ledger::home::LocalBank;
 use crate::ledger::home::own_entry::is_of_home;
 use crate::ledger::home::paying::bill::naming_closed_payee;
 use crate::ledger::home::paying::rules::Objection;
+use crate::ledger::home::schedules::naming_expired;
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{
-    AccountState, Action, Answer, Cause, Described, Details, Entry, Leg, Memory, Operation, Paid, Request, SettledAt,
+    Action, Answer, Cause, Described, Details, Entry, Leg, Memory, Operation, Paid, Request, SettledAt,
 };
 use crate::types::{AccountId, Amount, Height, TransferId, sum};
 
@@ -74,8 +75,8 @@ impl<'a> Refunds<'a> {
             if amount == Amount::ZERO {
                 continue;
             }
-            // The part of a closed account goes to nobody else.
-            if leg.manner.pays_part && self.local.state_of(refund.request.to) == AccountState::Closed {
+            // The part of a closed or expired account goes to nobody else.
+            if leg.manner.pays_part && self.local.takes_no_money(refund.request.to) {
                 closed = Some(refund.request);
                 continue;
             }
@@ -90,6 +91,9 @@ impl<'a> Refunds<'a> {
         }
         match closed {
             _ if left > Amount::ZERO => Err(Objection::Refused(self.local.grounds_for(&whole, cause))),
+            Some(closed) if entries.is_empty() && self.local.has_expired(closed.to) => {
+                Err(Objection::Refused(naming_expired(self.local, closed.to)))
+            }
             Some(closed) if entries.is_empty() => {
                 let grounds = self.local.grounds_for(&whole, Cause::Closed);
                 Err(Objection::Refused(naming_closed_payee(self.local, &closed, grounds)))

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::ledger::bank::schedules::ScheduleEvent;
 use crate::ledger::effect::{Effect, HaltReason, Record};
 use crate::ledger::encumbrances::AccountEvent;
 use crate::ledger::home::{Home, HomeAction, Mode, Step};
@@ -106,6 +107,7 @@ impl Home {
                             self.repayments.note_credit(&self.local, to);
                             if !self.local.book.is_plain(at) {
                                 self.forwarding.note_if_replaced(&self.local, to);
+                                self.agenda.note_money(&self.local, to);
                             }
                         }
                     }
@@ -133,7 +135,11 @@ impl Home {
         {
             self.local.book.credit(at, supply.added());
             self.repayments.note_credit(&self.local, supply.to);
+            self.agenda.note_money(&self.local, supply.to);
             self.forwarding.note_if_replaced(&self.local, supply.to);
+        }
+        if !self.local.bank.schedules().is_empty() {
+            self.apply_to_schedules(block);
         }
         if opened.is_empty() {
             return;
@@ -148,6 +154,14 @@ impl Home {
             }
         }
         self.memory.give_shelves(&opened);
+    }
+
+    /// Applies the ends and refills of a settled block, and finds the accounts that it makes due.
+    fn apply_to_schedules(&mut self, block: &Block) {
+        self.local.drop_settled_schedules();
+        ScheduleEvent::all_in(block).for_each(|event| self.local.cache_end(event.part));
+        let now_ms = self.bank_ms();
+        self.agenda.note_block(&self.local, block, now_ms);
     }
 
     /// Begins a checkpoint of the settled state if one is due.

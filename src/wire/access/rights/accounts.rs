@@ -18,10 +18,18 @@ pub struct GrantedAccounts {
     /// The largest transfers from these accounts as people write them, such as `50.00` and `500 PTS`. Their values
     /// depend on the units of the bank, which may be named after the file was read.
     pub(super) most: Arc<[Box<str>]>,
-    /// True if the pattern grants freezing these accounts, and not opening them.
-    is_for_freezing: bool,
+    /// The right that the pattern grants, if it is in [`Grants::open`](super::Grants::open).
+    pub(super) purpose: Purpose,
     /// True if a site may advance what these accounts lack for a payment (A5).
     pub(super) gets_advances: bool,
+}
+
+/// The rights whose patterns share one list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Open,
+    Freeze,
+    Schedule,
 }
 
 impl FromStr for GrantedAccounts {
@@ -32,7 +40,7 @@ impl FromStr for GrantedAccounts {
             pattern: text.parse()?,
             except: Arc::default(),
             most: Arc::default(),
-            is_for_freezing: false,
+            purpose: Purpose::Open,
             gets_advances: false,
         })
     }
@@ -46,12 +54,8 @@ impl fmt::Display for GrantedAccounts {
 }
 
 impl GrantedAccounts {
-    pub(super) fn for_freezing(self) -> Self {
-        Self { is_for_freezing: true, ..self }
-    }
-
-    pub(super) fn is_for_freezing(&self) -> bool {
-        self.is_for_freezing
+    pub(super) fn with_purpose(self, purpose: Purpose) -> Self {
+        Self { purpose, ..self }
     }
 
     /// Sets the exceptions of the pattern.

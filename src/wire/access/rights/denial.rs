@@ -24,6 +24,9 @@ pub enum Denial {
     /// The client may not change the state of this account.
     #[error("may not freeze, close or open {0}; nothing was changed")]
     Freeze(AccountId),
+    /// `schedule` does not cover this account.
+    #[error("may not set the end or the refill of {0}, which needs the right `schedule`; nothing was changed")]
+    Schedule(AccountId),
     /// `read` does not cover this account.
     #[error("may not read {0}")]
     Read(AccountId),

@@ -90,6 +90,7 @@ impl BlockLine {
             }
             Change::Unit(unit) => self.unit = Some(unit),
             Change::FurtherUnit(further) => self.further_unit = Some(further),
+            Change::Expiry(ref rule) => self.expiry = Some(rule.clone()),
             Change::Supply(Supply { id, to, before, after }) => {
                 self.supply = Some(SupplyLine { id, to, before, after })
             }
@@ -116,6 +117,7 @@ impl BlockLine {
             self.unit.map(Change::Unit),
             self.further_unit.map(Change::FurtherUnit),
             self.supply.as_ref().map(supply).map(Change::Supply),
+            self.expiry.clone().map(Change::Expiry),
         ];
         let mut changes = changes.into_iter().flatten();
         let Some(change) = changes.next() else { return Ok(None) };

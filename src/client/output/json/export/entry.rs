@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::StoreId;
 use crate::client::output::json::fields::ActionFields;
-use crate::ledger::{AccountState, DebtMark, Details, Entry, Operation, OrderKey, ReferenceKind};
+use crate::ledger::{AccountState, DebtMark, Details, DueMark, Entry, Operation, OrderKey, ReferenceKind, Schedule};
 use crate::types::{AccountId, Amount, Incarnation, NodeId, Seq, TransferId};
 
 #[derive(Serialize, Deserialize)]
@@ -46,6 +46,10 @@ pub(super) struct EntryLine {
     successor: Option<Box<AccountId>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     paid_to: Option<Box<AccountId>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    due: Option<DueMark>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    schedule: Option<Box<Schedule>>,
     #[serde(default, skip_serializing_if = "ReferenceKind::is_payment")]
     reference_kind: ReferenceKind,
     /// Written like the ids of stores, because many programs round long numbers.
@@ -71,6 +75,8 @@ impl EntryLine {
             replaces,
             successor,
             paid_to,
+            due,
+            schedule,
             reference_kind,
             order_key,
         } = details.cloned().unwrap_or_default();
@@ -95,6 +101,8 @@ impl EntryLine {
             replaces,
             successor,
             paid_to,
+            due,
+            schedule,
             reference_kind,
             order_key: order_key.map(|OrderKey(key, legs)| [key, legs].map(|hash| StoreId(Incarnation(hash)))),
             set,
@@ -119,7 +127,9 @@ impl EntryLine {
         if successor.is_some() && paid_to.is_some() {
             return Err("an entry has `successor` or `paid_to`, and not both".to_owned());
         }
-        let details = Details { order_key, successor, paid_to, ..details.naming(self.reference_kind) };
+        let schedule = self.schedule.clone();
+        let details =
+            Details { order_key, successor, paid_to, due: self.due, schedule, ..details.naming(self.reference_kind) };
         Ok(Details { until_ms: self.until_ms, from_hold: self.from_hold, together, debt, replaces, ..details })
     }
 

@@ -1,0 +1,78 @@
+//! Sends the end or the refill of an account to a site that can decide it (E2, F1), and reports what was swept (E5).
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::sending::Delivery;
+use super::transfers::AccountRequest;
+use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
+use crate::client::{Client, ClientError, Outcome, Receipt};
+use crate::ledger::{Action, DueMark, Schedule};
+use crate::types::{AccountId, Amount, NodeId, TransferId};
+use crate::wire::client::{CallBody, ListedPayment, PaymentsQuery, ReplyBody};
+
+/// Time limit for a question beside the order itself.
+const READ_WITHIN: Duration = Duration::from_secs(3);
+
+/// A payment that has emptied an expired account. Its refund gives the money back, once the account has a later end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Sweep {
+    /// The id of the payment.
+    pub id: TransferId,
+    /// The account that got the money.
+    pub to: AccountId,
+    /// The amount that is not refunded yet.
+    pub amount: Amount,
+}
+
+/// Returns the action that stands for a new end or refill: a transfer of 0, whose payee the site chooses.
+pub(super) fn change_of_schedule(account: AccountId) -> Action {
+    Action::Transfer { from: account, to: account, amount: Amount::ZERO }
+}
+
+impl Client {
+    /// Sends a request with an end or a refill. An end goes to the site of `part` if the user has named one, and else
+    /// to the site that would decide a freeze.
+    pub(super) async fn send_schedule(
+        &self,
+        request: AccountRequest<'_>,
+        part: Option<AccountId>,
+        delivery: Delivery,
+    ) -> Result<Receipt, ClientError> {
+        let account = request.account;
+        let send =
+            |account, left| self.send_account_request(AccountRequest { account, ..request }, delivery.wait, left);
+        if request.opens || !matches!(request.schedule, Some(Schedule::End(_))) {
+            return send(account, delivery.left()).await;
+        }
+        let receipt = match part.or(self.part_at_bound_site(account, Instant::now() + READ_WITHIN).await) {
+            Some(part) => send(part, delivery.left()).await?,
+            None => {
+                let kind = SiteRequestKind::Freeze;
+                let sent_id = self.sent_id(request.id);
+                let action = change_of_schedule(account);
+                let request = SiteRequest { kind, sent_id, named: account, action, may_pay_less: false };
+                self.decide_at_one_site(request, delivery.left(), send).await?
+            }
+        };
+        let swept = match receipt.outcome {
+            Outcome::Approved(approval) => self.sweeps_at(approval.origin, account.whole()).await,
+            _ => Vec::new(),
+        };
+        Ok(Receipt { swept, payer: None, ..receipt })
+    }
+
+    /// Returns the sweeps among the last payments of an account, as a site knows them.
+    async fn sweeps_at(&self, site: NodeId, account: AccountId) -> Vec<Sweep> {
+        let query = PaymentsQuery { payer: Some(account), unsettled: true, ..PaymentsQuery::default() };
+        let answer = self.try_once(site, Instant::now() + READ_WITHIN, CallBody::Payments(query.into())).await;
+        let Ok(ReplyBody::Payments(page)) = answer else { return Vec::new() };
+        let sweep = |ListedPayment { id, to, amount, refunded, details, .. }: ListedPayment| {
+            let amount = amount.saturating_sub(refunded.unwrap_or_default());
+            (details.due == Some(DueMark::Expired) && amount > Amount::ZERO).then_some(Sweep { id, to, amount })
+        };
+        page.payments.into_iter().filter_map(sweep).collect()
+    }
+}

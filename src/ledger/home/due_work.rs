@@ -1,0 +1,131 @@
+//! Makes the sweeps and refills that are due (E4, F2). The folder `schedules` decides on them.
+//!
+//! The work is done in short turns, between which payments are decided. Each entry follows a *collection*, which gets
+//! the unsettled logs of all nodes, and which thousands of entries share.
+
+use super::advances::DebtCover;
+use super::parts::FundsSearch;
+use super::schedules::{Chore, ChoreJudge, NextStep};
+use super::{Home, Step};
+use crate::ledger::{AccountOrder, Deadline, DueWork, Schedule};
+use crate::types::Amount;
+
+/// The most accounts that one turn looks at.
+const CHORES_PER_TURN: usize = 256;
+
+/// The number of entries at which a turn ends. With its pause, that makes 6,000 a second.
+const ENTRIES_PER_TURN: usize = 64;
+
+/// The length of the log at which a turn starts a settlement. Payments wait while a block is applied.
+const SETTLE_AT_ENTRIES: usize = 512;
+
+impl Home {
+    /// Returns when the home looks for sweeps and refills next.
+    pub(super) fn next_due_turn(&self) -> Option<Deadline> {
+        self.agenda.next_turn().filter(|_| !self.is_halted())
+    }
+
+    /// Takes a turn, if it is time for one.
+    pub(super) fn take_due_turn(&mut self, step: &mut Step) {
+        let now = self.clock.now();
+        if self.next_due_turn().is_none_or(|at| at > now) {
+            return;
+        }
+        let working_ms = self.time_for_due_work();
+        if let Some(voters_ms) = working_ms {
+            for _ in 0..CHORES_PER_TURN {
+                if step.appended.len() >= ENTRIES_PER_TURN || !self.do_first_chore(step, voters_ms) {
+                    break;
+                }
+            }
+            let is_done = self.agenda.first_due(voters_ms).is_none();
+            step.settle |= !step.appended.is_empty() && (is_done || self.local.book.len() >= SETTLE_AT_ENTRIES);
+        }
+        self.agenda.end_turn(now, self.bank_ms(), working_ms.is_some(), self.links.unheard());
+    }
+
+    /// Returns the time of the voters, if this home may sweep and refill now.
+    fn time_for_due_work(&self) -> Option<u64> {
+        let may_work = self.is_deciding() && !self.is_draining() && !self.links.is_cut_off(&self.local);
+        self.clock.voters_ms(&self.local).filter(|_| may_work)
+    }
+
+    /// Returns the time of the voters, or else that of this node.
+    pub(super) fn bank_ms(&self) -> u64 {
+        self.clock.voters_ms(&self.local).unwrap_or(self.clock.wall_ms())
+    }
+
+    /// Takes the next step for the first account that is due. Returns false if there is none, or if it has to wait.
+    fn do_first_chore(&mut self, step: &mut Step, voters_ms: u64) -> bool {
+        let Some((due_ms, chore)) = self.agenda.first_due(voters_ms) else { return false };
+        // Half of the log is kept for payments.
+        if !self.local.is_log_mostly_free() {
+            step.settle = true;
+            return false;
+        }
+        let fetched_ms = self.agenda.fetched_ms(chore, voters_ms);
+        let clearance = self.agenda.clearance_for(due_ms.max(fetched_ms.unwrap_or_default()), self.clock.now());
+        let not_heard = clearance.unwrap_or(self.links.unheard());
+        let has_fetched = fetched_ms.is_some();
+        let judge = ChoreJudge { local: &self.local, limited: &self.limited, voters_ms, not_heard, has_fetched };
+        let (Chore::Sweep(at) | Chore::Refill(at)) = chore;
+        let account = self.local.bank.balances().name_at(at);
+        let next = match chore {
+            Chore::Sweep(_) => judge.sweep(account, self.agenda.sweep_due_ms(&self.local, at)),
+            Chore::Refill(_) => judge.refill(account),
+        };
+        if clearance.is_none() && (has_fetched || matches!(next, NextStep::Sweep(_) | NextStep::Refill(_))) {
+            self.agenda.await_collection(self.pending.draw_number(), voters_ms);
+            step.settle = true;
+            step.settle_all = true;
+            return false;
+        }
+        let is_shared = self.local.book.is_shared(at);
+        if is_shared && matches!(next, NextStep::Refill(_)) {
+            let missed = self.local.other_sites_with_money(account).filter(|site| not_heard.contains(site));
+            let missed: Vec<_> = missed.collect();
+            self.agenda.note_missed_sites(missed);
+        }
+        self.agenda.remove_first();
+        match next {
+            NextStep::Nothing => {}
+            NextStep::Later(due_ms) => self.agenda.add(due_ms, chore),
+            NextStep::Hindered(why) => self.agenda.hinder(chore, why, has_fetched, voters_ms),
+            NextStep::Fetch { payer, amount } => {
+                self.search_funds(step, FundsSearch::for_amount(&self.local, payer, amount, self.clock.id_of_now()));
+                self.agenda.fetch(chore, voters_ms);
+            }
+            NextStep::Sweep(entry) => {
+                entry.into_iter().for_each(|entry| _ = self.append_own(step, entry));
+                if is_shared {
+                    self.cover_debts(step, DebtCover::new(&self.local, account, account, Amount::ZERO));
+                    // Other sites may still have money.
+                    if self.local.other_sites_with_money(account).next().is_some() {
+                        self.agenda.look_again(chore, voters_ms);
+                    }
+                }
+            }
+            // The block of this entry puts the next refill on the agenda.
+            NextStep::Refill(entry) => _ = self.append_own(step, entry),
+        }
+        true
+    }
+
+    /// Makes the first refill together with the entry that sets it. The order has waited for a collection.
+    pub(super) fn refill_at_once(&mut self, step: &mut Step, order: &AccountOrder) {
+        let is_refill = order.schedule().and_then(Schedule::refill).is_some();
+        let Some(voters_ms) = is_refill.then(|| self.time_for_due_work()).flatten() else { return };
+        let not_heard = self.links.unheard();
+        let judge = ChoreJudge { local: &self.local, limited: &self.limited, voters_ms, not_heard, has_fetched: false };
+        if let NextStep::Refill(entry) = judge.refill(order.account()) {
+            let missed = self.local.other_sites_with_money(order.account()).filter(|site| not_heard.contains(site));
+            self.agenda.note_missed_sites(missed);
+            self.append_own(step, entry);
+        }
+    }
+
+    /// Returns the sweeps and refills of this home that are due.
+    pub fn due_work(&self) -> DueWork {
+        self.agenda.due_work(&self.local, self.clock.now(), self.bank_ms())
+    }
+}

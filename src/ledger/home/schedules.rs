@@ -1,0 +1,95 @@
+//! Accounts that expire, and accounts that are refilled (E1 to E7, F1 to F3).
+//!
+//! - This file decides the requests for ends and refills, and refuses the payments of expired accounts.
+//! - `agenda.rs` knows which accounts are due, and sets the pace.
+//! - `chores.rs` decides on the sweep or the refill of one account.
+
+mod agenda;
+mod chores;
+
+use super::{LocalBank, TransferAccounts};
+use crate::ledger::{AccountOrder, Action, Cause, Details, End, Grounds, Operation, Reason, Request, Schedule};
+use crate::types::AccountId;
+pub(super) use agenda::{Agenda, Chore};
+pub(super) use chores::{ChoreJudge, NextStep};
+
+/// Returns the grounds against a payment or a hold at `time_ms`, if one of its accounts has expired (E3).
+pub(super) fn grounds_if_expired(
+    local: &LocalBank,
+    time_ms: impl Fn() -> u64,
+    request: &Request,
+    details: Option<&Details>,
+    accounts: TransferAccounts,
+) -> Option<Grounds> {
+    // An open hold can be charged.
+    if local.are_plain(accounts) || details.is_some_and(|details| details.from_hold.is_some()) {
+        return None;
+    }
+    let has_expired = |account| local.expires_ms(account).is_some_and(|expires_ms| expires_ms <= time_ms());
+    if has_expired(request.from) {
+        return Some(local.grounds_for(request, Cause::AccountExpired).without_balance());
+    }
+    has_expired(request.to).then(|| naming_expired(local, request.to))
+}
+
+/// Returns grounds that name an expired account.
+pub(super) fn naming_expired(local: &LocalBank, part: AccountId) -> Grounds {
+    let reason = Reason::UnknownAccount { height: local.bank.height(), account: local.bank.whole_of(part) };
+    Grounds { reason, cause: Some(Cause::AccountExpired) }
+}
+
+/// Returns the order with what its home adds, or `None` if that is nothing.
+///
+/// A new account gets the end of its rule. A change is a transfer of 0 to the account that is to get the rest, or that
+/// pays the refills. If there is none, the account stays its own payee, and [`grounds_against`] refuses that.
+pub(super) fn complete(local: &LocalBank, order: &AccountOrder, now_ms: u64) -> Option<AccountOrder> {
+    let account = local.bank.whole_of(order.account());
+    let rule = || local.bank.expiry_rule_for(account);
+    let (schedule, payee) = match (order.operation.action, order.schedule()) {
+        (Action::Open { account }, None) if !account.is_remote_part() && now_ms > 0 => {
+            (Some(Schedule::End(rule()?.end_of_new(now_ms)?)), None)
+        }
+        (Action::Open { .. }, Some(Schedule::End(End::Never))) if rule().is_none() => (None, None),
+        (Action::Transfer { .. }, Some(Schedule::Refill(new))) => {
+            (Some(Schedule::Refill(new.following(local.refill_of(account), now_ms))), Some(new.source))
+        }
+        (Action::Transfer { .. }, Some(end @ Schedule::End(_))) => (Some(end.clone()), Some(rule()?.rest_to)),
+        (Action::Transfer { .. }, Some(stop)) => (Some(stop.clone()), Some(local.refill_of(account)?.source)),
+        _ => return None,
+    };
+    let mut order = order.clone();
+    order.details.schedule = schedule.map(Box::new);
+    if let (Operation { action: Action::Transfer { to, .. }, .. }, Some(payee)) = (&mut order.operation, payee) {
+        *to = payee;
+    }
+    Some(order)
+}
+
+/// Returns why the end or the refill of a completed order is refused.
+pub(super) fn grounds_against(local: &LocalBank, order: &AccountOrder) -> Option<Grounds> {
+    let schedule = order.schedule()?;
+    let (part, payee, _) = order.operation.parts();
+    let account = local.bank.whole_of(part);
+    let because = |cause| Grounds { reason: local.legacy_reason(part), cause: Some(cause) }.without_balance();
+    let unknown = |account| Reason::UnknownAccount { height: local.bank.height(), account }.into();
+    if let Action::Open { .. } = order.operation.action {
+        return local.bank.expiry_rule_for(account).is_none().then(|| because(Cause::NoExpiryRule));
+    }
+    let without_payee = |cause| Grounds { reason: Reason::SameAccount, cause };
+    Some(match schedule {
+        Schedule::End(_) if payee == part => without_payee(Some(Cause::NoExpiryRule)),
+        Schedule::StopRefill if payee == part => without_payee(Some(Cause::NoRefill)),
+        _ if local.usable_place(account).is_none() => unknown(part.whole()),
+        Schedule::End(_) => return None,
+        _ if part != account => because(Cause::OtherHome),
+        Schedule::Refill(_) if local.bank.whole_of(payee) == account => without_payee(None),
+        Schedule::Refill(_) if !local.is_home_of(payee) => because(Cause::OtherHome),
+        Schedule::Refill(_) if local.usable_place(payee).is_none() => unknown(payee),
+        Schedule::Refill(_) if !local.bank.units().is_one_unit(account, payee) => because(Cause::OtherUnit),
+        Schedule::Refill(refill) if order.most.is_some_and(|most| refill.total > most) => because(Cause::OverLimit),
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,128 @@
+//! Decides on the sweep of one account, which is a pay-out (E4, L18), or on its refill (F2, L17). Changes nothing.
+
+use std::collections::BTreeSet;
+
+use crate::ledger::accounts::Place;
+use crate::ledger::home::limited::LimitedSites;
+use crate::ledger::home::own_entry::OwnEntry;
+use crate::ledger::home::{LocalBank, successors};
+use crate::ledger::{AccountState, Details, DueMark, OverdueReason, Schedule};
+use crate::types::{AccountId, Amount, NodeId, sum};
+
+/// The next step for an account that may be due.
+pub(in crate::ledger::home) enum NextStep {
+    /// Nothing is to be done until the account changes.
+    Nothing,
+    /// The account is due at this time of the voters.
+    Later(u64),
+    Hindered(OverdueReason),
+    /// The other sites of the `payer` must send this amount first.
+    Fetch {
+        payer: AccountId,
+        amount: Amount,
+    },
+    /// The home makes the entry, if there is one, and then covers the debts of the account.
+    Sweep(Option<OwnEntry>),
+    Refill(OwnEntry),
+}
+
+/// The state by which a home decides on sweeps and refills.
+pub(in crate::ledger::home) struct ChoreJudge<'a> {
+    pub(in crate::ledger::home) local: &'a LocalBank,
+    pub(in crate::ledger::home) limited: &'a LimitedSites,
+    /// The time that a majority of the voters has reached.
+    pub(in crate::ledger::home) voters_ms: u64,
+    pub(in crate::ledger::home) not_heard: &'a BTreeSet<NodeId>,
+    /// True if the other sites were asked for the money before the last collection.
+    pub(in crate::ledger::home) has_fetched: bool,
+}
+
+impl ChoreJudge<'_> {
+    /// Decides on an account whose grace ends at `due_ms`.
+    pub(in crate::ledger::home) fn sweep(&self, account: AccountId, due_ms: Option<u64>) -> NextStep {
+        let local = self.local;
+        let (Some(due_ms), Some(rule), Some(at)) =
+            (due_ms, local.bank.expiry_rule_for(account), local.own_place(account))
+        else {
+            return NextStep::Nothing;
+        };
+        // The money of a replaced account follows its successor (E6).
+        if local.has_unsettled_end(account) || successors::is_replaced(local, account) {
+            return NextStep::Nothing;
+        }
+        if due_ms > self.voters_ms {
+            return NextStep::Later(due_ms);
+        }
+        let here = local.book.spendable(at);
+        let left = |not_heard| if local.book.is_shared(at) { local.left_after_debts(account, not_heard) } else { here };
+        let nobody = BTreeSet::new();
+        let within_reach = left(self.not_heard);
+        if here == Amount::ZERO && left(&nobody) == Amount::ZERO {
+            return NextStep::Nothing;
+        }
+        if local.usable_place(rule.rest_to).is_none_or(|rest| local.book.state(rest) == AccountState::Closed) {
+            return NextStep::Hindered(OverdueReason::RestClosed);
+        }
+        if !self.limited.has_entries_for_sweeps(local) {
+            return NextStep::Hindered(OverdueReason::SiteLimit);
+        }
+        if within_reach > here && !self.has_fetched {
+            return NextStep::Fetch { payer: account, amount: within_reach };
+        }
+        if here == Amount::ZERO {
+            return NextStep::Hindered(OverdueReason::MoneyElsewhere);
+        }
+        let amount = here.min(within_reach);
+        let details = Details { due: Some(DueMark::Expired), ..Details::default() };
+        let entry = OwnEntry::transfer(account, rule.rest_to, amount).with_details(details);
+        NextStep::Sweep((amount > Amount::ZERO).then_some(entry))
+    }
+
+    pub(in crate::ledger::home) fn refill(&self, account: AccountId) -> NextStep {
+        let local = self.local;
+        let Some(refill) = local.refill_of(account).filter(|refill| !refill.is_stopped) else {
+            return NextStep::Nothing;
+        };
+        if refill.next_ms > self.voters_ms {
+            return NextStep::Later(refill.next_ms);
+        }
+        let next_period_ms = || refill.next_period_ms(self.voters_ms);
+        let Some(at) = self.open_place(account) else { return NextStep::Later(next_period_ms()) };
+        if self.limited.is_limited() {
+            return NextStep::Hindered(OverdueReason::SiteLimit);
+        }
+        // Blocks do not check a refill (L1).
+        let source = refill.source;
+        let can_pay = source != account && local.bank.units().is_one_unit(source, account);
+        let Some(source_at) = self.open_place(source).filter(|_| can_pay) else {
+            return NextStep::Hindered(OverdueReason::SourceNotOpen);
+        };
+        let has = match local.book.is_shared(at) {
+            true => local.total_with_credits(account),
+            false => sum([local.book.spendable(at), local.encumbrances.held_of(account)]),
+        };
+        let lacks = refill.total.saturating_sub(has);
+        let least = if refill.up_to { lacks.min(Amount::new(1)) } else { lacks };
+        let here = local.book.spendable(source_at);
+        if here < lacks && local.book.is_shared(source_at) && !self.has_fetched {
+            let within_reach = local.whole_spendable(source, self.not_heard);
+            if within_reach > here && within_reach >= least {
+                return NextStep::Fetch { payer: source, amount: lacks.saturating_sub(here) };
+            }
+        }
+        if here < least {
+            return NextStep::Hindered(OverdueReason::SourceEmpty);
+        }
+        // An entry of 0 also counts the period as paid.
+        let paid = Schedule::NextRefill(next_period_ms());
+        let details = Details { due: Some(DueMark::Refill), schedule: Some(paid.into()), ..Details::default() };
+        NextStep::Refill(OwnEntry::transfer(source, account, lacks.min(here)).with_details(details))
+    }
+
+    /// Returns the position of an account of this home, unless it is frozen, closed or expired.
+    fn open_place(&self, account: AccountId) -> Option<Place> {
+        let now_ms = self.voters_ms.max(self.local.wall_ms);
+        let has_expired = self.local.expires_ms(account).is_some_and(|expires_ms| expires_ms <= now_ms);
+        self.local.own_usable_place(account).filter(|at| self.local.book.state(*at).is_open() && !has_expired)
+    }
+}
