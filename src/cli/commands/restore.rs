@@ -291,12 +291,26 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
             }
         });
     }
+    remarks.extend(lost_schedules(&longest.bank));
     let unfit = restored
         .unfit
         .iter()
         .map(|entry| format!("Not in it: {}, which these balances do not allow.", entry_text(entry)));
     remarks.extend(unfit);
     remarks
+}
+
+/// Returns a remark if the old bank has expiry rules or refills, which no genesis can hold.
+fn lost_schedules(bank: &Bank) -> Option<String> {
+    let rules = bank.expiry_rules().len();
+    let ends = bank.schedules().ends.names().filter(|account| bank.expires_ms(*account).is_some()).count();
+    let refills = bank.schedules().refills.entries().filter(|(_, refill)| !refill.is_stopped).count();
+    (rules + refills > 0).then(|| {
+        format!(
+            "Not in it: expiry rules ({rules}), ends of accounts ({ends}) and refills ({refills}). No account of the new \
+             bank expires or is refilled. To keep them, restore with --continue."
+        )
+    })
 }
 
 fn toml(remarks: &[String], restored: &Restored, genesis: &Genesis) -> String {

@@ -9,11 +9,14 @@ use std::time::{Duration, UNIX_EPOCH};
 
 pub(in crate::cli) use self::reader::{peek, read};
 use crate::cli::csv::{Dialect, to_read_back};
-use crate::ledger::{AccountState, Details, PaymentPart};
+use crate::ledger::{AccountState, Details, End, PaymentPart, Refill, Schedule};
 use crate::types::{AccountId, Amount, Height, TransferId, Unit, sum};
 
 /// The last time that can be written, at the end of the year 9999. An id can have a later one.
 const TIME_MAX_MS: u64 = 253_402_300_799_999;
+
+/// The cell `until` of an account that does not expire.
+const NEVER: &str = "never";
 
 /// An approval that a store had, and the bank lacks.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,12 +48,17 @@ pub(in crate::cli) enum ApprovalKind {
     Set(AccountState),
     /// A freeze whose payee is the successor (C1).
     Replace,
+    /// A new end of an account (E2).
+    Expire,
+    /// A new refill, whose payee is the source, and whose amount is the total (F1).
+    Refill,
+    StopRefill,
     /// New money. The amount is the new total.
     Supply,
 }
 
 impl ApprovalKind {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 13] = [
         Self::Pay,
         Self::PayOut,
         Self::Hold,
@@ -60,6 +68,9 @@ impl ApprovalKind {
         Self::Set(AccountState::Closed),
         Self::Set(AccountState::Open),
         Self::Replace,
+        Self::Expire,
+        Self::Refill,
+        Self::StopRefill,
         Self::Supply,
     ];
 
@@ -74,16 +85,19 @@ impl ApprovalKind {
             Self::Set(AccountState::Closed) => "close",
             Self::Set(AccountState::Open) => "reopen",
             Self::Replace => "replace",
+            Self::Expire => "expire",
+            Self::Refill => "refill",
+            Self::StopRefill => "stop-refill",
             Self::Supply => "supply",
         }
     }
 
     fn has_payee(self) -> bool {
-        matches!(self, Self::Pay | Self::PayOut | Self::Hold | Self::Release | Self::Replace)
+        matches!(self, Self::Pay | Self::PayOut | Self::Hold | Self::Release | Self::Replace | Self::Refill)
     }
 
     fn has_amount(self) -> bool {
-        matches!(self, Self::Pay | Self::PayOut | Self::Hold | Self::Supply)
+        matches!(self, Self::Pay | Self::PayOut | Self::Hold | Self::Refill | Self::Supply)
     }
 }
 
@@ -126,7 +140,15 @@ impl LostApproval {
         let texts = || to_read_back(reference.as_deref().unwrap_or_default(), note.as_deref().unwrap_or_default());
         let typed = |amount| Unit::of(self.from()).typed(amount);
         let id = |id: Option<TransferId>| id.map(|id| id.to_string()).unwrap_or_default().into();
+        let schedule = self.details.schedule.as_deref();
+        let refill = schedule.and_then(Schedule::refill);
+        let until_ms = match schedule {
+            Some(Schedule::End(end)) => end.ms(),
+            _ => until_ms.or_else(|| refill?.start_ms),
+        };
         match field {
+            Field::Note if self.kind == ApprovalKind::Refill => refill.map(periods_text).unwrap_or_default().into(),
+            Field::Until if schedule == Some(&Schedule::End(End::Never)) => NEVER.into(),
             Field::From => self.accounts(|part| part.from),
             Field::To if self.kind.has_payee() => self.accounts(|part| part.to),
             Field::Amount if self.kind.has_amount() => typed(self.amount()).into(),
@@ -154,6 +176,11 @@ impl LostApproval {
         names.dedup();
         if names.len() == 1 { names.concat().into() } else { format!("\"{}\"", names.join(",")).into() }
     }
+}
+
+/// Returns the note of a refill's row, such as `month Europe/Berlin up-to`.
+fn periods_text(refill: &Refill) -> String {
+    format!("{} {}{}", refill.every.name(), refill.zone, if refill.up_to { " up-to" } else { "" })
 }
 
 fn time_text(unix_ms: u64) -> String {

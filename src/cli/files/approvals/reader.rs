@@ -5,12 +5,12 @@ use std::io::{self, Cursor, Read};
 use std::str::FromStr;
 use std::time::UNIX_EPOCH;
 
-use super::{ApprovalKind, Field, LostApproval};
+use super::{ApprovalKind, Field, LostApproval, NEVER};
 use crate::cli::files::table::{
     Cell, CellContent, Column, ColumnCount, Fallback, Header, Identifiers, Layout, TableOptions, is_empty,
     note_without_mark, without_mark,
 };
-use crate::ledger::{Details, PaymentPart};
+use crate::ledger::{Details, End, PaymentPart, Period, Refill, Schedule, ZoneName};
 use crate::types::text_file::TextReader;
 use crate::types::{AccountId, AccountList, Amount, Height, TransferId, Unit, sum};
 
@@ -138,12 +138,36 @@ impl ApprovalCells<'_> {
             }),
             ApprovalKind::Hold => Ok(details.held_until(unix_ms(self.required(Field::Until)?))),
             ApprovalKind::Release => Ok(details.out_of(self.required(Field::Hold)?)),
-            ApprovalKind::PayOut
-            | ApprovalKind::Open
-            | ApprovalKind::Set(_)
-            | ApprovalKind::Replace
-            | ApprovalKind::Supply => Ok(details),
+            ApprovalKind::Open if self.text(Field::Until).is_empty() => Ok(details),
+            ApprovalKind::Open | ApprovalKind::Expire | ApprovalKind::Refill | ApprovalKind::StopRefill => {
+                Ok(Details { note: None, schedule: Some(self.schedule(kind)?.into()), ..details })
+            }
+            ApprovalKind::PayOut | ApprovalKind::Set(_) | ApprovalKind::Replace | ApprovalKind::Supply => Ok(details),
         }
+    }
+
+    /// Reads the end or the refill of a row.
+    fn schedule(&self, kind: ApprovalKind) -> Result<Schedule, String> {
+        Ok(match kind {
+            ApprovalKind::StopRefill => Schedule::StopRefill,
+            ApprovalKind::Refill => {
+                let PaymentPart { to, amount, .. } = self.parts(kind)?[0];
+                let refill =
+                    self.refill(to, amount).ok_or("the note of a refill has its period and zone: month UTC")?;
+                Schedule::Refill(Refill { start_ms: self.optional(Field::Until)?.map(unix_ms), ..refill })
+            }
+            _ if self.text(Field::Until) == NEVER => Schedule::End(End::Never),
+            _ => Schedule::End(End::At(unix_ms(self.required(Field::Until)?))),
+        })
+    }
+
+    fn refill(&self, source: AccountId, total: Amount) -> Option<Refill> {
+        let mut words = self.text(Field::Note).split_whitespace();
+        let period = words.next()?;
+        let every =
+            [Period::Day, Period::Week, Period::Month, Period::Year].into_iter().find(|one| one.name() == period)?;
+        let zone = ZoneName::new(words.next()?)?;
+        Some(Refill { zone, up_to: words.next() == Some("up-to"), ..Refill::new(source, total, every) })
     }
 
     fn parts(&self, kind: ApprovalKind) -> Result<Vec<PaymentPart>, String> {
@@ -199,7 +223,11 @@ ann@B,,,,,,open,01ARZ3NDEKTSV4RRFFQ69G5FA1,7,,,,,,2027-01-08T10:00:00Z
 B,\"gift@B,ann@B\",6,R-1,,01ARZ3NDEKTSV4RRFFQ69G5FA2,pay,01ARZ3NDEKTSV4RRFFQ69G5FA3,7,1 + 5,,,,C,2027-01-08T10:00:02Z
 ann@B,B,,,,,release,01ARZ3NDEKTSV4RRFFQ69G5FA4,7,,B:5,01ARZ3NDEKTSV4RRFFQ69G5FA0,,,2027-01-08T10:00:03Z
 ann@B,B,9,,,,hold,01ARZ3NDEKTSV4RRFFQ69G5FA5,7,,B:5,,2027-01-09T00:00:00.250Z,,2027-01-08T10:00:04Z
-bob..A@B,,,,,,freeze,01ARZ3NDEKTSV4RRFFQ69G5FA6,7,,,,,,2027-01-08T10:00:05Z";
+bob..A@B,,,,,,freeze,01ARZ3NDEKTSV4RRFFQ69G5FA6,7,,,,,,2027-01-08T10:00:05Z
+gift@B,,,,,,open,01ARZ3NDEKTSV4RRFFQ69G5FA7,7,,,,2028-01-01T00:00:00Z,,2027-01-08T10:00:06Z
+gift@B,,,,,,expire,01ARZ3NDEKTSV4RRFFQ69G5FA8,7,,,,never,,2027-01-08T10:00:07Z
+ann@B,B,50,,week Europe/Berlin up-to,,refill,01ARZ3NDEKTSV4RRFFQ69G5FA9,7,,,,2027-01-03T23:00:00Z,,2027-01-08T10:00:08Z
+ann@B,,,,,,stop-refill,01ARZ3NDEKTSV4RRFFQ69G5FAA,7,,,,,,2027-01-08T10:00:09Z";
 
     #[test]
     fn a_table_is_written_as_it_was_read_also_after_windows_has_saved_it() {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::cli::files::approvals::{ApprovalKind, LostApproval};
 use crate::ledger::home::is_of_home;
 use crate::ledger::split::refund_part_id;
-use crate::ledger::{AccountState, Action, Details, Entry, PaymentPart, Supply};
+use crate::ledger::{AccountState, Action, Details, Entry, PaymentPart, Schedule, Supply};
 use crate::types::{AccountId, Amount, Height};
 
 /// An entry or a block that the bank lacks.
@@ -63,6 +63,8 @@ pub(super) fn approvals(losses: &[Loss], lost_at: Height) -> Vec<LostApproval> {
 
 fn is_needed(LostEntry { entry, details, .. }: &LostEntry) -> bool {
     match entry.operation.action {
+        // The new home sweeps and refills by itself.
+        Action::Transfer { .. } if details.is_scheduled() => details.due.is_none(),
         // A refill or a pay-out of nothing matters only for its reference, or for later refunds (L17, L18).
         Action::Transfer { amount: Amount::ZERO, .. } => {
             details.reference.is_some() || details.replaces.is_some() && !is_of_home(entry)
@@ -106,7 +108,12 @@ fn of_group(entries: &[&LostEntry], lost_at: Height) -> Vec<LostApproval> {
 }
 
 fn of_entry(LostEntry { entry, details, time_ms }: &LostEntry, lost_at: Height) -> LostApproval {
+    let schedule = details.schedule.as_deref();
+    let refill = schedule.and_then(Schedule::refill);
     let kind = match entry.operation.action {
+        Action::Transfer { .. } if refill.is_some() => ApprovalKind::Refill,
+        Action::Transfer { .. } if schedule == Some(&Schedule::StopRefill) => ApprovalKind::StopRefill,
+        Action::Transfer { .. } if schedule.is_some() => ApprovalKind::Expire,
         Action::Transfer { .. } if details.replaces.is_some() && details.refund_of.is_none() => ApprovalKind::PayOut,
         Action::Transfer { .. } => ApprovalKind::Pay,
         Action::Hold { amount: Amount::ZERO, .. } => ApprovalKind::Release,
@@ -122,7 +129,7 @@ fn of_entry(LostEntry { entry, details, time_ms }: &LostEntry, lost_at: Height) 
     }
     let (from, to, amount) = entry.operation.parts();
     let to = details.successor.take().map_or(to, |successor| *successor);
-    let parts = vec![PaymentPart::new(from, to, amount)];
+    let parts = vec![PaymentPart::new(from, to, refill.map_or(amount, |refill| refill.total))];
     LostApproval { kind, id: entry.operation.id, time_ms: *time_ms, parts, details, group: None, lost_at }
 }
 
@@ -163,6 +170,7 @@ fn postpone_restrictions(approvals: Vec<LostApproval>) -> Vec<LostApproval> {
             // The payee may have to refund a surplus.
             ApprovalKind::PayOut => _ = last_debit.entry(approval.to().whole()).or_insert(index),
             ApprovalKind::Release | ApprovalKind::Open | ApprovalKind::Supply => {}
+            ApprovalKind::Expire | ApprovalKind::Refill | ApprovalKind::StopRefill => {}
         }
         placed.push(((behind.unwrap_or(index), behind.is_some(), index), approval));
     }

@@ -8,7 +8,7 @@ use crate::cli::CommandFailure;
 use crate::cli::files::approvals::{ApprovalKind, LostApproval};
 use crate::client::{Client, Outcome, Receipt};
 use crate::ledger::home::is_of_home;
-use crate::ledger::{AccountState, Action, Approval, Cause};
+use crate::ledger::{AccountState, Action, Approval, Cause, Details, Schedule};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
 /// The id of a request, and its debit account or the account that it is about (R10).
@@ -21,11 +21,30 @@ pub(super) struct SinceLoss {
     made: BTreeMap<ApprovalKey, MadeEntry>,
     /// The rows that must not be made any more, with the reason.
     overruled: BTreeMap<ApprovalKey, &'static str>,
+    /// The time of the last change of each end and each refill.
+    scheduled_ms: BTreeMap<Scheduled, u64>,
 }
 
 struct MadeEntry {
     approval: Approval,
     amount: Amount,
+}
+
+/// The end or the refill of an account.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Scheduled {
+    End(AccountId),
+    Refill(AccountId),
+}
+
+impl Scheduled {
+    fn changed_by(part: AccountId, details: &Details) -> Option<Self> {
+        match details.schedule.as_deref()? {
+            Schedule::End(_) => Some(Self::End(part.whole())),
+            Schedule::Refill(_) | Schedule::StopRefill => Some(Self::Refill(part)),
+            Schedule::NextRefill(_) => None,
+        }
+    }
 }
 
 /// Returns the identity of each part of a row.
@@ -46,8 +65,11 @@ impl SinceLoss {
         let mut pages = client.chain(Some(settled.node), lost_at.next(), Some(height), within);
         while let Some(blocks) = pages.next().await? {
             for block in blocks {
-                for (entry, ..) in block.entries() {
+                for (entry, time_ms, details) in block.entries() {
                     let (account, _, amount) = entry.operation.parts();
+                    earlier
+                        .scheduled_ms
+                        .extend(details.and_then(|one| Scheduled::changed_by(account, one)).zip(time_ms));
                     let identity = (entry.operation.id, account);
                     let approval = Approval { origin: entry.origin, seq: entry.seq, height: Some(block.height()) };
                     match entry.operation.action {
@@ -72,6 +94,7 @@ impl SinceLoss {
         for row in rows.iter().rev() {
             let account = row.from();
             let is_made = self.approval_of(row).is_some();
+            let changed_ms = Scheduled::changed_by(account, &row.details).and_then(|one| self.scheduled_ms.get(&one));
             let why = match row.kind {
                 ApprovalKind::Set(_) | ApprovalKind::Replace if is_made => {
                     with_later_state.insert(account);
@@ -86,6 +109,11 @@ impl SinceLoss {
                 }
                 ApprovalKind::Set(AccountState::Open) if restricted_since.contains(&account) => {
                     "the account was frozen or closed after the loss, and stays so"
+                }
+                ApprovalKind::Expire | ApprovalKind::Refill | ApprovalKind::StopRefill
+                    if changed_ms.is_some_and(|changed_ms| *changed_ms > row.time_ms) =>
+                {
+                    "a later change has replaced it"
                 }
                 ApprovalKind::Hold if ended_holds.contains(&(account, row.id)) => "a later row has ended the hold",
                 _ => continue,

@@ -191,6 +191,9 @@ fn action_of(row: &LostApproval) -> Option<Action> {
         ApprovalKind::Open => Some(Action::Open { account: from }),
         ApprovalKind::Set(state) => Some(Action::Set { account: from, state }),
         ApprovalKind::Replace => Some(Action::Set { account: from, state: crate::ledger::AccountState::Frozen }),
+        ApprovalKind::Expire | ApprovalKind::Refill | ApprovalKind::StopRefill => {
+            Some(Action::Transfer { from, to, amount: crate::types::Amount::ZERO })
+        }
         ApprovalKind::Supply => None,
     }
 }

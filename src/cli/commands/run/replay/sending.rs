@@ -5,9 +5,11 @@ use std::time::Duration;
 use super::report::RowEnd;
 use super::{ReplayRow, TableReplay};
 use crate::cli::files::approvals::ApprovalKind;
-use crate::client::{CheckedLeg, Client, ClientError, Delivery, Outcome, Payment, Receipt, Unknown, Why};
+use crate::client::{
+    AccountRequest, CheckedLeg, Client, ClientError, Delivery, Outcome, Payment, Receipt, Unknown, Why,
+};
 use crate::ledger::split::refund_part_id;
-use crate::ledger::{AccountState, Cause, Details, Opening, PaymentPart, Price, Reason, Wait};
+use crate::ledger::{AccountState, Cause, Details, PaymentPart, Price, Reason, Wait};
 use crate::types::Amount;
 
 type Answer = Result<Receipt, ClientError>;
@@ -112,8 +114,11 @@ impl RowSender {
         let account = row.approval.from();
         let reference = row.approval.details.reference.as_deref();
         let answer = match row.approval.kind {
-            ApprovalKind::Open => {
-                client.open_account(Opening { id, account, wait: Wait::Local }, reference, within).await
+            ApprovalKind::Open | ApprovalKind::Expire | ApprovalKind::Refill | ApprovalKind::StopRefill => {
+                let opens = row.approval.kind == ApprovalKind::Open;
+                let schedule = row.approval.details.schedule.as_deref();
+                let request = AccountRequest { opens, schedule, ..AccountRequest::opening(id, account, reference) };
+                client.send_account_request(request, Wait::Local, within).await
             }
             ApprovalKind::Set(state) => {
                 client.set_state_of(id, reference, (account, Some(account)), state, Wait::Local, within).await
