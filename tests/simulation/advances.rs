@@ -36,17 +36,25 @@ const WITHIN: Duration = Duration::from_secs(20);
 thread_local! {
     /// Start of the run. A thread has only one run at a time.
     static BEGAN: Cell<Option<Instant>> = const { Cell::new(None) };
+    /// The time by which all wall clocks were set forward.
+    static SKIPPED_MS: Cell<u64> = const { Cell::new(0) };
 }
 
 /// Sets the time of all machines to that at which each run begins.
 pub fn start_clock() {
     BEGAN.set(Some(Instant::now()));
+    SKIPPED_MS.set(0);
+}
+
+/// Sets the wall clocks of all machines forward.
+pub fn skip_time(ms: u64) {
+    SKIPPED_MS.set(SKIPPED_MS.get() + ms);
 }
 
 /// Returns the time of all machines.
 pub fn now_ms() -> u64 {
     let passed = BEGAN.get().map_or(Duration::ZERO, |began| began.elapsed());
-    1_800_000_000_000 + u64::try_from(passed.as_millis()).unwrap()
+    1_800_000_000_000 + SKIPPED_MS.get() + u64::try_from(passed.as_millis()).unwrap()
 }
 
 /// Returns the plan of a seed: any faults, many lost stores, or a node that leaves while another one joins.

@@ -7,12 +7,13 @@
 //! - `chain`: the facts about each order, read from the entries alone.
 //! - `changing`: orders that differ from an earlier one in one field.
 //! - `asking`: the questions, whose answers must agree with these facts.
-//! - `lost_cards`, `lost_sales`: campaigns of their own in the same bank.
+//! - `expiry`, `lost_cards`, `lost_sales`: campaigns of their own in the same bank.
 
 mod asking;
 mod chain;
 mod changing;
 mod draw;
+mod expiry;
 mod lost_cards;
 mod lost_sales;
 

@@ -77,7 +77,7 @@ fn r3_a_committed_block_is_chosen(record: &mut Record, Outgoing { from, message,
     })
 }
 
-/// C7, L9: others conclude from a PROMISE that its sender obeys the claims and freezes below it, also after a crash.
+/// C7, L9: others conclude from a PROMISE that its sender obeys the claims, freezes and ends below it, also after a crash.
 fn c7_a_promise_overtakes_no_claim_and_no_freeze(
     record: &Record,
     reached: &Reached,
@@ -89,7 +89,11 @@ fn c7_a_promise_overtakes_no_claim_and_no_freeze(
         unwritten.flat_map(|block| block.entries()).find(|(entry, _, details)| match entry.operation.action {
             Action::Hold { .. } => details.is_some_and(|details| details.paid_to.is_some()),
             Action::Set { state, .. } => !state.is_open(),
-            Action::Transfer { .. } | Action::Open { .. } => false,
+            Action::Transfer { .. } => {
+                let schedule = details.and_then(|details| details.schedule.as_deref());
+                matches!(schedule, Some(paxos_banking::ledger::Schedule::End(_)))
+            }
+            Action::Open { .. } => false,
         });
     ensure(restriction.is_none(), || format!("C7, L9: {from} says {message:?}; its disk lacks {restriction:?}"))
 }

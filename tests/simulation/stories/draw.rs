@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use paxos_banking::client::{AccountChange, Client, ClientError, Order, OrderError, Outcome, Receipt};
 use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::AccountState;
+use paxos_banking::ledger::{AccountState, End, Period, Refill, ZoneName};
 use paxos_banking::types::{AccountId, AccountList, Amount, NodeId, TransferId};
 
 use super::{ACCOUNTS, Diary, sites};
@@ -196,6 +196,32 @@ impl Dice {
         let account = AccountId::new(ACCOUNTS[0], self.pick(&sites())).unwrap();
         let state = self.pick(&[AccountState::Frozen, AccountState::Closed, AccountState::Open]);
         Order::set_state(account, state).within(Duration::from_secs(2))
+    }
+
+    /// Returns a change of an end or a refill, for the campaign `expiry`.
+    pub fn change_of_schedule(&mut self) -> Order<AccountChange> {
+        let home = self.pick(&sites());
+        let at_home = |name: &str| AccountId::new(name, home).unwrap();
+        let card = at_home(self.pick(&["promo", "bought"]));
+        let soon = End::At(now_ms() + self.below(12_000) - 2_000);
+        let end = if self.one_in(4) { End::Never } else { soon };
+        let source = at_home(self.pick(&["pool", "shop", "promo"]));
+        let mut refill = Refill::new(source, Amount::new(20 + self.below(150)), Period::Day);
+        refill.up_to = self.one_in(3);
+        let order = match self.below(12) {
+            0..3 => Order::expire(card, end),
+            3 | 4 => Order::expire(card, end).at(self.pick(&sites())),
+            5 => Order::open(at_home(&format!("promo{}", self.below(3)))).expires(end),
+            6 | 7 => Order::refill(at_home("line"), refill),
+            8 | 9 => Order::stop_refill(at_home(self.pick(&["line", "line", "bought"]))),
+            _ => {
+                refill.every = self.pick(&[Period::Day, Period::Week, Period::Month]);
+                refill.zone = ZoneName::new(self.pick(&["UTC", "Asia/Kolkata"])).unwrap();
+                refill.start_ms = soon.ms().filter(|_| self.one_in(2));
+                Order::refill(at_home("bought"), refill)
+            }
+        };
+        if self.one_in(3) { order.reference(&format!("change {}", self.below(1_000))) } else { order }
     }
 
     fn visit(&mut self) -> Visit {
