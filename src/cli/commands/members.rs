@@ -4,6 +4,7 @@ mod lost;
 mod returning;
 mod stolen;
 mod voters;
+mod waiting;
 
 use std::time::Duration;
 
@@ -46,7 +47,8 @@ const LIMITS_WITHIN: Duration = Duration::from_secs(15);
 
 const REPLACE_EXAMPLES: &str = "Examples:
   paxbank members replace C
-  paxbank members replace C --yes --deadline 3m";
+  paxbank members replace C --yes --deadline 3m
+  paxbank members replace --waiting --deadline 5m      all shops, after a restore";
 
 const REPLACE_NOTES: &str = "\
 Do this only if the old store of the node is gone for good. Start the node with an empty store first: it stops, and
@@ -56,7 +58,7 @@ clients.
 The unsettled approvals of the node are lost. If its old store is found later, a node that is started with it stops.
 
 After paxbank restore --continue, a site without a vote stops by itself. Leave it running: this command gives it a new
-store, and the site makes the approvals of its old one again.
+store, and the site makes the approvals of its old one again. With --waiting, each shop has the whole deadline.
 
 Exit status: 0 the node is back, 1 it is back, and some of these approvals are missing, 2 wrong use, or the node has not
 lost its store, 3 not in time: run it again, which is safe; 130 interrupted.";
@@ -267,7 +269,14 @@ async fn settings(client: &Client, within: Duration) -> Result<String, CommandFa
 #[command(before_long_help = REPLACE_EXAMPLES, after_long_help = REPLACE_NOTES)]
 struct Replace {
     /// The node that has lost its store.
-    node: NodeId,
+    #[arg(required_unless_present = "waiting")]
+    node: Option<NodeId>,
+    /// After a restore: list all shops that have asked to return, and let them in after one confirmation.
+    #[arg(long, conflicts_with = "node")]
+    waiting: bool,
+    /// Shops that --waiting leaves out, such as a stolen one.
+    #[arg(long, value_name = "NODE", value_delimiter = ',', conflicts_with = "node")]
+    except: Vec<NodeId>,
     /// Do not ask for confirmation: the old store is gone for good.
     #[arg(long)]
     yes: bool,
@@ -343,7 +352,7 @@ fn seconds(ms: u64) -> impl std::fmt::Display {
 impl Replace {
     async fn run(self) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
-        let lost = self.node;
+        let Some(lost) = self.node.filter(|_| !self.waiting) else { return self.bring_back_waiting(&client).await };
         if returning::is_returning(&client, lost, self.deadline.deadline).await {
             return returning::bring_back(&client, lost, self.deadline.deadline).await;
         }

@@ -122,8 +122,8 @@ fn next_steps(file: &Path, ending: &Ending, voters: &BTreeSet<NodeId>) -> Vec<St
     let (shops, others): (Vec<_>, Vec<_>) = sites.partition(|node| ending.shops.contains(node));
     if !shops.is_empty() {
         steps.push(format!(
-            "Leave the shops running, with their stores: {}. Then paxbank members replace brings each one back with \
-             its sales. Only a shop on Redis needs a new store, and --bank.",
+            "Leave the shops running, with their stores: {}. Then paxbank members replace --waiting brings them back \
+             with their sales. Only a shop on Redis needs a new store, and --bank.",
             nodes_text(&shops)
         ));
     }
