@@ -58,6 +58,7 @@ pub(crate) mod settings;
 
 pub(crate) use calls::{CallShop, PlacedCall, ServeCalls};
 pub(crate) use farewell::SayFarewell;
+pub(crate) use floats::AnnounceFloats;
 use frames::{CallTicket, Frame, Notice, VoterSettings};
 pub(crate) use genesis::fetch_genesis;
 pub(crate) use newcomers::ReadNewcomer;
@@ -158,6 +159,8 @@ pub struct TcpNetwork {
     client_listener: Option<Recipient<AcceptedStream>>,
     /// The settings that this voter passes on.
     settings: Arc<VoterSettings>,
+    /// These settings for peers of release 0.6.0.
+    settings_for_older: Arc<VoterSettings>,
     told: ToldSettings,
     told_addresses: VoterAddresses,
     /// Keeps the settings of the voters on this node's disk.
@@ -175,6 +178,8 @@ struct LinkConnection {
     queue: SendQueue,
     /// The address of the peer, if this node has dialled.
     dialled: Option<String>,
+    /// The newest version of the protocol that the peer speaks.
+    newest: u32,
     /// The peer's program knows the frames for shops.
     knows_shops: bool,
     /// The peer only dials out.
@@ -222,6 +227,7 @@ impl TcpNetwork {
             call_backs: Arc::new(Semaphore::new(calls::CALL_BACKS_MAX)),
             client_listener: None,
             settings: Arc::default(),
+            settings_for_older: Arc::default(),
             told: ToldSettings::default(),
             told_addresses: VoterAddresses::new(),
             keeper: None,
@@ -253,9 +259,10 @@ impl TcpNetwork {
     pub(crate) fn keeping(
         self,
         told_addresses: VoterAddresses,
+        aliases: VoterAddresses,
         keeper: Option<std::sync::mpsc::Sender<ToldSettings>>,
     ) -> Self {
-        Self { told_addresses, keeper, ..self }
+        Self { told_addresses, told: ToldSettings { aliases, ..ToldSettings::default() }, keeper, ..self }
     }
 
     /// Adds listeners for peers.
@@ -333,6 +340,7 @@ impl Handler<Opened> for TcpNetwork {
             secured,
             queue: SendQueue::new(peer, queue),
             dialled,
+            newest: hello.newest,
             knows_shops: hello.newest >= SHOP_PROTOCOL,
             dials_out: hello.client_address.as_deref().is_some_and(is_dial_out),
             has_settings: false,
@@ -349,7 +357,7 @@ impl Handler<Opened> for TcpNetwork {
         port.connected.do_send(Connected(true));
         port.incoming.do_send(Incoming(Message::Hello(hello)));
         self.pass_on_settings();
-        self.announce_floats(peer);
+        self.begin_float_exchange(peer);
         MessageResult((number, self.shop_ports.get(&peer).cloned()))
     }
 }

@@ -22,13 +22,15 @@ impl SiteLimits {
     /// Returns the daily limit in each unit of a bank. A whole number counts the smallest part of its own unit.
     pub(crate) fn daily_in(&self, units: &UnitTable) -> impl Iterator<Item = Amount> {
         units.iter().map(move |unit| {
-            let read = |written: &str| {
-                let name = written.trim_matches(|c: char| !c.is_ascii_alphabetic());
-                let amount = written.parse().ok().or_else(|| unit.read_setting(written, written.contains('.')).ok());
-                amount.filter(|_| unit == units.own() || name.eq_ignore_ascii_case(unit.name()))
-            };
-            self.daily.iter().filter_map(|written| read(written)).min().unwrap_or_default()
+            self.daily.iter().filter_map(|written| Self::read_daily(written, unit, units)).min().unwrap_or_default()
         })
+    }
+
+    /// Returns the amount of an entry of `daily`, if that is one in this unit of the bank.
+    pub(crate) fn read_daily(written: &str, unit: Unit, units: &UnitTable) -> Option<Amount> {
+        let name = written.trim_matches(|c: char| !c.is_ascii_alphabetic());
+        let amount = written.parse().ok().or_else(|| unit.read_setting(written, written.contains('.')).ok());
+        amount.filter(|_| unit == units.own() || name.eq_ignore_ascii_case(unit.name()))
     }
 }
 

@@ -11,6 +11,7 @@
 pub mod cluster;
 #[cfg(feature = "cli")]
 pub(crate) mod demo;
+mod floats;
 mod links;
 #[doc(hidden)]
 pub mod monitor;
@@ -415,7 +416,7 @@ impl Node {
         self.ledger.do_send(UseClock(wall_ms));
     }
 
-    /// Sets the floats out of which the node advances money (A5), one for each unit. Call it once. The chain needs format
+    /// Sets the floats out of which the node advances money (A5), one for each unit. The chain needs format
     /// level 5 for advances; a [`server::Server`] raises it by itself.
     pub fn use_floats(&self, floats: Vec<Float>) {
         self.ledger.do_send(UseFloats(floats));
@@ -490,7 +491,7 @@ impl Node {
             schedules: self.ledger.clone().recipient(),
             expiry_rule: self.ledger.clone().recipient(),
             left_behind: self.ledger.clone().recipient(),
-            floats: Vec::new(),
+            floats: Default::default(),
             peer_floats: None,
             earlier: self.earlier.clone(),
             blocks: self.persistence.clone().recipient(),

@@ -11,6 +11,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
+use super::floats::follow_floats;
 use super::monitor::Monitor;
 use super::{Node, NodeConfig, NotRunning, Others, Seams};
 use crate::actors::board::{Absences, BankSummary, HadLink, ReadStatus, Remark, Serve, WhenGrown, WhenHalted};
@@ -31,6 +32,7 @@ use crate::ledger::{Float, Genesis};
 use crate::store::{Store, StoreError, StoreThread};
 use crate::types::entropy::Entropy;
 use crate::types::{Height, NodeId};
+use crate::wire::access::settings::FloatSources;
 use crate::wire::access::{Access, OrdinaryAccounts};
 use crate::wire::client::{CallBody, ReplyBody, State, Status};
 use crate::wire::connect::dial_out_address;
@@ -82,6 +84,7 @@ pub struct MoreListeners {
     pub kept_names: BTreeSet<String>,
     /// The addresses that the voters have told an earlier process (D4).
     pub(crate) voter_addresses: VoterAddresses,
+    pub(crate) voter_aliases: VoterAddresses,
     /// The receiver of the settings that they tell this one.
     pub(crate) keeper: Option<std::sync::mpsc::Sender<ToldSettings>>,
     pub(crate) own_client: Option<Arc<OwnClient>>,
@@ -107,8 +110,7 @@ pub struct Server {
     peer_address: SocketAddr,
     client_address: SocketAddr,
     service: Service,
-    /// Raises the format level, if the node has floats.
-    _preparing: Option<Task>,
+    _following_floats: Task,
     _following_limits: Option<Task>,
 }
 
@@ -147,8 +149,10 @@ impl Server {
             board.indexed_by(index.as_ref().ok().map(|index| index.clone().recipient()), index_health.clone()).start();
         let network = TcpNetwork::new(id, peer_listener, peers, network, entropy.split(), board.clone().recipient());
         let network = network.and_at(more.peers).showing(board.clone().recipient());
-        let network = network.dialling_out(addresses.dials_out).keeping(more.voter_addresses, more.keeper);
-        let network = network.with_floats(&more.floats, board.clone().recipient());
+        let network = network.dialling_out(addresses.dials_out);
+        let network = network.keeping(more.voter_addresses, more.voter_aliases, more.keeper);
+        let floats = FloatSources { configured: more.floats, access: more.access.clone() };
+        let network = network.with_floats(&floats.in_force(id), board.clone().recipient());
         let network = network.with_farewells(board.clone().recipient()).with_access(more.access.clone()).start();
         let seams = Seams {
             store: Box::new(StoreThread::spawn(store)?),
@@ -172,7 +176,7 @@ impl Server {
             ports.own_client = more.own_client;
             ports.calls = Some(network.clone().recipient());
             ports.peer_floats = Some(board.clone().recipient());
-            ports.floats = more.floats.iter().map(Float::account).collect();
+            ports.floats = floats;
         }
         if let Ok(index) = &index {
             let added = node.summary().added.clone();
@@ -183,10 +187,7 @@ impl Server {
             ListenerActor::new(client_listener, service.clone()).and_at(more.clients).with_clock(node.clock());
         let statements = index.clone().map(|actor| IndexPort { questions: actor.recipient(), filter });
         let listener = listener.with_statements(statements).with_access(more.access).start();
-        let preparing = (!more.floats.is_empty()).then(|| {
-            node.use_floats(more.floats);
-            Task::spawn(service.clone().prepare_for_advances())
-        });
+        let following_floats = follow_floats(node.clone(), service.clone(), network.clone().recipient());
         board.do_send(Serve(listener.clone().recipient()));
         board.do_send(WhenGrown(listener.clone().recipient()));
         network.do_send(ServeCalls(listener.clone().recipient()));
@@ -204,7 +205,7 @@ impl Server {
             peer_address,
             client_address,
             service,
-            _preparing: preparing,
+            _following_floats: following_floats,
             _following_limits: following_limits,
         })
     }

@@ -39,9 +39,9 @@ pub(crate) struct FloatsHeard(pub(crate) NodeId, pub(crate) Vec<String>);
 #[rtype(result = "()")]
 pub(crate) struct BacklogsKnown(pub(crate) Backlogs);
 
-/// Asks for the floats that each peer has announced last.
+/// Asks for the floats that each peer has announced last. They are `None` if this node has never heard them.
 #[derive(ActixMessage)]
-#[rtype(result = "Vec<(NodeId, Float)>")]
+#[rtype(result = "Vec<(NodeId, Option<Vec<Float>>)>")]
 pub(crate) struct ReadPeerFloats;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -49,8 +49,8 @@ struct Contact {
     /// 0 for a site that this node only knows from voters.
     heard_ms: u64,
     closed_at: Option<Height>,
-    #[serde(default)]
-    floats: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    floats: Option<Vec<String>>,
     #[serde(default)]
     backlog: Option<Backlog>,
 }
@@ -192,9 +192,9 @@ impl Handler<FloatsHeard> for Board {
 
     fn handle(&mut self, FloatsHeard(peer, floats): FloatsHeard, _: &mut Context<Self>) {
         self.change_absences(|absences| {
-            if absences.contacts.get(&peer).map_or(&[][..], |contact| &contact.floats) != floats {
+            if absences.contacts.get(&peer).and_then(|contact| contact.floats.as_ref()) != Some(&floats) {
                 let heard_now = || Contact { heard_ms: wall_clock_ms(), ..Contact::default() };
-                absences.contacts.entry(peer).or_insert_with(heard_now).floats = floats;
+                absences.contacts.entry(peer).or_insert_with(heard_now).floats = Some(floats);
                 absences.saved_ms = None;
             }
         });
@@ -211,12 +211,15 @@ impl Handler<BacklogsKnown> for Board {
 }
 
 impl Handler<ReadPeerFloats> for Board {
-    type Result = Vec<(NodeId, Float)>;
+    type Result = Vec<(NodeId, Option<Vec<Float>>)>;
 
     fn handle(&mut self, _: ReadPeerFloats, _: &mut Context<Self>) -> Self::Result {
-        let contacts = self.absences.iter().flat_map(|absences| &absences.contacts);
-        let floats = contacts.flat_map(|(peer, contact)| contact.floats.iter().map(|float| (*peer, float)));
-        floats.filter_map(|(peer, float)| Some((peer, float.parse().ok()?))).collect()
+        let floats_of = |peer: &NodeId| {
+            let announced = self.absences.as_ref()?.contacts.get(peer)?.floats.as_ref()?;
+            Some(announced.iter().filter_map(|float| float.parse().ok()).collect())
+        };
+        let peers = self.status.homes.keys().filter(|peer| **peer != self.status.node);
+        peers.map(|peer| (*peer, floats_of(peer))).collect()
     }
 }
 

@@ -12,7 +12,8 @@ use super::patience::{PATIENCE, await_reply};
 use super::{Service, stopped};
 use crate::actors::board::ReadPeerFloats;
 use crate::actors::ledger::ReadDebts;
-use crate::ledger::LEVEL_FIFTH;
+use crate::ledger::UNKNOWN_LIMIT;
+use crate::ledger::{Float, LEVEL_FIFTH};
 use crate::types::{AccountId, Height};
 use crate::wire::client::{Failure, FailureCode, LIST_PAGE_MAX, ReplyBody};
 
@@ -49,13 +50,17 @@ impl Service {
 
     /// Returns the most that each peer advances to an account (A9).
     pub(super) async fn lenders(&self, account: AccountId) -> Result<ReplyBody, Failure> {
-        let floats = match &self.ports.peer_floats {
-            Some(board) => board.send(ReadPeerFloats).await.map_err(|_| stopped())?,
-            None => Vec::new(),
-        };
+        let Some(board) = &self.ports.peer_floats else { return Ok(ReplyBody::Lenders(Vec::new())) };
+        let peers = board.send(ReadPeerFloats).await.map_err(|_| stopped())?;
         let units = self.ports.ordinary.units();
-        let of_unit = floats.into_iter().filter(|(_, float)| units.is_one_unit(float.account(), account));
-        Ok(ReplyBody::Lenders(of_unit.filter_map(|(site, float)| Some((site, float.limit(&units).ok()?))).collect()))
+        let limit_of = |site, announced: Vec<Float>| {
+            // A site that is cut off still has the old limit, or has just got the new one.
+            let floats = announced.into_iter().chain(self.ports.floats.set_for(site));
+            let of_unit = floats.filter(|float| units.is_one_unit(float.account(), account));
+            of_unit.filter_map(|float| float.limit(&units).ok()).max().unwrap_or_default()
+        };
+        let lender = |(site, floats): (_, Option<_>)| (site, floats.map_or(UNKNOWN_LIMIT, |all| limit_of(site, all)));
+        Ok(ReplyBody::Lenders(peers.into_iter().map(lender).collect()))
     }
 
     /// Raises the chain to the format level of advances, and tries until it has that level. A site that is cut off could

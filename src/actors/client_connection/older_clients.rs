@@ -12,7 +12,7 @@ use super::units::{further_units_for, unusable_unit, uses_further_unit, uses_own
 use super::{Service, failure};
 use crate::ledger::level::program_for;
 use crate::ledger::voters::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
-use crate::ledger::{AccountState, DueWork, Found, LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_UNIT, Verdict};
+use crate::ledger::{AccountState, DueWork, Found, LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_UNIT, UNKNOWN_LIMIT, Verdict};
 use crate::types::{AccountId, Height, TransferId, Unit};
 use crate::wire::client::{
     CallBody, Failure, FailureCode, Known, Levels, READS_EXTENDED, ReadLevel, Referred, ReplyBody, StatementPage,
@@ -22,6 +22,9 @@ use crate::wire::version::SCHEDULES;
 
 /// Replaces the extended name of a remote part in a balance. Clients tell the parts apart by their sites.
 const UNNAMED_PART: &str = "..";
+
+/// The first version whose clients know [`UNKNOWN_LIMIT`].
+const READS_UNKNOWN_LIMITS: u32 = 9;
 
 /// Time limit for the settlement that shows whether an account has paid at other sites.
 const SETTLED_WITHIN: Duration = Duration::from_secs(2);
@@ -64,6 +67,9 @@ impl Service {
         }
         if client_version < SCHEDULES {
             hide_schedules(&mut response);
+        }
+        if let (ReplyBody::Lenders(lenders), ..READS_UNKNOWN_LIMITS) = (&mut response, client_version) {
+            lenders.retain(|(_, limit)| *limit != UNKNOWN_LIMIT);
         }
         if client_version >= READS_EXTENDED {
             return Ok(response);

@@ -324,7 +324,7 @@ impl Service {
             levels: status.levels.map(|levels| Levels {
                 chain: head.level,
                 rises_to: self.ports.rises_to,
-                floats: self.ports.floats.clone(),
+                floats: self.ports.floats.in_force(self.node).iter().map(|float| float.account()).collect(),
                 ..levels
             }),
             ..status

@@ -18,8 +18,9 @@ use crate::actors::message::{
 use crate::actors::network::{CallShop, ReadNewcomer, ReadSent};
 use crate::actors::steady::SteadyClock;
 use crate::ledger::{Fork, Genesis};
-use crate::types::{AccountId, Incarnation, NodeId};
+use crate::types::{Incarnation, NodeId};
 use crate::wire::access::OrdinaryAccounts;
+use crate::wire::access::settings::FloatSources;
 
 /// Addresses of the roles (actors) of a node, and its constants.
 #[expect(missing_docs, reason = "each field takes the message of its type")]
@@ -58,8 +59,7 @@ pub struct ClientPorts {
     pub(crate) peer_stores: BTreeMap<NodeId, Incarnation>,
     /// Format level up to which the node raises the chain by itself; 0 if only an operator raises it.
     pub rises_to: u8,
-    /// The accounts out of which the node advances money.
-    pub(crate) floats: Vec<AccountId>,
+    pub(crate) floats: FloatSources,
     pub(crate) peer_floats: Option<Recipient<ReadPeerFloats>>,
     /// The earlier cluster ids of the bank (B5). `None` until the node has the block that restored it.
     pub(crate) earlier: Option<Arc<[Fork]>>,

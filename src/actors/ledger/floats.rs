@@ -15,7 +15,7 @@ use crate::types::AccountId;
 /// Interval at which the Ledger checks that its floats can advance.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 
-/// Gives the Ledger the floats out of which it advances money. Send it once.
+/// Gives the Ledger the floats out of which it advances money.
 #[derive(Debug, ActixMessage)]
 #[rtype(result = "()")]
 pub(crate) struct UseFloats(pub(crate) Vec<Float>);
@@ -46,6 +46,9 @@ impl Handler<UseFloats> for LedgerActor {
 
     fn handle(&mut self, UseFloats(floats): UseFloats, ctx: &mut Context<Self>) {
         self.core.set_floats(floats);
+        if std::mem::replace(&mut self.checks_floats, true) {
+            return;
+        }
         let mut logged = None;
         ctx.run_interval(CHECK_EVERY, move |actor, _| {
             let trouble = float_trouble(&actor.core);

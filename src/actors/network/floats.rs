@@ -1,11 +1,12 @@
 //! Tells each peer how much this node advances, so that the answer to a freeze can count it (A9).
 
-use actix::Recipient;
+use actix::{Context, Handler, Message as ActixMessage, Recipient};
 
 use super::TcpNetwork;
 use super::frames::{Frame, Notice};
 use crate::actors::board::FloatsHeard;
 use crate::ledger::Float;
+use crate::paxos::liaison::SHOP_PROTOCOL;
 use crate::types::NodeId;
 
 /// Bounds for the floats of a peer, which has one for each unit.
@@ -17,6 +18,22 @@ pub(super) struct FloatExchange {
     board: Recipient<FloatsHeard>,
 }
 
+/// The floats of this node have changed.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct AnnounceFloats(pub(crate) Vec<Float>);
+
+impl Handler<AnnounceFloats> for TcpNetwork {
+    type Result = ();
+
+    fn handle(&mut self, AnnounceFloats(own): AnnounceFloats, _: &mut Context<Self>) {
+        let Some(floats) = &mut self.floats else { return };
+        floats.own = own.iter().map(Float::to_string).collect();
+        let peers: Vec<_> = self.connections.keys().copied().collect();
+        peers.into_iter().for_each(|peer| self.announce_floats(peer));
+    }
+}
+
 impl TcpNetwork {
     /// Announces these floats to peers, and reports theirs to the Board.
     #[must_use]
@@ -25,10 +42,17 @@ impl TcpNetwork {
         self
     }
 
-    /// Begins a new connection. The peer has no floats unless it announces some.
-    pub(super) fn announce_floats(&mut self, peer: NodeId) {
-        self.on_floats(peer, Vec::new());
-        if let Some(FloatExchange { own, .. }) = self.floats.as_ref().filter(|floats| !floats.own.is_empty())
+    /// Tells a peer the floats of this node on a new connection.
+    pub(super) fn begin_float_exchange(&mut self, peer: NodeId) {
+        // Release 0.6.0 is silent if it has no floats, and earlier ones always are.
+        if self.connections.get(&peer).is_some_and(|connection| connection.newest == SHOP_PROTOCOL) {
+            self.on_floats(peer, Vec::new());
+        }
+        self.announce_floats(peer);
+    }
+
+    fn announce_floats(&mut self, peer: NodeId) {
+        if let Some(FloatExchange { own, .. }) = &self.floats
             && let Some(connection) = self.connections.get_mut(&peer).filter(|connection| connection.knows_shops)
         {
             connection.queue.push(Frame::Notice(Notice::Floats(own.clone())));

@@ -16,6 +16,7 @@ use crate::actors::task::Task;
 use crate::ledger::{Genesis, Voters};
 use crate::paxos::Hello;
 use crate::types::{Height, Incarnation, NodeId};
+use crate::wire::access::Access;
 use crate::wire::connect::{dial_out_address, is_dial_out};
 
 /// Like [`Attach`], for a bank whose nodes can change.
@@ -134,13 +135,30 @@ impl TcpNetwork {
         self.tasks.push(Task::spawn(dialler.run()));
     }
 
-    /// Returns the configured address of a peer, or else those that the chain and the voters have (V6).
+    /// Returns the addresses at which to dial a peer in turn, beginning with the configured one (V6, D5).
     pub(super) fn addresses_of(&self, peer: NodeId) -> Vec<String> {
-        if let Some(configured) = self.configured.get(&peer) {
-            return vec![configured.clone()];
+        let configured = self.configured.get(&peer);
+        let is_shop = self.keeper.is_some() && !self.is_voter(self.me);
+        let has_joined = self.bank.as_ref().is_some_and(|bank| bank.has_joined);
+        let mut others = match (configured, self.told.aliases.get(&peer)) {
+            (None, _) => self.learnt_addresses(peer),
+            (Some(_), Some(aliases)) if is_shop => &self.learnt_addresses(peer) - aliases,
+            // Until a shop has joined, a voter rejects it at any address.
+            (Some(_), None) if is_shop && has_joined && self.is_voter(peer) => self.learnt_addresses(peer),
+            (Some(_), _) => BTreeSet::new(),
+        };
+        if let Some(credentials) = self.access.as_ref().map(Access::now) {
+            let set = credentials.restrictions().settings.get(&self.me).into_iter().flat_map(|own| &own.peers);
+            others.extend(set.filter(|(name, _)| *name == peer).map(|(_, address)| address.clone()));
         }
+        others.retain(|address| Some(address) != configured);
+        configured.cloned().into_iter().chain(others).collect()
+    }
+
+    /// Returns the addresses of a peer that the chain and the voters have.
+    pub(super) fn learnt_addresses(&self, peer: NodeId) -> BTreeSet<String> {
         let in_chain = self.bank.as_ref().and_then(|bank| bank.addresses.get(&peer));
-        let told = self.told_addresses.get(&peer).into_iter().flatten().filter(|told| Some(*told) != in_chain);
+        let told = self.told_addresses.get(&peer).into_iter().flatten();
         in_chain.into_iter().chain(told).filter(|address| !is_dial_out(address)).cloned().collect()
     }
 }

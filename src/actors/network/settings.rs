@@ -17,6 +17,9 @@ use crate::types::text::is_address;
 /// Interval at which a voter looks for peers that lack its present settings.
 pub(super) const SETTINGS_INTERVAL: Duration = Duration::from_millis(500);
 
+/// The first version of the peer protocol whose nodes read more keys in an access file than release 0.6.0.
+pub(crate) const SETTINGS_PROTOCOL: u32 = 9;
+
 /// The addresses at which each voter may accept peers. Voters can know each other under different ones.
 pub(crate) type VoterAddresses = BTreeMap<NodeId, BTreeSet<String>>;
 
@@ -26,6 +29,9 @@ pub(crate) struct ToldSettings {
     /// The number of all voters.
     pub(crate) voters: usize,
     pub(crate) by_voter: BTreeMap<NodeId, Arc<VoterSettings>>,
+    /// The addresses that a voter had when it first answered at its configured one. They name the same place from inside
+    /// the voters' network, so a shop does not dial them (D5).
+    pub(crate) aliases: VoterAddresses,
 }
 
 /// Returns the valid addresses in these settings.
@@ -65,18 +71,22 @@ impl TcpNetwork {
     pub(super) fn pass_on_settings(&mut self) {
         let Some(bank) = self.bank.as_ref().filter(|bank| bank.voters.contains(&self.me)) else { return };
         let mut settings = VoterSettings { voters: self.voter_addresses(), ..VoterSettings::default() };
+        let mut for_older = None;
         if let Some(credentials) = self.access.as_ref().map(|access| access.now()) {
-            settings.access = credentials.access_text();
+            (settings.access, for_older) = credentials.access_text().map(|text| (text.whole, text.for_older)).unzip();
             settings.withdrawn = credentials.withdrawn().iter().map(ToString::to_string).collect();
         }
         if settings != *self.settings {
+            self.settings_for_older = Arc::new(VoterSettings { access: for_older, ..settings.clone() });
             self.settings = Arc::new(settings);
             self.connections.values_mut().for_each(|connection| connection.has_settings = false);
         }
         for (peer, connection) in &mut self.connections {
             let is_trusted = || bank.nodes.contains(peer) && (connection.secured || self.access.is_none());
             if !connection.has_settings && connection.knows_shops && is_trusted() {
-                connection.has_settings = connection.queue.push(Frame::Notice(Notice::Settings(self.settings.clone())));
+                let is_older = connection.newest < SETTINGS_PROTOCOL;
+                let settings = if is_older { &self.settings_for_older } else { &self.settings };
+                connection.has_settings = connection.queue.push(Frame::Notice(Notice::Settings(settings.clone())));
             }
         }
     }
@@ -96,6 +106,11 @@ impl TcpNetwork {
         }
         let addresses = self.told.addresses().into_iter();
         self.told_addresses.extend(addresses.filter(|(voter, _)| self.ports.contains_key(voter)));
+        let dialled = self.connections.get(&voter).and_then(|connection| connection.dialled.as_ref());
+        if dialled.is_some() && dialled == self.configured.get(&voter) {
+            let learnt = self.learnt_addresses(voter);
+            self.told.aliases.entry(voter).or_insert(learnt);
+        }
         if let Some(keeper) = &self.keeper {
             drop(keeper.send(self.told.clone()));
         }

@@ -26,7 +26,7 @@ pub(super) struct Authority {
     pub(super) certificate: String,
 }
 
-/// A new key with its certificate.
+/// A key with its new certificate.
 pub(super) struct Signed {
     pub(super) key: String,
     pub(super) certificate: String,
@@ -75,10 +75,19 @@ impl Authority {
         format!("{}{}", self.key.serialize_pem(), self.certificate)
     }
 
-    /// Creates a key for a party, and signs its certificate. Nodes do not check `hosts`, but browsers and curl do.
-    pub(super) fn sign(&self, party: Party, is_limited: bool, hosts: &[String]) -> Result<Signed, String> {
-        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(error_text)?;
+    /// Signs a certificate for a party's key in PEM, or for a new one. Nodes do not check `hosts`, but browsers and curl do.
+    pub(super) fn sign(
+        &self,
+        party: Party,
+        is_limited: bool,
+        hosts: &[String],
+        key: Option<&str>,
+    ) -> Result<Signed, String> {
+        let key = key.map_or_else(|| KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256), KeyPair::from_pem);
+        let key = key.map_err(error_text)?;
         let mut params = CertificateParams::new(hosts.to_vec()).map_err(error_text)?;
+        // The default depends only on the key, and browsers reject a second certificate with the same number.
+        params.serial_number = Some(getrandom::u64().map_err(|error| error.to_string())?.into());
         params.distinguished_name.push(DnType::CommonName, party.uri(is_limited));
         params.subject_alt_names.push(SanType::URI(party.uri(is_limited).try_into().map_err(error_text)?));
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -99,7 +108,7 @@ impl Authority {
 }
 
 /// Returns all PEM blocks with this label, including their first and last lines.
-pub(super) fn blocks(text: &str, label: &str) -> Vec<String> {
+pub(in crate::cli) fn blocks(text: &str, label: &str) -> Vec<String> {
     let begin = format!("-----BEGIN {label}-----");
     let end = format!("-----END {label}-----");
     let mut found = Vec::new();

@@ -1,10 +1,12 @@
 //! The folder with the identity files of a bank.
 
+mod same_key;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::authority::{Authority, blocks, is_certificate};
+use super::authority::{Authority, Signed, blocks, is_certificate};
 use super::storage::{read, rewrite, write};
 use crate::cli::files::access_file;
 use crate::store::durable::create_parents;
@@ -42,6 +44,15 @@ pub(super) struct Folder {
     next: Option<Authority>,
     /// True if this process has created the folder.
     pub(super) is_new: bool,
+}
+
+/// The identity that an invitation needs.
+pub(in crate::cli) struct WantedIdentity {
+    pub(in crate::cli) node: NodeId,
+    pub(in crate::cli) is_limited: bool,
+    pub(in crate::cli) hosts: Vec<String>,
+    /// True if the access file can take a certificate with further hosts to the node.
+    pub(in crate::cli) may_keep_key: bool,
 }
 
 /// A new identity file.
@@ -171,7 +182,11 @@ impl Folder {
 
     fn issue_as(&mut self, party: Party, is_limited: bool, hosts: &[String]) -> Result<Made, String> {
         let hosts: Vec<_> = hosts.iter().map(|host| bare_host(host).to_owned()).collect();
-        let signed = self.signer.sign(party, is_limited, &hosts)?;
+        let signed = self.signer.sign(party, is_limited, &hosts, None)?;
+        self.save_identity(party, is_limited, &hosts, signed)
+    }
+
+    fn save_identity(&self, party: Party, is_limited: bool, hosts: &[String], signed: Signed) -> Result<Made, String> {
         let file = self.file(&name(party));
         let party = party.uri(is_limited);
         let hosts = if hosts.is_empty() { String::new() } else { format!("{HOSTS}{}\n", hosts.join(", ")) };
@@ -192,7 +207,8 @@ impl Folder {
 
     /// Returns the text of a node's identity file. Issues it, unless the folder has one that is valid for this role and
     /// these hosts.
-    pub(super) fn node_identity(&mut self, node: NodeId, is_limited: bool, hosts: &[String]) -> Result<String, String> {
+    pub(super) fn node_identity(&mut self, wanted: &WantedIdentity) -> Result<String, String> {
+        let WantedIdentity { node, is_limited, ref hosts, may_keep_key } = *wanted;
         let party = Party::Node(node);
         let file = self.file(node.as_str());
         let known = if file.exists() { self.parties(&[node.to_string()])?.remove(&party) } else { None };
@@ -205,13 +221,12 @@ impl Folder {
                 all.push(host);
             }
         }
-        if known.as_ref() != Some(&all) || self.is_limited(party) != is_limited {
-            self.issue_as(party, is_limited, &all)?;
-        }
-        let fingerprint = Identity::read(&file).map_err(|error| error.to_string())?.fingerprint();
-        if fingerprint.is_some_and(|own| access_file::withdrawn(&self.access()).contains(&own)) {
-            let renew = paxbank("certs renew").arg(self.path.display()).arg(node);
-            return Err(format!("the certificate of {node} is withdrawn; for a new one, run {renew}"));
+        self.check_not_withdrawn([party].iter())?;
+        let has_role = known.is_some() && self.is_limited(party) == is_limited;
+        match known {
+            Some(known) if has_role && known == all => {}
+            _ if has_role && may_keep_key => drop(self.renew_with_same_keys(&[(party, all)].into())?),
+            _ => drop(self.issue_as(party, is_limited, &all)?),
         }
         Ok(read(&file)?.unwrap_or_default().text)
     }

@@ -15,7 +15,8 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-pub(super) use self::folder::{ACCESS, AUTHORITY, bare_host};
+pub(super) use self::authority::blocks as pem_blocks;
+pub(super) use self::folder::{ACCESS, AUTHORITY, WantedIdentity, bare_host};
 use self::folder::{Folder, Made};
 pub(super) use self::storage::{read as read_file, rewrite as rewrite_file, write as write_file};
 use super::{CommandFailure, Report, remark};
@@ -75,6 +76,9 @@ struct Renew {
     /// Move to a new authority, in three steps: run it, take the files to their machines, and run it again.
     #[arg(long, conflicts_with = "names")]
     authority: bool,
+    /// Keep the keys. Nodes then get their certificates with the access file, and shops from the voters.
+    #[arg(long, conflicts_with = "authority")]
+    same_key: bool,
 }
 
 /// Marks certificates as withdrawn in the access file. Copy that file to every node afterwards.
@@ -118,8 +122,8 @@ pub(super) fn make(folder: &Path, nodes: &[NodeId], client: &str) -> Result<Iden
 }
 
 /// Returns the text of the identity file of a node. Creates it in the folder, if necessary.
-pub(super) fn node_identity(folder: &Path, node: NodeId, is_limited: bool, hosts: &[String]) -> Result<String, String> {
-    Folder::open(folder)?.node_identity(node, is_limited, hosts)
+pub(super) fn node_identity(folder: &Path, wanted: &WantedIdentity) -> Result<String, String> {
+    Folder::open(folder)?.node_identity(wanted)
 }
 
 impl Certificates {
@@ -174,6 +178,9 @@ impl Renew {
         let mut folder = Folder::open(&self.folder)?;
         // Read all files before anything changes.
         let parties = folder.parties(&self.names)?;
+        if self.same_key {
+            return self.keep_keys(&mut folder, parties);
+        }
         let next = match self.authority {
             true => folder.next_authority()?,
             false => "Copy each file to its machine; a node reloads it without a restart",
@@ -184,6 +191,23 @@ impl Renew {
             format!("{why}; after fixing that, run {renew}, without --authority, for the rest of this step")
         })?;
         Ok(report(&made, next))
+    }
+
+    fn keep_keys(&self, folder: &mut Folder, mut parties: BTreeMap<Party, Vec<String>>) -> Result<Report, String> {
+        // The folder still has the files of stolen shops.
+        if self.names.is_empty() {
+            for party in folder.withdrawn_among(parties.keys())? {
+                remark(format_args!("{party} is left out, because its key is withdrawn"));
+                parties.remove(&party);
+            }
+        }
+        let made = folder.renew_with_same_keys(&parties)?;
+        let next = format!(
+            "Copy {} to the voters, which must have paxbank 0.7.0 or later: each node takes its certificate from it. \
+             Only clients, and shops with an earlier release, need their new files",
+            folder.access().display()
+        );
+        Ok(report(&made, &next))
     }
 }
 

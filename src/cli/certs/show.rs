@@ -81,6 +81,11 @@ impl CheckAccess {
             ));
             sites.insert(site.to_string(), json!({ "parts": parts, "daily": daily, "entries": entries }));
         }
+        for (node, settings) in &restrictions.settings {
+            lines.extend(settings.floats.iter().map(|float| format!("{node} advances out of {float}")));
+            lines.extend(settings.peers.iter().map(|(peer, at)| format!("{node} also dials {peer} at {at}")));
+            lines.extend(settings.certificate.iter().map(|_| format!("{node} gets a renewed certificate")));
+        }
         if rights.clients.is_empty() {
             lines.push("no client may do anything".to_owned());
         }

@@ -1,26 +1,28 @@
-//! `paxbank invite`: writes the one file with which a shop joins the bank (D4).
+//! `paxbank invite`: writes the one file with which a shop joins the bank, and changes its settings later (D4, D5).
 
+mod bank;
 mod file;
 mod limits;
+mod plan;
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::Args;
 use rustls::pki_types::ServerName;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use self::file::Invitation;
-use self::limits::{LimitFlags, NewSections};
+use self::bank::InvitingBank;
+use self::limits::LimitFlags;
+use self::plan::{Planner, ShopPlan, TillToken};
 use super::NodesArgs;
+use crate::cli::files::access_file;
+use crate::cli::files::toml_edit::NewValue;
+use crate::cli::files::toml_file::TomlText;
 use crate::cli::node::flags::{address, peer};
-use crate::cli::node::kept::FROM_VOTERS;
-use crate::cli::{CommandFailure, Finished, Report, certs};
-use crate::client::{STATUS_WITHIN, StatusReport};
-use crate::ledger::Float;
+use crate::cli::{CommandFailure, Finished, Report, certs, remark};
 use crate::types::shell::paxbank;
-use crate::types::{Hash, NodeId, UnitTable, nodes_text};
+use crate::types::{NodeId, nodes_text};
 use crate::wire::members::name_is_used_up;
 
 const EXAMPLES: &str = "Examples:
@@ -29,35 +31,44 @@ const EXAMPLES: &str = "Examples:
   paxbank members add north             at head office
 
   For tills on other machines of the shop, and a voter whose address is another one from outside:
-  paxbank invite keys north --http-listen 192.168.1.10:8080 --peer A=bank.example:7001";
+  paxbank invite keys north --http-listen 192.168.1.10:8080 --peer A=bank.example:7001
+
+  Later changes, which the shops get from the voters:
+  paxbank invite keys north --advance 30.00
+  paxbank invite keys --all --add-parts 'pts-*@*' --daily '90000 PTS'";
 
 const NOTES: &str =
     "Exit status: 0 written, 2 wrong use, or a file that cannot be read or written, 3 no node reachable.";
 
-/// Writes NAME.toml, with the identity and all settings of a shop that only dials out.
+/// Writes NAME.toml, with the identity and all settings of a shop that only dials out, or changes these settings.
 ///
 /// The shop is a limited site: the access file in the folder gets its limits, and the rights of a till, whose token is in
-/// NAME.token. The shop gets the genesis and the access file from the voters. Run it again after paxbank certs renew.
+/// NAME.token. The shop gets the genesis and the access file from the voters. For a shop that exists, the command changes
+/// only what its flags name.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct Invite {
     /// Folder that paxbank certs new has made.
     folder: PathBuf,
     /// Name of the shop, with further host names under which its tills reach it.
-    #[arg(value_name = "NAME[=HOST,...]", value_parser = shop)]
-    shop: (NodeId, Vec<String>),
+    #[arg(value_name = "NAME[=HOST,...]", value_parser = shop, required_unless_present = "all")]
+    shop: Option<(NodeId, Vec<String>)>,
+    /// Change all shops that were invited.
+    #[arg(long, conflicts_with_all = ["shop", "client_listen", "http_listen"])]
+    all: bool,
     /// A voter, and its address for peers as the shop reaches it [default: the address that the voter reports].
     #[arg(long = "peer", value_name = "NAME=HOST:PORT", value_delimiter = ',', value_parser = peer)]
     peers: Vec<(NodeId, String)>,
-    /// Address on which the shop accepts its own clients.
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8001", value_parser = address)]
-    client_listen: String,
+    /// Address on which the shop accepts its own clients [default: 127.0.0.1:8001].
+    #[arg(long, value_name = "HOST:PORT", value_parser = address)]
+    client_listen: Option<String>,
     /// Address on which the shop serves HTTP.
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     http_listen: Option<String>,
-    /// The most that the shop lends a customer out of float@NAME while it is cut off.
+    /// The most that the shop lends a customer out of float@NAME while it is cut off. Repeat the flag for further units:
+    /// "500 PTS" is lent out of pts-float@NAME if that unit is for pts-*.
     #[arg(long, value_name = "AMOUNT")]
-    advance: Option<String>,
+    advance: Vec<String>,
     #[command(flatten)]
     limits: LimitFlags,
     #[command(flatten)]
@@ -73,79 +84,27 @@ fn shop(text: &str) -> Result<(NodeId, Vec<String>), String> {
 
 impl Invite {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
-        let name = self.shop.0;
-        let client = self.nodes.client()?;
-        let voters = self.voter_addresses(&client.direct_status().await?).map_err(CommandFailure::usage)?;
-        let bank = client.cluster().ok_or_else(|| CommandFailure::usage("no node has named its bank; try again"))?;
-        let file = PathBuf::from(format!("{name}.toml"));
-        let units = client.units(STATUS_WITHIN).await?;
-        let float = self.float(&units).map_err(|why| CommandFailure::usage(format!("--advance: {why}")))?;
-        self.check_hosts().map_err(CommandFailure::usage)?;
-        let invitation =
-            Invitation::new(file.clone(), &self.settings(bank, &voters, float)).map_err(CommandFailure::usage)?;
-        let access = self.folder.join(certs::ACCESS);
-        let is_limited = !self.limits.unlimited;
-        let sections = is_limited.then(|| self.limits.sections(&access, name, &units));
-        let sections = sections.transpose().map_err(CommandFailure::usage)?;
-        let identity =
-            certs::node_identity(&self.folder, name, is_limited, &self.hosts()).map_err(CommandFailure::usage)?;
-        invitation.write(&identity).map_err(CommandFailure::usage)?;
-        let token = sections.map_or(Ok(None), NewSections::write).map_err(CommandFailure::usage)?;
-        let till = token.as_ref().map(|token| format!(", and {} the token of its till", token.display()));
-        let mut lines = vec![format!("{name}.toml has the key of {name}{}.", till.unwrap_or_default())];
-        if is_limited {
-            let access = access.display();
-            lines.push(format!("{access} has its limits and the rights of the till: copy that file to the voters."));
-        }
-        let start = paxbank("node --config").arg(file.display());
-        let add = paxbank("members add").arg(name);
-        lines.push(format!("Take {name}.toml to the shop, and run there: {start}\nThen run here: {add}"));
-        let json = json!({
-            "invited": name, "file": file, "bank": bank, "voters": voters, "limited": is_limited, "token_file": token,
-        });
-        Ok(Report { human: lines.join("\n"), json }.into())
+        let bank = InvitingBank::ask(&self.nodes.client()?).await?;
+        let report =
+            self.check_flags(&bank).and_then(|()| self.plans(&bank)).and_then(|plans| self.write(&bank, &plans));
+        Ok(report.map_err(CommandFailure::usage)?.into())
     }
 
-    /// Checks that the bank can take the shop, and returns the addresses that it will dial.
-    fn voter_addresses(&self, report: &StatusReport) -> Result<BTreeMap<NodeId, String>, String> {
-        let name = self.shop.0;
-        let statuses = || report.nodes.values().flatten();
-        let voters = report.voters().ok_or("a shop has no vote; name the voters first, with paxbank members voters")?;
-        if voters.contains(&name) {
-            return Err(format!("{name} is a voter; give the shop another name"));
+    /// Rejects names that the bank cannot take, and hosts that no machine can have. The shop would fail only when it
+    /// listens or dials.
+    fn check_flags(&self, bank: &InvitingBank) -> Result<(), String> {
+        match self.shop {
+            Some((name, _)) if bank.voters.contains(&name) => {
+                return Err(format!("{name} is a voter; give the shop another name"));
+            }
+            Some((name, _)) if bank.left.contains(&name) => return Err(name_is_used_up(name)),
+            _ => {}
         }
-        if statuses().any(|status| status.heirs.contains_key(&name)) {
-            return Err(name_is_used_up(name));
+        if let Some((other, _)) = self.peers.iter().find(|(peer, _)| !bank.voters.contains(peer)) {
+            return Err(format!("--peer names {other}, and the voters are {}", nodes_text(&bank.voters)));
         }
-        if statuses().all(|status| status.access.as_ref().is_none_or(|access| access.ends_s.is_none())) {
-            return Err("this bank has no certificates; start the shop with --dial-out, --bank and --peer".to_owned());
-        }
-        if let Some((other, _)) = self.peers.iter().find(|(peer, _)| !voters.contains(peer)) {
-            return Err(format!("--peer names {other}, and the voters are {}", nodes_text(voters)));
-        }
-        let reported = statuses().filter(|status| voters.contains(&status.node));
-        let reported = reported.filter_map(|status| Some((status.node, status.access.as_ref()?.peers_at.clone()?)));
-        let addresses: BTreeMap<_, _> = reported.chain(self.peers.iter().cloned()).collect();
-        match addresses.is_empty() {
-            true => Err("no voter has reported its address; start one, with this version of paxbank".to_owned()),
-            false => Ok(addresses),
-        }
-    }
-
-    /// Returns the float as a setting of the shop.
-    fn float(&self, units: &UnitTable) -> Result<Option<String>, String> {
-        let Some(limit) = &self.advance else { return Ok(None) };
-        let setting = |limit: &str| format!("float@{}={limit}", self.shop.0);
-        let float = setting(limit).parse::<Float>().map_err(|error| error.to_string())?;
-        let amount = float.limit(units).map_err(|error| error.to_string())?;
-        // In the settings of a node, a comma separates floats.
-        Ok(Some(if limit.contains(',') { setting(&units.of(float.account()).typed(amount)) } else { setting(limit) }))
-    }
-
-    /// Rejects hosts that no machine can have. The shop would fail only when it listens or dials.
-    fn check_hosts(&self) -> Result<(), String> {
         let mut addresses =
-            self.http_listen.iter().chain([&self.client_listen]).chain(self.peers.iter().map(|(_, at)| at));
+            self.http_listen.iter().chain(&self.client_listen).chain(self.peers.iter().map(|(_, at)| at));
         let has_host =
             |at: &str| at.parse::<SocketAddr>().is_ok() || ServerName::try_from(certs::bare_host(at)).is_ok();
         match addresses.find(|at| !has_host(at)) {
@@ -154,25 +113,97 @@ impl Invite {
         }
     }
 
-    /// Returns the hosts for the certificate, which browsers and tills check.
-    fn hosts(&self) -> Vec<String> {
-        let names_host = |at: &&String| !at.parse().is_ok_and(|at: SocketAddr| at.ip().is_unspecified());
-        let listens = self.http_listen.iter().chain([&self.client_listen]).filter(names_host);
-        self.shop.1.iter().chain(listens).cloned().chain(["localhost", "127.0.0.1"].map(str::to_owned)).collect()
+    fn plans(&self, bank: &InvitingBank) -> Result<Vec<ShopPlan>, String> {
+        let path = self.folder.join(certs::ACCESS);
+        let access = access_file::read_even_if_empty(&path).map_err(|error| error.to_string())?;
+        let text = TomlText::new(&path, &access.text.whole);
+        let access_table = &text.parse().map_err(|error| error.to_string())?;
+        let planner = Planner { flags: self, bank, access: &access, access_table };
+        let shops = match &self.shop {
+            Some((name, hosts)) => return Ok(vec![planner.plan(*name, hosts)?]),
+            None => planner.all_shops(),
+        };
+        if shops.is_empty() {
+            return Err(format!("{} has no shop; invite each one by its name first", path.display()));
+        }
+        shops.into_iter().map(|shop| planner.plan(shop, &[])).collect()
     }
 
-    /// Returns the keys of the shop's file with their values, which are null if a flag is not given.
-    fn settings(&self, bank: Hash, voters: &BTreeMap<NodeId, String>, float: Option<String>) -> [(&str, Value); 8] {
-        let peers: Vec<_> = voters.iter().map(|(voter, at)| format!("{voter}={at}")).collect();
-        [
-            ("id", json!(self.shop.0)),
-            ("bank", json!(bank.to_string())),
-            ("dial-out", json!(true)),
-            ("peer", json!(peers)),
-            ("client-listen", json!(self.client_listen)),
-            ("http-listen", json!(self.http_listen)),
-            ("access", json!(FROM_VOTERS)),
-            ("advance", json!(float.map(|float| [float]))),
-        ]
+    /// Writes all files, unless the access file would be invalid.
+    fn write(&self, bank: &InvitingBank, plans: &[ShopPlan]) -> Result<Report, String> {
+        let access = self.folder.join(certs::ACCESS);
+        let read_access = || certs::read_file(&access).map(|saved| saved.unwrap_or_default().text);
+        let before = read_access()?;
+        let values: Vec<NewValue> = plans.iter().flat_map(|plan| plan.values.clone()).collect();
+        access_file::checked_with(&access, &before, &values).map_err(|error| error.to_string())?;
+        let identities = plans.iter().map(|plan| self.identity(plan)).collect::<Result<Vec<_>, _>>()?;
+        // A token is written before its section, which could not bring it back.
+        for TillToken { secret, file } in plans.iter().flat_map(|plan| &plan.token) {
+            certs::write_file(file, format!("{secret}\n"), 0o600)?;
+        }
+        access_file::set_values(&access, &values)?;
+        let written = plans.iter().zip(identities).map(|(plan, identity)| self.write_invitation(bank, plan, identity));
+        let written = written.collect::<Result<Vec<_>, _>>()?;
+        if !bank.takes_new_keys() {
+            let older = nodes_text(&bank.older_readers);
+            remark(format_args!("until {older} runs this release, shops get only limits and rights from the voters"));
+        }
+        let mut lines = vec![match read_access()? == before {
+            true => format!("{} stays as it is.", access.display()),
+            false => format!("{} has changed: copy it to the voters.", access.display()),
+        }];
+        lines.extend(written.iter().map(|shop| shop.human.clone()).filter(|text| !text.is_empty()));
+        let mut shops: Vec<_> = written.into_iter().map(|shop| shop.json).collect();
+        let json = if self.all { json!({ "shops": shops }) } else { shops.remove(0) };
+        Ok(Report { human: lines.join("\n"), json })
+    }
+
+    /// Returns the identity for the invitation of a shop. `--all` writes no invitation that does not exist.
+    fn identity(&self, plan: &ShopPlan) -> Result<Option<String>, String> {
+        (!self.all || plan.invitation.exists()).then(|| certs::node_identity(&self.folder, &plan.identity)).transpose()
+    }
+
+    /// Writes the invitation of a shop. Reports all changes of the shop, and what is left to do.
+    fn write_invitation(
+        &self,
+        bank: &InvitingBank,
+        plan: &ShopPlan,
+        identity: Option<String>,
+    ) -> Result<Report, String> {
+        let ShopPlan { invitation, identity: wanted, .. } = plan;
+        let name = wanted.node;
+        let file = invitation.path.display();
+        let is_new = !self.all && !bank.members.contains(&name);
+        let mut must_be_carried = is_new;
+        if let Some(identity) = identity {
+            let takes_settings = bank.takes_new_keys() && !bank.older.contains(&name);
+            let needs_file = !takes_settings || plan.listens_elsewhere || !invitation.has_key_of(&identity);
+            let has_changed = invitation.write(&plan.text, &identity, !self.all || needs_file)?;
+            must_be_carried |= has_changed && needs_file;
+        }
+        let token_file = plan.token.as_ref().map(|token| &token.file);
+        let changes: Vec<_> = plan.values.iter().map(ToString::to_string).collect();
+        let mut lines = if is_new { Vec::new() } else { changes.clone() };
+        lines.extend(token_file.iter().map(|file| format!("{} has the token of the shop's till.", file.display())));
+        if is_new {
+            let start = paxbank("node --config").arg(&file);
+            let add = paxbank("members add").arg(name);
+            lines.push(format!("{file} has the key of {name}. Take it to the shop, and run there: {start}"));
+            lines.push(format!("Then run here: {add}"));
+        } else if !self.all && !invitation.exists() {
+            lines.push(format!(
+                "{file} was not here. The new one lacks the shop's --http-listen, --client-listen, --peer and --advance, \
+                 unless you gave them. Only a new box or a new key needs it."
+            ));
+        } else if must_be_carried {
+            lines.push(format!(
+                "Take {file} to the shop, and restart it: the voters cannot tell it all that has changed."
+            ));
+        }
+        let json = json!({
+            "invited": name, "file": invitation.path, "bank": bank.cluster, "voters": plan.voters,
+            "limited": wanted.is_limited, "token_file": token_file, "changed": changes, "take_file": must_be_carried,
+        });
+        Ok(Report { human: lines.join("\n"), json })
     }
 }

@@ -9,7 +9,9 @@
 //! debit = ["sales@*", "till1@South"]
 //! ```
 
+mod older;
 mod restrictions;
+mod settings;
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -20,6 +22,9 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+pub(crate) use self::settings::{SAME_KEY, SETTINGS};
+use crate::cli::certs::{read_file, rewrite_file};
+use crate::cli::files::toml_edit::{NewValue, with_values};
 use crate::cli::files::toml_file::{FilePosition, TomlFileError, TomlText, nearest, number};
 use crate::types::shell::quoted_path;
 use crate::types::text_file::SavedText;
@@ -28,8 +33,9 @@ use crate::wire::access::Rights;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::restrictions::Restrictions;
 use crate::wire::access::rights::{GrantedAccounts, Grants};
+use crate::wire::access::served::AccessText;
 
-const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client", "site"];
+const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client", "site", SETTINGS, SAME_KEY];
 /// The keys outside the sections of clients.
 const GENERAL: &[&str] = &["plain-nodes", "withdrawn"];
 const GRANTS: &[&str] =
@@ -97,7 +103,7 @@ pub fn read(path: &Path) -> Result<Rights, AccessFileError> {
 pub(crate) struct AccessFile {
     pub(crate) rights: Rights,
     pub(crate) restrictions: Restrictions,
-    pub(crate) text: Arc<str>,
+    pub(crate) text: AccessText,
 }
 
 /// Like [`read`], for all content of the file.
@@ -168,11 +174,27 @@ pub(crate) fn with_withdrawn(path: &Path, text: &str, more: &[String]) -> Result
     Ok(changed)
 }
 
-fn whole(file: &TomlText<'_>) -> Result<AccessFile, AccessFileError> {
+/// Returns the text of an access file with new values. Fails unless the file is valid with them.
+pub(crate) fn checked_with(path: &Path, text: &str, values: &[NewValue]) -> Result<String, AccessFileError> {
+    let changed = with_values(&TomlText::new(path, text), values)?;
+    parse(path, &changed).map(|_| changed)
+}
+
+/// Writes new values into an access file.
+pub(crate) fn set_values(path: &Path, values: &[NewValue]) -> Result<(), String> {
+    let saved = read_file(path)?.unwrap_or_default();
+    let text = checked_with(path, &saved.text, values).map_err(|error| error.to_string())?;
+    if text == saved.text { Ok(()) } else { rewrite_file(path, &saved, &text, 0o644) }
+}
+
+/// Like [`parse`], for all content of the file.
+pub(crate) fn whole(file: &TomlText<'_>) -> Result<AccessFile, AccessFileError> {
     let table = file.parse()?;
-    let rights = rights(file, &table)?;
-    let restrictions = restrictions::read(file, &table)?;
-    Ok(AccessFile { rights, restrictions, text: file.text().into() })
+    let mut rights = rights(file, &table)?;
+    settings::withdraw_whole_keys(file, &table, &mut rights.withdrawn)?;
+    let restrictions = Restrictions { settings: settings::read(file, &table)?, ..restrictions::read(file, &table)? };
+    let text = AccessText { whole: file.text().into(), for_older: older::text(file, &table).into() };
+    Ok(AccessFile { rights, restrictions, text })
 }
 
 fn rights(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Rights, AccessFileError> {

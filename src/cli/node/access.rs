@@ -16,10 +16,11 @@ use super::kept::KeptSettings;
 use crate::cli::CommandFailure;
 use crate::cli::certs::AUTHORITY;
 use crate::cli::files::access_file::{self, AccessFile, AccessFileError};
+use crate::cli::files::toml_file::TomlText;
 use crate::types::NodeId;
 use crate::wire::access::identity::{Fingerprint, day};
 use crate::wire::access::restrictions::Restrictions;
-use crate::wire::access::served::SecuredPeers;
+use crate::wire::access::served::{AccessText, SecuredPeers};
 use crate::wire::access::{Access, Credentials, Identity, Rights};
 
 /// Pause between two checks of the files. A change counts after two equal checks, because the file may still be
@@ -36,7 +37,7 @@ const CHECKS_PER_WARNING: u32 = 24 * 3_600;
 const WAITS_FOR_VOTERS: &str =
     "the access file comes when this node is added, and reaches most voters with the same one";
 
-type TextAndRestrictions = (Arc<str>, Restrictions);
+type TextAndRestrictions = (AccessText, Restrictions);
 
 /// Paths of the files.
 struct CredentialFiles {
@@ -54,17 +55,18 @@ impl NodeFlags {
         let seen = files.read_state();
         let (rights, rest) = files.rights();
         let (text, restrictions) = rest.unzip();
+        let restrictions = restrictions.unwrap_or_default();
         match &rights {
             Err(_) if files.waits_for_voters() => info!("{WAITS_FOR_VOTERS}"),
             Err(why) => warn!("{why}; until that is fixed, this node votes, and serves no clients"),
             Ok(_) => {}
         }
         let withdrawn = files.withdrawn(&rights, &BTreeSet::new());
-        let identity = files.identity().map_err(CommandFailure::usage)?;
+        let identity = files.identity(&restrictions).map_err(CommandFailure::usage)?;
         let credentials = Credentials::new(files.node, identity, rights.map_err(|why| files.place_of(&why)));
         let credentials =
             credentials.map_err(CommandFailure::usage)?.without(withdrawn).troubled(files.authority_warning());
-        let credentials = credentials.with_access_text(text).with_restrictions(restrictions.unwrap_or_default());
+        let credentials = credentials.with_access_text(text).with_restrictions(restrictions);
         if let (Ok(_), Some(trouble)) = (credentials.rights(), credentials.trouble()) {
             warn!("{trouble}");
         }
@@ -88,7 +90,7 @@ impl NodeFlags {
             Err(why) if !files.waits_for_voters() => return Err(CommandFailure::usage(why.to_string())),
             rights => rights.map_err(|why| why.place()),
         };
-        let identity = files.identity().map_err(CommandFailure::usage)?;
+        let identity = files.identity(&Restrictions::default()).map_err(CommandFailure::usage)?;
         Credentials::new(files.node, identity, rights).map(drop).map_err(CommandFailure::usage)
     }
 
@@ -121,7 +123,11 @@ impl CredentialFiles {
 
     /// Returns the rights, and the rest of a valid file.
     fn rights(&self) -> (Result<Rights, AccessFileError>, Option<TextAndRestrictions>) {
-        let AccessFile { rights, restrictions, text } = match access_file::read_whole(&self.access) {
+        let read = match self.kept.as_ref().and_then(KeptSettings::whole_access) {
+            Some(text) => access_file::whole(&TomlText::new(&self.access, &text)),
+            None => access_file::read_whole(&self.access),
+        };
+        let AccessFile { rights, restrictions, text } = match read {
             Ok(read) => read,
             Err(why) => return (Err(why), None),
         };
@@ -149,8 +155,11 @@ impl CredentialFiles {
         &own | &self.withdrawn_by_voters()
     }
 
-    fn identity(&self) -> Result<Identity, String> {
-        Identity::read(&self.identity).map_err(|error| error.to_string())
+    /// Returns the identity of the file, with the certificate in the access file if that renews it (D5).
+    fn identity(&self, restrictions: &Restrictions) -> Result<Identity, String> {
+        let identity = Identity::read(&self.identity).map_err(|error| error.to_string())?;
+        let certificate = restrictions.settings.get(&self.node).and_then(|settings| settings.certificate.as_ref());
+        Ok(certificate.and_then(|certificate| identity.with_certificate(certificate)).unwrap_or(identity))
     }
 
     /// Returns a warning if the authority's key is on this machine. A person who takes the machine over could create
@@ -164,8 +173,7 @@ impl CredentialFiles {
     fn read_state(&self) -> FilesState {
         let read = |path: &Path| Some((std::fs::read(path).ok()?, std::fs::metadata(path).ok()?.permissions()));
         FilesState {
-            files: [read(&self.identity), read(&self.access)],
-            withdrawn_by_voters: self.withdrawn_by_voters(),
+            files: [read(&self.identity), read(&self.access), self.kept.as_ref().and_then(|kept| read(&kept.voters))],
             has_authority: self.authority_warning().is_some(),
         }
     }
@@ -220,6 +228,7 @@ impl CredentialFiles {
         let mut troubles = Vec::new();
         let (read, rest) = self.rights();
         let (text, restrictions) = rest.unzip();
+        let restrictions = restrictions.unwrap_or_else(|| before.restrictions().clone());
         let withdrawn = self.withdrawn(&read, before.withdrawn());
         let rights = read.or_else(|why| {
             // Clients only get the position of the error, and not the text of the file.
@@ -230,13 +239,14 @@ impl CredentialFiles {
         });
         let own = |identity: Identity| Credentials::new(self.node, identity, rights.clone());
         let mut is_foreign = false;
-        let credentials = self.identity().and_then(|identity| {
+        let credentials = self.identity(&restrictions).and_then(|identity| {
             is_foreign = !is_shut_out && !identity.follows(before.identity());
             match is_foreign {
                 false if identity.is_limited() != before.identity().is_limited() => {
-Err(format!("{} changes whether this site is limited, which needs a restart", self.identity.display()))
-}
-false => own(identity),
+                    let file = self.identity.display();
+                    Err(format!("{file} changes whether this site is limited, which needs a restart"))
+                }
+                false => own(identity),
                 true => Err(format!(
                     "{} has no authority in common with the identity by which other nodes know this one: is it of another bank?",
                     self.identity.display()
@@ -250,7 +260,7 @@ false => own(identity),
         // The previous credentials were valid, so they are valid again.
         let credentials = credentials.unwrap_or_else(|_| before.clone()).without(withdrawn);
         let credentials = credentials.with_access_text(text.or(before.access_text()));
-        let credentials = credentials.with_restrictions(restrictions.unwrap_or_else(|| before.restrictions().clone()));
+        let credentials = credentials.with_restrictions(restrictions);
         let is_all_good = troubles.is_empty() && rights.is_ok();
         troubles.extend(self.authority_warning());
         let credentials = credentials.troubled((!troubles.is_empty()).then(|| troubles.join("; ")));
@@ -271,7 +281,6 @@ struct CredentialsRead {
 #[derive(Clone, PartialEq, Eq)]
 struct FilesState {
     /// Content and permissions of each file.
-    files: [Option<(Vec<u8>, std::fs::Permissions)>; 2],
-    withdrawn_by_voters: BTreeSet<Fingerprint>,
+    files: [Option<(Vec<u8>, std::fs::Permissions)>; 3],
     has_authority: bool,
 }

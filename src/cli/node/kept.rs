@@ -12,6 +12,8 @@ use super::flags::NodeFlags;
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
 use crate::cli::CommandFailure;
 use crate::cli::certs::{read_file, write_file};
+use crate::cli::files::access_file;
+use crate::cli::files::toml_file::TomlText;
 use crate::store::durable::create_parents;
 use crate::wire::access::identity::Fingerprint;
 
@@ -24,7 +26,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// The files with the settings of the voters.
 #[derive(Clone)]
 pub(super) struct KeptSettings {
-    voters: PathBuf,
+    pub(super) voters: PathBuf,
     /// The copy of the access file, if the node takes that from the voters.
     pub(super) access: Option<PathBuf>,
 }
@@ -33,8 +35,14 @@ pub(super) struct KeptSettings {
 #[derive(Default, Serialize, Deserialize)]
 struct KeptVoters {
     addresses: VoterAddresses,
+    #[serde(default)]
+    aliases: VoterAddresses,
     /// The certificates that any voter has withdrawn.
     withdrawn: BTreeSet<String>,
+    /// The access file, if it has keys that release 0.6.0 rejects. The copy beside this file lacks them, so that the shop
+    /// can go back to that release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    whole_access: Option<String>,
 }
 
 impl NodeFlags {
@@ -61,6 +69,14 @@ impl KeptSettings {
 
     pub(super) fn addresses(&self) -> VoterAddresses {
         self.read().addresses
+    }
+
+    pub(super) fn aliases(&self) -> VoterAddresses {
+        self.read().aliases
+    }
+
+    pub(super) fn whole_access(&self) -> Option<String> {
+        self.read().whole_access
     }
 
     pub(super) fn withdrawn(&self) -> BTreeSet<Fingerprint> {
@@ -93,11 +109,17 @@ impl KeptSettings {
     }
 
     fn keep(&self, told: &ToldSettings) -> Result<(), String> {
-        let mut kept = KeptVoters { addresses: told.addresses(), ..self.read() };
+        let mut kept = KeptVoters { addresses: told.addresses(), aliases: told.aliases.clone(), ..self.read() };
         if let (Some(file), Some(text)) = (&self.access, told.agreed_access()) {
-            update(file, text)?;
-            // Only a majority takes a withdrawal back.
-            kept.withdrawn.clear();
+            match access_file::whole(&TomlText::new(file, text)) {
+                Ok(read) => {
+                    update(file, &read.text.for_older)?;
+                    kept.whole_access = (*read.text.for_older != *text).then(|| text.to_owned());
+                    // Only a majority takes a withdrawal back.
+                    kept.withdrawn.clear();
+                }
+                Err(why) => warn!("the access file of the voters is not taken: {why}"),
+            }
         }
         kept.withdrawn.extend(told.by_voter.values().flat_map(|settings| settings.withdrawn.iter().cloned()));
         self.write(&kept)

@@ -16,6 +16,7 @@ use crate::client::reading::reads::{Missed, MoreAnswers, Retry, is_impossible_pa
 use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
 use crate::client::sites::survey::Ability;
 use crate::client::{Client, ClientError, NodeError, Outcome, Payer, Receipt, millis, moment_after};
+use crate::ledger::UNKNOWN_LIMIT;
 use crate::ledger::{AccountState, Action, Approval, Cause, Reason, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId, sum};
 use crate::wire::client::{Balance, CallBody, ReadLevel, ReplyBody, State};
@@ -324,17 +325,23 @@ impl Client {
     async fn advances_at(&self, sites: &BTreeSet<NodeId>, account: AccountId, node: NodeId) -> Option<Amount> {
         let voters = self.directory.voters();
         let voter = voters.iter().copied().find(|voter| *voter != node && !sites.contains(voter));
-        let mut limits = BTreeMap::new();
+        // For each site that an answer names: the largest limit that any node knows.
+        let mut limits: BTreeMap<NodeId, Option<Amount>> = BTreeMap::new();
         let mut is_complete = voters.is_empty();
         for node in [node].into_iter().chain(voter) {
             let answer = self.try_once(node, Instant::now() + SITE_WITHIN, CallBody::Lenders { account }).await;
             if let Ok(ReplyBody::Lenders(lenders)) = answer {
-                limits.extend(lenders.into_iter().filter(|(site, _)| sites.contains(site)));
+                for (site, limit) in lenders {
+                    let largest = limits.entry(site).or_default();
+                    *largest = (*largest).max((limit != UNKNOWN_LIMIT).then_some(limit));
+                }
                 is_complete |= voters.contains(&node);
             }
         }
-        let is_known = |site| is_complete || voters.contains(site) || limits.contains_key(site);
-        sites.iter().all(is_known).then(|| sum(limits.values().copied()))
+        // Nodes of release 0.6.0 name only the sites that have floats.
+        let if_unnamed = |site| (is_complete || voters.contains(site)).then_some(Amount::ZERO);
+        let each = sites.iter().map(|site| limits.get(site).copied().unwrap_or_else(|| if_unnamed(site)));
+        each.collect::<Option<Vec<_>>>().map(sum)
     }
 
     /// Returns the cause for which an account still cannot pay at `node`, which has just reopened its part.

@@ -179,6 +179,19 @@ impl Identity {
         Self { token: Some(token.into()), ..self }
     }
 
+    /// Returns this identity with another certificate. `None` unless a trusted authority has signed that for the same key
+    /// and party, and it lasts at least as long.
+    #[cfg(feature = "cli")]
+    pub(crate) fn with_certificate(&self, certificate: &CertificateDer<'static>) -> Option<Self> {
+        let own = self.own()?;
+        let intermediates = own.chain[1..].to_vec();
+        let new =
+            OwnCertificate::new(certificate.clone(), own.key.clone_key(), intermediates, &self.authorities).ok()?;
+        let is_successor = new.party == own.party && new.is_limited == own.is_limited && new.dates[1] >= own.dates[1];
+        let renewed = Self { own: Some(Arc::new(new)), ..self.clone() };
+        (is_successor && tls::dialling(&renewed).is_ok()).then_some(renewed)
+    }
+
     /// Returns an identity without a key that trusts the same authorities.
     pub(crate) fn without_key(&self) -> Self {
         Self { own: None, token: None, ..self.clone() }

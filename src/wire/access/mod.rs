@@ -24,6 +24,8 @@ pub(crate) mod restrictions;
 pub mod rights;
 #[cfg(feature = "node")]
 pub mod served;
+#[cfg(feature = "node")]
+pub(crate) mod settings;
 pub(crate) mod tls;
 
 pub use identity::{Identity, IdentityError};

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::OrdinaryAccounts;
 use super::rights::Denial;
+use super::settings::NodeSettings;
 use crate::ledger::SiteLimits;
 use crate::types::{ClientName, NodeId};
 use crate::wire::calls::{CallHandler, Right};
@@ -14,6 +15,7 @@ use crate::wire::client::CallBody;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Restrictions {
     pub(crate) sites: BTreeMap<NodeId, SiteLimits>,
+    pub(crate) settings: BTreeMap<NodeId, NodeSettings>,
     /// The clients that can only read at all other nodes than this one.
     pub(crate) bound_to: BTreeMap<ClientName, NodeId>,
     /// Those of these clients that are tills of their site (Q1).

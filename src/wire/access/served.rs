@@ -34,6 +34,14 @@ use crate::wire::wall_clock_ms;
 /// The first byte of a TLS connection. A frame begins with the length of its message, which is never that long.
 const HANDSHAKE: u8 = 0x16;
 
+/// The text of an access file, in the two forms in which a voter passes it on (D4).
+#[derive(Clone)]
+pub(crate) struct AccessText {
+    pub(crate) whole: Arc<str>,
+    /// The text without the keys that release 0.6.0 rejects.
+    pub(crate) for_older: Arc<str>,
+}
+
 /// The identity and the rights that are in force.
 #[derive(Clone)]
 pub struct Credentials {
@@ -46,7 +54,7 @@ pub struct Credentials {
     /// Certificates that are rejected.
     withdrawn: BTreeSet<Fingerprint>,
     /// The file that `rights` were read from.
-    access_text: Option<Arc<str>>,
+    access_text: Option<AccessText>,
     restrictions: Restrictions,
     /// Other problems of the files for the operator, such as a new version with a mistake.
     trouble: Option<String>,
@@ -89,11 +97,11 @@ impl Credentials {
     }
 
     /// Sets the text of the access file, which a voter passes on to shops.
-    pub(crate) fn with_access_text(self, access_text: Option<Arc<str>>) -> Self {
+    pub(crate) fn with_access_text(self, access_text: Option<AccessText>) -> Self {
         Self { access_text, ..self }
     }
 
-    pub(crate) fn access_text(&self) -> Option<Arc<str>> {
+    pub(crate) fn access_text(&self) -> Option<AccessText> {
         self.access_text.clone()
     }
 
@@ -152,6 +160,8 @@ impl Credentials {
             status.plain_nodes = rights.plain_nodes;
             status.plain_clients = rights.clients.keys().any(|name| name.as_str() == PLAIN);
             status.file = rights.file.map(|file| file.to_string());
+            let differing = self.access_text.as_ref().filter(|text| text.for_older != text.whole);
+            status.file_for_older = differing.map(|text| Fingerprint::of(text.for_older.as_bytes()).to_string());
         }
         status
     }

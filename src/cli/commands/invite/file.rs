@@ -1,45 +1,79 @@
 //! The file that `paxbank invite` writes: the settings of a shop, with its identity.
+//!
+//! The folder of the certificates has a copy, so that a later command knows the settings when the file is in the shop.
 
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::cli::certs::{read_file, rewrite_file};
-use crate::cli::config::check_node;
+use crate::cli::certs::{pem_blocks, read_file, rewrite_file, write_file};
+use crate::cli::config::{self, check_node};
 use crate::cli::files::toml_file::TomlText;
+use crate::types::NodeId;
 use crate::types::text_file::SavedText;
 
 /// The first line of the file. A file without it is not overwritten.
 const HEADER: &str = "# Written by paxbank invite. This file has the key of a node: only its user may read it.";
 
-/// An invitation that is checked, and not written yet.
+/// The invitation of a shop, as an earlier command has left it. It is empty if there is none.
 pub(super) struct Invitation {
-    path: PathBuf,
-    /// The text without the identity.
-    text: String,
+    pub(super) path: PathBuf,
+    copy: PathBuf,
     earlier: SavedText,
+    settings: BTreeMap<String, Vec<String>>,
 }
 
 impl Invitation {
-    /// Returns the invitation with those settings that are not null. Keeps what people have added to an earlier one.
-    pub(super) fn new(path: PathBuf, settings: &[(&str, Value)]) -> Result<Self, String> {
-        let earlier = read_file(&path)?;
+    /// Reads the invitation in the working directory, or else its copy.
+    pub(super) fn read(folder: &Path, shop: NodeId) -> Result<Self, String> {
+        let path = PathBuf::from(format!("{shop}.toml"));
+        let copy = folder.join(format!("{shop}.invitation"));
+        let source = if path.exists() { &path } else { &copy };
+        let earlier = read_file(source)?;
         if earlier.as_ref().is_some_and(|earlier| !earlier.text.starts_with(HEADER)) {
-            return Err(format!("{} exists, and is no invitation; move it away", path.display()));
+            return Err(format!("{} exists, and is no invitation; move it away", source.display()));
         }
         let earlier = earlier.unwrap_or_default();
+        let settings = config::settings(source, &earlier.text)?;
+        Ok(Self { path, copy, earlier, settings })
+    }
+
+    pub(super) fn exists(&self) -> bool {
+        !self.earlier.text.is_empty()
+    }
+
+    /// Returns the values of a key.
+    pub(super) fn values(&self, key: &str) -> &[String] {
+        self.settings.get(key).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the checked text with those settings that are not null, without the identity. Keeps all other lines.
+    pub(super) fn text_with(&self, settings: &[(&str, Value)]) -> Result<String, String> {
         let replaced: Vec<_> = settings.iter().map(|(key, _)| *key).chain(["identity"]).collect();
-        let rest = TomlText::new(&path, &earlier.text).without(&replaced).map_err(|error| error.to_string())?;
+        let earlier = TomlText::new(&self.path, &self.earlier.text);
+        let rest = earlier.without(&replaced).map_err(|error| error.to_string())?;
         let added = rest.lines().skip(1).filter(|line| !line.trim().is_empty()).map(|line| format!("{line}\n"));
         // These values are the same in JSON and in TOML.
         let given = settings.iter().filter(|(_, value)| !value.is_null());
         let lines: String = given.map(|(key, value)| format!("{key} = {value}\n")).chain(added).collect();
         let text = format!("{HEADER}\n{lines}");
-        check_node(&path, &text).map_err(|why| format!("the shop would not start: {why}"))?;
-        Ok(Self { path, text, earlier })
+        check_node(&self.path, &text).map_err(|why| format!("the shop would not start: {why}"))?;
+        Ok(text)
     }
 
-    pub(super) fn write(&self, identity: &str) -> Result<(), String> {
-        rewrite_file(&self.path, &self.earlier, &format!("{}identity = '''\n{identity}'''\n", self.text), 0o600)
+    /// Returns true if the invitation has the key of this identity.
+    pub(super) fn has_key_of(&self, identity: &str) -> bool {
+        pem_blocks(&self.earlier.text, "PRIVATE KEY") == pem_blocks(identity, "PRIVATE KEY")
+    }
+
+    /// Writes the copy, and the file itself if it is wanted or there. Returns true if the text has changed.
+    pub(super) fn write(&self, settings: &str, identity: &str, is_wanted: bool) -> Result<bool, String> {
+        let text = format!("{settings}identity = '''\n{identity}'''\n");
+        write_file(&self.copy, self.earlier.encode(&text), 0o600)?;
+        if is_wanted || self.path.exists() {
+            rewrite_file(&self.path, &self.earlier, &text, 0o600)?;
+        }
+        Ok(text != self.earlier.text)
     }
 }

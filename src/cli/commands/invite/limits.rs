@@ -1,15 +1,12 @@
-//! The sections that `paxbank invite` adds to the access file: the limits of the shop, and the rights of its till.
-
-use std::path::{Path, PathBuf};
+//! The limits of a shop and the rights of its till, as `paxbank invite` writes them into the access file.
 
 use clap::Args;
 use serde_json::json;
+use toml::de::DeTable;
 
-use crate::cli::certs::token::new_token;
-use crate::cli::certs::{read_file, rewrite_file, write_file};
-use crate::cli::files::access_file;
-use crate::types::text_file::SavedText;
-use crate::types::{AccountPattern, ClientName, NodeId, Unit, UnitTable};
+use crate::cli::files::toml_edit::{NewValue, list_in};
+use crate::ledger::SiteLimits;
+use crate::types::{AccountPattern, NodeId, Unit, UnitTable};
 use crate::wire::access::identity::Fingerprint;
 
 const PARTS: &str = "card-*@*";
@@ -18,101 +15,147 @@ const ENTRIES: u64 = 20_000;
 
 #[derive(Args)]
 pub(super) struct LimitFlags {
-    /// Accounts of other sites that can pay in the shop [default: card-*@*].
+    /// All accounts of other sites that can pay in the shop [default: card-*@*].
     #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
     parts: Vec<AccountPattern>,
+    /// Further such accounts, besides those that the shop has.
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
+    add_parts: Vec<AccountPattern>,
     /// Money that the shop can move in a day; repeat the flag for further units [default: 15000 of each unit].
     #[arg(long, value_name = "AMOUNT")]
     daily: Vec<String>,
     /// Entries that the shop can make in a day [default: 20000].
-    #[arg(long, value_name = "COUNT")]
+    #[arg(long, value_name = "COUNT", value_parser = entries)]
     entries: Option<u64>,
     /// Give the shop the key of a full node, which controls the whole bank.
-    #[arg(long, conflicts_with_all = ["parts", "daily", "entries"])]
+    #[arg(long, conflicts_with_all = ["parts", "add_parts", "daily", "entries", "all"])]
     pub(super) unlimited: bool,
 }
 
-/// A change of the access file that is checked, and not written yet.
-pub(super) struct NewSections {
-    file: PathBuf,
-    saved: SavedText,
-    text: String,
-    /// The token of a new till, and its file.
-    token: Option<(String, PathBuf)>,
+fn entries(text: &str) -> Result<u64, String> {
+    let count = text.parse().ok().filter(|count| *count > 0);
+    count.ok_or_else(|| format!("each sale is an entry, so give a number above 0, such as {ENTRIES}"))
 }
 
 impl LimitFlags {
-    /// Returns the access file with the sections of a shop that it lacks.
-    pub(super) fn sections(&self, file: &Path, shop: NodeId, units: &UnitTable) -> Result<NewSections, String> {
-        let before = access_file::read_even_if_empty(file).map_err(|error| error.to_string())?;
-        let saved = read_file(file)?.unwrap_or_default();
-        let mut text = saved.text.clone();
-        let mut token = None;
-        let known = before.restrictions.sites.get(&shop);
-        let mut parts: Vec<_> = known.map_or(&self.parts, |site| &site.parts).iter().map(ToString::to_string).collect();
-        if known.is_none() {
-            parts.extend(parts.is_empty().then(|| PARTS.to_owned()));
-            let daily = json!(self.daily_in(units)?);
-            let entries = self.entries.unwrap_or(ENTRIES);
-            let name = key(shop.as_str());
-            let parts = json!(parts);
-            text += &format!("\n[site.{name}]\nparts = {parts}\ndaily = {daily}\nentries = {entries}\n");
-        } else if !self.parts.is_empty() || !self.daily.is_empty() || self.entries.is_some() {
-            return Err(format!("{} has the limits of {shop} already; change them there", file.display()));
-        }
-        let till: ClientName = format!("till-{shop}").parse().map_err(|error| format!("{error}"))?;
-        if !before.rights.clients.contains_key(&till) {
-            let (secret, _) = token.insert((new_token()?, PathBuf::from(format!("{shop}.token"))));
-            text += &till_section(till, shop, &parts, Fingerprint::of(secret.as_bytes()));
-        }
-        access_file::parse(file, &text).map_err(|error| error.to_string())?;
-        Ok(NewSections { file: file.to_owned(), saved, text, token })
+    pub(super) fn names_a_limit(&self) -> bool {
+        !(self.parts.is_empty() && self.add_parts.is_empty() && self.daily.is_empty() && self.entries.is_none())
     }
 
-    /// Returns the limits with the names of their units, because a whole number in the file counts smallest parts.
-    fn daily_in(&self, units: &UnitTable) -> Result<Vec<String>, String> {
+    /// Returns the patterns of the accounts that can pay in a shop, which has these limits so far.
+    pub(super) fn parts(&self, before: Option<&SiteLimits>) -> Vec<String> {
+        let parts = match before {
+            _ if !self.parts.is_empty() => texts(&self.parts),
+            Some(before) => texts(&before.parts),
+            None => vec![PARTS.to_owned()],
+        };
+        with_all(parts, texts(&self.add_parts))
+    }
+
+    /// Returns the limits of a new shop, or those that the flags change.
+    pub(super) fn site_values(
+        &self,
+        shop: NodeId,
+        before: Option<&SiteLimits>,
+        units: &UnitTable,
+    ) -> Result<Vec<NewValue>, String> {
+        let section = ["site", shop.as_str()];
+        let parts = self.parts(before);
+        let daily = self.daily(before, units)?;
+        let entries = self.entries.or(before.map(|before| before.entries)).unwrap_or(ENTRIES);
+        let mut values = Vec::new();
+        if before.is_none_or(|before| texts(&before.parts) != parts) {
+            values.push(NewValue::new(&section, "parts", json!(parts)));
+        }
+        if before.is_none_or(|before| texts(&before.daily) != daily) {
+            values.push(NewValue::new(&section, "daily", json!(daily)));
+        }
+        if before.is_none_or(|before| before.entries != entries) {
+            values.push(NewValue::new(&section, "entries", entries));
+        }
+        Ok(values)
+    }
+
+    /// Returns the daily limits. Each flag replaces the limit of its unit, and names the unit, because a whole number in
+    /// the file counts smallest parts.
+    fn daily(&self, before: Option<&SiteLimits>, units: &UnitTable) -> Result<Vec<String>, String> {
         let written = |unit: Unit, text: &str| {
             Some(unit.show(unit.read_counting(text, None, self.daily.is_empty()).ok()?).to_string())
         };
-        if self.daily.is_empty() {
+        if before.is_none() && self.daily.is_empty() {
             return Ok(units.iter().filter_map(|unit| written(unit, DAILY)).collect());
         }
-        let wrong = |text| format!("--daily {text} is no amount in a unit of this bank (paxbank unit)");
-        self.daily
-            .iter()
-            .map(|text| units.iter().find_map(|unit| written(unit, text)).ok_or_else(|| wrong(text)))
-            .collect()
+        let mut daily = before.map(|before| texts(&before.daily)).unwrap_or_default();
+        for text in &self.daily {
+            let read = units.iter().find_map(|unit| Some((unit, written(unit, text)?)));
+            let wrong = || format!("--daily {text} is no amount in a unit of this bank (paxbank unit)");
+            let (unit, limit) = read.ok_or_else(wrong)?;
+            daily.retain(|old| *old == limit || SiteLimits::read_daily(old, unit, units).is_none());
+            daily = with_all(daily, vec![limit]);
+        }
+        Ok(daily)
     }
 }
 
-impl NewSections {
-    /// Writes the files. Returns that of the token, if the till is new.
-    pub(super) fn write(self) -> Result<Option<PathBuf>, String> {
-        // The token comes first, because its section could not bring it back.
-        self.token.iter().try_for_each(|(token, file)| write_file(file, format!("{token}\n"), 0o600))?;
-        rewrite_file(&self.file, &self.saved, &self.text, 0o644)?;
-        Ok(self.token.map(|(_, file)| file))
+fn texts(values: &[impl ToString]) -> Vec<String> {
+    values.iter().map(ToString::to_string).collect()
+}
+
+/// Appends those further entries to a list that it lacks.
+pub(super) fn with_all(mut list: Vec<String>, further: Vec<String>) -> Vec<String> {
+    for entry in further {
+        if !list.contains(&entry) {
+            list.push(entry);
+        }
     }
+    list
 }
 
-/// Returns the rights with which a till sells, tops up, refunds, opens and freezes cards, and reads its shop's report.
-fn till_section(till: ClientName, shop: NodeId, cards: &[String], token: Fingerprint) -> String {
-    let debit: Vec<_> = cards.iter().cloned().chain(["sales", "cash"].map(|name| format!("{name}@{shop}"))).collect();
-    let open: Vec<_> = cards.iter().filter_map(|cards| Some(format!("{}@{shop}", cards.strip_suffix("@*")?))).collect();
-    let grants = [
-        ("at", json!(shop)),
-        ("tokens", json!([token.to_string()])),
-        ("read", json!([format!("*@{shop}")])),
-        ("debit", json!(debit)),
-        ("open", json!(open)),
-        ("freeze", json!(cards)),
-        ("may", json!(["advance"])),
-    ];
-    let lines: String = grants.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
-    format!("\n[client.{}]\n{lines}", key(till.as_str()))
+/// The section of a shop's till.
+pub(super) struct Till {
+    pub(super) shop: NodeId,
+    /// The patterns of the accounts that can pay in the shop.
+    pub(super) cards: Vec<String>,
 }
 
-/// Returns a name as a key of TOML.
-fn key(name: &str) -> String {
-    if name.contains('.') { format!("{name:?}") } else { name.to_owned() }
+impl Till {
+    pub(super) fn name(&self) -> String {
+        format!("till-{}", self.shop)
+    }
+
+    /// Returns the rights with which a till sells, tops up, refunds, opens and freezes cards, and reads its shop's report.
+    pub(super) fn new_section(&self, token: Fingerprint) -> Vec<NewValue> {
+        let shop = self.shop;
+        let grants = [
+            ("at", json!(shop)),
+            ("tokens", json!([token.to_string()])),
+            ("read", json!([format!("*@{shop}")])),
+            ("debit", json!(with_all(self.cards.clone(), vec![format!("sales@{shop}"), format!("cash@{shop}")]))),
+            ("open", json!(self.granted("open", &self.cards))),
+            ("freeze", json!(self.cards)),
+            ("may", json!(["advance"])),
+        ];
+        grants.iter().map(|(key, value)| NewValue::new(&["client", &self.name()], key, value)).collect()
+    }
+
+    /// Returns the lists of the till that change with the cards of its shop. Keeps what people have added or taken out.
+    pub(super) fn changed_lists(&self, file: &DeTable<'_>, before: &SiteLimits) -> Vec<NewValue> {
+        let name = self.name();
+        let section = ["client", name.as_str()];
+        let changed = |key| {
+            let list = list_in(file, &section, key)?;
+            let old = self.granted(key, &texts(&before.parts));
+            let new = self.granted(key, &self.cards);
+            let kept = list.iter().filter(|entry| new.contains(entry) || !old.contains(entry)).cloned().collect();
+            let changed = with_all(kept, new.into_iter().filter(|entry| !old.contains(entry)).collect());
+            (changed != list).then(|| NewValue::new(&section, key, json!(changed)))
+        };
+        ["debit", "open", "freeze"].into_iter().filter_map(changed).collect()
+    }
+
+    /// Returns the entries of the list `key` for these cards. A till opens cards only at its own shop.
+    fn granted(&self, key: &str, cards: &[String]) -> Vec<String> {
+        let at_shop = |cards: &String| Some(format!("{}@{}", cards.strip_suffix("@*")?, self.shop));
+        if key == "open" { cards.iter().filter_map(at_shop).collect() } else { cards.to_vec() }
+    }
 }

@@ -41,7 +41,7 @@ pub(super) fn read(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Restricti
 }
 
 /// Returns all sections `[kind.NAME]` with their names.
-fn sections<'a, 'text, Name: FromStr<Err: Display>>(
+pub(super) fn sections<'a, 'text, Name: FromStr<Err: Display>>(
     file: &TomlText<'_>,
     table: &'a DeTable<'text>,
     kind: &'static str,

@@ -1,0 +1,84 @@
+//! Renews certificates for the keys that their parties have. The access file takes them to the nodes (D5).
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+
+use super::{Folder, Made, name};
+use crate::cli::certs::authority::blocks;
+use crate::cli::certs::storage::read;
+use crate::cli::files::access_file::{self, SAME_KEY, SETTINGS};
+use crate::cli::files::toml_edit::{NewValue, list_in};
+use crate::cli::files::toml_file::TomlText;
+use crate::types::shell::paxbank;
+use crate::wire::access::identity::Fingerprint;
+use crate::wire::access::{Identity, Party};
+
+impl Folder {
+    /// Returns those of these parties whose present keys are withdrawn.
+    pub(in crate::cli::certs) fn withdrawn_among<'a>(
+        &self,
+        parties: impl Iterator<Item = &'a Party>,
+    ) -> Result<Vec<Party>, String> {
+        let withdrawn = match access_file::read_even_if_empty(&self.access()) {
+            Ok(file) => file.rights.withdrawn,
+            Err(error) => return Err(error.to_string()),
+        };
+        let is_withdrawn = |party: &Party| self.fingerprint(*party).is_ok_and(|own| withdrawn.contains(&own));
+        Ok(parties.copied().filter(is_withdrawn).collect())
+    }
+
+    /// Fails if the present key of one of these parties is withdrawn.
+    pub(super) fn check_not_withdrawn<'a>(&self, parties: impl Iterator<Item = &'a Party>) -> Result<(), String> {
+        let Some(name) = self.withdrawn_among(parties)?.pop().map(name) else { return Ok(()) };
+        let renew = paxbank("certs renew").arg(self.path.display()).arg(&name);
+        Err(format!("the key of {name} is withdrawn; for a new one, run {renew}"))
+    }
+
+    fn fingerprint(&self, party: Party) -> Result<Fingerprint, String> {
+        let identity = Identity::read(&self.file(&name(party))).map_err(|error| error.to_string())?;
+        identity.fingerprint().ok_or_else(|| format!("the file of {party} has no key"))
+    }
+
+    /// Signs the present keys of these parties again, for these hosts.
+    pub(in crate::cli::certs) fn renew_with_same_keys(
+        &mut self,
+        parties: &BTreeMap<Party, Vec<String>>,
+    ) -> Result<Vec<Made>, String> {
+        self.check_not_withdrawn(parties.keys())?;
+        let access = self.access();
+        let file = TomlText::read(&access).map_err(|error| error.to_string())?;
+        let table = file.parse().map_err(|error| error.to_string())?;
+        let mut same_keys = Vec::new();
+        let mut certificates = Vec::new();
+        let mut renewed = Vec::new();
+        for (party, hosts) in parties {
+            let name = name(*party);
+            let key = blocks(&read(&self.file(&name))?.unwrap_or_default().text, "PRIVATE KEY").pop();
+            let key = key.ok_or_else(|| format!("the key of {name} was not made by paxbank certs"))?;
+            let signed = self.signer.sign(*party, self.is_limited(*party), hosts, Some(&key))?;
+            let mut keys = list_in(&table, &[SAME_KEY], &name).unwrap_or_default();
+            add_successor(&mut keys, self.fingerprint(*party)?, Fingerprint::of(&signed.der));
+            same_keys.push(NewValue::new(&[SAME_KEY], &name, json!(keys)));
+            if matches!(party, Party::Node(_)) {
+                let pem = format!("'''\n{}'''", signed.certificate);
+                certificates.push(NewValue::new(&[SETTINGS, &name], "certificate", pem));
+            }
+            renewed.push((*party, signed));
+        }
+        // The access file comes first, so that no certificate exists that a withdrawal of its key would miss.
+        same_keys.extend(certificates);
+        access_file::set_values(&access, &same_keys)?;
+        let save = |(party, signed)| self.save_identity(party, self.is_limited(party), &parties[&party], signed);
+        renewed.into_iter().map(save).collect()
+    }
+}
+
+/// Adds a certificate to the entry of `[same-key]` that has its predecessor, or to a new one.
+fn add_successor(keys: &mut Vec<String>, predecessor: Fingerprint, successor: Fingerprint) {
+    let [predecessor, successor] = [predecessor, successor].map(|one| one.to_string().replace("sha256:", ""));
+    match keys.iter_mut().find(|key| key.contains(&predecessor)) {
+        Some(key) => *key = format!("{key} {successor}"),
+        None => keys.push(format!("{predecessor} {successor}")),
+    }
+}

@@ -1,0 +1,56 @@
+//! The facts about a running bank that an invitation depends on.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::actors::network::settings::SETTINGS_PROTOCOL;
+use crate::cli::CommandFailure;
+use crate::client::{Client, STATUS_WITHIN};
+use crate::paxos::message::level_read_by;
+use crate::types::{Hash, NodeId, UnitTable};
+use crate::wire::connect::is_dial_out;
+
+pub(super) struct InvitingBank {
+    pub(super) cluster: Hash,
+    pub(super) units: UnitTable,
+    pub(super) voters: BTreeSet<NodeId>,
+    /// The addresses for peers that the voters report.
+    pub(super) addresses: BTreeMap<NodeId, String>,
+    pub(super) members: BTreeSet<NodeId>,
+    pub(super) left: BTreeSet<NodeId>,
+    /// The members with a release that knows no `[settings.NAME]`.
+    pub(super) older: BTreeSet<NodeId>,
+    /// Those of them that get the access file as a copy, and would reject it with a key that they do not know.
+    pub(super) older_readers: BTreeSet<NodeId>,
+}
+
+impl InvitingBank {
+    /// Asks the nodes. Fails if the bank can take no shop.
+    pub(super) async fn ask(client: &Client) -> Result<Self, CommandFailure> {
+        let report = client.direct_status().await?;
+        let no_voters = "a shop has no vote; name the voters first, with paxbank members voters";
+        let voters = report.voters().ok_or_else(|| CommandFailure::usage(no_voters))?.clone();
+        if report.believed().all(|status| status.access.as_ref().is_none_or(|access| access.ends_s.is_none())) {
+            let why = "this bank has no certificates; start the shop with --dial-out, --bank and --peer";
+            return Err(CommandFailure::usage(why));
+        }
+        let cluster = client.cluster().ok_or_else(|| CommandFailure::usage("no node has named its bank; try again"))?;
+        let units = client.units(STATUS_WITHIN).await?;
+        let of_voters = report.believed().filter(|status| voters.contains(&status.node));
+        let addresses = of_voters.filter_map(|status| Some((status.node, status.access.as_ref()?.peers_at.clone()?)));
+        let left: BTreeSet<_> = report.believed().flat_map(|status| status.heirs.keys().copied()).collect();
+        let homes = || report.believed().flat_map(|status| &status.homes).filter(|(node, _)| !left.contains(node));
+        let members: BTreeSet<_> = homes().map(|(node, _)| *node).collect();
+        let level_of = |node| report.believed().filter_map(|status| status.levels.as_ref()?.read.get(node)).max();
+        let is_older = |node| level_of(node).is_some_and(|level| *level < level_read_by(SETTINGS_PROTOCOL));
+        let older: BTreeSet<_> = members.iter().filter(|node| is_older(*node)).copied().collect();
+        let listening = homes().filter(|(_, at)| at.as_deref().is_some_and(|at| !is_dial_out(at)));
+        let readers = listening.map(|(node, _)| *node).chain(voters.iter().copied());
+        let older_readers = readers.filter(|node| older.contains(node)).collect();
+        Ok(Self { cluster, units, addresses: addresses.collect(), voters, members, left, older, older_readers })
+    }
+
+    /// Returns true if the access file may have keys that release 0.6.0 rejects.
+    pub(super) fn takes_new_keys(&self) -> bool {
+        self.older_readers.is_empty()
+    }
+}

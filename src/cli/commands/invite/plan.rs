@@ -1,0 +1,204 @@
+//! The changes that `paxbank invite` makes for one shop. A flag that is not given changes nothing.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use serde_json::json;
+use toml::de::DeTable;
+
+use super::Invite;
+use super::bank::InvitingBank;
+use super::file::Invitation;
+use super::limits::{Till, with_all};
+use crate::cli::certs::WantedIdentity;
+use crate::cli::certs::token::new_token;
+use crate::cli::files::access_file::{AccessFile, SETTINGS};
+use crate::cli::files::toml_edit::NewValue;
+use crate::cli::node::flags::peer;
+use crate::cli::node::kept::FROM_VOTERS;
+use crate::ledger::Float;
+use crate::types::{AccountId, NodeId, UnitTable};
+use crate::wire::access::Identity;
+use crate::wire::access::identity::Fingerprint;
+use crate::wire::access::settings::{NodeSettings, override_floats};
+
+const CLIENT_LISTEN: &str = "127.0.0.1:8001";
+
+/// The changes for one shop, which are checked, and not written yet.
+pub(super) struct ShopPlan {
+    pub(super) identity: WantedIdentity,
+    pub(super) invitation: Invitation,
+    /// The new text of the invitation, without the identity.
+    pub(super) text: String,
+    pub(super) voters: BTreeMap<NodeId, String>,
+    /// True if the shop gets another address for its tills, which only its own file can tell it.
+    pub(super) listens_elsewhere: bool,
+    /// The changes of the access file.
+    pub(super) values: Vec<NewValue>,
+    pub(super) token: Option<TillToken>,
+}
+
+/// The token of a new till.
+pub(super) struct TillToken {
+    pub(super) secret: String,
+    pub(super) file: PathBuf,
+}
+
+/// The flags of the command, and all that exists before it.
+pub(super) struct Planner<'a> {
+    pub(super) flags: &'a Invite,
+    pub(super) bank: &'a InvitingBank,
+    pub(super) access: &'a AccessFile,
+    pub(super) access_table: &'a DeTable<'a>,
+}
+
+impl Planner<'_> {
+    /// Returns the shops that `--all` changes: those with limits or an invitation, unless they are shut out.
+    pub(super) fn all_shops(&self) -> Vec<NodeId> {
+        let InvitingBank { members, voters, left, .. } = self.bank;
+        let sites = &self.access.restrictions.sites;
+        let is_invited = |node: NodeId| Invitation::read(&self.flags.folder, node).is_ok_and(|file| file.exists());
+        let unlimited = members.iter().filter(|node| !sites.contains_key(node) && is_invited(**node));
+        let is_withdrawn = |node: NodeId| {
+            let fingerprint = self.identity_of(node).and_then(|identity| identity.fingerprint());
+            fingerprint.is_some_and(|own| self.access.rights.withdrawn.contains(&own))
+        };
+        let shops = sites.keys().chain(unlimited).copied();
+        shops.filter(|node| !voters.contains(node) && !left.contains(node) && !is_withdrawn(*node)).collect()
+    }
+
+    fn identity_of(&self, shop: NodeId) -> Option<Identity> {
+        Identity::read(&self.flags.folder.join(format!("{shop}.pem"))).ok()
+    }
+
+    pub(super) fn plan(&self, shop: NodeId, hosts: &[String]) -> Result<ShopPlan, String> {
+        let Self { flags, bank, .. } = self;
+        let invitation = Invitation::read(&flags.folder, shop)?;
+        let settings = self.access.restrictions.settings.get(&shop).cloned().unwrap_or_default();
+        let earlier = |key| invitation.values(key).first();
+        let client_listen = flags.client_listen.as_ref().or(earlier("client-listen")).map_or(CLIENT_LISTEN, |at| at);
+        let http_listen = flags.http_listen.as_ref().or(earlier("http-listen"));
+        let listens_elsewhere =
+            earlier("client-listen").is_some_and(|at| at != client_listen || http_listen != earlier("http-listen"));
+        let invited_floats: Vec<Float> = invitation.values("advance").iter().flat_map(|text| text.parse()).collect();
+        let floats = override_floats(&invited_floats, &settings.floats);
+        let named_floats = flags.advance.iter().map(|limit| float(shop, limit, &floats, &bank.units));
+        let named_floats = named_floats.collect::<Result<Vec<_>, _>>().map_err(|why| format!("--advance: {why}"))?;
+        let floats = float_texts(&floats, &named_floats);
+        let voters = self.voter_addresses(&invitation)?;
+        let text = invitation.text_with(&[
+            ("id", json!(shop)),
+            ("bank", json!(bank.cluster.to_string())),
+            ("dial-out", json!(true)),
+            ("peer", json!(voters.iter().map(|(voter, at)| format!("{voter}={at}")).collect::<Vec<_>>())),
+            ("client-listen", json!(client_listen)),
+            ("http-listen", json!(http_listen)),
+            ("access", json!(earlier("access").map_or(FROM_VOTERS, |file| file))),
+            ("advance", json!((!floats.is_empty()).then_some(floats))),
+        ])?;
+
+        let is_limited = self.is_limited(shop, &invitation);
+        let hosts = certificate_hosts(hosts, http_listen.map(String::as_str).into_iter().chain([client_listen]));
+        let identity = WantedIdentity { node: shop, is_limited, hosts, may_keep_key: bank.takes_new_keys() };
+        let values = self.settings_values(shop, &settings, &invitation, &named_floats);
+        let mut plan = ShopPlan { identity, invitation, text, voters, listens_elsewhere, values, token: None };
+        if is_limited {
+            self.add_limits(shop, &mut plan)?;
+        }
+        Ok(plan)
+    }
+
+    /// Returns false for a shop that gets the key of a full node, or keeps it.
+    fn is_limited(&self, shop: NodeId, invitation: &Invitation) -> bool {
+        let Invite { limits, all, .. } = self.flags;
+        let was_unlimited = invitation.exists() && self.identity_of(shop).is_some_and(|own| !own.is_limited());
+        let has_limits = limits.names_a_limit() || self.access.restrictions.sites.contains_key(&shop);
+        !limits.unlimited && (!was_unlimited || has_limits && !all)
+    }
+
+    /// Returns the addresses for the invitation: those of the flags, else its own, else those that the voters report.
+    fn voter_addresses(&self, invitation: &Invitation) -> Result<BTreeMap<NodeId, String>, String> {
+        let mut addresses = self.bank.addresses.clone();
+        let invited = invitation.values("peer").iter().flat_map(|text| peer(text));
+        addresses.extend(invited.filter(|(voter, _)| self.bank.voters.contains(voter)));
+        addresses.extend(self.flags.peers.iter().cloned());
+        match addresses.is_empty() {
+            true => Err("no voter has reported its address; start one, with this version of paxbank".to_owned()),
+            false => Ok(addresses),
+        }
+    }
+
+    /// Returns the changes of the section that the shop gets from the voters (D5).
+    fn settings_values(
+        &self,
+        shop: NodeId,
+        before: &NodeSettings,
+        invitation: &Invitation,
+        named_floats: &[Float],
+    ) -> Vec<NewValue> {
+        let mut values = Vec::new();
+        if !self.bank.takes_new_keys() {
+            return values;
+        }
+        let section = [SETTINGS, shop.as_str()];
+        if named_floats.iter().any(|float| !before.floats.contains(float)) {
+            values.push(NewValue::new(&section, "advance", json!(float_texts(&before.floats, named_floats))));
+        }
+        // Earlier addresses stay, because the voter may not have moved yet.
+        let text = |(voter, at): &(NodeId, String)| format!("{voter}={at}");
+        let moved = self.flags.peers.iter().map(text).filter(|peer| !invitation.values("peer").contains(peer));
+        let peers = with_all(before.peers.iter().map(text).collect(), moved.collect());
+        if self.bank.members.contains(&shop) && peers.len() > before.peers.len() {
+            values.push(NewValue::new(&section, "peer", json!(peers)));
+        }
+        values
+    }
+
+    /// Adds the limits of the shop to a plan, and the rights of its till.
+    fn add_limits(&self, shop: NodeId, plan: &mut ShopPlan) -> Result<(), String> {
+        let Invite { limits, all, .. } = self.flags;
+        let before = self.access.restrictions.sites.get(&shop);
+        if *all && before.is_none() {
+            return Ok(());
+        }
+        plan.values.splice(..0, limits.site_values(shop, before, &self.bank.units)?);
+        let till = Till { shop, cards: limits.parts(before) };
+        if self.access.rights.clients.keys().any(|client| client.as_str() == till.name()) {
+            plan.values.extend(before.into_iter().flat_map(|before| till.changed_lists(self.access_table, before)));
+        } else if !all {
+            let token = plan.token.insert(TillToken { secret: new_token()?, file: format!("{shop}.token").into() });
+            plan.values.extend(till.new_section(Fingerprint::of(token.secret.as_bytes())));
+        }
+        Ok(())
+    }
+}
+
+/// Returns the float that lends up to `limit`: the one that the shop has in that unit, or else `float@SHOP`, with the word
+/// of a further unit before it.
+fn float(shop: NodeId, limit: &str, floats: &[Float], units: &UnitTable) -> Result<Float, String> {
+    let name = limit.trim_matches(|c: char| !c.is_ascii_alphabetic());
+    let further = units.further().iter().find(|further| further.unit.name().eq_ignore_ascii_case(name));
+    let usual = further.map_or_else(|| "float".to_owned(), |further| format!("{}-float", further.word.as_str()));
+    let usual = AccountId::new(&usual, shop).map_err(|error| error.to_string())?;
+    let account = floats.iter().map(Float::account).find(|own| units.is_one_unit(*own, usual)).unwrap_or(usual);
+    let read = |limit: &str| format!("{account}={limit}").parse::<Float>().map_err(|error| error.to_string());
+    let amount = read(limit)?.limit(units).map_err(|error| error.to_string())?;
+    // In the settings of a node, a comma separates floats.
+    if limit.contains(',') { read(&units.of(account).typed(amount)) } else { read(limit) }
+}
+
+/// Returns the floats as settings, after each named one has replaced that of its unit.
+fn float_texts(floats: &[Float], named: &[Float]) -> Vec<String> {
+    let all = named.chunks(1).fold(floats.to_vec(), |all, one| override_floats(&all, one));
+    let mut texts: Vec<_> = all.iter().map(ToString::to_string).collect();
+    texts.sort();
+    texts
+}
+
+/// Returns the hosts for the certificate, which browsers and tills check.
+fn certificate_hosts<'a>(named: &[String], listens: impl Iterator<Item = &'a str>) -> Vec<String> {
+    let names_host = |at: &&str| !at.parse().is_ok_and(|at: SocketAddr| at.ip().is_unspecified());
+    let usual = listens.filter(names_host).chain(["localhost", "127.0.0.1"]).map(str::to_owned);
+    named.iter().cloned().chain(usual).collect()
+}
