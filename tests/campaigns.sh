@@ -2,6 +2,7 @@
 # The long tests. Run tests/all.sh first, which installs most of what they need.
 #
 #   tests/campaigns.sh [simulation] [planted] [page] [languages] [kubernetes]     all five without a name
+#   tests/campaigns.sh released     a chain of shops with a box of 0.6.0, which it builds from the history; needs root
 #
 # SIM_SEEDS, PLANTED_SEEDS, ASLEEP_SEEDS, CASES: sizes.
 set -euo pipefail
@@ -37,7 +38,14 @@ for part; do
             cargo test "${packages[@]}" --test nodes --no-run
             tests/campaigns/kubernetes/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
             ;;
-        *) echo "campaigns: there is no part $part; there are simulation, planted, page, languages and kubernetes" >&2 && exit 2 ;;
+        released)
+            release=$(realpath -m "${CARGO_TARGET_DIR:-target}/0.6.0")
+            mkdir -p "$release"
+            git archive a74c33d | tar x -C "$release"
+            (cd "$release" && cargo build --locked --features http --target-dir target)
+            PAXBANK_RELEASED=$release/target/debug/paxbank cargo test "${packages[@]}" --test nodes nat::remote
+            ;;
+        *) echo "campaigns: there is no part $part; there are simulation, planted, page, languages, kubernetes and released" >&2 && exit 2 ;;
     esac
     echo "campaigns: $part passed, $((SECONDS - began)) s"
 done

@@ -3,6 +3,7 @@
 mod files;
 #[path = "../../common/liar.rs"]
 mod liar;
+mod settings;
 mod thief;
 mod waiting;
 

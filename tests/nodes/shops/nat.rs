@@ -1,8 +1,9 @@
-//! Tests of shops behind routers, which can only dial head office (D1 to D4). They need root, `ip` and `nft`.
+//! Tests of shops behind routers, which can only dial head office (D1 to D5). They need root, `ip` and `nft`.
 
 mod chain;
 mod network;
 mod recipe;
+mod remote;
 
 use futures_util::future::join;
 use paxos_banking::access::identity::Fingerprint;

@@ -11,7 +11,7 @@ impl Office {
         std::fs::read(self.directory.path().join(name)).unwrap()
     }
 
-    fn text(&self, name: &str) -> String {
+    pub(super) fn text(&self, name: &str) -> String {
         String::from_utf8(self.bytes(name)).unwrap()
     }
 
@@ -29,7 +29,7 @@ async fn an_invitation_starts_or_is_not_written() {
 
     office.ok("printf '# Our disk\\nstore = \"redb:disk\"\\n' >> south.toml; paxbank invite keys south").await;
     office.ok("paxbank config --config south.toml | grep redb:disk").await;
-    assert!(office.text("south.toml").contains("# Our disk\n") && !office.text("south.toml").contains("advance ="));
+    assert!(office.text("south.toml").contains("# Our disk\n") && office.text("south.toml").contains("advance ="));
 
     let access = office.bytes("keys/access.toml");
     for (flags, why) in [

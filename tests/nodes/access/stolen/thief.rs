@@ -50,14 +50,21 @@ pub struct Thief {
     acceptor: TlsAcceptor,
 }
 
+/// Returns the TLS client with the key in an identity file.
+pub fn connector(identity: &Path) -> TlsConnector {
+    let mut chain: Vec<_> = CertificateDer::pem_file_iter(identity).unwrap().map(Result::unwrap).collect();
+    let mut roots = RootCertStore::empty();
+    roots.add(chain.pop().unwrap()).unwrap();
+    let client = ClientConfig::builder().with_root_certificates(roots);
+    Arc::new(client.with_client_auth_cert(chain, PrivateKeyDer::from_pem_file(identity).unwrap()).unwrap()).into()
+}
+
 impl Thief {
     /// Takes the key in an identity file. `status` is the last true one of the site.
     pub fn new(identity: &Path, liar: Liar, bank: Bank, mut status: Status) -> Arc<Self> {
-        let mut chain: Vec<_> = CertificateDer::pem_file_iter(identity).unwrap().map(Result::unwrap).collect();
-        let (key, mut roots) = (PrivateKeyDer::from_pem_file(identity).unwrap(), RootCertStore::empty());
-        roots.add(chain.pop().unwrap()).unwrap();
-        let client = ClientConfig::builder().with_root_certificates(roots);
-        let connector = Arc::new(client.with_client_auth_cert(chain.clone(), key.clone_key()).unwrap()).into();
+        let chain = vec![CertificateDer::from_pem_file(identity).unwrap()];
+        let key = PrivateKeyDer::from_pem_file(identity).unwrap();
+        let connector = connector(identity);
         let acceptor =
             Arc::new(ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap()).into();
         (status.height, status.clock_ms, status.access) = (Height(u64::MAX), Some(u64::MAX / 4), None);

@@ -80,8 +80,17 @@ impl Chain {
     }
 
     pub async fn run_node(&mut self, place: &str, name: &'static str, flags: &str) {
+        self.run_program(None, place, name, flags).await;
+    }
+
+    /// Like [`Self::run_node`], with another program than the one that is tested.
+    pub async fn run_program(&mut self, program: Option<String>, place: &str, name: &'static str, flags: &str) {
         let arguments: Vec<_> = flags.split_whitespace().map(str::to_owned).collect();
-        let place = Place { enter: self.enter(place), ..Place::default() };
+        let mut enter = self.enter(place);
+        if let Some(program) = program {
+            enter.extend(["sh", "-c", r#"shift; exec "$0" "$@""#, &program].map(str::to_owned));
+        }
+        let place = Place { enter, ..Place::default() };
         self.nodes.insert(name, NodeProcess::start_in(&arguments, "info", &place).await);
     }
 
