@@ -192,8 +192,8 @@ impl Invite {
             lines.push(format!("Then run here: {add}"));
         } else if !self.all && !invitation.exists() {
             lines.push(format!(
-                "{file} was not here. The new one lacks the shop's --http-listen, --client-listen, --peer and --advance, \
-                 unless you gave them. Only a new box or a new key needs it."
+                "{file} was not here, so the new one has only the addresses that you gave now. Before you take it to a box, \
+                 repeat the shop's --http-listen, --client-listen and --peer."
             ));
         } else if must_be_carried {
             lines.push(format!(

@@ -124,10 +124,11 @@ impl Till {
     }
 
     /// Returns the rights with which a till sells, tops up, refunds, opens and freezes cards, and reads its shop's report.
-    pub(super) fn new_section(&self, token: Fingerprint) -> Vec<NewValue> {
+    pub(super) fn new_section(&self, token: Fingerprint, with_new_keys: bool) -> Vec<NewValue> {
         let shop = self.shop;
         let grants = [
             ("at", json!(shop)),
+            ("till", json!(with_new_keys.then_some(true))),
             ("tokens", json!([token.to_string()])),
             ("read", json!([format!("*@{shop}")])),
             ("debit", json!(with_all(self.cards.clone(), vec![format!("sales@{shop}"), format!("cash@{shop}")]))),
@@ -135,7 +136,8 @@ impl Till {
             ("freeze", json!(self.cards)),
             ("may", json!(["advance"])),
         ];
-        grants.iter().map(|(key, value)| NewValue::new(&["client", &self.name()], key, value)).collect()
+        let written = grants.iter().filter(|(_, value)| !value.is_null());
+        written.map(|(key, value)| NewValue::new(&["client", &self.name()], key, value)).collect()
     }
 
     /// Returns the lists of the till that change with the cards of its shop. Keeps what people have added or taken out.

@@ -138,7 +138,8 @@ impl Planner<'_> {
         named_floats: &[Float],
     ) -> Vec<NewValue> {
         let mut values = Vec::new();
-        if !self.bank.takes_new_keys() {
+        // A float in the access file would override that of the invitation.
+        if !self.bank.takes_new_keys() && before.floats.is_empty() {
             return values;
         }
         let section = [SETTINGS, shop.as_str()];
@@ -168,7 +169,7 @@ impl Planner<'_> {
             plan.values.extend(before.into_iter().flat_map(|before| till.changed_lists(self.access_table, before)));
         } else if !all {
             let token = plan.token.insert(TillToken { secret: new_token()?, file: format!("{shop}.token").into() });
-            plan.values.extend(till.new_section(Fingerprint::of(token.secret.as_bytes())));
+            plan.values.extend(till.new_section(Fingerprint::of(token.secret.as_bytes()), self.bank.takes_new_keys()));
         }
         Ok(())
     }
