@@ -47,10 +47,12 @@ pub(super) fn parse(arguments: Vec<OsString>) -> Result<Arguments, ArgumentsErro
     Ok(parsed)
 }
 
-/// Returns the command line's definition. Ignores an empty `PAXBANK_NODES`.
+/// Returns the command line's definition. Ignores an empty `PAXBANK_NODES` or `PAXBANK_TILL`.
 fn arguments_command() -> clap::Command {
     let is_empty = |arg: &Arg| arg.get_env().and_then(std::env::var_os).is_some_and(|value| value.is_empty());
-    let unnamed = |arg: Arg| if arg.get_id() == "nodes" && is_empty(&arg) { arg.env(None) } else { arg };
+    let unnamed = |arg: Arg| {
+        if ["nodes", "till"].contains(&arg.get_id().as_str()) && is_empty(&arg) { arg.env(None) } else { arg }
+    };
     super::help::grouped(Arguments::command()).mut_subcommands(|command| command.mut_args(unnamed))
 }
 

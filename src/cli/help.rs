@@ -6,7 +6,10 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Money",
-        &["transfer", "cancel", "run", "outcome", "hold", "holds", "release", "supply", "unit", "settle", "drain"],
+        &[
+            "transfer", "refund", "cancel", "run", "outcome", "hold", "holds", "charge", "adjust", "release", "supply",
+            "unit", "settle", "drain",
+        ],
     ),
     ("Accounts", &["open", "freeze", "replace", "close", "reopen"]),
     (

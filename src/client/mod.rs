@@ -3,6 +3,7 @@
 //!
 //! - [`Client::new`], [`Client::with_identity`]: a client of one bank, with its [`ClientOptions`].
 //! - [`Order`] and [`Client::send`]: payments, holds and refunds, alone or in batches.
+//! - [`Client::till_at`], [`Client::account`]: for a till, which names its site once.
 //! - [`Client::open`], [`Client::set_state`], [`Client::cancel`]: other requests to homes.
 //! - [`Client::whole_balance`], [`Client::whole_statement`], [`Client::find`], [`Client::chain`]: reads.
 //! - [`Client::list_accounts`], [`Client::list_payments`], [`Client::debts`]: lists, page by page. [`Client::report`]: sums of a period.
@@ -49,6 +50,7 @@ mod output;
 mod paying;
 mod reading;
 mod released;
+mod short;
 mod sites;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -94,6 +96,7 @@ pub use reading::report::{PeriodReport, ReportLine, ReportQuery};
 pub use reading::statements::{PastBalance, StatementPages, WholeStatement};
 #[doc(hidden)]
 pub use released::{BalancingPayment, Draft, DraftError, Heard};
+pub(crate) use short::Lookup;
 pub(crate) use sites::payer::Payer;
 #[doc(hidden)]
 pub use sites::payer::parts_at;
@@ -162,6 +165,8 @@ pub struct Client {
     own_node: Option<OwnNode>,
     /// The time of the lost approvals that the orders of this client repeat (R19).
     repeated_ms: Option<u64>,
+    /// The site whose till this client is, whatever the access file says.
+    till_site: Option<NodeId>,
 }
 
 // Earlier releases promised these. Only the function in `own_node` lacks them, and it has no state of its own.
@@ -215,6 +220,7 @@ impl Client {
             parsed_with: Arc::default(),
             own_node: None,
             repeated_ms: None,
+            till_site: None,
         })
     }
 

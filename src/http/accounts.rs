@@ -10,11 +10,12 @@ use super::clients::HttpCaller;
 use super::key::{AnyKey, names_of};
 use super::payments::{status_of, too_early};
 use super::pool::Borrowed;
+use super::till::PathAccount;
 use super::waiting::{SettleParams, Within};
 use crate::client::json::{self, BalanceJson, GapsJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::client::{Client, ClientError, ReadLevel};
 use crate::ledger::{Opening, Wait};
-use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+use crate::types::{AccountId, Amount, Height, NodeId, ShortName, TransferId};
 use crate::wire::client::{STATEMENT_PAGE_MAX, StatementEntry, StatementQuery};
 
 /// An account to open.
@@ -22,7 +23,7 @@ use crate::wire::client::{STATEMENT_PAGE_MAX, StatementEntry, StatementQuery};
 #[serde(deny_unknown_fields)]
 pub(super) struct NewAccount {
     /// Name of the account, including the node that becomes its home, such as `alice@A`.
-    account: AccountId,
+    account: ShortName,
     /// Id of the opening. Retries must repeat it [default: a new id].
     #[serde(default)]
     id: Option<TransferId>,
@@ -59,6 +60,7 @@ pub(super) async fn open_account(
     let wait = settling.wait.map_or(Wait::Settled, Wait::from);
     let within = settling.within_ms.0;
     let (id, reference) = names_of(&request, id, reference.as_deref())?;
+    let account = caller.full_name(account).await?;
     let open = move |client: Borrowed| async move {
         let id = id.unwrap_or_else(|| client.new_id_for(account));
         match client.open_account(Opening { id, account, wait }, reference.as_deref(), within).await {
@@ -120,7 +122,7 @@ pub(super) struct BalanceParams {
 #[get("/accounts/{account}")]
 pub(super) async fn get_balance(
     caller: HttpCaller,
-    account: web::Path<AccountId>,
+    account: PathAccount,
     params: web::Query<BalanceParams>,
 ) -> Result<web::Json<BalanceJson>, Problem> {
     let read = match params.read {
@@ -211,7 +213,7 @@ pub(super) struct AccountStatement {
 #[get("/accounts/{account}/statement")]
 pub(super) async fn get_whole_statement(
     caller: HttpCaller,
-    account: web::Path<AccountId>,
+    account: PathAccount,
     period: web::Query<Period>,
 ) -> Result<web::Json<AccountStatement>, Problem> {
     let client = caller.client().await?;
@@ -230,7 +232,7 @@ pub(super) async fn get_whole_statement(
 #[get("/accounts/{account}/entries")]
 pub(super) async fn get_statement(
     caller: HttpCaller,
-    account: web::Path<AccountId>,
+    account: PathAccount,
     period: web::Query<Period>,
 ) -> Result<web::Json<AccountStatement>, Problem> {
     let client = caller.client().await?;

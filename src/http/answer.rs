@@ -9,7 +9,7 @@ use actix_web::{HttpRequest, HttpResponse, ResponseError};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoResponses, ToSchema};
 
-use crate::client::{ClientError, NodeError};
+use crate::client::{ClientError, NodeError, OrderError};
 use crate::types::AccountId;
 use crate::wire::client::FailureCode;
 
@@ -112,6 +112,18 @@ impl From<ClientError> for Problem {
             _ => StatusCode::SERVICE_UNAVAILABLE,
         };
         Self::new(status, error.code(), error.to_string())
+    }
+}
+
+impl From<OrderError> for Problem {
+    fn from(error: OrderError) -> Self {
+        match error {
+            OrderError::Client(error) => error.into(),
+            OrderError::NotAllHeard(_) => {
+                Self::new(StatusCode::SERVICE_UNAVAILABLE, "not_all_heard", error.to_string())
+            }
+            error => Self::usage(error.to_string()),
+        }
     }
 }
 

@@ -78,12 +78,12 @@ pub(super) async fn make_transfers(
     let WaitParams { wait, within_ms } = waiting.into_inner();
     let NewPayments { transfers, together, alone, reference } = payments.0;
     let mut transfers: Vec<_> = transfers.into_iter().map(|Object(new)| new).collect();
-    transfers.iter_mut().for_each(|new| new.alone |= alone);
+    transfers.iter_mut().for_each(|new| new.alone = alone.then_some(true).or(new.alone));
     let reference = checked_reference(reference.as_deref())?.map(|text| Key::Reference(text.into()));
     let keys: Vec<_> = Key::of_any_age(&request)?.into_iter().chain(reference).collect();
     check_unambiguous(&caller, transfers.iter().filter_map(NewPayment::units)).await?;
     let is_described = |new: &NewPayment| {
-        new.reference.is_some() || new.note.is_some() || new.refund_of.is_some() || new.from_hold.is_some()
+        new.reference.is_some() || new.note.is_some() || new.refund_of.or(new.from_hold).is_some() || new.of.is_some()
     };
     let limit = match together {
         true => TOGETHER_MAX,
@@ -128,17 +128,24 @@ async fn check_all(
     keys: &[Key],
     delivery: Delivery,
 ) -> Result<ListResult<Vec<Sendable<CheckedLeg>>>, Problem> {
-    check_units(client, &transfers).await?;
     let mut legs = Vec::with_capacity(transfers.len());
     let mut rejected = Vec::new();
-    for (new, index) in transfers.into_iter().zip(0..) {
+    let mut units = Vec::new();
+    for (mut new, index) in transfers.into_iter().zip(0..) {
+        let unit = new.unit.take();
         match new.into_leg(keys.last().map(|key| key.at(index)).as_ref(), client) {
-            Ok(leg) => legs.push(leg),
+            Ok(leg) => {
+                units.extend(unit.map(|unit| (unit, legs.len())));
+                legs.push(leg);
+            }
             Err(outcome) => rejected.push((legs.len() + rejected.len(), outcome)),
         }
     }
     let texts: Vec<_> = keys.iter().map(Key::text).collect();
-    if !keys.is_empty() && !client.claim_batch_keys(&texts, &mut legs, delivery.left()).await {
+    let are_keys_valid = client.expand_batch(&mut legs, &texts, delivery.left()).await;
+    let units: Vec<_> = units.iter().map(|(unit, position)| (unit.as_str(), &legs[*position])).collect();
+    check_units(client, &units).await?;
+    if !are_keys_valid {
         let mut outcomes: Vec<_> = legs.iter().map(|leg| *key_conflict(leg, client)).collect();
         rejected.into_iter().for_each(|(position, outcome)| outcomes.insert(position, *outcome));
         return Ok(ListResult::KeyUsed(outcomes));

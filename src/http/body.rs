@@ -10,7 +10,7 @@ use std::time::Duration;
 use actix_web::dev::Payload;
 use actix_web::error::PayloadError;
 use actix_web::http::StatusCode;
-use actix_web::http::header::{CONTENT_ENCODING, CONTENT_TYPE};
+use actix_web::http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, TRANSFER_ENCODING};
 use actix_web::web::{Bytes, PayloadConfig};
 use actix_web::{FromRequest, HttpMessage as _, HttpRequest};
 use futures_util::FutureExt as _;
@@ -57,6 +57,22 @@ impl<T: DeserializeOwned + 'static> FromRequest for Body<T> {
             Ok(Self(value))
         }
         .boxed_local()
+    }
+}
+
+/// Like [`Body`]. A request without a body has the default.
+pub(super) struct OptionalBody<T>(pub(super) T);
+
+impl<T: Default + DeserializeOwned + 'static> FromRequest for OptionalBody<T> {
+    type Error = Problem;
+    type Future = LocalBoxFuture<'static, Result<Self, Problem>>;
+
+    fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
+        let headers = request.headers();
+        if !headers.contains_key(TRANSFER_ENCODING) && headers.get(CONTENT_LENGTH).is_none_or(|length| length == "0") {
+            return std::future::ready(Ok(Self(T::default()))).boxed_local();
+        }
+        Body::<T>::from_request(request, payload).map(|body| body.map(|Body(value)| Self(value))).boxed_local()
     }
 }
 

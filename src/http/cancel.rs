@@ -15,7 +15,7 @@ use super::pool::Borrowed;
 use super::waiting::TimeoutParams;
 use crate::client::json::{OutcomeCode, OutcomeJson};
 use crate::client::{Client, ClientError, Outcome};
-use crate::types::{AccountId, AccountList, NodeId, TransferId};
+use crate::types::{AccountId, NodeId, ShortList, TransferId};
 
 /// Time limit for looking up the request that used the id.
 const LOOKUP_WITHIN: Duration = Duration::from_secs(3);
@@ -26,7 +26,7 @@ const LOOKUP_WITHIN: Duration = Duration::from_secs(3);
 #[schema(as = Payer)]
 pub(super) struct PayerBody {
     /// The account that should pay or be opened. Of several payers, the list or any one.
-    from: AccountList,
+    from: ShortList,
     /// The only site that was asked to pay; its answer is final [default: all sites are asked].
     #[serde(default)]
     at: Option<NodeId>,
@@ -53,6 +53,7 @@ pub(super) async fn cancel_transfer(
 ) -> Result<HttpResponse, Problem> {
     let PayerBody { from, at } = payer.0;
     let id = *id;
+    let from = caller.full_names(from).await?;
     let payers = payments::payers(&from, at)?;
     let within = timeout.within_ms.0;
     let cancel = move |client: Borrowed| async move {

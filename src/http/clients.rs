@@ -13,11 +13,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{AbortHandle, yield_now};
 use tokio::time::{Instant, sleep};
 
-use super::ServerState;
 use super::answer::Problem;
 use super::pool::{Borrowed, ClientPool, Login, Sharing};
+use super::{ServerState, till};
 use crate::client::locked;
-use crate::types::ClientName;
+use crate::types::{ClientName, NodeId};
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::Grants;
@@ -48,7 +48,7 @@ impl Clients {
         let clients = self.clone();
         let token = token.map(Box::<str>::from);
         match &self.access {
-            None => Ok(HttpCaller { clients, token: None }),
+            None => Ok(HttpCaller { clients, token: None, till_site: None }),
             Some(access) => {
                 let token = token.ok_or_else(|| {
                     Problem::unauthorized("send a token of this bank: Authorization: Bearer pxb_...".to_owned())
@@ -59,7 +59,7 @@ impl Clients {
                     .map_err(|why| Problem::busy(format!("the node is not serving requests yet: {why}")))?;
                 let fingerprint = Fingerprint::of(token.as_bytes());
                 match rights.of_token(fingerprint) {
-                    Some(_) => Ok(HttpCaller { clients, token: Some(token) }),
+                    Some(_) => Ok(HttpCaller { clients, token: Some(token), till_site: None }),
                     None => Err(Problem::unauthorized(rights.no_owner(fingerprint))),
                 }
             }
@@ -84,6 +84,8 @@ impl Clients {
 pub(super) struct HttpCaller {
     clients: Arc<Clients>,
     token: Option<Box<str>>,
+    /// The site in the header of a till.
+    till_site: Option<NodeId>,
 }
 
 impl HttpCaller {
@@ -127,7 +129,12 @@ impl HttpCaller {
     /// a slow sender occupies no client.
     pub(super) async fn client(&self) -> Result<Borrowed, Problem> {
         let permit = self.clients.pool.wait_for_turn().await?;
-        self.clients.pool.lend(self.login()?, permit)
+        Ok(self.clients.pool.lend(self.login()?, permit)?.with_till_site(self.till_site))
+    }
+
+    /// Returns the client that the caller's sales share, for work that asks no node.
+    pub(super) fn shared_client(&self) -> Result<Borrowed, Problem> {
+        Ok(self.clients.pool.lend_for_order(self.login()?, Sharing::Always)?.with_till_site(self.till_site))
     }
 
     /// Runs `work`, which moves money, to its end even if the caller disconnects: many programs send a payment and do
@@ -149,7 +156,7 @@ impl HttpCaller {
     ) -> Result<F::Output, Problem> {
         let busy = || Problem::busy(format!("the limit of {ORDERS_MAX} concurrent requests is reached; retry"));
         let slot = wait_for_slot(|| self.clients.take_slot()).await.ok_or_else(busy)?;
-        let client = self.clients.pool.lend_for_order(self.login()?, sharing)?;
+        let client = self.clients.pool.lend_for_order(self.login()?, sharing)?.with_till_site(self.till_site);
         let mut running = RunningOrder { clients: &self.clients, work: None };
         let (work, _) = running.work.insert((Box::pin(work(client)), slot));
         if sharing == Sharing::Always && self.clients.slots.available_permits() < ORDERS_MAX - 1 {
@@ -163,7 +170,7 @@ impl HttpCaller {
 
     fn login(&self) -> Result<Login, Problem> {
         // The token may have been withdrawn while the request waited.
-        let Self { clients, token } = self.clients.admit(self.token.as_deref())?;
+        let Self { clients, token, .. } = self.clients.admit(self.token.as_deref())?;
         Ok(Login(token.zip(clients.access.as_ref().map(Access::now))))
     }
 }
@@ -190,7 +197,8 @@ impl FromRequest for HttpCaller {
 
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
         let server_state = request.app_data::<web::Data<ServerState>>().expect("the server has it");
-        ready(server_state.clients.admit(token(request)))
+        let caller = server_state.clients.admit(token(request));
+        ready(caller.and_then(|caller| Ok(Self { till_site: till::site_of(request)?, ..caller })))
     }
 }
 

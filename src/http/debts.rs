@@ -6,6 +6,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{Problem, Problems};
 use super::clients::HttpCaller;
+use super::till::PathAccount;
 use super::waiting::Within;
 use crate::client::json::{DebtJson, FloatJson};
 use crate::types::AccountId;
@@ -51,7 +52,7 @@ pub(super) struct FloatDebts {
 #[get("/accounts/{account}/debts")]
 pub(super) async fn get_debts(
     caller: HttpCaller,
-    account: web::Path<AccountId>,
+    account: PathAccount,
     params: web::Query<DebtsParams>,
 ) -> Result<web::Json<FloatDebts>, Problem> {
     let count = params.count.unwrap_or(LIST_PAGE_MAX);

@@ -30,6 +30,7 @@ use super::clients::{HttpCaller, wait_for_slot};
 use super::feed::{BlockFeed, Numbered, POLL_INTERVAL, READ_TIMEOUT};
 use super::half_closed::SocketWatch;
 use super::place::BankMark;
+use super::till::PathAccount;
 use crate::client::json::StatementEntryJson;
 use crate::types::{AccountId, Height};
 use crate::wire::client::{CallBody, State, StatementQuery};
@@ -172,7 +173,7 @@ pub(super) async fn follow_account(
     caller: HttpCaller,
     server_state: web::Data<ServerState>,
     request: HttpRequest,
-    account: web::Path<AccountId>,
+    account: PathAccount,
     after: web::Query<StreamQuery>,
 ) -> Result<HttpResponse, Problem> {
     let source = EventSource::new(server_state, caller).await?;

@@ -1,7 +1,6 @@
-//! Requests for holds: money that is reserved for a payee, who can be paid out of it later.
+//! Requests that make and list holds: money that is reserved for a payee, who can be paid out of it later.
 
 use std::collections::BTreeSet;
-use std::iter::once;
 use std::time::Duration;
 
 use actix_web::{HttpRequest, HttpResponse, get, post, web};
@@ -12,17 +11,18 @@ use utoipa::{IntoParams, ToSchema};
 use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::HttpCaller;
-use super::key::{AnyKey, Key, id_at, names_of};
-use super::new_payment::{NewPayment, claim_key, sendable, unsent};
+use super::key::{AnyKey, Key, id_at};
+use super::new_payment::{NewPayment, complete, sendable, unsent};
 use super::payments::{send, send_checked, status_of};
 use super::pool::Borrowed;
-use super::units::{check_unambiguous, check_units};
-use super::waiting::{SettleParams, TimeoutParams, Within};
+use super::till::PathAccount;
+use super::units::check_unambiguous;
+use super::waiting::{SettleParams, Within};
 use crate::client::json::{self, HoldJson, OutcomeCode, OutcomeJson};
 use crate::client::keys::reference_for;
 use crate::client::{CheckedLeg, Client, Details, FromNode, OneLeg};
-use crate::ledger::{Action, Cause, Manner, Wait};
-use crate::types::{AccountId, AccountList, Amount, Height, NodeId, TransferId};
+use crate::ledger::{Action, Manner, Wait};
+use crate::types::{AccountId, Amount, Height, NodeId, ShortList, ShortName, TransferId};
 use crate::wire::client::{FailureCode, HOLDS_TOLD_MAX};
 use crate::wire::wall_clock_ms;
 
@@ -32,12 +32,12 @@ use crate::wire::wall_clock_ms;
 pub(super) struct NewHold {
     /// The account whose money is held. Up to 8 accounts each hold what they have, in their order, until the amount is
     /// reached. The answer has the `parts`.
-    from: AccountList,
+    from: ShortList,
     /// The site that holds the money, out of its part of the account [default: the account's home].
     #[serde(default)]
     at: Option<NodeId>,
     /// The payee. No other account can be paid out of the hold.
-    to: AccountId,
+    to: ShortName,
     /// The amount, as a whole number of the unit's smallest part.
     amount: json::Units,
     /// Name of the unit in which the amount is meant. The request fails if the account counts in another one.
@@ -70,13 +70,14 @@ pub(super) struct NewHold {
     /// The site `at` decides, and does not wait for a line that is down. The default of `wait` is `local` then. Send
     /// retries to the same site.
     #[serde(default)]
-    alone: bool,
+    #[schema(nullable = false)]
+    alone: Option<bool>,
 }
 
 /// Reserves money for a payee. The money stays on the account, and only the hold can spend it.
 ///
-/// A hold ends with one payment that names it in `from_hold`, with its release, or at its end time. A retry with the
-/// same `id`, `reference` or header `Idempotency-Key` reserves nothing twice.
+/// A hold ends with its charge, its replacement or its release, or at its end time. A retry with the same `id`,
+/// `reference` or header `Idempotency-Key` reserves nothing twice, and has the `hold_state`.
 #[utoipa::path(
     tag = "holds",
     params(SettleParams, AnyKey),
@@ -96,48 +97,57 @@ pub(super) async fn hold_money(
     settling: web::Query<SettleParams>,
     hold: Body<NewHold>,
 ) -> Result<HttpResponse, Problem> {
-    let SettleParams { wait, within_ms } = settling.into_inner();
-    let until = Instant::now() + within_ms.left(&request);
     let NewHold { from, at, to, amount, unit, until_ms, id, reference, note, instead_of, up_to, alone } = hold.0;
-    let wait = wait.map_or(if alone { Wait::Local } else { Wait::Settled }, Wait::from);
+    let payment = NewPayment {
+        from: Some(from),
+        at,
+        to: Some(ShortList(to.0.into())),
+        amount: Some(amount),
+        unit,
+        id,
+        reference,
+        note,
+        up_to,
+        alone,
+        ..NewPayment::default()
+    };
+    let terms = HoldTerms { key: Key::of_any_age(&request)?, until_ms, instead_of };
+    make_hold(caller, &request, settling.into_inner(), payment, terms).await
+}
+
+/// The properties of a request for a hold that a payment lacks.
+pub(super) struct HoldTerms {
+    pub(super) key: Option<Key>,
+    pub(super) until_ms: Option<f64>,
+    pub(super) instead_of: Option<TransferId>,
+}
+
+pub(super) async fn make_hold(
+    caller: HttpCaller,
+    request: &HttpRequest,
+    SettleParams { wait, within_ms }: SettleParams,
+    mut payment: NewPayment,
+    HoldTerms { key, until_ms, instead_of }: HoldTerms,
+) -> Result<HttpResponse, Problem> {
+    let until = Instant::now() + within_ms.left(request);
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
         reason = "an invalid time becomes one in the past, or too far ahead"
     )]
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
-    check_unambiguous(&caller, once(&amount)).await?;
-    let key = Key::of_any_age(&request)?;
-    let has_reference = reference.as_deref().is_some_and(|text| !text.trim().is_empty());
-    let to = to.into();
-    let amount = Some(amount);
-    let payment = NewPayment {
-        from,
-        at,
-        to,
-        to_at: None,
-        amount,
-        unit,
-        id,
-        reference,
-        note,
-        refund_of: None,
-        from_hold: None,
-        up_to,
-        alone,
-        fill_to: None,
-        all: false,
-    };
+    check_unambiguous(&caller, payment.units().into_iter()).await?;
+    let has_reference = payment.reference.as_deref().is_some_and(|text| !text.trim().is_empty());
     let hold = move |client: Borrowed| async move {
-        check_units(&client, std::slice::from_ref(&payment)).await?;
-        let hold = match payment.into_leg(key.as_ref(), &client) {
-            Ok(leg) => claim_key(&client, key.as_ref(), OneLeg { is_hold: true, instead_of, ..leg }, within_ms.0).await,
-            rejected => rejected,
-        };
-        let mut hold = match hold {
-            Ok(hold) => hold,
+        let unit = payment.unit.take();
+        let mut hold = match payment.into_leg(key.as_ref(), &client) {
+            Ok(leg) => OneLeg { is_hold: true, instead_of, ..leg },
             Err(outcome) => return Ok(*outcome),
         };
+        if let Err(outcome) = complete(&client, &mut hold, key.as_ref(), unit.as_deref(), within_ms.0).await? {
+            return Ok(*outcome);
+        }
+        let wait = wait.map_or(if hold.manner.is_alone { Wait::Local } else { Wait::Settled }, Wait::from);
         // A hold with an id or a reference may be a retry, and its home repeats the first answer.
         let is_new = hold.id.is_none() && hold.details.reference.is_none();
         if is_new && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms()) {
@@ -146,7 +156,9 @@ pub(super) async fn hold_money(
         }
         hold.details = until_ms.into_iter().fold(hold.details, Details::held_until);
         match key {
-            Some(Key::Reference(key)) if !has_reference => hold_with_key(&client, &key, hold, wait, until).await,
+            Some(Key::Reference(key)) if !has_reference && hold.fault.is_none() => {
+                hold_with_key(&client, &key, hold, wait, until).await
+            }
             _ => send(&client, &hold, wait, until).await,
         }
     };
@@ -218,66 +230,6 @@ async fn id_for_key(client: &Client, key: &str, hold: &OneLeg, within: Duration)
     })
 }
 
-/// The accounts of a hold.
-#[derive(Debug, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[schema(as = Ends)]
-pub(super) struct HoldAccounts {
-    /// The account whose money is held. Of a hold over a list, that list or any one of its accounts.
-    from: AccountList,
-    /// The payee.
-    to: AccountId,
-    /// The site of the hold, which is then the only one that is asked [default: the site is searched].
-    #[serde(default)]
-    at: Option<NodeId>,
-    /// A name for the release, up to 64 bytes. A retry with the same one gets the first answer.
-    #[serde(default)]
-    #[schema(max_length = 64)]
-    reference: Option<String>,
-}
-
-/// Ends a hold without a payment. Its money is available at once.
-///
-/// If the hold has already ended, the answer is `not_held`. A retry with the same `reference` or header
-/// `Idempotency-Key` gets the first answer again.
-#[utoipa::path(
-    tag = "holds",
-    params(("id" = TransferId, Path, description = "The id of the hold."), TimeoutParams, AnyKey),
-    request_body = HoldAccounts,
-    responses(
-        (status = 200, description = "The hold has ended.", body = OutcomeJson),
-        (status = 409, description = "The hold does not exist, or has already ended.", body = OutcomeJson),
-        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same key.", body = OutcomeJson),
-        Problems,
-    )
-)]
-#[post("/holds/{id}/release")]
-pub(super) async fn release_hold(
-    caller: HttpCaller,
-    request: HttpRequest,
-    hold: web::Path<TransferId>,
-    timeout: web::Query<TimeoutParams>,
-    ends: Body<HoldAccounts>,
-) -> Result<HttpResponse, Problem> {
-    let HoldAccounts { from, to, at: site, reference } = ends.0;
-    let until = Instant::now() + timeout.within_ms.0;
-    let hold = *hold;
-    let key = Key::of_any_age(&request)?;
-    let (_, reference) = names_of(&request, None, reference.as_deref())?;
-    let release = move |client: Borrowed| async move {
-        let manner = Manner { is_alone: site.is_some(), ..Manner::default() };
-        let details = Details { reference, ..Details::default() }.out_of(hold);
-        let leg = OneLeg { site, manner, details, ..OneLeg::new(from, to.into(), Amount::ZERO) };
-        let release = async |id| send(&client, &OneLeg { id, ..leg.clone() }, Wait::Local, until).await;
-        let outcome = release(key.as_ref().map(|key| key.release_id(hold))).await?;
-        // The id for a text is as old as the hold, so the home of a busy account may no longer accept it.
-        let is_too_old = outcome.reason.as_ref().is_some_and(|reason| &*reason.code == Cause::Expired.code());
-        if is_too_old && matches!(key, Some(Key::Reference(_))) { release(None).await } else { Ok(outcome) }
-    };
-    let outcome = caller.run_to_completion(release).await??;
-    Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
-}
-
 /// Parameters of a list of holds.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -330,7 +282,7 @@ pub(super) struct AccountHolds {
 #[get("/accounts/{account}/holds")]
 pub(super) async fn get_holds(
     caller: HttpCaller,
-    account: web::Path<AccountId>,
+    account: PathAccount,
     params: web::Query<HoldsParams>,
 ) -> Result<web::Json<AccountHolds>, Problem> {
     let after = params.after.as_deref().map(parse_next).transpose()?;

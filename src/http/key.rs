@@ -51,6 +51,11 @@ impl Key {
         Ok(text(request)?.map(|key| Self::read(key, 0..wall_clock_ms() + DAY_MS)))
     }
 
+    /// Returns the key as a reference, whatever its form. So the end of a hold can have the key whose id the hold has.
+    pub(super) fn as_reference(request: &HttpRequest) -> Result<Option<Self>, Problem> {
+        Ok(text(request)?.map(|key| Self::Reference(key.to_owned())))
+    }
+
     /// Returns the key as a text.
     pub(super) fn text(&self) -> String {
         match self {
@@ -73,7 +78,7 @@ impl Key {
             Self::Id(key) => *key,
             Self::Reference(key) => {
                 let mut hasher = Hasher::new("paxbank release key 1");
-                id_with_time_of(hold, hasher.bytes(&hold.to_bytes()).text(&canonical(key)))
+                hold.derive(hasher.bytes(&hold.to_bytes()).text(&canonical(key)))
             }
         }
     }
@@ -114,7 +119,8 @@ fn text(request: &HttpRequest) -> Result<Option<&str>, Problem> {
     key.map(Some).ok_or_else(wrong)
 }
 
-fn id(text: &str) -> Option<TransferId> {
+/// Returns the id that a ULID or a UUID of version 7 stands for.
+pub(super) fn id(text: &str) -> Option<TransferId> {
     text.parse().ok().or_else(|| uuid_7(text))
 }
 
@@ -132,12 +138,7 @@ fn uuid_7(text: &str) -> Option<TransferId> {
 /// The id has the time of the key. Its other bits are a hash, because a client may create its next key by counting up
 /// from this one.
 pub(super) fn id_at(key: TransferId, index: u64) -> TransferId {
-    id_with_time_of(key, Hasher::new("paxbank batch key 1").bytes(&key.to_bytes()).number(index))
-}
-
-fn id_with_time_of(id: TransferId, hasher: &mut Hasher) -> TransferId {
-    let random = u128::from_be_bytes(hasher.finish().as_bytes()[..16].try_into().expect("a hash is longer"));
-    TransferId::from_parts(id.unix_ms(), random)
+    key.derive(Hasher::new("paxbank batch key 1").bytes(&key.to_bytes()).number(index))
 }
 
 #[cfg(test)]

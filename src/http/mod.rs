@@ -20,6 +20,7 @@ mod events;
 mod feed;
 mod guard;
 mod half_closed;
+mod hold_ends;
 mod holds;
 mod key;
 mod lists;
@@ -34,9 +35,11 @@ mod place;
 mod pool;
 mod probes;
 mod queries;
+mod refunds;
 mod report;
 mod states;
 mod tables;
+mod till;
 mod tour;
 mod turnover;
 mod units;
@@ -197,13 +200,16 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
             utoipa_actix_web::scope("/v1")
                 .service(payments::make_transfer)
                 .service(batches::make_transfers)
+                .service(refunds::refund_payment)
                 .service(payments::find_transfers)
                 .service(payments::get_transfer)
                 .service(cancel::cancel_transfer)
                 .service(lists::list_payments)
                 .service(tables::download_payments)
                 .service(holds::hold_money)
-                .service(holds::release_hold)
+                .service(hold_ends::charge_hold)
+                .service(hold_ends::replace_hold)
+                .service(hold_ends::release_hold)
                 .service(holds::get_holds)
                 .service(accounts::open_account)
                 .service(lists::list_accounts)

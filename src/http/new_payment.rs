@@ -5,26 +5,30 @@ use std::time::Duration;
 use serde::{Deserialize, Deserializer, de};
 use utoipa::ToSchema;
 
-use super::key::Key;
+use super::answer::Problem;
+use super::key::{self, Key};
+use super::units::check_units;
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
-use crate::client::{CheckedLeg, Client, ClientError, Details, OneLeg, OrderError};
+use crate::client::{CheckedLeg, Client, Details, OneLeg, OrderError};
 use crate::ledger::{Manner, NOTE_BYTES_MAX, Price, REFERENCE_BYTES_MAX};
-use crate::types::{AccountList, Amount, NodeId, TransferId};
+use crate::types::{Amount, NodeId, ShortList, TransferId};
 
-/// A payment to make.
-#[derive(Debug, Deserialize, ToSchema)]
+/// A payment to make. One with `of` or `from_hold` may leave out `from`, `to` and `amount`.
+#[derive(Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, remote = "Self")]
 pub(super) struct NewPayment {
     /// The account that pays. Up to 8 accounts of one unit, with one home or one site `at`, pay in their order: each
     /// what it has, until the price is paid. The answer has the `parts`.
-    pub(super) from: AccountList,
+    #[schema(required, nullable = false)]
+    pub(super) from: Option<ShortList>,
     /// The site that pays, out of its part of the account [default: the account's home]. With a reference, the
     /// account's home pays, and another site only while that node cannot decide. Retry such a payment at the
     /// site that has answered.
     #[serde(default)]
     pub(super) at: Option<NodeId>,
     /// The payee. A refund of a payment with several payers has their list, and goes to the last one first.
-    pub(super) to: AccountList,
+    #[schema(required, nullable = false)]
+    pub(super) to: Option<ShortList>,
     /// The site at which the payee gets the money, for a top-up or a refund [default: the payee's home]. Name the
     /// site that pays: the payee can spend the money there at once, even while it is cut off.
     #[serde(default)]
@@ -59,8 +63,10 @@ pub(super) struct NewPayment {
     /// Id of the payment that this one refunds, in full or in part.
     #[serde(default)]
     pub(super) refund_of: Option<TransferId>,
-    /// Id of the hold that the money comes from. The hold ends with this payment, and the rest of its money is
-    /// available at once. Name the payers as the hold did.
+    /// Reference or id of the payment that this one refunds, in place of the accounts: see `/v1/refunds`.
+    #[serde(default)]
+    pub(super) of: Option<String>,
+    /// Id of the hold that the money comes from. The hold ends for the payers in `from`, or for all without `from` and `to`.
     #[serde(default)]
     pub(super) from_hold: Option<TransferId>,
     /// Pay as much as the payer has, up to `amount`. The answer has the paid `amount`, and the `rest`. A refund passes over
@@ -71,16 +77,27 @@ pub(super) struct NewPayment {
     /// too little then, the reason is `cut_off`. Send retries to the same site. A refund comes out of the money
     /// that was paid at that site.
     #[serde(default)]
-    pub(super) alone: bool,
+    #[schema(nullable = false)]
+    pub(super) alone: Option<bool>,
+    /// Open the payee first, under the same reference. If it exists, the reason is `account_exists`, unless this is a
+    /// retry. A refused payment leaves the empty account.
+    #[serde(default)]
+    pub(super) open: bool,
 }
 
 impl<'de> Deserialize<'de> for NewPayment {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         // The derived function, which `remote` makes an inherent one.
         let payment = Self::deserialize(deserializer)?;
+        let is_short = payment.is_short();
+        if payment.of.is_some() && (!is_short || payment.refund_of.or(payment.from_hold).is_some()) {
+            return Err(de::Error::custom("`of` replaces `from`, `to` and `refund_of`, and excludes `from_hold`"));
+        }
         match (payment.amount, payment.fill_to, payment.all) {
-            (None, None, false) => Err(de::Error::missing_field("amount")),
-            (Some(_), None, false) | (None, Some(_), false) | (None, None, true) => Ok(payment),
+            _ if payment.from.is_none() && !is_short => Err(de::Error::missing_field("from")),
+            _ if payment.to.is_none() && !is_short => Err(de::Error::missing_field("to")),
+            (None, None, false) if !is_short => Err(de::Error::missing_field("amount")),
+            (_, None, false) | (None, Some(_), false) | (None, None, true) => Ok(payment),
             _ => Err(de::Error::custom("send only one of `amount`, `fill_to` and `all`")),
         }
     }
@@ -90,6 +107,11 @@ impl<'de> Deserialize<'de> for NewPayment {
 pub(super) type Sendable<T> = Result<T, Box<OutcomeJson>>;
 
 impl NewPayment {
+    /// Returns true if the accounts are those of a payment or a hold.
+    pub(super) fn is_short(&self) -> bool {
+        self.from.is_none() && self.to.is_none() && (self.of.is_some() || self.from_hold.is_some())
+    }
+
     /// Returns the amount or the total, unless everything is paid.
     pub(super) fn units(&self) -> Option<&json::Units> {
         self.amount.as_ref().or(self.fill_to.as_ref())
@@ -103,16 +125,24 @@ impl NewPayment {
 
     /// Joins the body and the header Idempotency-Key. The reference of the body comes first.
     pub(super) fn into_leg(self, key: Option<&Key>, client: &Client) -> Sendable<OneLeg> {
-        let amount = self.units().map_or(Amount::new(u64::MAX), |units| units.amount);
+        let amount = self.units().map(|units| units.amount);
         let price = match self.fill_to {
             Some(_) => Price::FillTo,
             None if self.all => Price::All,
             None => Price::Fixed,
         };
-        let Self { from, to, at: site, to_at: payee_site, id, refund_of, from_hold, .. } = self;
-        let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
+        let Self { at: site, to_at: payee_site, id, refund_of, from_hold, open: opens_payee, .. } = self;
+        let key_id = self.of.as_deref().and_then(key::id);
+        let is_short_refund = self.of.is_some();
+        let mut leg = match (self.from, self.to) {
+            (Some(from), Some(to)) => OneLeg::new(from.0, to.0, amount.unwrap_or(Amount::new(u64::MAX))),
+            _ => OneLeg::short(self.of, amount),
+        };
+        leg.lookup.iter_mut().for_each(|lookup| lookup.key_id = key_id);
+        let manner = Manner { pays_part: self.up_to, is_alone: self.alone == Some(true) };
+        let declines_alone = self.alone == Some(false);
         let details = Details { refund_of, from_hold, ..Details::default() };
-        let mut leg = OneLeg { id, site, payee_site, price, manner, details, ..OneLeg::new(from, to, amount) };
+        leg = OneLeg { id, site, payee_site, price, manner, details, opens_payee, declines_alone, ..leg };
         let mut reference = self.reference.filter(|text| !text.trim().is_empty());
         match key {
             Some(Key::Id(key)) if id.is_some_and(|id| id != *key) => {
@@ -121,7 +151,10 @@ impl NewPayment {
                            through retries";
                 return Err(unsent(&leg, client, (OutcomeCode::NotSent, "key"), why.to_owned()));
             }
-            Some(Key::Id(key)) => leg.id = Some(*key),
+            Some(Key::Id(key)) => {
+                leg.id = Some(*key);
+                reference = reference.or_else(|| is_short_refund.then(|| key.to_string()));
+            }
             Some(Key::Reference(key)) => reference = reference.or(Some(key.clone())),
             None => {}
         }
@@ -130,15 +163,18 @@ impl NewPayment {
     }
 }
 
-/// Gives a single leg a key that is no id. Returns the conflict if the key was used for another one.
-pub(super) async fn claim_key(
+/// Gives a single leg its long form, and a key that is no id. Returns the conflict if the key was used for another leg.
+pub(super) async fn complete(
     client: &Client,
+    leg: &mut OneLeg,
     key: Option<&Key>,
-    mut leg: OneLeg,
+    unit: Option<&str>,
     within: Duration,
-) -> Sendable<OneLeg> {
-    let Some(Key::Reference(key)) = key else { return Ok(leg) };
-    if client.claim_key(key, &mut leg, within).await { Ok(leg) } else { Err(key_conflict(&leg, client)) }
+) -> Result<Sendable<()>, Problem> {
+    client.expand(leg, within).await;
+    check_units(client, unit.map(|unit| (unit, &*leg)).as_slice()).await?;
+    let Some(Key::Reference(key)) = key else { return Ok(Ok(())) };
+    Ok(if client.claim_key(key, leg, within).await { Ok(()) } else { Err(key_conflict(leg, client)) })
 }
 
 /// Returns the outcome of a leg whose key was used for other legs.
@@ -150,22 +186,34 @@ pub(super) fn key_conflict(leg: &OneLeg, client: &Client) -> Box<OutcomeJson> {
 /// Turns the error of a leg's check into its outcome.
 ///
 /// # Errors
-/// The bank could not be asked.
+/// The bank could not be asked, or the request is invalid.
 pub(super) fn sendable(
     leg: &OneLeg,
     checked: Result<CheckedLeg, OrderError>,
     client: &Client,
-) -> Result<Sendable<CheckedLeg>, ClientError> {
+) -> Result<Sendable<CheckedLeg>, Problem> {
     let (code, error) = match checked {
         Ok(checked) => return Ok(Ok(checked)),
-        Err(OrderError::Client(error)) => return Err(error),
+        Err(error @ (OrderError::Client(_) | OrderError::NotAllHeard(_))) => return Err(error.into()),
+        Err(error @ (OrderError::Name(_) | OrderError::NoReference)) => return Err(error.into()),
+        Err(error @ OrderError::UnknownPayment(_)) => ((OutcomeCode::Refused, "unknown_payment"), error),
+        Err(error @ OrderError::UnknownHold) => ((OutcomeCode::Refused, "not_held"), error),
+        Err(error @ (OrderError::SeveralPayments(_) | OrderError::SeveralHolds)) => {
+            ((OutcomeCode::NotSent, "several"), error)
+        }
         Err(error @ OrderError::Site(_)) => ((OutcomeCode::Refused, "at"), error),
         Err(error @ OrderError::NoSite) => ((OutcomeCode::NotSent, "at"), error),
         Err(error @ OrderError::Details(_)) => ((OutcomeCode::Refused, "details"), error),
         Err(error @ OrderError::Excluded(_)) if leg.manner.pays_part => ((OutcomeCode::Refused, "details"), error),
         Err(error) => ((OutcomeCode::NotSent, "details"), error),
     };
-    Ok(Err(unsent(leg, client, code, error.to_string())))
+    let mut outcome = unsent(leg, client, code, error.to_string());
+    match (error, &mut outcome.reason) {
+        (OrderError::SeveralPayments(ids), Some(reason)) => reason.ids = Some(ids),
+        (OrderError::UnknownPayment(sites), Some(reason)) => reason.not_heard = Some(sites),
+        _ => {}
+    }
+    Ok(Err(outcome))
 }
 
 /// Returns the outcome of a leg that is not sent.
@@ -178,7 +226,7 @@ pub(super) fn unsent(
     let from = leg.from.first();
     let to = leg.to.first();
     let id = leg.id.unwrap_or_else(|| client.new_id_for(from));
-    let outcome =
-        OutcomeJson::without_entry(id, outcome, ReasonJson::new(code, Some(why))).moving(from, to, leg.amount);
+    let outcome = OutcomeJson::without_entry(id, outcome, ReasonJson::new(code, Some(why)));
+    let outcome = if from.lacks_home() || to.lacks_home() { outcome } else { outcome.moving(from, to, leg.amount) };
     Box::new(if leg.price.is_fixed() { outcome } else { OutcomeJson { amount: None, amount_text: None, ..outcome } })
 }

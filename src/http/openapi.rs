@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use actix_web::{App, HttpRequest, HttpResponse, get, web};
 use utoipa::openapi::path::PathItem;
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme};
-use utoipa::openapi::{InfoBuilder, Object, OpenApi, RefOr, Schema};
+use utoipa::openapi::{InfoBuilder, Object, OpenApi, RefOr, Required, Schema};
 use utoipa_actix_web::AppExt as _;
 
 use super::answer::{Failed, Problem};
@@ -37,7 +37,7 @@ pub(super) fn document() -> OpenApi {
         .description(Some(
             "A replicated bank. Any node accepts any request, and forwards it to the home of the account. Responses \
              have each amount as a number and as a text, because JavaScript rounds numbers above 2^53. Requests may \
-             use either form.",
+             use either form. A till names its site in the header Paxbank-Till, unless its token does.",
         ))
         .build();
     for (path, later) in LATER_PARAMETERS {
@@ -45,6 +45,10 @@ pub(super) fn document() -> OpenApi {
         for parameters in operations.flatten().filter_map(|operation| operation.parameters.as_mut()) {
             parameters.sort_by_key(|parameter| later.iter().position(|name| parameter.name == *name));
         }
+    }
+    let release = api.paths.paths.get_mut("/v1/holds/{id}/release").and_then(|item| item.post.as_mut());
+    if let Some(body) = release.and_then(|operation| operation.request_body.as_mut()) {
+        body.required = Some(Required::False);
     }
     let schemas = &mut api.components.get_or_insert_default().schemas;
     for name in ["Entry", "Hold", "ListedPayment", "Outcome", "Payment"] {

@@ -16,9 +16,9 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::HttpCaller;
 use super::key::{AnyKey, DAY_MS, Key};
-use super::new_payment::{NewPayment, claim_key, sendable};
+use super::new_payment::{NewPayment, complete, sendable};
 use super::pool::{Borrowed, Sharing};
-use super::units::{check_unambiguous, check_units};
+use super::units::check_unambiguous;
 use super::waiting::{WaitParams, Within};
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::client::{self, CheckedLeg, Client, ClientError, Delivery, Details, OneLeg, Receipt};
@@ -49,21 +49,33 @@ pub(super) async fn make_transfer(
     waiting: web::Query<WaitParams>,
     payment: Body<NewPayment>,
 ) -> Result<HttpResponse, Problem> {
-    let WaitParams { wait, within_ms } = waiting.into_inner();
-    let key = Key::of(&request)?;
-    let until = Instant::now() + within_ms.left(&request);
-    check_unambiguous(&caller, payment.0.units().into_iter()).await?;
+    pay(caller, &request, waiting.into_inner(), payment.0).await
+}
+
+/// Makes a single payment, charge or refund.
+pub(super) async fn pay(
+    caller: HttpCaller,
+    request: &HttpRequest,
+    WaitParams { wait, within_ms }: WaitParams,
+    mut payment: NewPayment,
+) -> Result<HttpResponse, Problem> {
+    let NewPayment { id, refund_of, from_hold, .. } = payment;
+    let key = match (Key::of(request)?, from_hold) {
+        (Some(Key::Id(key)), Some(hold)) if key == hold || payment.is_short() => Key::as_reference(request)?,
+        (key, _) => key,
+    };
+    let within = within_ms.left(request);
+    let until = Instant::now() + within;
+    check_unambiguous(&caller, payment.units().into_iter()).await?;
     // Other payments may search the chain, which would delay the questions of a shared client.
-    let NewPayment { id, refund_of, from_hold, .. } = payment.0;
-    let is_sale = id.or(refund_of).or(from_hold).is_none() && !matches!(key, Some(Key::Id(_)));
+    let is_sale = id.or(refund_of).or(from_hold).is_none() && payment.of.is_none() && !matches!(key, Some(Key::Id(_)));
     let pay = move |client: Borrowed| async move {
-        check_units(&client, std::slice::from_ref(&payment.0)).await?;
-        let leg = match payment.0.into_leg(key.as_ref(), &client) {
-            Ok(leg) => claim_key(&client, key.as_ref(), leg, within_ms.0).await,
-            rejected => rejected,
-        };
-        let outcome = match leg {
-            Ok(ref leg) => send(&client, leg, wait.into(), until).await?,
+        let unit = payment.unit.take();
+        let outcome = match payment.into_leg(key.as_ref(), &client) {
+            Ok(ref mut leg) => match complete(&client, leg, key.as_ref(), unit.as_deref(), within).await? {
+                Ok(()) => send(&client, leg, wait.into(), until).await?,
+                Err(outcome) => *outcome,
+            },
             Err(outcome) => *outcome,
         };
         Ok(json_response(status_of(&outcome), &outcome, 1))
@@ -211,7 +223,10 @@ pub(super) async fn get_transfer(
 ) -> Result<web::Json<OutcomeJson>, Problem> {
     let PayerQuery { from, at, within_ms } = params.into_inner();
     let from = from.map(|from| from.parse().map_err(|error| Problem::usage(format!("from: {error}")))).transpose()?;
-    let payers = from.map_or(Ok(vec![client::Payer::Any]), |from| payers(&from, at))?;
+    let payers = match from {
+        Some(from) => payers(&caller.full_names(from).await?, at)?,
+        None => vec![client::Payer::Any],
+    };
     let client = caller.client().await?;
     Ok(web::Json(OutcomeJson::look_up(&client, *id, &payers, within_ms.0).await?))
 }

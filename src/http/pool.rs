@@ -15,6 +15,7 @@ use tokio::time::{Instant, timeout};
 
 use super::answer::Problem;
 use crate::client::{Client, ClientOptions, OwnNode, locked};
+use crate::types::NodeId;
 use crate::wire::access::Credentials;
 
 /// Maximum number of requests with a client of their own, and of idle clients. Orders leave half of them to reads.
@@ -144,6 +145,14 @@ struct Loan {
     pool: Arc<ClientPool>,
     login: Login,
     _permit: OwnedSemaphorePermit,
+}
+
+impl Borrowed {
+    /// Makes the client a till of this site, or undoes that for an earlier request.
+    pub(super) fn with_till_site(mut self, site: Option<NodeId>) -> Self {
+        self.client.set_till_site(site);
+        self
+    }
 }
 
 impl Deref for Borrowed {

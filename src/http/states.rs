@@ -11,10 +11,11 @@ use super::clients::HttpCaller;
 use super::key::{AnyKey, names_of};
 use super::payments::{send_until_decided, status_of};
 use super::pool::Borrowed;
+use super::till::PathAccount;
 use super::waiting::SettleParams;
 use crate::client::json::OutcomeJson;
 use crate::ledger::{AccountState, Action, Details, Wait};
-use crate::types::{AccountId, NodeId, TransferId};
+use crate::types::{AccountId, NodeId, ShortName, TransferId};
 
 /// The new state of an account.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -56,7 +57,7 @@ pub(super) struct NewState {
 #[post("/accounts/{account}/state")]
 pub(super) async fn set_state(
     caller: HttpCaller,
-    account: web::Path<AccountId>,
+    account: PathAccount,
     settling: web::Query<SettleParams>,
     request: HttpRequest,
     new: Body<NewState>,
@@ -69,7 +70,7 @@ pub(super) async fn set_state(
 #[serde(deny_unknown_fields)]
 pub(super) struct NewSuccessor {
     /// The new account, which must be open.
-    to: AccountId,
+    to: ShortName,
     /// The only site to ask [default: the home of the old account, or another site if that does not respond].
     #[serde(default)]
     at: Option<NodeId>,
@@ -102,12 +103,13 @@ pub(super) struct NewSuccessor {
 #[post("/accounts/{account}/replace")]
 pub(super) async fn replace_account(
     caller: HttpCaller,
-    account: web::Path<AccountId>,
+    account: PathAccount,
     settling: web::Query<SettleParams>,
     request: HttpRequest,
     new: Body<NewSuccessor>,
 ) -> Result<HttpResponse, Problem> {
     let NewSuccessor { to, at, id, reference } = new.0;
+    let to = caller.full_name(to).await?;
     let freeze = NewState { state: AccountState::Frozen, at, id, reference };
     change_state(caller, &request, settling.into_inner(), *account, freeze, Some(to)).await
 }

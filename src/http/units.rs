@@ -6,9 +6,7 @@ use actix_web::http::StatusCode;
 
 use super::answer::Problem;
 use super::clients::HttpCaller;
-use super::new_payment::NewPayment;
-use crate::client::Client;
-use crate::client::json;
+use crate::client::{Client, OneLeg, json};
 use crate::types::UnitTable;
 
 /// Timeout for reading the bank's units.
@@ -30,20 +28,16 @@ pub(super) async fn check_unambiguous(
     Err(Problem::usage(message))
 }
 
-/// Checks that each payer counts in the unit that its payment names, if it names one. A home that knows newer units
-/// than `client` then rejects payments in those.
-pub(super) async fn check_units(client: &Client, payments: &[NewPayment]) -> Result<(), Problem> {
-    if payments.iter().all(|payment| payment.unit.is_none()) {
+/// Checks that the payer of each leg counts in the unit beside it. A home that knows newer units than `client` then
+/// rejects payments in those.
+pub(super) async fn check_units(client: &Client, named: &[(&str, &OneLeg)]) -> Result<(), Problem> {
+    if named.is_empty() {
         return Ok(());
     }
     let first_misnamed = |units: &UnitTable| {
-        let differs = |payment: &&NewPayment| {
-            payment
-                .unit
-                .as_ref()
-                .is_some_and(|named| !named.eq_ignore_ascii_case(units.of(payment.from.first()).name()))
-        };
-        payments.iter().find(differs).map(|payment| (payment.from.first(), units.of(payment.from.first())))
+        let payers = named.iter().filter(|(_, leg)| leg.fault.is_none()).map(|(name, leg)| (name, leg.from.first()));
+        let mut misnamed = payers.filter(|(name, from)| !name.eq_ignore_ascii_case(units.of(*from).name()));
+        misnamed.next().map(|(_, from)| (from, units.of(from)))
     };
     if first_misnamed(&Box::pin(client.units_for_parsing(UNIT_WITHIN)).await?).is_none() {
         return Ok(());

@@ -55,6 +55,8 @@ pub struct Leg {
     pub allowance: Allowance,
     /// True if the answer has the balance of the payers.
     pub tells_balance: bool,
+    /// True if the answer has the balance of the payees, if they are paid at this site.
+    pub tells_payee_balance: bool,
     /// True if the leg pays 0, and only records its reference.
     pub is_record: bool,
     /// If the reference is the key of the request: a question about that key for each payer (K4).
@@ -72,6 +74,7 @@ impl From<Described> for Leg {
             manner: Manner::default(),
             allowance: Allowance::default(),
             tells_balance: false,
+            tells_payee_balance: false,
             is_record: false,
             key_questions: Vec::new(),
         }

@@ -84,6 +84,15 @@ pub struct Split {
     /// The balance of the payers, if the call has asked for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub balance: Option<PayerBalance>,
+    /// The balance of the payees, if the leg has asked for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub payee_balance: Option<PayerBalance>,
+    /// The balance of each account in the list of a leg, if the answer has their sum.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub balances: BTreeMap<AccountId, Amount>,
+    /// True if a hold whose approval is repeated is open, and false if it has ended. Only its own site says so.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub is_held: Option<bool>,
     /// The sum of the refunds of a payment whose approval is repeated, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refunded: Option<Amount>,

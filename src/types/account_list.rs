@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::de::{self, Deserialize, Deserializer, SeqAccess, Visitor};
 
-use super::{AccountId, NameError};
+use super::{AccountId, NameError, ShortList, ShortName};
 
 /// Maximum number of accounts that pay one price.
 pub const PAYERS_MAX: usize = 8;
@@ -66,6 +66,13 @@ impl AccountList {
     pub fn iter(&self) -> impl Iterator<Item = AccountId> {
         std::iter::once(self.first).chain(self.others.iter().copied())
     }
+
+    /// Returns the list with another account in the place of each.
+    pub(crate) fn try_map(&self, map: impl Fn(AccountId) -> Result<AccountId, NameError>) -> Result<Self, ListError> {
+        let mut list = Self::from(map(self.first)?);
+        self.others.iter().try_for_each(|account| list.push(map(*account)?))?;
+        Ok(list)
+    }
 }
 
 impl From<AccountId> for AccountList {
@@ -85,16 +92,13 @@ impl FromStr for AccountList {
     type Err = ListError;
 
     fn from_str(text: &str) -> Result<Self, ListError> {
-        if !text.contains(',') {
-            return Ok(text.parse::<AccountId>()?.into());
-        }
-        Self::new(text.split(',').map(|name| name.trim().parse()).collect::<Result<Vec<_>, _>>()?)
+        text.parse::<ShortList>()?.0.try_map(|account| ShortName(account).in_full())
     }
 }
 
-impl<'de> Deserialize<'de> for AccountList {
+impl<'de> Deserialize<'de> for ShortList {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(OneOrSeveral)
+        deserializer.deserialize_any(OneOrSeveral).map(Self)
     }
 }
 
@@ -108,13 +112,13 @@ impl<'de> Visitor<'de> for OneOrSeveral {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<AccountList, E> {
-        AccountId::deserialize(de::value::StrDeserializer::new(text)).map(AccountList::from)
+        text.parse().map(|ShortName(account)| account.into()).map_err(E::custom)
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut accounts: A) -> Result<AccountList, A::Error> {
-        let first: AccountId = accounts.next_element()?.ok_or_else(|| de::Error::custom(ListError::Length))?;
+        let ShortName(first) = accounts.next_element()?.ok_or_else(|| de::Error::custom(ListError::Length))?;
         let mut list = AccountList::from(first);
-        while let Some(account) = accounts.next_element()? {
+        while let Some(ShortName(account)) = accounts.next_element()? {
             list.push(account).map_err(de::Error::custom)?;
         }
         Ok(list)

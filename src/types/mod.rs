@@ -25,6 +25,7 @@ mod pattern;
 mod released;
 mod remote_parts;
 pub(crate) mod shell;
+mod short_names;
 #[doc(hidden)]
 pub mod text;
 #[cfg(feature = "client")]
@@ -49,6 +50,7 @@ pub use pattern::AccountPattern;
 #[doc(hidden)]
 pub use released::{NoShare, SHARE_NAME_BYTES_MAX};
 pub use remote_parts::NoPart;
+pub(crate) use short_names::{ShortList, ShortName};
 pub use transfer_id::{TransferId, TransferIdError};
 pub use unit::{Sum, SumError, Unit, UnitError};
 pub use unit_table::{FURTHER_UNITS_MAX, FurtherUnit, UnitTable, UnitTableError, UnitWord};

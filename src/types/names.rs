@@ -281,7 +281,7 @@ impl<'de> Deserialize<'de> for AccountId {
 }
 
 /// Deserializes a name from a text.
-struct FromText<T>(std::marker::PhantomData<T>);
+pub(super) struct FromText<T>(pub(super) std::marker::PhantomData<T>);
 
 impl<T: FromStr<Err = NameError>> serde::de::Visitor<'_> for FromText<T> {
     type Value = T;

@@ -6,6 +6,8 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use ulid::Ulid;
 
+use super::Hasher;
+
 /// The id of a request, a ULID. It begins with its time in milliseconds, so ids sort by age (R10). As text it has 26
 /// characters.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -20,6 +22,12 @@ impl TransferId {
     /// Creates an id from a wall clock, in milliseconds since 1970, and the lower 80 bits of `random`.
     pub fn from_parts(unix_ms: u64, random: u128) -> Self {
         Self(Ulid::from_parts(unix_ms, random))
+    }
+
+    /// Returns an id with the time of this one, whose other bits are a hash.
+    pub(crate) fn derive(self, hasher: &mut Hasher) -> Self {
+        let random = hasher.finish().as_bytes().first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes));
+        Self::from_parts(self.unix_ms(), random)
     }
 
     /// Returns the time of the id in milliseconds since 1970, by the clock of the client that created it.

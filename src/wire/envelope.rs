@@ -48,6 +48,9 @@ pub struct ReplyFrame {
     /// With the welcome of a client that has `at` in the access file: the only site that takes its orders. Version 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bound_to: Option<NodeId>,
+    /// With the welcome of a till of that site: the patterns in the site's `parts`, if it has any. Version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub till: Option<Vec<String>>,
 }
 
 impl CallFrame {
@@ -83,7 +86,7 @@ impl CallFrame {
 impl ReplyFrame {
     /// Creates a reply.
     pub fn new(tag: u64, told: ReplyBody, further_units: Vec<FurtherUnit>) -> Self {
-        Self { tag, told, further_units, earlier: Vec::new(), voters: BTreeSet::new(), bound_to: None }
+        Self { tag, told, further_units, earlier: Vec::new(), voters: BTreeSet::new(), bound_to: None, till: None }
     }
 
     /// Reads the reply in a frame, whose content is not trusted.

@@ -28,6 +28,9 @@ pub struct CallLeg {
     /// True if the leg pays 0, and only records its reference.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub record: bool,
+    /// True if a call that asks for the balance of the payers also asks for that of the payees. Version 9.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub payee_balance: bool,
 }
 
 impl CallLeg {
@@ -73,7 +76,7 @@ impl CallBody {
             } => {
                 let transfers = transfers.clone();
                 let details = details.clone();
-                let leg = CallLeg { transfers, details, price, up_to, alone, record: false };
+                let leg = CallLeg { transfers, details, price, up_to, alone, ..CallLeg::default() };
                 (wait, within_ms, until_ms, CallLeg { record: leg.has_form_of_record() && !alone, ..leg })
             }
             _ => return None,

@@ -106,6 +106,12 @@ impl Reads {
         credentials.restrictions().bound_to.get(name).copied()
     }
 
+    /// Returns the patterns for the customers of a till, or `None` for any other client.
+    pub(super) fn customers(&self) -> Option<Vec<String>> {
+        let Self::Some(credentials, name, _) = self else { return None };
+        Some(credentials.restrictions().customers_of(*name)?.iter().map(ToString::to_string).collect())
+    }
+
     pub(super) fn may_read_hold(&self, hold: &Hold) -> bool {
         let is_named = !self.hides_name_of(hold.from) && !self.hides_name_of(hold.to);
         is_named && (self.may_read(hold.from) || self.may_read(hold.to))

@@ -103,7 +103,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
     check_count(legs.iter().map(|leg| leg.transfers.len()).sum())?;
     let read_leg = |leg: CallLeg| {
         let is_record = leg.record && leg.has_form_of_record();
-        let CallLeg { transfers, details, price, up_to, alone, .. } = leg;
+        let CallLeg { transfers, details, price, up_to, alone, payee_balance, .. } = leg;
         let mut parts = transfers.iter().map(|transfer| {
             let amount = if price == Price::All { Amount::new(u64::MAX) } else { transfer.3 };
             let request = Request { amount, ..transfer.request(wait) };
@@ -119,6 +119,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
             manner,
             allowance: Allowance::default(),
             tells_balance,
+            tells_payee_balance: tells_balance && payee_balance,
             is_record,
             key_questions: Vec::new(),
         })
@@ -160,6 +161,8 @@ impl Reads {
 
     fn grant(&self, leg: &mut Leg) {
         leg.tells_balance = leg.tells_balance && leg.payers().all(|part| self.may_read(part.request.from.whole()));
+        leg.tells_payee_balance =
+            leg.tells_payee_balance && leg.parts().all(|part| self.may_read(part.request.to.whole()));
         leg.allowance.may_borrow = self.is_granted(|grants, _| grants.may_advance());
         if leg.price.is_fixed() {
             return;

@@ -24,9 +24,9 @@ use crate::actors::message::{
     ReadHead, ReadLog, ReadTrace, StoreView,
 };
 use crate::actors::network::ReadSent;
-use crate::ledger::{Approval, Block, Details, Entry, Extras, Found, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Verdict};
+use crate::ledger::{Approval, Block, Entry, Extras, Found, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Verdict};
 use crate::paxos::BlocksRequest;
-use crate::store::index::{self, PastQuery, Statement};
+use crate::store::index::{self, Statement};
 use crate::store::{Head, StoreError};
 use crate::types::{AccountId, Height, Seq, TransferId};
 use crate::wire::calls::CallHandler;
@@ -120,7 +120,10 @@ impl Answerer {
                 self.add_clock(status, has_sent_orders || client_version < TELLS_WALL_CLOCK).await;
             }
             let mut reply = encoder.reply(tag, response, client_version);
-            reply.bound_to = reads.bound_to().filter(|_| matches!(reply.told, ReplyBody::Welcome(_)));
+            if matches!(reply.told, ReplyBody::Welcome(_)) {
+                reply.bound_to = reads.bound_to();
+                reply.till = reads.customers();
+            }
             if self.replies.send(reply.frame()).await.is_err() {
                 return;
             }
@@ -141,25 +144,7 @@ impl Answerer {
             // Without the parts, such an entry would look like a payment of 0.
             !only_names_payer || !found.parts.is_empty()
         });
-        let is_settled = |found: &&mut Found| {
-            let is_payment = found.opens().is_none() && !found.only_names_payer();
-            is_payment && matches!(found.verdict, Verdict::Approved(Approval { height: Some(_), .. }))
-        };
-        let mut paid: Vec<_> = traces.iter_mut().filter(is_settled).collect();
-        if paid.is_empty() || self.statements.is_err() {
-            return Ok(response);
-        }
-        // The index is asked as if each payment were to be refunded. Its answer has the amount refunded so far.
-        let refund = |found: &&mut Found| {
-            let details = Details { refund_of: Some(found.id), ..Details::default() };
-            PastQuery { id: found.id, from: found.to, to: found.from, details }
-        };
-        let (reply_to, past) = oneshot::channel();
-        self.ask_index(index::Question::Past(paid.iter().map(refund).collect(), reply_to)).await?;
-        // There is no answer while the index is being built.
-        if let Ok(Ok(past)) = await_reply(past, PATIENCE).await {
-            paid.iter_mut().zip(past).for_each(|(found, past)| found.refunded = past.paid.map(|paid| paid.refunded));
-        }
+        self.add_refunds(traces).await?;
         Ok(response)
     }
 

@@ -1,4 +1,4 @@
-//! Finds payments by their reference. The index has the settled ones, and the log of each home its unsettled ones.
+//! Finds payments by their reference, and their refunds. The index has the settled ones, and the log of each home its unsettled ones.
 
 use std::collections::BTreeMap;
 
@@ -6,14 +6,17 @@ use tokio::sync::oneshot;
 
 use super::Service;
 use super::caller::Reads;
-use super::patience::{SEARCH, await_reply};
+use super::patience::{PATIENCE, SEARCH, await_reply};
 use super::questions::Answerer;
 use crate::ledger::details::canonical;
 use crate::ledger::payment_parts::RefundRelabeler;
-use crate::ledger::{Action, Entry};
-use crate::store::index;
-use crate::types::{AccountId, Amount, Height, Seq, TransferId};
+use crate::ledger::{Action, Approval, Details, Entry, Found, Verdict};
+use crate::store::index::{self, PastQuery};
+use crate::types::{AccountId, Amount, Height, Seq, TransferId, sum};
 use crate::wire::client::{Failure, FailureCode, ORDERS, REFERRED_MAX, REFERS_TO_LOGS, Referred, ReplyBody};
+
+/// Number of attempts to read the log and the index at one height.
+const TRIES: usize = 3;
 
 impl Answerer {
     pub(super) async fn referred(
@@ -24,7 +27,7 @@ impl Answerer {
     ) -> Result<ReplyBody, Failure> {
         let knows_logs = client_version >= REFERS_TO_LOGS;
         let home = AccountId::of_node(self.service.node);
-        let mut tries = 3;
+        let mut tries = TRIES;
         loop {
             let height = self.service.account(home).await?.height;
             // The log is searched first. If a block settles an entry in the meantime, the index has it.
@@ -55,6 +58,51 @@ impl Answerer {
             found.truncate(REFERRED_MAX);
             return Ok(ReplyBody::Referred(found));
         }
+    }
+
+    /// Adds the sum of its refunds to each approved payment: those in the chain, and those in the log of this home.
+    pub(super) async fn add_refunds(&self, traces: &mut [Found]) -> Result<(), Failure> {
+        let is_payment = |found: &&mut Found| {
+            let is_transfer = matches!(found.action(), Action::Transfer { .. });
+            is_transfer && !found.only_names_payer() && matches!(found.verdict, Verdict::Approved(_))
+        };
+        let mut paid: Vec<_> = traces.iter_mut().filter(is_payment).collect();
+        if paid.is_empty() || self.statements.is_err() {
+            return Ok(());
+        }
+        let home = AccountId::of_node(self.service.node);
+        for _ in 0..TRIES {
+            let height = self.service.account(home).await?.height;
+            let refunds = self.service.referred_in_log("", &Reads::Nothing).await?.refunds;
+            self.set_settled_refunds(&mut paid).await?;
+            if refunds.is_empty() || self.service.account(home).await?.height == height {
+                for found in &mut paid {
+                    let more = refunds.get(&(found.to, found.id, found.from.whole())).copied();
+                    found.refunded = found.refunded.into_iter().chain(more).reduce(|one, other| sum([one, other]));
+                }
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    async fn set_settled_refunds(&self, paid: &mut [&mut Found]) -> Result<(), Failure> {
+        let is_settled = |found: &Found| matches!(found.verdict, Verdict::Approved(Approval { height: Some(_), .. }));
+        if !paid.iter().any(|found| is_settled(found)) {
+            return Ok(());
+        }
+        // The index is asked as if each payment were to be refunded. Its answer has the amount refunded so far.
+        let refund = |found: &&mut Found| {
+            let details = Details { refund_of: Some(found.id), ..Details::default() };
+            PastQuery { id: found.id, from: found.to, to: found.from, details }
+        };
+        let (reply_to, past) = oneshot::channel();
+        self.ask_index(index::Question::Past(paid.iter().map(refund).collect(), reply_to)).await?;
+        // There is no answer while the index is being built.
+        if let Ok(Ok(past)) = await_reply(past, PATIENCE).await {
+            paid.iter_mut().zip(past).for_each(|(found, past)| found.refunded = past.paid.map(|paid| paid.refunded));
+        }
+        Ok(())
     }
 
     async fn referred_in_chain(&self, reference: Box<str>, reads: Reads) -> Result<Vec<Referred>, Failure> {

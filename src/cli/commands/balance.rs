@@ -11,7 +11,7 @@ use crate::cli::{CommandFailure, Finished, Report, remark};
 use crate::client::json;
 use crate::client::render::balance_text;
 use crate::client::{Client, ClientError, FromNode, PastBalance, ReadLevel, WholeBalance};
-use crate::types::{AccountId, Amount, Unit, nodes_text};
+use crate::types::{AccountId, Amount, ShortName, Unit, nodes_text};
 
 const EXAMPLES: &str = "Examples:
   paxbank balance A                   what it can spend now, what is held or owed, and its money at each site
@@ -33,7 +33,7 @@ const WARN_WITHIN: Duration = Duration::from_secs(3);
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct ShowBalance {
     /// The account, NAME@NODE; A stands for A@A, node A's own account.
-    account: AccountId,
+    account: ShortName,
     /// How current the balance must be.
     #[arg(long, value_enum, default_value_t)]
     read: ReadLevelArg,
@@ -61,12 +61,10 @@ enum ReadLevelArg {
 
 impl ShowBalance {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
+        let client = self.nodes.client()?;
+        let account = client.full_name(self.account, self.deadline.deadline).await?;
         if let Some(at) = self.at {
-            let heard = self
-                .nodes
-                .client()?
-                .whole_balance_at(self.account, self.zone.of(&at).1, self.deadline.deadline)
-                .await?;
+            let heard = client.whole_balance_at(account, self.zone.of(&at).1, self.deadline.deadline).await?;
             return Ok(past_report(&heard, &at).into());
         }
         let read = match self.read {
@@ -74,7 +72,7 @@ impl ShowBalance {
             ReadLevelArg::Settled => ReadLevel::Settled,
             ReadLevelArg::Fresh => ReadLevel::Fresh,
         };
-        ask(&self.nodes.client()?, self.account, read, self.deadline.deadline).await
+        ask(&client, account, read, self.deadline.deadline).await
     }
 }
 

@@ -10,7 +10,7 @@ use crate::client::json::{self, OutcomeCode};
 use crate::client::render::{account_text, outcome_text, refunded_text, request_text, rest_text};
 use crate::client::{ClientError, Payer};
 use crate::types::shell::paxbank;
-use crate::types::{AccountList, NodeId, TransferId};
+use crate::types::{NodeId, ShortList, TransferId};
 
 const EXAMPLES: &str = "Examples:
   paxbank cancel ID A                  ID as printed by paxbank transfer; A is the paying account
@@ -36,7 +36,7 @@ pub(in crate::cli) struct CancelTransfer {
     /// The payment's id.
     id: TransferId,
     /// The account that was to pay. Of several payers, the list or any one.
-    from: AccountList,
+    from: ShortList,
     /// The only site that the payment was sent to. Its answer is final. Leave it out for a payment with a reference
     /// [default: all sites are asked].
     #[arg(long, value_name = "NODE")]
@@ -50,13 +50,14 @@ pub(in crate::cli) struct CancelTransfer {
 impl CancelTransfer {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let id = self.id;
-        let from = self.from.first();
-        let at = self.at;
-        let payers = Payer::of_list(&self.from, at).map_err(|error| CommandFailure::usage(error.to_string()))?;
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
+        let accounts = client.full_names(&self.from, within).await?;
+        let from = accounts.first();
+        let at = self.at;
+        let payers = Payer::of_list(&accounts, at).map_err(|error| CommandFailure::usage(error.to_string()))?;
         let cancelled = async {
-            for account in self.from.iter() {
+            for account in accounts.iter() {
                 client.check_node(account.home(), within).await?;
             }
             client.cancel_each(id, &payers, within).await
@@ -77,7 +78,7 @@ impl CancelTransfer {
         let outcome = json::OutcomeJson::of_cancelling(&client, id, from, &payers, &receipt, findings.as_ref()).await;
         let uses = findings.iter().flat_map(|findings| &findings.found).filter(|found| !found.was_never_seen());
         let (own, others): (Vec<_>, Vec<_>) =
-            uses.partition(|found| self.from.iter().any(|account| account.whole() == found.from.whole()));
+            uses.partition(|found| accounts.iter().any(|account| account.whole() == found.from.whole()));
         let other = others.into_iter().find(|found| !found.only_names_payer());
         if let (false, true, Some(other)) = (receipt.is_approved(), own.is_empty(), other) {
             let asked = request_text(&json::OutcomeJson::found(other));
@@ -97,9 +98,9 @@ impl CancelTransfer {
             // The sites have answered, and another try would change nothing.
             OutcomeCode::Unknown if !outcome.others.is_empty() => (2, text),
             OutcomeCode::Unknown | OutcomeCode::NotSent => {
-                let again = match self.from.others() {
+                let again = match accounts.others() {
                     [] => paxbank("cancel").arg(id).account(from),
-                    _ => paxbank("cancel").arg(id).arg(&self.from),
+                    _ => paxbank("cancel").arg(id).arg(&accounts),
                 };
                 (4, format!("{text}\nRun it again: {again}"))
             }

@@ -8,7 +8,7 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::json::{self, DebtJson, FloatJson};
 use crate::client::{DebtsPage, FromNode};
-use crate::types::{AccountId, Unit};
+use crate::types::{ShortName, Unit};
 use crate::wire::client::LIST_PAGE_MAX;
 
 const EXAMPLES: &str = "Examples:
@@ -26,7 +26,7 @@ Exit status: 0 answered, 1 there is no such account, 2 wrong use, 3 no node coul
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct ShowDebts {
     /// The account out of which a site advances money.
-    float: AccountId,
+    float: ShortName,
     #[command(flatten)]
     deadline: DeadlineArgs,
     #[command(flatten)]
@@ -36,9 +36,10 @@ pub(in crate::cli) struct ShowDebts {
 impl ShowDebts {
     pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
-        let page_after = |after| client.debts(self.float, after, LIST_PAGE_MAX, self.deadline.deadline);
+        let float = client.full_name(self.float, self.deadline.deadline).await?;
+        let page_after = |after| client.debts(float, after, LIST_PAGE_MAX, self.deadline.deadline);
         let mut page = page_after(None).await?;
-        let unit = Unit::of(self.float);
+        let unit = Unit::of(float);
         let sums = json::value(&FloatJson::from(&page));
         let fields = sums.as_object().into_iter().flatten();
         let head: Vec<(&str, Value)> = fields.map(|(name, value)| (name.as_str(), value.clone())).collect();

@@ -19,15 +19,15 @@ use crate::client::{Client, FromNode, Hold, OneLeg};
 use crate::ledger::{Details, Manner, Wait};
 use crate::types::shell::paxbank;
 use crate::types::text::printable;
-use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId, Unit, nodes_text};
+use crate::types::{AccountId, Amount, NodeId, ShortList, ShortName, TransferId, Unit, nodes_text};
 use crate::wire::wall_clock_ms;
 
-const EXAMPLES: &str = "Examples:
+pub(super) const EXAMPLES: &str = "Examples:
   paxbank hold guest@A inn@B 100 --until 2026-12-31
-  paxbank hold guest@A inn@B 150 --instead-of ID       raises it; with --until, extends it
   paxbank hold promo-ann@A,ann@A api@B 100 --at B --alone      each holds what it has; B decides
-  paxbank transfer guest@A inn@B 80 --from-hold ID     charges 80 of it; the rest is free at once
-  paxbank release ID guest@A                           charges nothing
+  paxbank adjust ID 150      raises it; with --until, extends it
+  paxbank charge ID 80       charges 80 of it; the rest is free at once
+  paxbank release ID         charges nothing
   paxbank holds guest@A";
 
 const NOTES: &str = "\
@@ -59,9 +59,9 @@ const PAGE: usize = 1_000;
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct HoldMoney {
     /// The account whose money is held. Several, with commas, each hold what they have, in their order.
-    from: AccountList,
+    from: ShortList,
     /// The account for which it is held.
-    to: AccountId,
+    to: ShortName,
     /// The amount to hold.
     #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
     amount: TypedAmount,
@@ -93,9 +93,10 @@ pub(in crate::cli) struct HoldMoney {
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     #[arg(allow_hyphen_values = true, value_parser = parse_text)]
     note: String,
-    /// The event to wait for; local with --alone. A node that loses its disk loses the holds that are not settled.
-    #[arg(long, value_enum, default_value_t = WaitArg::Settled, default_value_if("alone", "true", "local"))]
-    wait: WaitArg,
+    /// The event to wait for. A node that loses its disk loses the holds that are not settled [default: settled; local with
+    /// --alone, and for a till].
+    #[arg(long, value_enum)]
+    wait: Option<WaitArg>,
     #[command(flatten)]
     deadline: DeadlineArgs,
     #[command(flatten)]
@@ -113,18 +114,13 @@ impl HoldMoney {
         {
             return Err(CommandFailure::usage("--until is in the past; give a later day"));
         }
-        let mut signals = Signals::new()?;
-        let amount = self.amount.read(&client, self.from.first(), self.deadline.deadline, signals.next()).await?;
-        if amount == Amount::ZERO {
-            return Err(CommandFailure::usage("a hold keeps more than 0; to end one: paxbank release"));
-        }
         let Self { id, at: site, instead_of, .. } = self;
         let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
         let details = until_ms.map(|until_ms| Details::default().held_until(until_ms)).unwrap_or_default();
-        let hold = OneLeg::new(self.from, self.to.into(), amount);
+        let hold = OneLeg::new(self.from.0, self.to.0.into(), Amount::new(u64::MAX));
         let mut hold = OneLeg { id, site, manner, details, is_hold: true, instead_of, ..hold };
         hold.add_texts(Details::new(&self.reference, &self.note, None));
-        transfer::ask(&client, hold, self.wait.into(), self.deadline.deadline, signals.next(), Typed::CommandLine).await
+        transfer::send_typed(&client, hold, Some(self.amount), self.wait, self.deadline.deadline).await
     }
 }
 
@@ -134,8 +130,8 @@ impl HoldMoney {
 pub(in crate::cli) struct Release {
     /// The id of the hold.
     id: TransferId,
-    /// The account whose money is held, or the one for which it is held. A hold over a list ends for all.
-    account: AccountList,
+    /// An account whose money is held, or the one for which it is held. Needed only if several holds have the id.
+    account: Option<ShortList>,
     /// The id of the release, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long = "id", value_name = "ULID")]
     release: Option<TransferId>,
@@ -155,6 +151,11 @@ impl Release {
         let may_be_retry = release.is_some() || !reference.is_empty();
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
+        let details = Details::default().out_of(id);
+        let mut leg = OneLeg { id: release, details, ..OneLeg::short(None, Some(Amount::ZERO)) };
+        leg.add_texts(Details::new(reference, "", None));
+        let Some(accounts) = accounts else { return transfer::send_typed(&client, leg, None, None, within).await };
+        let accounts = client.full_names(&accounts, within).await?;
         let account = accounts.first();
         let mut signals = Signals::new()?;
         let mut parties = None;
@@ -170,9 +171,8 @@ impl Release {
         };
         let (from, to) = parties.ok_or_else(not_held)?;
         let from = if accounts.others().is_empty() { from.into() } else { accounts };
-        let details = Details::default().out_of(id);
-        let mut leg = OneLeg { id: release, details, ..OneLeg::new(from, to.into(), Amount::ZERO) };
-        leg.add_texts(Details::new(reference, "", None));
+        leg = OneLeg { from, to: to.into(), lookup: None, ..leg };
+        client.expand(&mut leg, within).await;
         let ended = transfer::ask(&client, leg, Wait::Local, within, signals.next(), Typed::CommandLine).await?;
         let is_refused = ended.report.as_ref().is_some_and(|report| report.json["reason"]["code"] == "not_held");
         if is_refused && release.is_none() { Err(not_held()) } else { Ok(ended) }
@@ -201,7 +201,7 @@ async fn parties_of(
 #[command(before_long_help = EXAMPLES, after_long_help = HOLDS_NOTES)]
 pub(in crate::cli) struct ShowHolds {
     /// The account.
-    account: AccountId,
+    account: ShortName,
     #[command(flatten)]
     zone: Zone,
     #[command(flatten)]
@@ -225,11 +225,12 @@ pub(super) fn line(Hold { id, from, to, amount, until_ms, note, .. }: &Hold, zon
 impl ShowHolds {
     pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
-        let page_after = |after| client.hold_page(self.account, after, PAGE, self.deadline.deadline);
+        let account = client.full_name(self.account, self.deadline.deadline).await?;
+        let page_after = |after| client.hold_page(account, after, PAGE, self.deadline.deadline);
         let FromNode { node, told: mut page } = page_after(None).await?;
         let height = page.height;
         let mut not_heard = BTreeSet::new();
-        let head = [("account", json!(self.account)), ("node", json!(node))];
+        let head = [("account", json!(account)), ("node", json!(node))];
         let mut listing = Listing::begin(output.into(), &head, "holds");
         loop {
             not_heard.append(&mut page.not_heard);

@@ -39,6 +39,7 @@ mod run;
 mod sending;
 mod settle;
 mod shell;
+mod short;
 mod state;
 mod statement;
 mod status;
@@ -63,15 +64,19 @@ pub(super) use self::members::own_lost_approvals;
 pub(super) use self::restore::{ChainProgress, RestoredFile};
 pub(super) use self::run::repeat_approvals;
 use super::{CommandFailure, Finished, Output, remark};
-use crate::client::{Client, ClientError, ClientOptions};
+use crate::client::{Client, ClientError, ClientOptions, OrderError};
 use crate::ledger::{AccountState, Wait};
+use crate::types::NodeId;
 use crate::wire::access::{Identity, Party};
 
 /// Commands that need nodes.
 #[derive(Subcommand)]
 pub(super) enum BankCommand {
     Transfer(transfer::MakeTransfer),
+    Refund(short::Refund),
     Hold(hold::HoldMoney),
+    Charge(short::Charge),
+    Adjust(short::Adjust),
     Release(hold::Release),
     Holds(hold::ShowHolds),
     Open(open::OpenAccount),
@@ -124,6 +129,7 @@ impl BankCommand {
             Supply, Transfer, Unit, Upgrade,
         };
         match self {
+            Self::Refund(_) | Self::Charge(_) | Self::Adjust(_) => false,
             Hold(_) | Release(_) | Freeze(_) | Self::Replace(_) | Close(_) | Reopen(_) | Self::Invite(_) => false,
             Transfer(_) | Cancel(_) | Open(_) | Settle(_) | Drain(_) | Upgrade(_) | Unit(_) | Supply(_) | Run(_)
             | Shell(_) | Export(_) | Restore(_) => false,
@@ -147,7 +153,10 @@ impl BankCommand {
     fn into_future(self, output: Output) -> LocalBoxFuture<'static, Result<Finished, CommandFailure>> {
         match self {
             Self::Transfer(command) => Box::pin(command.run()),
+            Self::Refund(command) => Box::pin(command.run()),
             Self::Hold(command) => Box::pin(command.run()),
+            Self::Charge(command) => Box::pin(command.run()),
+            Self::Adjust(command) => Box::pin(command.run()),
             Self::Release(command) => Box::pin(command.run()),
             Self::Holds(command) => Box::pin(command.run(output)),
             Self::Open(command) => Box::pin(command.run()),
@@ -199,6 +208,10 @@ pub(super) struct NodesArgs {
     /// node knows the others. More addresses help while nodes are down.
     #[arg(long, value_name = "HOST:PORT,...", env = "PAXBANK_NODES", value_parser = addresses)]
     nodes: Option<String>,
+    /// Act as a till of this site: it decides the orders alone, and its accounts need no @SITE. The token of a till makes
+    /// this needless.
+    #[arg(long, value_name = "SITE", env = "PAXBANK_TILL")]
+    till: Option<NodeId>,
     #[command(flatten)]
     known: KnownBy,
 }
@@ -258,6 +271,7 @@ impl NodesArgs {
             )));
         }
         let client = Client::with_optional_identity(addresses, options, self.known.identity()?);
+        let client = client.map(|client| self.till.into_iter().fold(client, Client::till_at));
         client.map(Client::adopting_bank_unit).map_err(|_| {
             CommandFailure::usage(
                 "no node is given; say where nodes listen for clients, such as --nodes 127.0.0.1:8001,127.0.0.1:8002, \
@@ -352,6 +366,20 @@ impl From<ClientError> for CommandFailure {
             ClientError::NoNode(_) | ClientError::NotReady(_) | ClientError::Late(_) => 3,
         };
         Self { code: error.code(), status, message: error.to_string() }
+    }
+}
+
+impl From<OrderError> for CommandFailure {
+    fn from(error: OrderError) -> Self {
+        let message = error.to_string();
+        match error {
+            OrderError::Client(error) => sending::nothing_sent(error),
+            OrderError::UnknownPayment(_) => Self { code: "unknown_payment", status: 1, message },
+            OrderError::UnknownHold => Self { code: "not_held", status: 1, message },
+            OrderError::SeveralPayments(_) | OrderError::SeveralHolds => Self { code: "several", status: 2, message },
+            OrderError::NotAllHeard(_) => Self { code: "not_all_heard", status: 3, message },
+            _ => Self::usage(message),
+        }
     }
 }
 

@@ -22,7 +22,7 @@ use crate::cli::{CommandFailure, Finished};
 use crate::client::Client;
 use crate::client::render::opening_text;
 use crate::ledger::{Action, Opening, Wait};
-use crate::types::{AccountId, NameError, NodeId, TransferId};
+use crate::types::{AccountId, NameError, NodeId, ShortName, TransferId};
 
 const EXAMPLES: &str = "Examples:
   export PAXBANK_NODES=127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
@@ -85,7 +85,7 @@ pub(in crate::cli) struct OpenAccount {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum AccountOrTable {
-    Account(AccountId),
+    Account(ShortName),
     Table(PathBuf),
 }
 
@@ -93,7 +93,7 @@ enum AccountOrTable {
 fn account_or_table(text: &str) -> Result<AccountOrTable, NameError> {
     let is_table = match text.split_once('@') {
         Some(_) => text.contains('/') && Path::new(text).exists(),
-        // A bare name is the account of a node, which is never opened.
+        // Any other bare name is an account of a till.
         None => text == "-" || text.contains(['.', '/']) || Path::new(text).is_file(),
     };
     if is_table { Ok(AccountOrTable::Table(text.into())) } else { text.parse().map(AccountOrTable::Account) }
@@ -115,6 +115,7 @@ impl OpenAccount {
             }
             AccountOrTable::Account(account) => {
                 let client = nodes.client()?;
+                let account = client.full_name(account, within).await?;
                 let mut signals = Signals::new()?;
                 ask(
                     &client,

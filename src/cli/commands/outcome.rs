@@ -10,7 +10,7 @@ use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::json::{self, OutcomeCode};
 use crate::client::render::{held_text, outcome_text, refunded_text, request_text, rest_text};
 use crate::client::{Client, Payer};
-use crate::types::{AccountList, NodeId, TransferId};
+use crate::types::{NodeId, ShortList, TransferId};
 
 const EXAMPLES: &str = "Examples:
   paxbank outcome ID                  ID as printed by paxbank transfer or run (all ids with --output json)
@@ -31,7 +31,7 @@ pub(in crate::cli) struct ShowOutcome {
     /// The payment's id.
     id: TransferId,
     /// The account that was to pay, or to be opened. Of several payers, the list or any one [default: any].
-    from: Option<AccountList>,
+    from: Option<ShortList>,
     /// The only site that the payment was sent to. Its answer is final. Leave it out for a payment with a reference
     /// [default: all sites are asked].
     #[arg(long, value_name = "NODE", requires = "from")]
@@ -44,9 +44,13 @@ pub(in crate::cli) struct ShowOutcome {
 
 impl ShowOutcome {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
-        let payers = self.from.map_or(Ok(vec![Payer::Any]), |from| Payer::of_list(&from, self.at));
+        let client = self.nodes.client()?;
+        let payers = match &self.from {
+            Some(from) => Payer::of_list(&client.full_names(from, self.deadline.deadline).await?, self.at),
+            None => Ok(vec![Payer::Any]),
+        };
         let payers = payers.map_err(|error| CommandFailure::usage(error.to_string()))?;
-        ask(&self.nodes.client()?, self.id, &payers, self.deadline.deadline).await
+        ask(&client, self.id, &payers, self.deadline.deadline).await
     }
 }
 

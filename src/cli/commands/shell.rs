@@ -18,6 +18,7 @@ use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::{Client, OneLeg, Payer, ReadLevel};
 use crate::ledger::Wait;
 use crate::node::demo::Orders;
+use crate::types::ShortName;
 
 const EXAMPLES: &str = "Examples:
   export PAXBANK_NODES=127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
@@ -95,10 +96,12 @@ impl Executor for BankExecutor {
         match command {
             Command::Transfer { transfer: asked, settled } => {
                 let wait = if settled { Wait::Settled } else { Wait::Local };
-                let leg = OneLeg::new(asked.from.into(), asked.to.into(), asked.amount);
+                let mut leg = OneLeg::new(asked.from.into(), asked.to.into(), asked.amount);
+                self.client.expand(&mut leg, self.within).await;
                 transfer::ask(&self.client, leg, wait, self.within, stop.notified(), self.typed).await
             }
             Command::Open(account) => {
+                let account = self.client.full_name(ShortName(account), self.within).await?;
                 let opening = (None, account, Wait::Settled);
                 open::ask(&self.client, opening, None, self.within, stop.notified(), self.typed).await
             }
@@ -147,7 +150,10 @@ impl BankExecutor {
         let within = self.within;
         let layout = self.layout;
         match command {
-            Command::Balance(account) => balance::ask(client, account, ReadLevel::Local, within).await,
+            Command::Balance(account) => {
+                balance::ask(client, client.full_name(ShortName(account), within).await?, ReadLevel::Local, within)
+                    .await
+            }
             Command::Log(node) => log::show(client, node, within, layout).await,
             Command::Chain { from, to } => BlocksToPrint { node: None, from, to, within }.show(client, layout).await,
             Command::Outcome(id) => outcome::ask(client, id, &[Payer::Any], within).await,

@@ -13,7 +13,7 @@ use crate::client::{ClientError, Outcome, Receipt};
 use crate::ledger::{AccountState, Action, Details, Reason};
 use crate::types::shell::paxbank;
 use crate::types::text::printable;
-use crate::types::{AccountId, NodeId, TransferId, Unit, nodes_text};
+use crate::types::{AccountId, NodeId, ShortName, TransferId, Unit, nodes_text};
 
 const EXAMPLES: &str = "Examples:
   paxbank freeze card1042@A           the card is lost: nothing is paid out of it
@@ -52,9 +52,9 @@ unknown, or not settled in time.";
 #[command(before_long_help = REPLACE_EXAMPLES, after_long_help = REPLACE_NOTES)]
 pub(in crate::cli) struct ReplaceAccount {
     /// The account of the lost card.
-    old: AccountId,
+    old: ShortName,
     /// The account of the new card, which must be open.
-    new: AccountId,
+    new: ShortName,
     #[command(flatten)]
     change: StateArgs,
 }
@@ -64,7 +64,7 @@ pub(in crate::cli) struct ReplaceAccount {
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct SetState {
     /// The account.
-    account: AccountId,
+    account: ShortName,
     #[command(flatten)]
     change: StateArgs,
 }
@@ -105,12 +105,17 @@ impl ReplaceAccount {
 impl StateArgs {
     async fn run(
         self,
-        account: AccountId,
+        account: ShortName,
         state: AccountState,
-        successor: Option<AccountId>,
+        successor: Option<ShortName>,
     ) -> Result<Finished, CommandFailure> {
         let client = &self.nodes.client()?;
         let within = self.deadline.deadline;
+        let account = client.full_name(account, within).await?;
+        let successor = match successor {
+            Some(new) => Some(client.full_name(new, within).await?),
+            None => None,
+        };
         let part = self
             .at
             .map(|site| account.at(site))

@@ -12,7 +12,7 @@ use crate::client::json;
 use crate::client::render::details_text;
 use crate::client::{Client, FromNode, Hold, StatementEntry, StatementPage};
 use crate::ledger::Details;
-use crate::types::{AccountId, Amount, Unit};
+use crate::types::{AccountId, Amount, ShortName, Unit};
 use crate::wire::client::HOLDS_TOLD_MAX;
 
 const EXAMPLES: &str = "Examples:
@@ -41,6 +41,7 @@ Exit status: 0 answered, 1 there is no such account, 2 wrong use, or no node kee
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct ShowStatement {
     /// The account, NAME@NODE; A stands for A@A, node A's own account.
+    #[arg(value_parser = |name: &str| name.parse().map(|ShortName(account)| account))]
     account: AccountId,
     #[command(flatten)]
     period: PeriodArgs,
@@ -56,12 +57,13 @@ pub(in crate::cli) struct ShowStatement {
 }
 
 impl ShowStatement {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
+    pub(super) async fn run(mut self, output: Output) -> Result<Finished, CommandFailure> {
         let csv = self.csv.dialect(output)?;
         let period = self.period.range()?;
         // The first pages are fetched before anything is printed, so that most errors appear alone.
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
+        self.account = client.full_name(ShortName(self.account), within).await?;
         let mut statement = match self.unsettled.is_wanted {
             true => client.site_statement(self.account, period, within).await?,
             false => client.whole_statement(self.account, period, within).await?,

@@ -7,14 +7,14 @@ use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::json;
-use crate::client::render::{details_text, outcome_text, refunded_text, request_text_of, rest_text};
+use crate::client::render::{details_text, held_text, outcome_text, refunded_text, request_text_of, rest_text};
 use crate::client::{
-    CheckedLeg, Client, ClientError, Delivery, OneLeg, OrderError, Outcome, Payment, Receipt, Unknown, Why,
+    CheckedLeg, Client, ClientError, Delivery, HoldState, OneLeg, Outcome, Payment, Receipt, Unknown, Why,
 };
 use crate::ledger::{Action, Cause, Details, Manner, Price, Reason, Wait};
 use crate::types::shell::{option, paxbank};
 use crate::types::text::printable;
-use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
+use crate::types::{AccountId, Amount, NodeId, ShortList, TransferId};
 use clap::Args;
 
 const EXAMPLES: &str = "Examples:
@@ -22,6 +22,7 @@ const EXAMPLES: &str = "Examples:
   paxbank transfer A B 250
   paxbank transfer A B 20 --wait settled --deadline 30s
   paxbank transfer A B 20 --reference R-1042       pays invoice R-1042 once, however often it is repeated
+  paxbank transfer cash card-7 50 --till B --open --reference N-1      a till of B sells a new card
   paxbank transfer B A 5 --for ID      gives back 5 of the payment with this id
   paxbank transfer card@A shop@B --up-to 50      pays what the card has, 50 at most, and prints the rest
   paxbank transfer promo-ann@A,ann@A shop@B 50      each pays what it has, in this order
@@ -68,9 +69,9 @@ outcome; paxbank cancel makes certain that it never happens.";
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct MakeTransfer {
     /// The account to debit, NAME@NODE; A stands for A@A, node A's own account. Several, with commas, pay in their order.
-    from: AccountList,
+    from: ShortList,
     /// The account to credit. For a refund, the payers as the payment named them.
-    to: AccountList,
+    to: ShortList,
     /// The amount: 12.50 if the bank counts in EUR:2, a whole number if it has no unit.
     #[arg(value_parser = parse_amount, allow_negative_numbers = true, required_unless_present_any = ["fill_to", "all"])]
     amount: Option<TypedAmount>,
@@ -95,6 +96,9 @@ pub(in crate::cli) struct MakeTransfer {
     /// The site of --at decides, whatever the reference, and does not wait for a line that is down.
     #[arg(long, requires = "at")]
     alone: bool,
+    /// Open the payee first, under the same reference. It must not exist, unless this is a retry.
+    #[arg(long)]
+    open: bool,
     /// The id of the payment, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long, value_name = "ULID")]
     id: Option<TransferId>,
@@ -106,10 +110,10 @@ pub(in crate::cli) struct MakeTransfer {
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     #[arg(allow_hyphen_values = true, value_parser = parse_text)]
     note: String,
-    /// The id of the payment to refund, in full or in part.
+    /// The id of the payment to refund, in full or in part. paxbank refund needs no accounts.
     #[arg(long = "for", value_name = "ULID")]
     refund_of: Option<TransferId>,
-    /// The id of the hold to pay from, which ends with the payment. Name the payers as the hold did.
+    /// The id of the hold to pay from, which ends for these payers. paxbank charge ends it for all.
     #[arg(long, value_name = "ULID", conflicts_with = "refund_of")]
     from_hold: Option<TransferId>,
     /// The event to wait for. If an approval is not settled in time, the exit status is 4.
@@ -144,18 +148,10 @@ impl MakeTransfer {
         };
         let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
         let details = Details { refund_of, from_hold, ..Details::default() };
-        let leg = OneLeg::new(self.from, self.to, Amount::new(u64::MAX));
-        let mut leg = OneLeg { id, site, payee_site, price, manner, details, ..leg };
+        let leg = OneLeg::new(self.from.0, self.to.0, Amount::new(u64::MAX));
+        let mut leg = OneLeg { id, site, payee_site, price, manner, details, opens_payee: self.open, ..leg };
         leg.add_texts(Details::new(&self.reference, &self.note, None));
-        // Wrong use is reported also if no node can be reached.
-        leg.check(|_| 0.into()).map_err(unsent)?;
-        let mut signals = Signals::new()?;
-        // Also without an amount, because the result is printed in the unit of the account.
-        let unit = unit_of(&client, Some(leg.from.first()), self.deadline.deadline, signals.next()).await?;
-        if let Some(typed) = self.amount.or(self.fill_to) {
-            leg.amount = typed.in_unit(unit)?;
-        }
-        ask(&client, leg, self.wait.into(), self.deadline.deadline, signals.next(), Typed::CommandLine).await
+        send_typed(&client, leg, self.amount.or(self.fill_to), Some(self.wait), self.deadline.deadline).await
     }
 }
 
@@ -164,12 +160,28 @@ pub(super) fn checked_reference(text: &str) -> Result<Option<Box<str>>, CommandF
     Details::new(text, "", None).map(|texts| texts.reference).map_err(|error| CommandFailure::usage(error.to_string()))
 }
 
-/// Converts the error of an order that was not sent.
-pub(super) fn unsent(error: OrderError) -> CommandFailure {
-    match error {
-        OrderError::Client(error) => nothing_sent(error),
-        error => CommandFailure::usage(error.to_string()),
+/// Gives a leg its long form and the amount that was typed, and sends it. By default, only a hold waits for its block.
+pub(super) async fn send_typed(
+    client: &Client,
+    mut leg: OneLeg,
+    amount: Option<TypedAmount>,
+    wait: Option<WaitArg>,
+    within: Duration,
+) -> Result<Finished, CommandFailure> {
+    client.expand(&mut leg, within).await;
+    // Wrong use is reported also if no node can be reached.
+    leg.check(|_| 0.into())?;
+    let mut signals = Signals::new()?;
+    // Also without an amount, because the result is printed in the unit of the account.
+    let unit = unit_of(client, Some(leg.from.first()), within, signals.next()).await?;
+    if let Some(typed) = amount {
+        leg.amount = typed.in_unit(unit)?;
     }
+    if leg.is_hold && leg.amount == Amount::ZERO {
+        return Err(CommandFailure::usage("a hold keeps more than 0; to end one: paxbank release"));
+    }
+    let usual = if leg.is_hold && !leg.manner.is_alone { Wait::Settled } else { Wait::Local };
+    ask(client, leg, wait.map_or(usual, Wait::from), within, signals.next(), Typed::CommandLine).await
 }
 
 /// Sends an order with one leg to the site that decides it, and stops waiting after `stop`.
@@ -182,7 +194,7 @@ pub(super) async fn ask<T>(
     typed: Typed,
 ) -> Result<Finished, CommandFailure> {
     let given = asked.id;
-    let order = &client.check_leg(&asked, within).await.map_err(unsent)?;
+    let order = &client.check_leg(&asked, within).await?;
     let Payment { to, amount, ref details, .. } = order.payment;
     // Any site may make a payment with a reference, so the messages name the account.
     let action = order.action();
@@ -311,6 +323,9 @@ fn finished_for(
     })?;
     let mut outcome = json::OutcomeJson::of(id, receipt, from).waited_for(wait);
     let mut text = sentence(&outcome);
+    if receipt.hold_state != Some(HoldState::Open) {
+        text.push_str(&held_text(&outcome));
+    }
     if let Some(leg) = leg.filter(|_| receipt.is_approved()) {
         outcome = outcome.answering((&leg.action(), Some(&leg.payment.details)), receipt.payer).of_leg(leg);
     }

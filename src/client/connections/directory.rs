@@ -19,6 +19,7 @@ use super::connection::{NodeConnection, locked};
 use super::greeting::{Greeter, Greeting, Hop};
 use super::units::KnownUnits;
 use crate::client::error::NodeError;
+use crate::client::short::Till;
 use crate::ledger::{Fork, Lineage};
 use crate::types::{Hash, NodeId};
 use crate::wire::client::{Status, Welcome};
@@ -75,6 +76,8 @@ struct KnownNodes {
     limited: BTreeSet<NodeId>,
     /// The only site that takes the orders of this client.
     bound_to: Option<NodeId>,
+    /// The till that this client is, by the access file of a node at a given address.
+    till: Option<Till>,
 }
 
 impl KnownNodes {
@@ -185,6 +188,21 @@ impl Directory {
 
     pub(in crate::client) fn bound_to(&self) -> Option<NodeId> {
         locked(&self.known).bound_to
+    }
+
+    pub(in crate::client) fn till(&self) -> Option<Till> {
+        locked(&self.known).till.clone()
+    }
+
+    /// Returns true once a node was reached.
+    pub(in crate::client) fn knows_nodes(&self) -> bool {
+        !locked(&self.known).homes.is_empty()
+    }
+
+    /// Returns true if the bank has this node, or had it.
+    pub(in crate::client) fn knows_node(&self, node: NodeId) -> bool {
+        let known = locked(&self.known);
+        known.homes.contains_key(&node) || known.heirs.contains_key(&node)
     }
 
     /// Returns the voters and the nodes at the given addresses.
@@ -370,8 +388,8 @@ impl Directory {
         }
         let within = self.connect_within.min(until.saturating_duration_since(Instant::now()));
         let opened = timeout_at(until, NodeConnection::open(address, route, within, &self.greeter, &self.units)).await;
-        let (connection, Greeting { welcome, further, earlier, voters, bound_to, is_limited, is_distrusted }) = opened
-            .unwrap_or_else(|_| {
+        let (connection, Greeting { welcome, further, earlier, voters, bound_to, till, is_limited, is_distrusted }) =
+            opened.unwrap_or_else(|_| {
                 let why = format!("no answer within {within:.1?}");
                 Err(NodeError::Unreachable { address: address.to_owned(), why })
             })?;
@@ -405,6 +423,7 @@ impl Directory {
             }
             if self.is_given(address) {
                 known.at_given.insert(address.to_owned(), node);
+                known.till = till;
                 known.is_outside |= homes.get(&node).and_then(Option::as_deref) != Some(address);
             }
             connection

@@ -9,6 +9,7 @@ use tokio::io::BufReader;
 
 use super::connection::{REPLY_LIMITS, locked};
 use crate::client::error::NodeError;
+use crate::client::short::Till;
 use crate::ledger::Fork;
 use crate::types::codec::{self, DecodeError};
 use crate::types::{FurtherUnit, NodeId};
@@ -38,6 +39,7 @@ pub(in crate::client) struct Greeting {
     pub(in crate::client) earlier: Vec<Fork>,
     pub(in crate::client) voters: BTreeSet<NodeId>,
     pub(in crate::client) bound_to: Option<NodeId>,
+    pub(in crate::client) till: Option<Till>,
     /// True if the node has the certificate of a limited site.
     pub(in crate::client) is_limited: bool,
     /// True for a limited site, unless the client was given its address (T4).
@@ -71,6 +73,10 @@ fn with_tls_config(identity: Identity) -> TlsIdentity {
 impl Greeter {
     pub(in crate::client) fn new(identity: Option<Identity>) -> Self {
         Self { identity: identity.map(|identity| Mutex::new(with_tls_config(identity))), own_token: OnceLock::new() }
+    }
+
+    pub(in crate::client) fn has_identity(&self) -> bool {
+        self.identity.is_some()
     }
 
     /// Returns the identity that this greeter shows.
@@ -150,8 +156,9 @@ impl Greeter {
             let next = Hop { forward_to: (forwarded != wanted).then_some(wanted), is_given: false };
             return Box::pin(self.greet_within(hops - 1, address, stream.into(), next)).await;
         }
-        let ReplyFrame { told, further_units: further, earlier, voters, bound_to, .. } =
+        let ReplyFrame { told, further_units: further, earlier, voters, bound_to, till, .. } =
             decode_reply(&frame).map_err(|error| unreachable(explain_missing_welcome(&error.into())))?;
+        let till = bound_to.zip(till).map(|(site, customers)| Till::new(site, &customers));
         let welcome = match told {
             ReplyBody::Welcome(welcome) if common_version(welcome.version, welcome.newest).is_some() => welcome,
             ReplyBody::Welcome(Welcome { version: theirs, .. }) => {
@@ -169,7 +176,7 @@ impl Greeter {
             _ => Ok((
                 reader,
                 writer,
-                Greeting { welcome, further, earlier, voters, bound_to, is_limited, is_distrusted },
+                Greeting { welcome, further, earlier, voters, bound_to, till, is_limited, is_distrusted },
             )),
         }
     }

@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::client::{Client, ClientError};
+use futures_util::future::{BoxFuture, join_all};
+
+use crate::client::{CheckedLeg, Client, ClientError, Findings, Payer, Receipt};
 use crate::ledger::{Action, Details, Found, Operation};
-use crate::types::{AccountId, Amount, TransferId};
+use crate::types::{AccountId, Amount, TransferId, sum};
 
 /// The time for each node to report whether a hold is open, and which payment ended it.
 const WITHIN: Duration = Duration::from_secs(2);
@@ -62,6 +64,46 @@ impl Client {
             }
         }
         Some(HoldState::Ended)
+    }
+
+    /// Like [`Client::state_of_hold`], for all payers of the hold. It is open as long as the part of one of them is.
+    pub(in crate::client) async fn state_of_whole_hold(
+        &self,
+        findings: &Findings,
+        hold: &Found,
+        within: Duration,
+    ) -> Option<HoldState> {
+        let mut states = Vec::new();
+        for entry in findings.entries_with(hold).filter(|entry| !entry.only_names_payer()) {
+            states.push(self.state_of_hold(entry, within));
+        }
+        let states: Vec<_> = join_all(states).await.into_iter().collect::<Option<_>>()?;
+        states.into_iter().reduce(|one, other| match (one, other) {
+            (HoldState::Charged { payment, amount }, HoldState::Charged { amount: more, .. }) => {
+                HoldState::Charged { payment, amount: sum([amount, more]) }
+            }
+            (HoldState::Open, _) | (_, HoldState::Ended) => one,
+            _ => other,
+        })
+    }
+
+    /// Finds out what has become of a hold that is repeated, unless its site has said that it is open.
+    pub(super) fn describe_end_of_hold<'a>(
+        &'a self,
+        leg: &'a CheckedLeg,
+        receipt: &'a mut Receipt,
+        within: Duration,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let may_have_ended = receipt.hold_state.map_or(receipt.was_paid_before(), |state| state != HoldState::Open);
+            let Some(id) = receipt.id.filter(|_| may_have_ended) else { return };
+            let part = receipt.payer.unwrap_or(leg.payment.from);
+            let within = within.min(WITHIN);
+            let Ok(all) = self.search_id_at(Some(part.home()), id, Payer::Part(part), within).await else { return };
+            if let Some(hold) = all.of(part) {
+                receipt.hold_state = self.state_of_whole_hold(&all, hold, within).await.or(receipt.hold_state);
+            }
+        })
     }
 
     /// Finds the end of a hold in the log of its home.

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
-use crate::client::{Client, ClientError, FromNode, Payer};
+use crate::client::{Client, ClientError, Findings, FromNode, Payer};
 use crate::ledger::{Action, Found, Verdict};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
 use crate::wire::client::{CallBody, Hold, ReplyBody};
@@ -111,6 +111,19 @@ impl Client {
         };
         Ok((part != from).then(|| part.home()))
     }
+}
+
+impl Findings {
+    /// Returns the first entry of each approved hold.
+    pub(in crate::client) fn holds(&self) -> impl Iterator<Item = &Found> {
+        let holds = self.found.iter().filter(|found| is_approved_hold(found) && found.amount > Amount::ZERO);
+        holds.filter(|found| self.first_entry_with(found) == *found)
+    }
+}
+
+/// Returns the parts that have money in the hold to which an entry belongs, in their order.
+pub(in crate::client) fn holders(entry: &Found) -> Vec<AccountId> {
+    if entry.parts.is_empty() { vec![entry.from] } else { entry.parts.iter().map(|part| part.from).collect() }
 }
 
 pub(super) fn is_approved_hold(found: &Found) -> bool {

@@ -31,7 +31,12 @@ pub(crate) fn reference_for(key: &str, purpose: &str) -> String {
 impl Client {
     /// Has the first legs of a batch record its keys, in turn. Returns false if one of their payers has used one of the
     /// keys for other legs.
-    pub(crate) async fn claim_batch_keys(&self, keys: &[String], legs: &mut [OneLeg], within: Duration) -> bool {
+    pub(in crate::client) async fn claim_batch_keys(
+        &self,
+        keys: &[String],
+        legs: &mut [OneLeg],
+        within: Duration,
+    ) -> bool {
         let hash = hash_of(legs);
         let keys: Vec<_> = keys.iter().map(|key| order_key("batch", key, hash)).collect();
         let mut parts = BTreeSet::new();
@@ -104,9 +109,10 @@ impl Client {
 }
 
 impl OneLeg {
-    /// Returns false for a charge. The payee may send it, and has no right to the keys of the payer.
+    /// Returns false for a leg whose payers are not known, and for a charge. The payee may send that, and has no right to
+    /// the keys of the payer.
     fn can_record_key(&self) -> bool {
-        self.details.from_hold.is_none()
+        self.details.from_hold.is_none() && self.lookup.is_none() && self.fault.is_none()
     }
 
     /// Returns the parts that pay this leg while all sites are up (S10). Only the payers that pay record a key.
@@ -127,7 +133,7 @@ fn order_key(kind: &str, key: &str, legs: u64) -> OrderKey {
 /// Returns a hash of what the legs pay. A retry may have other ids, notes and sites.
 fn hash_of(legs: &[OneLeg]) -> u64 {
     let mut hasher = Hasher::new("paxbank order legs 1");
-    for OneLeg { from, to, amount, price, manner, details, is_hold, .. } in legs {
+    for OneLeg { from, to, amount, price, manner, details, is_hold, lookup, .. } in legs {
         for accounts in [from, to] {
             hasher.number(accounts.others().len() as u64);
             accounts.iter().for_each(|account| account.hash_into(&mut hasher));
@@ -141,6 +147,9 @@ fn hash_of(legs: &[OneLeg]) -> u64 {
         hasher.text(&canonical(details.reference.as_deref().unwrap_or_default()));
         for id in [details.refund_of, details.from_hold] {
             hasher.bytes(&id.unwrap_or(0.into()).to_bytes());
+        }
+        if let Some(payment) = lookup.as_ref().and_then(|lookup| lookup.payment.as_deref()) {
+            hasher.text(&canonical(payment));
         }
     }
     short_hash(&mut hasher)

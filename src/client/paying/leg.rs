@@ -2,11 +2,13 @@
 //!
 //! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site.
 
-use crate::client::{ClientError, Payment};
+use std::collections::BTreeSet;
+
+use crate::client::{ClientError, Lookup, Payment};
 use crate::ledger::exclusions::LegOptions;
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{Action, Details, DetailsError, Manner, Price, ReferenceKind, SiteError};
-use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
+use crate::types::{AccountId, AccountList, Amount, ListError, NodeId, TransferId, nodes_text};
 use crate::wire::client::{CallLeg, Transfer};
 
 /// A payment, hold, charge, release or refund. [`Order`](crate::client::Order) builds it.
@@ -23,12 +25,20 @@ pub struct OneLeg {
     pub(crate) price: Price,
     pub(crate) manner: Manner,
     pub(crate) details: Details,
-    /// The fault of a reference or a note that is not in `details`.
-    pub(crate) invalid_text: Option<DetailsError>,
+    /// The reason why the leg cannot be sent, such as a text that is not in `details`.
+    pub(crate) fault: Option<Box<OrderError>>,
     /// True for a hold, even if `details` lack its end.
     pub(crate) is_hold: bool,
     /// The hold that this one replaces.
     pub(crate) instead_of: Option<TransferId>,
+    /// The source of the accounts, while the leg lacks them.
+    pub(crate) lookup: Option<Box<Lookup>>,
+    /// True if the leg has all that the bank knows of the hold which it ends.
+    pub(crate) knows_hold: bool,
+    /// True if the payee is opened first.
+    pub(crate) opens_payee: bool,
+    /// True if the leg is not to be decided alone, even for a till.
+    pub(crate) declines_alone: bool,
 }
 
 /// The reason why an order is not sent, or why its only leg got no answer.
@@ -56,6 +66,35 @@ pub enum OrderError {
     /// No node has decided the order.
     #[error(transparent)]
     Client(#[from] ClientError),
+    /// A name is invalid, or needs its home because the client is no till.
+    #[error(transparent)]
+    Name(#[from] ListError),
+    /// A refund that names only its payment has no reference.
+    #[error("a refund needs a reference of its own, by which a retry is known")]
+    NoReference,
+    /// The client can read no payment with the name that a refund has. These sites were out of reach.
+    #[error("no payment with this reference or id is known{}", not_heard_text(.0))]
+    UnknownPayment(BTreeSet<NodeId>),
+    /// The name that a refund has fits the payments with these ids.
+    #[error("several payments fit; refund one by its id, or name its accounts too: {}", ids_text(.0))]
+    SeveralPayments(Vec<TransferId>),
+    /// The client can read no hold with the id.
+    #[error("no hold with this id is known")]
+    UnknownHold,
+    /// Several holds have the id.
+    #[error("several holds have this id; name the payers and the payee")]
+    SeveralHolds,
+    /// These silent sites may have the payment or the hold, and an earlier try of the order.
+    #[error("the search for the payment or the hold is incomplete{}; nothing was sent now, try again", not_heard_text(.0))]
+    NotAllHeard(BTreeSet<NodeId>),
+}
+
+fn not_heard_text(sites: &BTreeSet<NodeId>) -> String {
+    if sites.is_empty() { String::new() } else { format!("; not heard: {}", nodes_text(sites)) }
+}
+
+fn ids_text(ids: &[TransferId]) -> String {
+    ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
 impl OneLeg {
@@ -71,10 +110,19 @@ impl OneLeg {
             price: Price::default(),
             manner: Manner::default(),
             details: Details::default(),
-            invalid_text: None,
+            fault: None,
             is_hold: false,
             instead_of: None,
+            lookup: None,
+            knows_hold: false,
+            opens_payee: false,
+            declines_alone: false,
         }
+    }
+
+    /// Keeps the error of a step for the check, unless an earlier step has failed.
+    pub(in crate::client) fn record_fault(&mut self, result: Result<(), OrderError>) {
+        self.fault = self.fault.take().or(result.err().map(Box::new));
     }
 
     /// Takes the reference and the note that a person has written.
@@ -84,7 +132,7 @@ impl OneLeg {
                 self.details.reference = reference.or(self.details.reference.take());
                 self.details.note = note.or(self.details.note.take());
             }
-            Err(error) => self.invalid_text = Some(error),
+            Err(error) => self.record_fault(Err(error.into())),
         }
     }
 
@@ -92,8 +140,8 @@ impl OneLeg {
     /// none.
     pub(crate) fn check(&self, new_id: impl FnOnce(AccountId) -> TransferId) -> Result<CheckedLeg, OrderError> {
         let Self { from, to, site, amount, price, manner, details, instead_of, .. } = self;
-        if let Some(error) = &self.invalid_text {
-            return Err(error.clone().into());
+        if let Some(error) = self.fault.as_deref() {
+            return Err(error.clone());
         }
         let as_hold = self.is_hold.then(|| details.clone().held_until(u64::MAX));
         let has_several_payers = !from.others().is_empty();
@@ -115,7 +163,16 @@ impl OneLeg {
         let id = self.id.unwrap_or_else(|| new_id(first_payer));
         let kind = reference_kind(self.is_hold, details, *amount);
         let payment = Payment::new(id, first_payer, first_payee, *amount).with(details.clone().naming(kind));
-        Ok(CheckedLeg { others, price, manner, instead_of: *instead_of, names_site: site.is_some(), ..payment.into() })
+        Ok(CheckedLeg {
+            others,
+            price,
+            manner,
+            instead_of: *instead_of,
+            names_site: site.is_some(),
+            opens_payee: self.opens_payee,
+            is_top_up: self.opens_payee || self.payee_site.is_some(),
+            ..payment.into()
+        })
     }
 
     /// Returns the part of a payer that the site of the leg spends.
@@ -157,6 +214,12 @@ pub(crate) struct CheckedLeg {
     pub(crate) is_pinned: bool,
     /// True if the caller has chosen the site, which may be the home of the payers all the same.
     pub(crate) names_site: bool,
+    /// All payers of the replaced hold, if this one lacks some of them.
+    pub(crate) old_payers: Option<Box<AccountList>>,
+    /// True if the payee is opened first.
+    pub(crate) opens_payee: bool,
+    /// True if a receipt with the balance of the payer also has that of the payee.
+    pub(crate) is_top_up: bool,
 }
 
 impl From<Payment> for CheckedLeg {
@@ -170,6 +233,9 @@ impl From<Payment> for CheckedLeg {
             is_record: false,
             is_pinned: false,
             names_site: false,
+            old_payers: None,
+            opens_payee: false,
+            is_top_up: false,
         }
     }
 }
@@ -265,6 +331,7 @@ impl CheckedLeg {
             up_to: manner.pays_part,
             alone: manner.is_alone,
             record: *is_record,
+            payee_balance: self.is_top_up,
         }
     }
 }

@@ -7,7 +7,7 @@ pub(super) mod cancelling;
 mod forgotten;
 mod hold_ends;
 pub(super) mod hold_state;
-mod holds;
+pub(super) mod holds;
 pub(crate) mod keys;
 mod payer_lists;
 pub(super) mod payments;

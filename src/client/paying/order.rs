@@ -98,7 +98,7 @@ impl Order {
         Self::pay(from, to, amount).with(|leg| leg.is_hold = true)
     }
 
-    /// Returns a payment out of a hold, which names the accounts as the hold did. The rest of the hold is free at once.
+    /// Returns a payment out of a hold, which names the accounts as the hold did. The rest of their money is free at once.
     pub fn charge(hold: TransferId, from: impl Into<AccountList>, to: AccountId, amount: Amount) -> Self {
         Self::pay(from, to, amount).with(|leg| leg.details.from_hold = Some(hold))
     }
@@ -106,6 +106,33 @@ impl Order {
     /// Returns the end of a hold without a payment.
     pub fn release(hold: TransferId, from: impl Into<AccountList>, to: AccountId) -> Self {
         Self::charge(hold, from, to, Amount::ZERO)
+    }
+
+    /// Returns the refund of the payment with this reference or id, whose accounts the client looks up. Without an amount,
+    /// it gives back what is left. The order needs a [reference](Order::reference) of its own.
+    pub fn refund_of(payment: &str, amount: Option<Amount>) -> Self {
+        Self::of(OneLeg::short(Some(payment.to_owned()), amount))
+    }
+
+    /// Returns a payment out of the hold with this id, whose accounts the client looks up. The hold ends for all payers.
+    pub fn charge_hold(hold: TransferId, amount: Amount) -> Self {
+        Self::of(OneLeg::short(None, Some(amount))).with(|leg| leg.details.from_hold = Some(hold))
+    }
+
+    /// Like [`Order::charge_hold`], without a payment.
+    pub fn release_hold(hold: TransferId) -> Self {
+        Self::charge_hold(hold, Amount::ZERO)
+    }
+
+    /// Returns a hold of the same accounts [instead of](Order::instead_of) the one with this id.
+    pub fn replace_hold(hold: TransferId, amount: Amount) -> Self {
+        Self::of(OneLeg::short(None, Some(amount))).instead_of(hold)
+    }
+
+    /// Opens the payee first, under the same reference. The order is refused if the account exists, unless it is a retry.
+    /// A refused payment leaves the empty account.
+    pub fn open_payee(self) -> Self {
+        self.with(|leg| leg.opens_payee = true)
     }
 
     /// Names the order. A payer uses a reference once, so a retry gets the first answer, and pays nothing. Payments,

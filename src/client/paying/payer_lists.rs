@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::cancelling::LOOKUP_WITHIN;
-use super::holds::is_approved_hold;
+use super::holds::holders;
 use super::leg::OneLeg;
 use super::payments::interrupted;
 use crate::client::{Client, ClientError, Findings, Outcome, Payer, Receipt};
@@ -99,22 +99,38 @@ impl Client {
         levels.is_some_and(|levels| (LEVEL_WITH_UNIT..LEVEL_FIFTH).contains(&levels.chain))
     }
 
-    /// Gives a release that names one payer of a hold all payers of that hold. Returns any other leg unchanged.
+    /// Gives a release that names some payers of a hold all of them. Returns any other leg unchanged.
     pub(super) async fn with_payers_of_hold<'a>(&self, leg: &'a OneLeg, within: Duration) -> Cow<'a, OneLeg> {
-        let is_release = leg.amount == Amount::ZERO && leg.price.is_fixed() && leg.from.others().is_empty();
-        let named = leg.from.first();
-        let (Some(hold), Ok(payer)) = (leg.details.from_hold.filter(|_| is_release), Payer::new(named, leg.site))
-        else {
-            return Cow::Borrowed(leg);
+        let is_release = leg.amount == Amount::ZERO && leg.price.is_fixed() && !leg.knows_hold;
+        let Some(hold) = leg.details.from_hold.filter(|_| is_release) else { return Cow::Borrowed(leg) };
+        match self.payers_if_lacking(hold, leg, LOOKUP_WITHIN.min(within / 4)).await {
+            Ok(Some(from)) => Cow::Owned(OneLeg { from, ..leg.clone() }),
+            _ => Cow::Borrowed(leg),
+        }
+    }
+
+    /// Returns all payers that have money in a hold, if a leg names only some of them.
+    ///
+    /// # Errors
+    /// The hold is not found, and a site that may have it is silent.
+    pub(super) async fn payers_if_lacking(
+        &self,
+        hold: TransferId,
+        leg: &OneLeg,
+        within: Duration,
+    ) -> Result<Option<AccountList>, ClientError> {
+        let Ok(payers) = Payer::of_list(&leg.from, leg.site) else { return Ok(None) };
+        let all = self.search_id_at(leg.site.filter(|_| leg.manner.is_alone), hold, payers[0], within).await?;
+        let own = self.narrow(&all, &payers);
+        let Some(first) = own.holds().next() else {
+            return own.not_heard.values().next().map_or(Ok(None), |error| Err(ClientError::of(error.clone())));
         };
-        let Ok(all) = self.search_id(hold, payer, LOOKUP_WITHIN.min(within / 4)).await else {
-            return Cow::Borrowed(leg);
-        };
-        let own = all.found.iter().filter(|found| payer.includes(found.from));
-        let parts = own.map(|found| all.first_entry_with(found)).find(|first| is_approved_hold(first));
-        let payers = parts.into_iter().flat_map(|first| &first.parts);
-        let payers = payers.map(|part| if named.is_remote_part() { part.from } else { part.from.whole() });
-        AccountList::new(payers).map_or(Cow::Borrowed(leg), |from| Cow::Owned(OneLeg { from, ..leg.clone() }))
+        let parts = holders(first);
+        if parts.iter().all(|part| payers.iter().any(|payer| payer.includes(*part))) {
+            return Ok(None);
+        }
+        let names_parts = leg.from.first().is_remote_part();
+        Ok(AccountList::new(parts.into_iter().map(|part| if names_parts { part } else { part.whole() })).ok())
     }
 }
 

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::hold_state::HoldState;
 use super::leg::CheckedLeg;
 use super::schedules::Sweep;
 use crate::client::error::Outcome;
-use crate::ledger::{AccountState, Cause, LeftBehind, Obstacle, PayerBalance, PaymentPart};
+use crate::ledger::{AccountState, Cause, LeftBehind, Obstacle, PayerBalance, PaymentPart, Split};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
 /// The result of a payment or of a cancellation.
@@ -27,6 +28,15 @@ pub struct Receipt {
     /// The money that the payers of a single payment have left. `None` in a batch or a group, and if the client may not
     /// read the payers. After a [replacement](crate::client::Order::replace), the money of the new account.
     pub balance: Option<PayerBalance>,
+    /// Like `balance`, for the payee of a top-up or a refund: an order that opens its payee, or pays into the payee's money
+    /// at the deciding site, as a till does.
+    pub payee_balance: Option<PayerBalance>,
+    /// The balance of each account in a list, if the receipt has their sum.
+    pub balances: BTreeMap<AccountId, Amount>,
+    /// The state of a hold that was approved before. In a batch or a group, one that is charged counts as ended.
+    pub hold_state: Option<HoldState>,
+    /// With [`Cause::CutOff`]: true if the money at all sites, as far as the refusing site knows it, covers the amount.
+    pub would_suffice: Option<bool>,
     /// The sum of the refunds of a payment that was approved before, as far as its site knows them.
     pub refunded: Option<Amount>,
     /// Like `amount`, only if the site has chosen it: see [`Order::up_to`](crate::client::Order::up_to).
@@ -83,6 +93,10 @@ impl Receipt {
             payer: None,
             amount: None,
             balance: None,
+            payee_balance: None,
+            balances: BTreeMap::new(),
+            hold_state: None,
+            would_suffice: None,
             refunded: None,
             paid: None,
             rest: None,
@@ -99,6 +113,25 @@ impl Receipt {
             waiting: BTreeSet::new(),
             swept: Vec::new(),
             is_payment: true,
+        }
+    }
+
+    /// Returns a receipt with the facts that a site has added to its decision.
+    pub(super) fn with_facts(outcome: Outcome, cause: Option<Cause>, facts: Split) -> Self {
+        Self {
+            payer: facts.used_by,
+            parts: facts.parts,
+            out_of_reach: facts.out_of_reach,
+            balance: facts.balance,
+            payee_balance: facts.payee_balance,
+            balances: facts.balances,
+            hold_state: facts.is_held.map(|is_held| if is_held { HoldState::Open } else { HoldState::Ended }),
+            refunded: facts.refunded,
+            left_behind: facts.left_behind,
+            not_heard: facts.not_heard,
+            obstacle: facts.obstacle,
+            waiting: facts.waiting,
+            ..Self::new(outcome, cause)
         }
     }
 
@@ -132,6 +165,9 @@ impl Receipt {
         self.amount = self.is_approved().then(|| self.paid.filter(|_| leg.may_pay_less()).unwrap_or(asked));
         self.paid = self.amount.filter(|_| leg.may_pay_less());
         self.rest = self.paid.filter(|_| leg.price.is_fixed()).and_then(|paid| asked.checked_sub(paid));
+        if let Some(Cause::CutOff(total)) = self.cause {
+            self.would_suffice = Some(total >= if leg.manner.pays_part { Amount::new(1) } else { asked });
+        }
     }
 
     /// Returns true if this is the approval of a leg with a list, and lacks entries. A site knows only the first one of

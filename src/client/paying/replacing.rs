@@ -31,7 +31,13 @@ impl Client {
             let named = Details { reference, ..Details::default() }.naming(ReferenceKind::Release);
             let payment = Payment::new(release_id(id), from, to, Amount::ZERO).with(named).out_of(old);
             let manner = Manner { pays_part: false, ..hold.manner };
-            let group = [CheckedLeg { payment, price: Price::Fixed, manner, ..hold.clone() }, hold.clone()];
+            let mut release = CheckedLeg { payment, price: Price::Fixed, manner, ..hold.clone() };
+            if let Some(payers) = &hold.old_payers {
+                release.payment.from = payers.first();
+                release.others = payers.others().to_vec();
+                release = release.at_site_of(from);
+            }
+            let group = [release, hold.clone()];
             let mut receipts = self.deliver_as_named(&group, Delivery { together: true, ..delivery }).await;
             let mut next = || receipts.pop().unwrap_or_else(|| Ok(interrupted(id)));
             match next()? {
@@ -86,7 +92,5 @@ impl Client {
 
 /// Returns the id of the release that goes with a new hold. A repeated request has the same one, in any process.
 fn release_id(hold: TransferId) -> TransferId {
-    let hash = Hasher::new("paxbank release 1").bytes(&hold.to_bytes()).finish();
-    let random = hash.as_bytes().first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes));
-    TransferId::from_parts(hold.unix_ms(), random)
+    hold.derive(Hasher::new("paxbank release 1").bytes(&hold.to_bytes()))
 }

@@ -1,6 +1,6 @@
 //! Sends an order. All orders take the same steps:
 //!
-//! 1. This file checks the legs, and completes those of holds.
+//! 1. `short` gives the legs their long forms. This file checks them, and completes those of holds.
 //! 2. `routing.rs` chooses the site of each leg that several sites could decide.
 //! 3. `transfers.rs` sends the legs to their sites, and retries.
 //! 4. This file completes the receipts: with the refunds of earlier payments, and with what the sites have forgotten.
@@ -28,7 +28,7 @@ use crate::client::{Client, ClientError, ClockLead, Receipt, moment_after};
 use crate::ledger::exclusions::REPLACED_HOLD_AMONG_LEGS;
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{Action, Details, Opening, SiteError, Wait};
-use crate::types::{NodeId, TransferId};
+use crate::types::{NodeId, ShortName, TransferId};
 
 /// Maximum number of ids for one request. The clocks are known by then.
 const IDS_MAX: usize = 4;
@@ -57,7 +57,11 @@ impl Legs for OneLeg {
 
     async fn send(order: &Order, client: &Client) -> Result<Receipt, OrderError> {
         let delivery = Delivery::new(order.wait, order.deadline);
-        let leg = client.check_leg(&order.legs, delivery.left()).await?;
+        let mut asked = Cow::Borrowed(&order.legs);
+        if client.may_expand(std::slice::from_ref(&order.legs)) {
+            client.expand(asked.to_mut(), delivery.left()).await;
+        }
+        let leg = client.check_leg(&asked, delivery.left()).await?;
         let mut id = leg.id();
         let mut ids_left = if order.legs.id.is_some() { 1 } else { IDS_MAX };
         loop {
@@ -84,7 +88,9 @@ impl Legs for ManyLegs {
             {
                 leg.add_texts(Details::new(&reference_for(key, &index.to_string()), "", None));
             }
-            is_key_valid = client.claim_batch_keys(std::slice::from_ref(key), legs.to_mut(), delivery.left()).await;
+        }
+        if key.is_some() || client.may_expand(&legs) {
+            is_key_valid = client.expand_batch(legs.to_mut(), key.as_slice(), delivery.left()).await;
         }
         let legs = client.check_legs(&legs, *together, delivery.left()).await;
         let legs: Vec<_> = legs.into_iter().collect::<Result<_, _>>()?;
@@ -117,6 +123,11 @@ impl Legs for AccountChange {
         let texts = order.legs.texts.clone()?;
         let delivery = Delivery::new(wait, order.deadline);
         let reference = texts.reference.as_deref();
+        let account = client.full_name(ShortName(account), delivery.left()).await?;
+        let successor = match successor {
+            Some(new) => Some(client.full_name(ShortName(new), delivery.left()).await?),
+            None => None,
+        };
         let mut id = given.unwrap_or_else(|| client.new_id_for(account));
         let named = (account, site.map(|site| account.at(site)).transpose().map_err(SiteError::from)?);
         let mut ids_left = if given.is_some() { 1 } else { IDS_MAX };
@@ -262,7 +273,10 @@ impl Client {
         let from = leg.payment.from;
         let to = leg.payment.to;
         if let Some(old) = leg.instead_of {
-            leg.payment.details = self.details_instead_of(old, &leg, within).await?;
+            if !asked.knows_hold {
+                leg.payment.details = self.details_instead_of(old, &leg, within).await?;
+                leg.old_payers = self.payers_if_lacking(old, asked, within / 2).await?.map(Box::new);
+            }
         } else if asked.is_hold && leg.payment.details.until_ms.is_none() {
             leg.payment.details = leg.payment.details.held_until(self.end_of_hold(asked.id, from, within).await);
         }
@@ -293,7 +307,11 @@ impl Client {
     /// Sends a leg that is an order of its own. The receipt of a payment has the balance of its payers.
     pub(crate) async fn send_one(&self, leg: &CheckedLeg, delivery: Delivery) -> Result<Receipt, ClientError> {
         let tells_balance = !leg.payment.details.is_hold(leg.payment.amount) && !leg.is_record;
-        self.send_leg(leg, Delivery { tells_balance, ..delivery }).await
+        let mut result = self.send_leg(leg, Delivery { tells_balance, ..delivery }).await;
+        if let (Ok(receipt), Some(_)) = (&mut result, leg.payment.details.until_ms) {
+            self.describe_end_of_hold(leg, receipt, delivery.left()).await;
+        }
+        result
     }
 
     pub(in crate::client) async fn send_leg(
@@ -308,6 +326,7 @@ impl Client {
     /// Has each leg decided by its site. The results have the order of `legs`.
     pub(crate) async fn send_legs(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<Result<Receipt, ClientError>> {
         let mut results = match legs {
+            _ if legs.iter().any(|leg| leg.opens_payee) => return self.open_and_send(legs, delivery).await,
             [_, _, ..] if delivery.together => self.route_group(legs, delivery).await,
             _ if legs.iter().any(CheckedLeg::has_choice_of_site) => self.route_legs(legs, delivery).await,
             _ => self.deliver(legs, delivery).await,
@@ -419,7 +438,8 @@ impl Client {
 
 /// Returns true if the check of a leg may have to ask the bank.
 fn needs_bank(leg: &OneLeg) -> bool {
-    leg.is_hold || leg.instead_of.is_some() || leg.details.from_hold.is_some() || !leg.from.others().is_empty()
+    let concerns_hold = leg.is_hold || leg.instead_of.is_some() || leg.details.from_hold.is_some();
+    leg.fault.is_none() && (concerns_hold || !leg.from.others().is_empty())
 }
 
 /// Returns true if a home has rejected the time in an id. One that is only not ready is asked until the deadline.

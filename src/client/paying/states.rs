@@ -143,10 +143,10 @@ impl Client {
 
     /// Returns the part of an account at the only site that takes the orders of this client, if it has one (T4).
     pub(super) async fn part_at_bound_site(&self, account: AccountId, until: Instant) -> Option<AccountId> {
-        if self.directory.homes().is_empty() && self.directory.greeter.identity().is_some() {
+        if !self.directory.knows_nodes() && self.directory.greeter.has_identity() {
             self.directory.connection(None, until).await.ok()?;
         }
-        account.at(self.directory.bound_to()?).ok()
+        account.at(self.till_site.or(self.directory.bound_to())?).ok()
     }
 
     /// Sends a change to one site, and finds out what its approval means for the whole account.

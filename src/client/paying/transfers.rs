@@ -23,7 +23,7 @@ use crate::client::connections::calls::{BatchResult, HomeAnswer};
 use crate::client::connections::connection::NodeConnection;
 use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use crate::client::{Client, millis, moment_after};
-use crate::ledger::{Answer, Approval, Reason, Split, Wait};
+use crate::ledger::{Answer, Approval, Reason, Wait};
 use crate::types::{Height, NodeId, TransferId};
 use crate::wire::client::{FailureCode, KEEPS_DEADLINES};
 pub(crate) use orders::AccountRequest;
@@ -336,8 +336,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     /// Processes one answer. Returns an error with the reason if the answer is not a decision.
     fn decide(&mut self, index: usize, home_answer: HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
         let HomeAnswer { answer, cause, paid, split } = home_answer;
-        let Split { parts, out_of_reach, balance, refunded, used_by: payer, left_behind, not_heard, obstacle, waiting } =
-            split.map(|split| *split).unwrap_or_default();
+        let split = split.map(|split| *split).unwrap_or_default();
         let id = self.orders[index].id();
         // An heir may not know yet that it has taken over the accounts, and then it decides nothing (R18). If the home
         // itself names another node, the account is a remote part, and only the home of the whole account can change
@@ -352,7 +351,8 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         let result = match answer {
             Answer::Approved(approval) => {
                 self.record_height(approval.height.unwrap_or_default());
-                let origin = payer.map_or(approval.origin, |part| self.client.directory.serving_node(part.home()));
+                let origin =
+                    split.used_by.map_or(approval.origin, |part| self.client.directory.serving_node(part.home()));
                 Ok(Outcome::Approved(Approval { origin, ..approval }))
             }
             Answer::NotReady => {
@@ -392,19 +392,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         let result = result.map(|outcome| match self.unsettled.remove(&index) {
             // The first answer has the amounts.
             Some(first) => Receipt { outcome, ..first },
-            None => Receipt {
-                payer,
-                paid,
-                parts,
-                out_of_reach,
-                balance,
-                refunded,
-                left_behind,
-                not_heard,
-                obstacle,
-                waiting,
-                ..Receipt::new(outcome, cause)
-            },
+            None => Receipt { paid, ..Receipt::with_facts(outcome, cause, split) },
         });
         match result {
             Ok(receipt @ Receipt { outcome: Outcome::Approved(Approval { height: None, .. }), .. }) if awaits_block => {

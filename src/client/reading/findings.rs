@@ -216,8 +216,29 @@ impl Client {
         payer: Payer,
         deadline: Duration,
     ) -> Result<Findings, ClientError> {
+        self.search_id_at(None, id, payer, deadline).await
+    }
+
+    /// Returns the node that serves a site, or else all nodes.
+    pub(super) async fn nodes_to_ask(
+        &self,
+        site: Option<NodeId>,
+        deadline: Duration,
+    ) -> Result<Vec<NodeId>, ClientError> {
+        let all = self.nodes(deadline).await?.into_keys();
+        Ok(site.map_or_else(|| all.collect(), |site| vec![self.directory.serving_node(site)]))
+    }
+
+    /// Like [`Client::search_id`]. With a site, asks only that, which must answer.
+    pub(in crate::client) async fn search_id_at(
+        &self,
+        site: Option<NodeId>,
+        id: TransferId,
+        payer: Payer,
+        deadline: Duration,
+    ) -> Result<Findings, ClientError> {
         let until = moment_after(Instant::now(), deadline);
-        let nodes = self.nodes(deadline).await?;
+        let nodes = self.nodes_to_ask(site, deadline).await?;
         let mut found: BTreeMap<AccountId, Found> = BTreeMap::new();
         let mut heard = BTreeSet::new();
         let deciders = self.deciders(payer).unwrap_or_default();
@@ -246,9 +267,12 @@ impl Client {
             }
             Ok(if is_certain { MoreAnswers::Optional } else { MoreAnswers::Needed })
         };
-        let not_heard = self.ask_each(nodes.into_keys(), until, ask, take).await;
+        let not_heard = self.ask_each(nodes.into_iter(), until, ask, take).await;
+        let failure = not_heard.values().next().filter(|_| site.is_some()).cloned();
         self.ask_undecided_again(id, &mut found).await;
-        Ok(Findings::new(found.into_values().collect(), heard, not_heard))
+        let findings = Findings::new(found.into_values().collect(), heard, not_heard);
+        let failure = failure.filter(|_| findings.lost_stores().next().is_none());
+        failure.map_or(Ok(findings), Err)
     }
 
     /// Asks homes again that had not decided yet. They may have decided while the client waited for other nodes.

@@ -129,6 +129,10 @@ impl Client {
         query: &PaymentsQuery,
         deadline: Duration,
     ) -> Result<FromNode<PaymentsPage>, ClientError> {
+        let till = self.till(deadline).await?;
+        let full = |name: Option<AccountId>| name.map(|name| self.name_at(till.as_ref(), name).unwrap_or(name));
+        let [account, payer, payee] = [query.account, query.payer, query.payee].map(full);
+        let query = &PaymentsQuery { account, payer, payee, ..query.clone() };
         let seen = if query.unsettled { query.seen } else { self.seen().max(query.seen) };
         let ask = || CallBody::Payments(Box::new(PaymentsQuery { seen, ..query.clone() }));
         let needed = query.before.map_or(query.seen, |before| before.height.max(query.seen));

@@ -185,8 +185,18 @@ impl Client {
     /// # Errors
     /// As [`Client::balance_at`].
     pub async fn find_referred(&self, reference: &str, deadline: Duration) -> Result<Findings<Referred>, ClientError> {
+        self.find_referred_at(None, reference, deadline).await
+    }
+
+    /// Like [`Client::find_referred`]. With a site, asks only that, which must answer.
+    pub(in crate::client) async fn find_referred_at(
+        &self,
+        site: Option<NodeId>,
+        reference: &str,
+        deadline: Duration,
+    ) -> Result<Findings<Referred>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
-        let nodes = self.nodes(deadline).await?;
+        let nodes = self.nodes_to_ask(site, deadline).await?;
         let mut found: BTreeMap<(AccountId, TransferId, AccountId), Referred> = BTreeMap::new();
         let mut heard = BTreeSet::new();
         let ask = move |node| async move {
@@ -212,7 +222,7 @@ impl Client {
             heard.insert(node);
             Ok(MoreAnswers::Needed)
         };
-        let not_heard = self.ask_each(nodes.into_keys(), until, ask, take).await;
+        let not_heard = self.ask_each(nodes.into_iter(), until, ask, take).await;
         // Nodes without an index accept no references, so none of their payments are missing.
         let lacks_index = |error: &ClientError| error.node_error().is_some_and(|error| is_without_index(&error));
         let (without_index, mut not_heard): (BTreeMap<_, _>, BTreeMap<_, _>) =

@@ -52,11 +52,18 @@ pub(super) struct Waiter {
     pub(super) leg: usize,
     pub(super) wait: Wait,
     pub(super) gets_balance: bool,
+    pub(super) gets_payee_balance: bool,
 }
 
 impl Waiter {
     fn new(ticket: Ticket, position: usize, leg: &Leg) -> Self {
-        Self { ticket, leg: position, wait: leg.payment.request.wait, gets_balance: leg.tells_balance }
+        Self {
+            ticket,
+            leg: position,
+            wait: leg.payment.request.wait,
+            gets_balance: leg.tells_balance,
+            gets_payee_balance: leg.tells_payee_balance,
+        }
     }
 }
 

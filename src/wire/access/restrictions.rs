@@ -8,7 +8,7 @@ use super::OrdinaryAccounts;
 use super::rights::Denial;
 use super::settings::NodeSettings;
 use crate::ledger::SiteLimits;
-use crate::types::{ClientName, NodeId};
+use crate::types::{AccountPattern, ClientName, NodeId};
 use crate::wire::calls::{CallHandler, Right};
 use crate::wire::client::CallBody;
 
@@ -25,6 +25,12 @@ pub(crate) struct Restrictions {
 }
 
 impl Restrictions {
+    /// Returns the patterns for the customers of a till, or `None` for any other client.
+    pub(crate) fn customers_of(&self, client: ClientName) -> Option<&[AccountPattern]> {
+        let site = self.bound_to.get(&client).filter(|_| self.tills.contains(&client))?;
+        Some(self.sites.get(site).map_or(&[], |limits| &limits.parts))
+    }
+
     /// Checks a call of a client at the node `here`.
     pub(crate) fn check(
         &self,

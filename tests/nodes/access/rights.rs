@@ -58,6 +58,10 @@ pub const COMMANDS: &[(&str, Needs, &str)] = &[
     ("open", Open, "card-CLIENT@A"),
     ("hold", Debit, "A B 1"),
     ("holds", Read, "A"),
+    // These find only what the client may read, and then need the rights of their long forms: see shops/tills.rs.
+    ("refund", Nothing, "R-1 --reference R-2"),
+    ("charge", Nothing, "NEW 1"),
+    ("adjust", Nothing, "NEW 1"),
     ("release", Read, "NEW A"),
     ("freeze", Freeze, "nobody@A"),
     ("replace", Replace, "lost-1@A lost-2@A"),
@@ -133,6 +137,9 @@ pub const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("post /v1/transfers/{id}/cancel", Debit, "/v1/transfers/NEW/cancel", r#"{"from": "A"}"#),
     ("post /v1/holds", Debit, "/v1/holds", r#"{"from": "A", "to": "B", "amount": 1}"#),
     ("get /v1/accounts/{account}/holds", Read, "/v1/accounts/A/holds", ""),
+    ("post /v1/refunds", Nothing, "/v1/refunds", r#"{"of": "R-1", "reference": "R-2"}"#),
+    ("post /v1/holds/{id}/charge", Nothing, "/v1/holds/NEW/charge", r#"{"amount": 1}"#),
+    ("post /v1/holds/{id}/replace", Nothing, "/v1/holds/NEW/replace", r#"{"amount": 1}"#),
     // The payee releases the hold.
     ("post /v1/holds/{id}/release", Debit, "/v1/holds/NEW/release", r#"{"from": "B", "to": "A"}"#),
     ("post /v1/accounts/{account}/replace", Replace, "/v1/accounts/lost-1@A/replace", r#"{"to": "lost-2@A"}"#),

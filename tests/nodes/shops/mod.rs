@@ -13,3 +13,5 @@ mod nat;
 mod needs;
 mod paid_twice;
 pub mod parts;
+#[cfg(feature = "http")]
+mod tills;

@@ -42,6 +42,12 @@ impl LineFlags {
         TableOptions { allows_lists, lacks_amounts: self.all || matches!(self.fill_to, Some(Some(_))), ..options }
     }
 
+    /// Adds the defaults of a till: its site decides alone. A refill needs the other sites.
+    pub(super) fn decide_at(&mut self, site: NodeId) {
+        self.at.get_or_insert(site);
+        self.alone |= self.fill_to.is_none();
+    }
+
     /// Returns true if no flag is given.
     pub(super) fn is_empty(&self) -> bool {
         self.are_ordinary() && self.at.is_none() && self.reference.is_none()

@@ -132,7 +132,7 @@ fn run_id(text: &str) -> Result<TransferId, String> {
 }
 
 impl RunFile {
-    pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
+    pub(super) async fn run(mut self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let shown = shown(&self.file);
@@ -145,6 +145,9 @@ impl RunFile {
             peeked.map_err(|error| CommandFailure::usage(format!("{shown} cannot be read: {error}")))?;
         if has_lost_approvals {
             return self.replay(&client, input, &shown, output).await;
+        }
+        if let Some(till) = client.till(within).await?.filter(|_| self.history.is_none()) {
+            self.flags.decide_at(till.site);
         }
         let options = self.flags.table_options(self.table, self.history.is_none());
         let mut checked = Checked::read(input, &shown, options, self.flags.clone())?;

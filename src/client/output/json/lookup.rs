@@ -3,14 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::future::join_all;
-
 use super::payment::{HeldMoney, OutcomeCode, OutcomeJson};
 use super::split::SplitJson;
 use super::{Digits, ReasonJson};
 use crate::client::{Client, ClientError, Findings, HoldState, Payer, Receipt};
 use crate::ledger::{Action, Cause, Found, Verdict};
-use crate::types::{AccountId, TransferId, nodes_text, sum};
+use crate::types::{AccountId, TransferId, nodes_text};
 use crate::wire::remarks::MAY_BE_LOST;
 
 /// Message for an id that is refused for one account, which may be only one payer of a paid list.
@@ -32,11 +30,7 @@ impl OutcomeJson {
         let mut outcome = Self::of_findings(id, payers[0], &findings);
         match (outcome.outcome, outcome.from.and_then(|from| findings.of(from))) {
             (OutcomeCode::Approved, Some(found)) => {
-                let states = findings.entries_with(found).map(|entry| client.state_of_hold(entry, within));
-                let states = join_all(states).await;
-                let holding = findings.entries_with(found).zip(states).filter(|(entry, _)| !entry.only_names_payer());
-                outcome
-                    .set_hold_state(&holding.map(|(_, state)| state).collect::<Option<Vec<_>>>().unwrap_or_default());
+                outcome.set_hold_state(client.state_of_whole_hold(&findings, found, within).await);
             }
             (OutcomeCode::Refused, _) if client.may_be_paid_by_others(payers, &all).await => {
                 return Ok(Self::of_several(id, NAME_ALL_PAYERS, Self::payments_of_others(payers, &all)));
@@ -144,21 +138,17 @@ impl OutcomeJson {
         Self { others, ..Self::without_entry(id, OutcomeCode::Unknown, reason) }
     }
 
-    /// Adds the state of a hold, given that of each payer's part. A hold is open as long as one of them is.
-    fn set_hold_state(&mut self, states: &[HoldState]) {
-        let charge = |state: &HoldState| match *state {
-            HoldState::Charged { payment, amount } => Some((payment, amount)),
-            HoldState::Open | HoldState::Ended => None,
-        };
-        self.charged_by = states.iter().find_map(charge).map(|(payment, _)| payment);
-        self.charged = self.charged_by.map(|_| sum(states.iter().filter_map(charge).map(|(_, amount)| amount)));
-        self.charged_text = self.charged.map(Digits);
-        self.hold_state = match self.charged {
-            _ if states.is_empty() => None,
-            _ if states.contains(&HoldState::Open) => Some(HeldMoney::Open),
-            Some(_) => Some(HeldMoney::Charged),
-            None => Some(HeldMoney::Ended),
-        };
+    pub(super) fn set_hold_state(&mut self, state: Option<HoldState>) {
+        self.hold_state = state.map(|state| match state {
+            HoldState::Open => HeldMoney::Open,
+            HoldState::Charged { .. } => HeldMoney::Charged,
+            HoldState::Ended => HeldMoney::Ended,
+        });
+        if let Some(HoldState::Charged { payment, amount }) = state {
+            self.charged_by = Some(payment);
+            self.charged = Some(amount);
+            self.charged_text = Some(Digits(amount));
+        }
     }
 
     /// Returns the outcome if no node that responded has approved the id. Only conclusive if all nodes have responded.

@@ -114,7 +114,7 @@ pub(crate) struct OutcomeJson {
     /// The sites that a change of an account's state has not reached.
     #[serde(flatten)]
     pub(crate) reach: ReachJson,
-    /// The state of the money, if the request was a hold.
+    /// The state of the money, if the request was a hold, and is repeated or looked up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) hold_state: Option<HeldMoney>,
     /// The payment that was made out of the hold.
@@ -204,7 +204,8 @@ impl OutcomeJson {
             },
             Outcome::Refused(reason) => {
                 let reason = ReasonJson::because(reason, receipt.cause.as_ref(), unit).ended_by(receipt.site_clock_ms);
-                let reason = reason.with_obstacle(receipt).with_waiting(&receipt.waiting);
+                let reason =
+                    reason.with_verdict(receipt.would_suffice).with_obstacle(receipt).with_waiting(&receipt.waiting);
                 Self::without_entry(id, OutcomeCode::Refused, reason.accepting_ids_from(receipt.ids_from_ms))
             }
             Outcome::Unknown(_) if !receipt.not_heard.is_empty() => {
@@ -219,6 +220,7 @@ impl OutcomeJson {
         };
         outcome.payer_unit = unit;
         outcome.split = SplitJson::of(receipt);
+        outcome.set_hold_state(receipt.hold_state);
         outcome.terms = outcome.terms.in_unit_of(account);
         outcome
     }

@@ -10,7 +10,7 @@ use super::Digits;
 use crate::client::Receipt;
 use crate::client::render::{cause_text, obstacle_text, reason_text_in};
 use crate::ledger::{Cause, Obstacle, Reason};
-use crate::types::{AccountId, Amount, Height, NodeId, Unit, nodes_text};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId, Unit, nodes_text};
 use crate::wire::remarks::waiting_text;
 
 /// The last second of the year 9999. Later times cannot be formatted.
@@ -40,6 +40,13 @@ pub(crate) struct ReasonJson {
     /// `total` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) total_text: Option<Digits>,
+    /// With `cut_off`: true if `total` would have been enough. Otherwise the account has too little, unless it was topped up
+    /// at a site that is out of reach.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) enough: Option<bool>,
+    /// With `several`: the ids of the payments that fit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ids: Option<Vec<TransferId>>,
     /// The account that does not exist, or that exists already.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) account: Option<AccountId>,
@@ -75,6 +82,8 @@ impl ReasonJson {
             spendable_text: None,
             total: None,
             total_text: None,
+            enough: None,
+            ids: None,
             account: None,
             home: None,
             not_heard: None,
@@ -82,6 +91,16 @@ impl ReasonJson {
             obstacle: None,
             waiting: None,
         }
+    }
+
+    /// Begins the message with what the customer has to hear: whether all money that is known would have been enough.
+    pub(super) fn with_verdict(self, enough: Option<bool>) -> Self {
+        let verdict = match enough {
+            Some(true) => "the account has enough, but some of it is out of reach",
+            Some(false) => "the account has too little",
+            None => return self,
+        };
+        Self { message: self.message.map(|message| format!("{verdict}: {message}")), enough, ..self }
     }
 
     /// Adds the circumstance of a refusal, and the sites that it concerns.

@@ -8,7 +8,9 @@ use utoipa::{PartialSchema, ToSchema};
 
 use super::{Digits, Units};
 use crate::ledger::{AccountState, DebtMark};
-use crate::types::{AccountId, AccountList, Amount, Hash, Height, NodeId, PAYERS_MAX, Seq, TransferId};
+use crate::types::{
+    AccountId, AccountList, Amount, Hash, Height, NodeId, PAYERS_MAX, Seq, ShortList, ShortName, TransferId,
+};
 
 fn text(pattern: &str, example: &str, description: &str) -> RefOr<Schema> {
     let text = ObjectBuilder::new().schema_type(Type::String).pattern(Some(pattern));
@@ -69,8 +71,10 @@ schemas! {
     AccountId, "Account", text(
         "^([A-Za-z0-9_.:-]{1,64}@)?[A-Za-z0-9_.-]{1,16}$", "A",
         "An account and its home. `A` stands for `A@A`, the account of node A. The name has up to 46 bytes; \
-         only that of a part is longer.",
+         only that of a part is longer. A till may leave out the home of its site's accounts.",
     );
+    ShortName, "Account", AccountId::schema();
+    ShortList, "OneOrSeveralAccounts", accounts();
     AccountList, "OneOrSeveralAccounts", accounts();
     NodeId, "Node", text("^[A-Za-z0-9_.-]{1,16}$", "A", "The name of a node.");
     TransferId, "Id", text(

@@ -42,10 +42,17 @@ pub(crate) struct SplitJson {
     /// `balance` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     balance_text: Option<Digits>,
-    /// True if the deciding site has no link with another site of the payers, which may have paid since.
+    /// True if the deciding site has no link with another site of these accounts, which may have paid since.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[cfg_attr(feature = "http", schema(required = false))]
     balance_incomplete: bool,
+    /// Like `balance`, for the payee of a top-up or a refund: a payment with `open` or `to_at`, or one of a till to a
+    /// customer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    to_balance: Option<Amount>,
+    /// `to_balance` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    to_balance_text: Option<Digits>,
 }
 
 /// An entry of a payment with several payers.
@@ -60,15 +67,20 @@ pub(crate) struct PartJson {
     pub(crate) amount: Amount,
     /// `amount` as a text.
     amount_text: Digits,
+    /// What this account of the list has now, if the answer has the `balance` of all payers, or `to_balance` after a refund.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    balance: Option<Amount>,
+    /// `balance` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    balance_text: Option<Digits>,
 }
 
 impl SplitJson {
-    pub(super) fn of(Receipt { parts, out_of_reach: by_site, balance, left_behind, .. }: &Receipt) -> Self {
-        let part = |&PaymentPart { from, to, amount }: &PaymentPart| PartJson {
-            from,
-            to,
-            amount,
-            amount_text: Digits(amount),
+    pub(super) fn of(receipt: &Receipt) -> Self {
+        let Receipt { parts, out_of_reach: by_site, balance, payee_balance, balances, left_behind, .. } = receipt;
+        let part = |&PaymentPart { from, to, amount }: &PaymentPart| {
+            let balance = balances.get(&from.whole()).or(balances.get(&to.whole())).copied();
+            PartJson { from, to, amount, amount_text: Digits(amount), balance, balance_text: balance.map(Digits) }
         };
         let out_of_reach = (!by_site.is_empty()).then(|| sum(by_site.values().copied()));
         let left = left_behind.unwrap_or_default();
@@ -84,7 +96,9 @@ impl SplitJson {
             out_of_reach_at: by_site.keys().copied().collect(),
             balance: balance.map(|balance| balance.amount),
             balance_text: balance.map(|balance| Digits(balance.amount)),
-            balance_incomplete: balance.is_some_and(|balance| balance.is_incomplete),
+            balance_incomplete: balance.iter().chain(payee_balance).any(|balance| balance.is_incomplete),
+            to_balance: payee_balance.map(|balance| balance.amount),
+            to_balance_text: payee_balance.map(|balance| Digits(balance.amount)),
         }
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::attempt::{Attempt, Plan, PlannedLeg, Waited};
 use super::bill::Need;
@@ -16,7 +16,7 @@ use crate::ledger::{
     Answer, Cause, Deadline, Described, Details, Grounds, Leg, PayerBalance, PaymentPart, Price, Refusal, Request,
     Split,
 };
-use crate::types::{Amount, NodeId, Seq, sum};
+use crate::types::{AccountId, Amount, NodeId, Seq, sum};
 
 /// Maximum time for which an order waits for money that it can do without, or that a site decides alone, in
 /// milliseconds. A customer waits at the till.
@@ -279,21 +279,35 @@ impl Home {
         let paid = sum(entries.iter().map(|entry| entry.amount));
         let is_shown = |(index, entry): &(usize, &PaymentPart)| entry.amount > Amount::ZERO || *index == 0;
         let parts = entries.iter().enumerate().filter(|_| !leg.others.is_empty()).filter(is_shown);
-        let balance = waiter.gets_balance.then(|| self.balance_of_payers(leg));
+        let payers = || leg.payers().map(|part| part.request.from);
+        let payees = || leg.parts().map(|part| part.request.to);
+        let balance = waiter.gets_balance.then(|| self.balance_of(payers()));
+        // A credit at another site counts only with its block.
+        let knows_payees = waiter.gets_payee_balance && payees().all(|payee| self.local.is_home_of(payee));
+        // A refund may have several entries for one payee (C5).
+        let payee_balance = knows_payees.then(|| self.balance_of(payees().collect::<BTreeSet<_>>()));
+        let with_balance = |account: AccountId| (account.whole(), self.balance_of([account]).amount);
+        let balances = match leg.is_split_refund() {
+            true if knows_payees => payees().map(with_balance).collect(),
+            false if waiter.gets_balance && !leg.others.is_empty() => payers().map(with_balance).collect(),
+            _ => BTreeMap::new(),
+        };
         let split = Split {
             parts: parts.map(|(_, entry)| *entry).collect(),
             balance,
+            payee_balance,
+            balances,
             left_behind: pay_out::left_behind(&self.local, leg),
             ..missed
         };
         Facts::new((leg.may_pay_less() && paid < leg.payment.request.amount).then_some(paid), split)
     }
 
-    /// Returns the money of a leg's payers at all sites, as far as this one knows it, less their debts. That of
-    /// expired payers does not count.
-    fn balance_of_payers(&self, leg: &Leg) -> PayerBalance {
-        let payers = leg.payers().map(|part| part.request.from).filter(|payer| !self.local.has_expired(*payer));
-        let balances: Vec<_> = payers.map(|payer| self.local.whole_balance(payer)).collect();
+    /// Returns the money of these accounts at all sites, as far as this one knows it, less their debts. That of
+    /// expired accounts does not count.
+    fn balance_of(&self, accounts: impl IntoIterator<Item = AccountId>) -> PayerBalance {
+        let accounts = accounts.into_iter().filter(|account| !self.local.has_expired(*account));
+        let balances: Vec<_> = accounts.map(|account| self.local.whole_balance(account)).collect();
         let left = balances.iter().map(|balance| balance.total.checked_sub(balance.owed).unwrap_or_default());
         let mut parts = balances.iter().flat_map(|balance| &balance.parts);
         PayerBalance::new(sum(left), parts.any(|part| self.links.unheard().contains(&part.site)))

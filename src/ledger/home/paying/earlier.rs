@@ -129,7 +129,8 @@ impl Home {
                 let out_of_reach =
                     self.judge().out_of_reach(leg, payers, Some(self.links.unheard()), Some(self.links.unheard()));
                 let not_heard = pay_out::missed_by(&self.local, leg, Some(self.links.unheard()));
-                let missed = Split { out_of_reach, not_heard, ..Split::default() };
+                let missed =
+                    Split { out_of_reach, not_heard, is_held: self.is_held(leg, &earlier), ..Split::default() };
                 let facts = self.facts_of_approval(leg, waiter, &entries, missed);
                 // Clients look up a payment under another id by its reference.
                 let is_same_id = matches!(earlier, Earlier::Approved(_));
@@ -145,6 +146,16 @@ impl Home {
         };
         let facts = self.add_site(facts, &earlier);
         self.reply_earlier(step, waiter.ticket, waiter.wait, earlier, facts);
+    }
+
+    /// Returns true if a hold that this home has approved is still open, and `None` for any other leg.
+    fn is_held(&self, leg: &Leg, earlier: &Earlier) -> Option<bool> {
+        leg.payment.details.until_ms?;
+        let id = match earlier {
+            Earlier::PaidBefore(used) => self.local.is_home_of(used.from).then_some(used.id)?,
+            _ => leg.payment.request.id,
+        };
+        Some(leg.payers().any(|part| self.local.open_hold((part.request.from, id)).is_some()))
     }
 
     /// Adds the part that has used a reference, if that is at another site. The entry has a number of that site.

@@ -1,0 +1,48 @@
+//! A charge, a replacement or a release that names only its hold (Q4).
+
+use super::search_time;
+use crate::client::paying::holds::holders;
+use crate::client::{Client, Delivery, OneLeg, OrderError, Payer};
+use crate::ledger::Found;
+use crate::types::{AccountList, TransferId};
+
+impl Client {
+    /// Gives a leg the site and the accounts of its hold, which may have ended: the leg may be a retry.
+    pub(super) async fn complete_end_of_hold(
+        &self,
+        leg: &mut OneLeg,
+        id: TransferId,
+        lacks_amount: bool,
+        delivery: Delivery,
+    ) -> Result<(), OrderError> {
+        let findings = self.search_id_at(leg.site, id, Payer::Any, search_time(leg.site, delivery)).await?;
+        let is_at_site = |hold: &&Found| Some(hold.from.home()) == leg.site;
+        let mut holds: Vec<_> = findings.holds().collect();
+        if holds.iter().any(is_at_site) {
+            holds.retain(is_at_site);
+        }
+        let hold = match holds[..] {
+            [hold] => hold,
+            [] if findings.not_heard.is_empty() => return Err(OrderError::UnknownHold),
+            [] => return Err(OrderError::NotAllHeard(findings.not_heard.keys().copied().collect())),
+            _ => return Err(OrderError::SeveralHolds),
+        };
+        let mut payers = holders(hold);
+        // The leg can be looked up and cancelled under any payer of the list, and a larger hold may need all (L15).
+        payers.extend(findings.entries_with(hold).filter(|entry| entry.only_names_payer()).map(|entry| entry.from));
+        if leg.is_hold {
+            let old = hold.details.clone().unwrap_or_default();
+            leg.details.until_ms = leg.details.until_ms.or(old.until_ms);
+            leg.details.note = leg.details.note.take().or(old.note);
+        }
+        if lacks_amount {
+            leg.amount = findings.receipt_with(hold).and_then(|whole| whole.amount).unwrap_or(hold.amount);
+        }
+        leg.from = AccountList::new(payers.into_iter().map(|part| part.whole()))?;
+        leg.to = hold.to.into();
+        leg.site = Some(hold.from.home());
+        leg.payee_site = None;
+        leg.knows_hold = true;
+        Ok(())
+    }
+}

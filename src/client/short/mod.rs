@@ -1,0 +1,183 @@
+//! Short forms: a request says only what the bank cannot know (Q1 to Q5).
+//!
+//! [`Client::expand`] turns a short leg into a long one, which then takes the steps of any order. So short forms have no
+//! rules of money of their own.
+//!
+//! - `till.rs` adds what a till names only once. It asks no node.
+//! - `refunds.rs` and `holds.rs` take the accounts from the payment or the hold that a leg names.
+//! - `opening.rs` opens payees before their payments are sent.
+
+mod holds;
+mod opening;
+mod refunds;
+mod till;
+
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::iter;
+
+pub(crate) use self::till::Till;
+use super::{Client, ClientError, Delivery, OneLeg, OrderError};
+use crate::ledger::Wait;
+use crate::types::{AccountId, AccountList, Amount, ListError, NameError, NodeId, ShortList, ShortName, TransferId};
+
+/// Number of legs of a batch that are prepared at once.
+const LEGS_AT_ONCE: usize = 16;
+
+/// The payment or the hold from which a leg takes its accounts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Lookup {
+    /// The id or the reference of a payment. `None` for a hold, whose id the leg has.
+    pub(crate) payment: Option<String>,
+    /// The id that the name of the payment stands for as an `Idempotency-Key`.
+    pub(crate) key_id: Option<TransferId>,
+    /// True if the leg takes all that is left of the payment or the hold.
+    pub(crate) lacks_amount: bool,
+}
+
+impl OneLeg {
+    /// Returns a leg without accounts: the refund of this payment, or else one that is to end a hold.
+    pub(crate) fn short(payment: Option<String>, amount: Option<Amount>) -> Self {
+        let lookup = Lookup { payment, key_id: None, lacks_amount: amount.is_none() };
+        let unknown = || AccountList::from(AccountId::FIRST);
+        Self { lookup: Some(lookup.into()), ..Self::new(unknown(), unknown(), amount.unwrap_or(Amount::new(u64::MAX))) }
+    }
+}
+
+impl Client {
+    /// Returns a client that is a till of this site. One whose identity has `till = true` in the access file is that
+    /// without this call.
+    ///
+    /// The site decides the orders of its till [alone](super::Order::alone). What the till pays to a customer out of the
+    /// site's accounts, she can spend there at once. A name without `@` is an account of the site, unless it is the name
+    /// of a node. Options of an order come first.
+    #[must_use]
+    pub fn till_at(self, site: NodeId) -> Self {
+        Self { till_site: Some(site), ..self }
+    }
+
+    #[cfg(feature = "http")]
+    pub(crate) fn set_till_site(&mut self, site: Option<NodeId>) {
+        self.till_site = site;
+    }
+
+    /// Reads the name of an account as this client means it. A [till](Self::till_at) needs this for reads, and for names
+    /// without `@` that are too long for a node.
+    ///
+    /// # Errors
+    /// [`OrderError::Name`], or [`OrderError::Client`] if a till reaches no node.
+    pub async fn account(&self, name: &str, deadline: Duration) -> Result<AccountId, OrderError> {
+        self.full_name(name.parse().map_err(ListError::Name)?, deadline).await
+    }
+
+    /// Like [`Client::account`], for a name that is parsed.
+    pub(crate) async fn full_name(&self, name: ShortName, within: Duration) -> Result<AccountId, OrderError> {
+        Ok(self.full_names(&ShortList(name.0.into()), within).await?.first())
+    }
+
+    /// Like [`Client::full_name`], for a list.
+    pub(crate) async fn full_names(&self, names: &ShortList, within: Duration) -> Result<AccountList, OrderError> {
+        let till = if names.0.iter().any(|name| name.is_short()) { self.till(within).await? } else { None };
+        Ok(names.0.try_map(|name| self.name_at(till.as_ref(), name))?)
+    }
+
+    pub(in crate::client) fn name_at(&self, till: Option<&Till>, name: AccountId) -> Result<AccountId, NameError> {
+        match till {
+            Some(till) if name.is_short() && !self.directory.knows_node(name.home()) => {
+                AccountId::new(name.name(), till.site)
+            }
+            _ => ShortName(name).in_full(),
+        }
+    }
+
+    /// Returns the till that this client is. Only a node knows whether an identity is that of a till.
+    pub(crate) async fn till(&self, within: Duration) -> Result<Option<Till>, ClientError> {
+        if !self.may_be_till() {
+            return Ok(None);
+        }
+        if !self.directory.knows_nodes() {
+            Box::pin(self.nodes(within)).await?;
+        }
+        let granted = self.directory.till().filter(|till| self.till_site.is_none_or(|site| site == till.site));
+        Ok(granted.or(self.till_site.map(|site| Till::new(site, &[]))))
+    }
+
+    fn may_be_till(&self) -> bool {
+        let directory = &self.directory;
+        self.till_site.is_some()
+            || directory.greeter.has_identity() && (!directory.knows_nodes() || directory.till().is_some())
+    }
+
+    /// Returns false if all these legs have their long forms.
+    pub(crate) fn may_expand(&self, legs: &[OneLeg]) -> bool {
+        let is_incomplete = |leg: &OneLeg| leg.from.iter().chain(leg.to.iter()).any(|account| account.lacks_home());
+        self.may_be_till() || legs.iter().any(is_incomplete)
+    }
+
+    /// Gives a leg its long form, or else a fault that its check reports. Call it once for a leg.
+    pub(crate) async fn expand(&self, leg: &mut OneLeg, within: Duration) {
+        let legs = std::slice::from_mut(leg);
+        if self.may_expand(legs) {
+            self.expand_batch(legs, &[], within).await;
+        }
+    }
+
+    /// Like [`Client::expand`], for the legs of a batch with these keys. Returns false if a key was used for other legs.
+    pub(crate) fn expand_batch<'a>(
+        &'a self,
+        legs: &'a mut [OneLeg],
+        keys: &'a [String],
+        within: Duration,
+    ) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let delivery = Delivery::new(Wait::Local, within);
+            let mut till = Ok(None);
+            if self.may_expand(legs) {
+                till = self.till(within).await;
+                for leg in legs.iter_mut() {
+                    let result = till.as_ref().map_err(|error| error.clone().into());
+                    let result = result.and_then(|till| self.add_site(till.as_ref(), leg));
+                    leg.record_fault(result);
+                }
+            }
+            // The keys count for the legs as they were sent, because a retry may find more than the first try.
+            let are_keys_valid = keys.is_empty() || self.claim_batch_keys(keys, legs, delivery.left()).await;
+            let till = till.ok().flatten();
+            let mut lookups = Vec::new();
+            for leg in legs.iter_mut().filter(|leg| leg.lookup.is_some() && leg.fault.is_none()) {
+                lookups.push(self.look_up(till.as_ref(), leg, delivery));
+            }
+            iter(lookups).buffered(LEGS_AT_ONCE).count().await;
+            are_keys_valid
+        })
+    }
+
+    /// Completes the names of a leg, and adds the defaults of a till.
+    fn add_site(&self, till: Option<&Till>, leg: &mut OneLeg) -> Result<(), OrderError> {
+        if leg.lookup.is_none() {
+            leg.from = leg.from.try_map(|name| self.name_at(till, name))?;
+            leg.to = leg.to.try_map(|name| self.name_at(till, name))?;
+        }
+        till.into_iter().for_each(|till| till.complete(leg));
+        Ok(())
+    }
+
+    /// Gives a leg the accounts of its payment or its hold.
+    fn look_up<'a>(&'a self, till: Option<&'a Till>, leg: &'a mut OneLeg, delivery: Delivery) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let Some(lookup) = leg.lookup.take() else { return };
+            let result = match leg.instead_of.or(leg.details.from_hold).filter(|_| lookup.payment.is_none()) {
+                Some(hold) => self.complete_end_of_hold(leg, hold, lookup.lacks_amount, delivery).await,
+                None => self.complete_refund(leg, &lookup, till, delivery).await,
+            };
+            leg.record_fault(result);
+        })
+    }
+}
+
+/// Returns the time limit for a search at one site, or at all. Some of all may be silent, and the order needs time too.
+fn search_time(site: Option<NodeId>, delivery: Delivery) -> Duration {
+    delivery.left() / if site.is_some() { 2 } else { 4 }
+}

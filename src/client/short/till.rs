@@ -1,0 +1,55 @@
+//! The defaults of a till's orders (Q1).
+
+use std::sync::Arc;
+
+use crate::client::OneLeg;
+use crate::ledger::Price;
+use crate::types::{AccountId, AccountPattern, NodeId};
+
+/// A client that works at one site.
+#[derive(Clone, Debug)]
+pub(crate) struct Till {
+    pub(crate) site: NodeId,
+    /// The `parts` of the site in the access file.
+    customers: Arc<[AccountPattern]>,
+}
+
+impl Till {
+    pub(in crate::client) fn new(site: NodeId, customers: &[String]) -> Self {
+        Self { site, customers: customers.iter().filter_map(|pattern| pattern.parse().ok()).collect() }
+    }
+
+    /// Has the site decide a leg alone, unless the leg says otherwise.
+    pub(super) fn complete(&self, leg: &mut OneLeg) {
+        // The name of a part has its site.
+        if leg.from.iter().any(AccountId::is_remote_part) {
+            return;
+        }
+        leg.site.get_or_insert(self.site);
+        // A refill needs the other sites (L17).
+        leg.manner.is_alone |= !leg.declines_alone && leg.price != Price::FillTo;
+        self.pay_customers_here(leg);
+    }
+
+    /// Sends what the site's own accounts pay to customers into their parts at the site.
+    pub(super) fn pay_customers_here(&self, leg: &mut OneLeg) {
+        let is_payment = !leg.is_hold && leg.details.from_hold.is_none();
+        let is_own_money = leg.site == Some(self.site) && leg.from.iter().all(|payer| payer.home() == self.site);
+        let can_get_it = |payee: AccountId| self.is_customer(payee) && payee.at(self.site).is_ok();
+        if is_payment && is_own_money && leg.to.iter().all(can_get_it) {
+            leg.payee_site.get_or_insert(self.site);
+        }
+    }
+
+    fn is_customer(&self, account: AccountId) -> bool {
+        match &*self.customers {
+            [] => !account.is_short(),
+            patterns => patterns.iter().any(|pattern| pattern.matches(account)),
+        }
+    }
+
+    /// Returns true if the access file shows that an account is no customer's.
+    pub(super) fn is_of_shop(&self, account: AccountId) -> bool {
+        !self.customers.is_empty() && !self.is_customer(account)
+    }
+}

@@ -1,0 +1,202 @@
+//! Requests that end a hold: its charge, its replacement and its release. The id of the hold is enough (Q4).
+
+use actix_web::{HttpRequest, HttpResponse, post, web};
+use serde::Deserialize;
+use tokio::time::Instant;
+use utoipa::ToSchema;
+
+use super::answer::{Problem, Problems};
+use super::body::{Body, OptionalBody};
+use super::clients::HttpCaller;
+use super::holds::{HoldTerms, make_hold};
+use super::key::{AnyKey, Key, checked_reference};
+use super::new_payment::NewPayment;
+use super::payments::{pay, send, status_of};
+use super::pool::Borrowed;
+use super::waiting::{SettleParams, TimeoutParams, WaitParams};
+use crate::client::json::{self, OutcomeJson};
+use crate::client::keys::reference_for;
+use crate::client::{Details, OneLeg};
+use crate::ledger::{Cause, Manner, Wait};
+use crate::types::{Amount, NodeId, ShortList, ShortName, TransferId};
+
+/// A payment out of a hold.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewCharge {
+    /// The amount, as a whole number of the unit's smallest part, and at most that of the hold.
+    amount: json::Units,
+    /// Name of the unit in which the amount is meant. The request fails if the hold has another one.
+    unit: Option<String>,
+    /// Purpose of the payment, up to 64 bytes. It may be the reference of the hold.
+    #[schema(max_length = 64)]
+    reference: Option<String>,
+    /// Any other text, up to 140 bytes.
+    #[schema(max_length = 140)]
+    note: Option<String>,
+    /// Id of the payment [default: a new id].
+    id: Option<TransferId>,
+    /// The site of the hold, which is then the only one that is asked [default: that of a till, or else all].
+    at: Option<NodeId>,
+}
+
+/// Pays out of a hold, which ends for all its payers.
+///
+/// The rest of the money is free at once. A retry with the same `id`, `reference` or header `Idempotency-Key` gets the first
+/// answer. The key may be that of the hold. Any other charge is refused with `not_held`.
+#[utoipa::path(
+    tag = "holds",
+    params(("id" = TransferId, Path, description = "The id of the hold."), WaitParams, AnyKey),
+    request_body = NewCharge,
+    responses(
+        (status = 200, description = "The payment is made.", body = OutcomeJson),
+        (status = 202, description = "The payment is made, and not settled yet.", body = OutcomeJson),
+        (status = 409, description = "The payment is not made.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same key.", body = OutcomeJson),
+        Problems,
+    )
+)]
+#[post("/holds/{id}/charge")]
+pub(super) async fn charge_hold(
+    caller: HttpCaller,
+    request: HttpRequest,
+    hold: web::Path<TransferId>,
+    waiting: web::Query<WaitParams>,
+    charge: Body<NewCharge>,
+) -> Result<HttpResponse, Problem> {
+    let NewCharge { amount, unit, reference, note, id, at } = charge.0;
+    let charge = NewPayment { amount: Some(amount), unit, reference, note, id, at, ..NewPayment::default() };
+    pay(caller, &request, waiting.into_inner(), NewPayment { from_hold: Some(*hold), ..charge }).await
+}
+
+/// A hold that takes the place of another one.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewReplacement {
+    /// The amount, as a whole number of the unit's smallest part [default: that of the old hold].
+    amount: Option<json::Units>,
+    /// Name of the unit in which the amount is meant. The request fails if the hold has another one.
+    unit: Option<String>,
+    /// End time in milliseconds since 1970, up to 400 days ahead [default: that of the old hold].
+    #[schema(value_type = Option<u64>)]
+    until_ms: Option<f64>,
+    /// A name for the new hold, up to 64 bytes, and not that of the old one.
+    #[schema(max_length = 64)]
+    reference: Option<String>,
+    /// Purpose of the hold, up to 140 bytes [default: that of the old hold].
+    #[schema(max_length = 140)]
+    note: Option<String>,
+    /// Id of the new hold [default: a new id].
+    id: Option<TransferId>,
+    /// The site of the hold, which is then the only one that is asked [default: that of a till, or else all].
+    at: Option<NodeId>,
+    /// Hold as much as the payers have, up to `amount`.
+    #[serde(default)]
+    up_to: bool,
+}
+
+/// Extends, raises or lowers a hold.
+///
+/// The hold ends, and one of the same accounts with a new id begins, in one step. If that is refused, the old one stays. The
+/// header `Idempotency-Key` may be that of the old hold.
+#[utoipa::path(
+    tag = "holds",
+    params(("id" = TransferId, Path, description = "The id of the old hold."), SettleParams, AnyKey),
+    request_body = NewReplacement,
+    responses(
+        (status = 200, description = "The hold is replaced.", body = OutcomeJson),
+        (status = 202, description = "The hold is replaced, and that is not settled yet.", body = OutcomeJson),
+        (status = 409, description = "The new hold is refused.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same key.", body = OutcomeJson),
+        Problems,
+    )
+)]
+#[post("/holds/{id}/replace")]
+pub(super) async fn replace_hold(
+    caller: HttpCaller,
+    request: HttpRequest,
+    hold: web::Path<TransferId>,
+    settling: web::Query<SettleParams>,
+    new: Body<NewReplacement>,
+) -> Result<HttpResponse, Problem> {
+    let NewReplacement { amount, unit, until_ms, reference, note, id, at, up_to } = new.0;
+    let payment = NewPayment { amount, unit, reference, note, id, at, up_to, ..NewPayment::default() };
+    // The old hold may have used the key.
+    let key = Key::as_reference(&request)?.map(|key| Key::Reference(reference_for(&key.text(), &hold.to_string())));
+    let terms = HoldTerms { key, until_ms, instead_of: Some(*hold) };
+    make_hold(caller, &request, settling.into_inner(), payment, terms).await
+}
+
+/// The accounts of a hold. Both can be left out, and so can the whole body, unless several holds have the id.
+#[derive(Debug, Default, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = Ends)]
+pub(super) struct HoldAccounts {
+    /// The account whose money is held. Of a hold over a list, that list or any one of its accounts.
+    #[schema(required, nullable = false)]
+    from: Option<ShortList>,
+    /// The payee.
+    #[schema(required, nullable = false)]
+    to: Option<ShortName>,
+    /// The site of the hold, which is then the only one that is asked [default: the site is searched].
+    #[serde(default)]
+    at: Option<NodeId>,
+    /// A name for the release, up to 64 bytes. A retry with the same one gets the first answer.
+    #[serde(default)]
+    #[schema(max_length = 64)]
+    reference: Option<String>,
+}
+
+/// Ends a hold without a payment, for all its payers. Its money is available at once.
+///
+/// If the hold has already ended, the answer is `not_held`. A retry with the same `reference` or header
+/// `Idempotency-Key` gets the first answer again.
+#[utoipa::path(
+    tag = "holds",
+    params(("id" = TransferId, Path, description = "The id of the hold."), TimeoutParams, AnyKey),
+    request_body = HoldAccounts,
+    responses(
+        (status = 200, description = "The hold has ended.", body = OutcomeJson),
+        (status = 409, description = "The hold does not exist, or has already ended.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same key.", body = OutcomeJson),
+        Problems,
+    )
+)]
+#[post("/holds/{id}/release")]
+pub(super) async fn release_hold(
+    caller: HttpCaller,
+    request: HttpRequest,
+    hold: web::Path<TransferId>,
+    timeout: web::Query<TimeoutParams>,
+    ends: OptionalBody<HoldAccounts>,
+) -> Result<HttpResponse, Problem> {
+    let HoldAccounts { from, to, at: site, reference } = ends.0;
+    let until = Instant::now() + timeout.within_ms.0;
+    let hold = *hold;
+    let leg = match (from, to) {
+        (Some(from), Some(to)) => OneLeg::new(from.0, to.0.into(), Amount::ZERO),
+        (None, None) => OneLeg::short(None, Some(Amount::ZERO)),
+        _ => return Err(Problem::usage("send both `from` and `to`, or neither")),
+    };
+    let key = match Key::of_any_age(&request)? {
+        Some(Key::Id(key)) if key == hold || leg.lookup.is_some() => Key::as_reference(&request)?,
+        key => key,
+    };
+    let reference = match (checked_reference(reference.as_deref())?, &key) {
+        (None, Some(Key::Reference(key))) => checked_reference(Some(key.as_str()))?,
+        (reference, _) => reference,
+    };
+    let release = move |client: Borrowed| async move {
+        let manner = Manner { is_alone: site.is_some(), ..Manner::default() };
+        let details = Details { reference, ..Details::default() }.out_of(hold);
+        let mut leg = OneLeg { site, manner, details, ..leg };
+        client.expand(&mut leg, timeout.within_ms.0).await;
+        let release = async |id| send(&client, &OneLeg { id, ..leg.clone() }, Wait::Local, until).await;
+        let outcome = release(key.as_ref().map(|key| key.release_id(hold))).await?;
+        // The id for a text is as old as the hold, so the home of a busy account may no longer accept it.
+        let is_too_old = outcome.reason.as_ref().is_some_and(|reason| &*reason.code == Cause::Expired.code());
+        if is_too_old && matches!(key, Some(Key::Reference(_))) { release(None).await } else { Ok(outcome) }
+    };
+    let outcome = caller.run_to_completion(release).await??;
+    Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
+}

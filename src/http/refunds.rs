@@ -1,0 +1,72 @@
+//! Requests for refunds that name only their payment (Q3).
+
+use actix_web::{HttpRequest, HttpResponse, post, web};
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+use super::answer::{Problem, Problems};
+use super::body::Body;
+use super::clients::HttpCaller;
+use super::key::AnyKey;
+use super::new_payment::NewPayment;
+use super::payments::pay;
+use super::waiting::WaitParams;
+use crate::client::json::{self, OutcomeJson};
+use crate::types::{NodeId, TransferId};
+
+/// A refund to make.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewRefund {
+    /// Reference or id of the payment.
+    #[schema(min_length = 1, max_length = 64)]
+    of: String,
+    /// The refund's own reference, up to 64 bytes. Required, unless the header `Idempotency-Key` replaces it.
+    #[schema(max_length = 64)]
+    reference: Option<String>,
+    /// The amount, as a whole number of the unit's smallest part [default: all that is not refunded yet].
+    amount: Option<json::Units>,
+    /// Name of the unit in which the amount is meant. The request fails if the payment has another one.
+    unit: Option<String>,
+    /// Any other text, up to 140 bytes.
+    #[schema(max_length = 140)]
+    note: Option<String>,
+    /// Id of the refund [default: a new id].
+    id: Option<TransferId>,
+    /// The site that refunds, alone [default: that of a till, or else the one that got the money].
+    at: Option<NodeId>,
+    /// The site at which the payers get the money [default: that of a till, or else their homes].
+    to_at: Option<NodeId>,
+    /// Pass over closed accounts.
+    #[serde(default)]
+    up_to: bool,
+}
+
+/// Refunds a payment, in full or in part.
+///
+/// The money goes back to the accounts that have paid, the last one first. A retry with the same `reference` gets the first
+/// amount. If `of` fits several payments, the reason is `several`, and has their `ids`.
+#[utoipa::path(
+    tag = "payments",
+    params(WaitParams, AnyKey),
+    request_body = NewRefund,
+    responses(
+        (status = 200, description = "The refund is made.", body = OutcomeJson),
+        (status = 202, description = "The refund is made, and not settled yet.", body = OutcomeJson),
+        (status = 409, description = "The refund is not made.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Repeat the request.", body = OutcomeJson),
+        Problems,
+    )
+)]
+#[post("/refunds")]
+pub(super) async fn refund_payment(
+    caller: HttpCaller,
+    request: HttpRequest,
+    waiting: web::Query<WaitParams>,
+    refund: Body<NewRefund>,
+) -> Result<HttpResponse, Problem> {
+    let NewRefund { of, reference, amount, unit, note, id, at, to_at, up_to } = refund.0;
+    let refund =
+        NewPayment { of: Some(of), reference, amount, unit, note, id, at, to_at, up_to, ..NewPayment::default() };
+    pay(caller, &request, waiting.into_inner(), refund).await
+}
