@@ -41,6 +41,7 @@ interface Reason {
     message?: string;
     spendable_text?: string;
     total_text?: string;
+    enough?: boolean;
     obstacle?: string;
     waiting?: string[];
     not_heard?: string[];
@@ -51,7 +52,11 @@ interface Outcome {
     outcome: string;
     height?: number;
     reason?: Reason;
+    from?: string;
+    to?: string;
+    parts?: { from: string; to: string; amount_text: string; balance_text?: string }[];
     amount_text?: string;
+    rest_text?: string;
     paid_before?: string;
     refunded_text?: string;
     not_heard?: string[];

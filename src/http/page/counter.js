@@ -1,8 +1,8 @@
 // @ts-check
-// The work at a shop's counter: a sale, a new card, a top-up, a pay-out, and a card that was lost.
+// The work at a shop's counter: a sale, its refund, a new card, a top-up, a pay-out, and a card that was lost.
 
-import { Failed } from './ask.js';
-import { accountLink, el, list, put, smallest, sum, typed, unitName } from './dom.js';
+import { Failed, newId } from './ask.js';
+import { accountLink, el, list, put, smallest, sum, typed, unitName, wholeOf } from './dom.js';
 import { accountField, accountOf, amountField, field, reasonField, taskForm, valuesOf } from './forms.js';
 import { nameAndHome } from './rights.js';
 
@@ -65,15 +65,38 @@ const money = (text, account) => ({ amount: smallest(text, account), unit: unitN
 
 /** @param {Visit} visit */
 export const saleForm = ({ site }) => taskForm('Charge the card',
-    [accountField('Card', 'card'), moneyFields('Paid to', 'sales'), field('Order number (optional)', 'order', { maxlength: 64 })],
-    async ({ card, amount, shop: payee, order }, step) => {
-        const [from, to] = await Promise.all([accountOf(card, site), accountOf(payee, site)]);
-        const sale = { from, to, ...money(amount, payee), at: site, alone: true, reference: order };
-        const { paid_before: before, refunded_text: back } = await step(PAY, sale);
+    [accountField('Card', 'card', { placeholder: 'one, or several with commas' }), moneyFields('Paid to', 'sales'), field('Order number (optional)', 'order', { maxlength: 64 }),
+        el('label', { class: 'check' }, el('input', { name: 'available', type: 'checkbox', 'data-keep': true }), 'Take what is available')],
+    async ({ card, amount, shop: payee, order, available }, step) => {
+        const [to, ...from] = await Promise.all([payee, ...card.split(/[\s,]+/).filter(Boolean)].map((name) => accountOf(name, site)));
+        const paid = await step(PAY, { from, to, ...money(amount, payee), at: site, alone: true, reference: order, up_to: Boolean(available) });
         shop.set('sales', to);
-        if (!before) return [accountLink(from), ` has paid ${sum(sale.amount, from)}.`];
-        return `This order was paid before, and nothing was charged now.${back ? ` ${sum(back, from)} of it was given back.` : ''}`;
+        const { paid_before: before, refunded_text: back, rest_text: rest = '0' } = paid;
+        const toPay = rest !== '0' && el('strong', {}, ` ${sum(rest, to)} is left to pay.`);
+        if (before) return [`This order was paid before, and nothing was charged now.${back ? ` ${sum(back, to)} of it was given back.` : ''}`, toPay];
+        const lines = (paid.parts ?? [{ ...paid, from: from[0] }]).flatMap((part) => [accountLink(wholeOf(part.from)),
+            ` has paid ${sum(part.amount_text, to)}${part.balance_text ? `, and has ${sum(part.balance_text, to)} left` : ''}. `]);
+        return [...lines, toPay];
     });
+
+/**
+ * Returns the form that refunds a sale by its order number. This site decides, and the card can pay here again at once.
+ * @param {Visit} visit
+ */
+export function orderRefundForm({ site }) {
+    // It stays the same until the refund is made, so that a second click gives nothing back.
+    let reference = newId();
+    const account = shop.get('sales');
+    const amount = amountField('', account);
+    Object.assign(amount.control ?? {}, { required: false, placeholder: 'all that is left' });
+    return taskForm('Give it back', [field('Order number or id', 'of', { required: true, maxlength: 64 }), amount, reasonField()],
+        async ({ of, amount: text, reason }, step) => {
+            const refund = { of, reference: `refund ${reference}`, note: reason, at: site, to_at: site, ...(text && money(text, account)) };
+            const made = await step('/v1/refunds?within_ms=8000', refund);
+            reference = newId();
+            return `${sum(made.amount_text, made.to ?? made.from)} is given back to ${list((made.parts ?? [made]).map((part) => wholeOf(part.to ?? '')))}.`;
+        });
+}
 
 /**
  * Loads a card. Out of an account of this site, that works while the site is cut off, and the card can pay here at once.

@@ -98,8 +98,8 @@ class Task {
         if (told.outcome === 'approved') return told;
         if (told.outcome === 'unknown') throw new Failed(504, `The outcome is not known yet. ${unsure}`);
         this.#ids.delete(key);
-        const isPayment = typeof body.from === 'string';
-        throw new Failed(409, isPayment ? refusal(/** @type {{ from: string }} */ (body), told.reason) : `Refused: ${told.reason?.message}.`, told.reason?.code);
+        const [from] = [body.from].flat();
+        throw new Failed(409, typeof from === 'string' ? refusal({ ...body, from }, told.reason) : `Refused: ${told.reason?.message}.`, told.reason?.code);
     };
 }
 

@@ -41,13 +41,15 @@ export function holdsOf(account, rights) {
 
     const row = ({ id, from, to, amount_text: amount, until_ms: until, note }) => {
         const pay = once();
+        // The site of the hold ends it for all its payers.
+        const at = from.split('@').pop();
         const charge = el('form', { submit: (event) => {
             event.preventDefault();
             const charged = smallest(new FormData(charge).get('amount'), from);
-            pay({ from, to, amount: charged, unit: unitName(from), from_hold: id },
-                (payment) => act('/v1/transfers?within_ms=4000', payment, `${sum(charged, from)} is paid. The rest is free.`));
+            pay({ amount: charged, unit: unitName(from), at },
+                (payment) => act(`/v1/holds/${id}/charge?within_ms=4000`, payment, `${sum(charged, from)} is paid. The rest is free.`));
         } }, amountField(certain(digitsOf(amount, from)), from), el('button', {}, 'Charge'),
-        maySpend(to) && el('button', { type: 'button', click: () => act(`/v1/holds/${id}/release`, { from, to }, 'The hold has ended. Nothing is paid.') }, 'Release'));
+        maySpend(to) && el('button', { type: 'button', click: () => act(`/v1/holds/${id}/release`, { from, to, at }, 'The hold has ended. Nothing is paid.') }, 'Release'));
         return el('li', {}, el('a', { href: `#/payments/${id}` }, sum(amount, from)), ' of ', accountLink(from), ' for ', accountLink(to), `, until ${moment(until)}`, note && [' (', isolated(note), ')'],
             (maySpend(from) || maySpend(to)) && charge);
     };

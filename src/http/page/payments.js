@@ -73,7 +73,7 @@ function shortLink(account) {
 
 /** @type {Column<WholePayment>[]} */
 const COLUMNS = [
-    { head: 'When', cell: (one) => el('a', { href: addressOf(one) }, when(one.time_ms)) },
+    { head: 'When', cell: (one) => el('a', { class: 'time', href: addressOf(one) }, when(one.time_ms)) },
     { head: 'From and to', role: 'title', cell: (one) => [...links(one, 'from'), ' → ', ...links(one, 'to')] },
     { head: 'What for', cell: (one) => [
         ...[one.at && `at ${one.at}`, isolated(one.reference), isolated(one.note)].filter(Boolean).flatMap((part) => [' · ', part]).slice(1),

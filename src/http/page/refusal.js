@@ -16,12 +16,13 @@ const NO_ADVANCE = {
  * @param {{ from: string, amount?: string, at?: string }} payment
  * @param {Reason} reason
  */
-export function refusal({ from, amount = '0', at }, { code, message = '', obstacle = '', spendable_text: here, total_text: total, not_heard: silent = [], waiting = [] } = {}) {
+export function refusal({ from, amount = '0', at }, { code, enough, message = '', obstacle = '', spendable_text: here, total_text: total, not_heard: silent = [], waiting = [] } = {}) {
     const who = at ? `site ${at}` : 'its home';
     const atLimit = waiting.length > 0 && `sales of ${list(waiting)} wait for its limits`;
     if (code === 'cut_off') {
-        const rest = BigInt(total ?? 0) < BigInt(amount) ? 'Newer top-ups are unknown here.' : `Only ${sum(here, from)} of that is here, and the rest cannot be advanced.${NO_ADVANCE[obstacle] ?? ''}`;
-        return `Not paid: ${atLimit || `${who} cannot reach ${list(silent) || 'the other sites'}`}. The account had ${sum(total, from)} at all sites when it was last heard of. ${rest}`;
+        const why = atLimit || `${who} cannot reach ${list(silent) || 'the other sites'}`;
+        if (!enough) return `Not paid: the account had only ${sum(total, from)} at all sites when it was last heard of. Newer top-ups are unknown here, because ${why}.`;
+        return `Not paid: ${why}. The account had ${sum(total, from)} at all sites when it was last heard of. Only ${sum(here, from)} of that is here, and the rest cannot be advanced.${NO_ADVANCE[obstacle] ?? ''}`;
     }
     if (code === 'insufficient_funds' && !silent.length) return `Not paid. ${from} can spend only ${sum(here, from)}.`;
     if (code !== 'too_late' && code !== 'insufficient_funds') return `Not paid: ${message}.`;

@@ -3,7 +3,7 @@
 
 import { findFloats, openAdvances } from './advances.js';
 import { ask, Failed, learnClock } from './ask.js';
-import { newCardForm, saleForm, shop, shopForm } from './counter.js';
+import { newCardForm, orderRefundForm, saleForm, shop, shopForm } from './counter.js';
 import { dayOf, monthOf, period } from './days.js';
 import { el, put, released, sleep } from './dom.js';
 import { drawer } from './forms.js';
@@ -62,7 +62,8 @@ export function today(root, visit) {
     }));
 
     root.append(el('div', { class: 'heading' }, el('h1', {}, 'Today ', date), whose), notice, tiles,
-        drawer({ 'Take a payment': rights.debit.length > 0 && (() => saleForm(visit)), 'New card': rights.open.length > 0 && (() => newCardForm(visit)) }),
+        drawer({ 'Take a payment': rights.debit.length > 0 && (() => saleForm(visit)), 'Refund an order': rights.debit.length > 0 && (() => orderRefundForm(visit)),
+            'New card': rights.open.length > 0 && (() => newCardForm(visit)) }),
         pictures, el('div', { class: 'columns' }, el('section', {}, el('h2', {}, 'Latest payments'), latest, el('p', {}, all)), nodes));
     (async () => {
         while (root.isConnected) {

@@ -231,7 +231,17 @@ test('a clerk with a phone serves customers', async (test) => {
         await says(said, /gift-3@C is open, and has 10\.00/);
         await press(page, 'Take a payment');
         await sell('gift-3', '4', 'order 3');
-        await says(said, /gift-3@C has paid 4\.00/);
+        await says(said, /gift-3@C has paid 4\.00\sEUR, and has 6\.00\sEUR left/);
+        await page.getByLabel('Take what is available').check();
+        await sell('gift-3, card-0001', '500', 'order 4');
+        await says(said, /gift-3@C has paid 6\.00.*card-0001@A has paid.*is left to pay/);
+        await look(page, 'several-cards');
+        await page.getByLabel('Take what is available').uncheck();
+        await press(page, 'Refund an order');
+        await fill(page, { 'Order number or id': 'order 4' });
+        await press(page, 'Give it back');
+        await says(said, /is given back to card-0001@A and gift-3@C/);
+        await press(page, 'Take a payment');
         await sell('card-0001', '21', 'order 2');
         await rows(page).getByRole('link', { name: '21.00' }).click();
         await page.getByText('Give money back').click();
