@@ -16,7 +16,7 @@ use crate::summary::Counts;
 use crate::world::World;
 
 /// The cases that a campaign must meet.
-pub const COUNTED: [&str; 10] = [
+pub const COUNTED: [&str; 13] = [
     "made",
     "not made",
     "refunded",
@@ -26,6 +26,9 @@ pub const COUNTED: [&str; 10] = [
     "releases",
     "lists paid twice",
     "payers of several homes",
+    "orders of tills",
+    "short refunds",
+    "short ends of holds",
     CHANGED,
 ];
 const CHANGED: &str = "conflicts of changed orders";
@@ -53,7 +56,7 @@ pub async fn ask_about_all(world: &mut World, diary: &Diary) -> Counts {
     let forgets_ids = forgets_ids || has_lost_store;
     let mut inquiry = Inquiry { bank, dice, facts, forgets_ids, counts: Counts::default(), contradictions: Vec::new() };
     for (leg, answer) in diary.answers.iter().filter(|(_, answer)| !has_lost_store || is_settled(answer)) {
-        inquiry.check_earlier_answer(leg, answer);
+        inquiry.check_earlier_answer(leg, answer, has_lost_store);
     }
     for leg in &legs {
         inquiry.check_executions(leg);
@@ -117,12 +120,12 @@ impl Inquiry {
         self.facts.of(leg).iter().find(|one| (one.id, one.site, one.first, one.amount()) == told)
     }
 
-    /// Checks an answer from the time of the faults. Refunds may have followed it.
-    fn check_earlier_answer(&mut self, leg: &Leg, answer: &Answer) {
+    /// Checks an answer from the time of the faults. Refunds may have followed it, or were lost with a store.
+    fn check_earlier_answer(&mut self, leg: &Leg, answer: &Answer, has_lost_store: bool) {
         let holds = match answer {
             Ok(receipt) if is_approved(receipt) => self
                 .execution_in(leg, receipt)
-                .is_some_and(|one| units(receipt.refunded) <= self.facts.refunded(one.id)),
+                .is_some_and(|one| has_lost_store || units(receipt.refunded) <= self.facts.refunded(one.id)),
             // A refusal does not use up a reference.
             Ok(Receipt { outcome: Outcome::Refused(_), .. }) => leg.id.is_none() || self.facts.of(leg).is_empty(),
             Err(ClientError::Conflict(_)) => self.facts.of(leg).is_empty(),
@@ -164,6 +167,9 @@ impl Inquiry {
             is_made && leg.kind == Kind::Release,
             all.len() > 1 && leg.from.len() > 1,
             is_made && leg.from.iter().any(|payer| payer.home() != leg.from[0].home()),
+            is_made && leg.till.is_some(),
+            is_made && leg.is_short && leg.kind == Kind::Refund,
+            is_made && leg.is_short && leg.kind != Kind::Refund,
         ];
         COUNTED.into_iter().zip(cases).for_each(|(what, is_met)| self.counts.add_many(what, is_met.into()));
     }
@@ -211,7 +217,10 @@ impl Inquiry {
             return;
         }
         for retry in retries {
-            for (leg, answer) in retry.legs.iter().zip(retry.send(&self.bank, WITHIN).await) {
+            let answers = retry.send(&self.bank, WITHIN).await;
+            let are_made = retry.legs.iter().all(|leg| !self.facts.of(leg).is_empty());
+            self.expect(!are_made || !answers.is_empty(), "a retry is not sent", &retry.legs[0], &retry.form);
+            for (leg, answer) in retry.legs.iter().zip(answers) {
                 self.check_final_answer(&format!("retry of a {:?}", retry.form), leg, &answer);
             }
         }

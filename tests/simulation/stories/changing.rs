@@ -64,7 +64,7 @@ impl Dice {
 
     /// Returns a leg that a site decides alone, under a new id or under that of its execution.
     pub fn for_any_site(&mut self, leg: &Leg, made: &Execution) -> Leg {
-        let order = leg.order.clone().at(self.pick(&sites())).alone();
+        let Leg { order, .. } = leg.alone_at(self.pick(&sites()));
         Leg { order: self.pick(&[order.clone().id(made.id), order]), ..leg.clone() }
     }
 

@@ -34,6 +34,10 @@ pub struct Leg {
     /// The payment that the leg refunds, or the hold that it ends.
     pub related: Option<TransferId>,
     pub payee_site: Option<NodeId>,
+    /// The site of the till that sends the leg.
+    pub till: Option<NodeId>,
+    /// True if the leg names its payment or its hold, and no accounts.
+    pub is_short: bool,
 }
 
 impl Leg {
@@ -49,10 +53,17 @@ impl Leg {
             reference: Some(name.to_owned()),
             related: None,
             payee_site: None,
+            till: None,
+            is_short: false,
         }
     }
 
-    fn with(self, change: impl FnOnce(Order) -> Order) -> Self {
+    /// Returns the leg for a site that decides alone. A till chooses the payee's part only at its own site.
+    pub fn alone_at(&self, site: NodeId) -> Self {
+        self.clone().with(|order| self.payee_site.into_iter().fold(order.at(site).alone(), Order::to_at))
+    }
+
+    pub fn with(self, change: impl FnOnce(Order) -> Order) -> Self {
         Self { order: change(self.order), ..self }
     }
 }
@@ -95,6 +106,7 @@ impl Story {
 
     /// Returns the result of each leg, or none if options exclude each other.
     pub async fn send(&self, bank: &Client, within: Duration) -> Vec<Result<Receipt, ClientError>> {
+        let bank = self.legs[0].till.into_iter().fold(bank.clone(), Client::till_at);
         let legs = self.legs.iter().map(|leg| leg.order.clone());
         let result = if self.form == Form::Single {
             Box::pin(bank.send(&self.timed(self.legs[0].order.clone(), within))).await.map(|receipt| vec![Ok(receipt)])
@@ -119,6 +131,23 @@ struct Visit {
     home: NodeId,
     site: Option<NodeId>,
     is_alone: bool,
+    /// True if a till of the site sends the leg, which then has no options for the site.
+    is_at_till: bool,
+}
+
+impl Visit {
+    fn till(self) -> Option<NodeId> {
+        self.site.filter(|_| self.is_at_till)
+    }
+
+    /// Returns the accounts as the sender names them.
+    fn names(self, accounts: &[AccountId]) -> AccountList {
+        let name = |account: &AccountId| match self.till() == Some(account.home()) {
+            true => account.name().parse().unwrap(),
+            false => *account,
+        };
+        AccountList::new(accounts.iter().map(name)).unwrap()
+    }
 }
 
 /// An approval that a later leg refunds, charges, releases or replaces.
@@ -154,8 +183,9 @@ impl Dice {
         let (form, number) = (self.pick(&[Form::Single, Form::Single, Form::Batch, Form::Group]), diary.stories.len());
         let key = if form != Form::Single && self.one_in(2) { format!("key {number}") } else { String::new() };
         let (mut visit, mut legs) = (self.visit(), Vec::new());
+        visit.is_at_till = visit.is_alone && self.one_in(2);
         for position in 0..if form == Form::Single { 1 } else { 2 + self.below(2) } {
-            if form == Form::Batch {
+            if form == Form::Batch && !visit.is_at_till {
                 visit = self.visit();
             }
             let mut leg = self.leg(format!("leg {number}.{position}"), visit, diary);
@@ -169,7 +199,7 @@ impl Dice {
     pub fn at_another_site(&mut self, story: &Story) -> Option<Story> {
         let mut legs = story.legs.iter().filter(|_| story.form != Form::Group);
         let leg = legs.find(|leg| leg.kind == Kind::Payment && leg.id.is_none())?;
-        Some(Story::of(&Leg { order: leg.order.clone().at(self.pick(&sites())).alone(), ..leg.clone() }))
+        Some(Story::of(&leg.alone_at(self.pick(&sites()))))
     }
 
     /// Returns one sale with payers of different homes, for each site. It is a list, or a group of their legs.
@@ -226,15 +256,17 @@ impl Dice {
 
     fn visit(&mut self) -> Visit {
         let site = (!self.one_in(4)).then(|| self.pick(&sites()));
-        Visit { home: self.pick(&sites()), site, is_alone: site.is_some() && self.one_in(2) }
+        Visit { home: self.pick(&sites()), site, is_alone: site.is_some() && self.one_in(2), is_at_till: false }
     }
 
     /// Gives a leg an id, a reference, or both.
     fn named(&mut self, mut leg: Leg, bank: &Client) -> Leg {
-        if self.one_in(2) {
+        // A refused id is a conflict once the refund finds another amount, or the second site's payment.
+        let has_only_reference = leg.is_short && leg.kind == Kind::Refund;
+        if self.one_in(2) || has_only_reference && leg.reference.is_none() {
             (leg.order, leg.reference) = (leg.order.reference(&leg.name), Some(leg.name.clone()));
         }
-        if leg.reference.is_none() || self.one_in(3) {
+        if leg.reference.is_none() || !has_only_reference && self.one_in(3) {
             let ids = [bank.new_id_for(leg.from[0]), TransferId::from_parts(now_ms(), self.0.wide())];
             let id = self.pick(&ids);
             (leg.order, leg.id) = (leg.order.id(id), Some(id));
@@ -265,47 +297,71 @@ impl Dice {
         let amount = Amount::new(1 + self.below(most));
         let (sale, hold) = (self.earlier(diary, &[Kind::Payment, Kind::Charge]), self.earlier(diary, &[Kind::Hold]));
         let mut related = None;
-        let (kind, order) = match (self.below(20), sale, hold) {
+        let is_short = self.one_in(2);
+        let (kind, order) = match (self.below(21), sale, hold) {
             (0..4, Some(sale), _) => {
                 (from, to) = (sale.leg.to.clone(), sale.leg.from.clone());
-                visit.site = visit.site.map(|site| self.pick(&[site, from[0].home(), from[0].home()]));
+                visit.site = visit.till().or(visit.site.map(|site| self.pick(&[site, from[0].home(), from[0].home()])));
                 related = Some(sale.id);
-                let amounts = [sale.amount, self.below(sale.amount + 1)];
-                (Kind::Refund, Order::refund(sale.id, from[0], list(&to), Amount::new(self.pick(&amounts).max(1))))
+                (Kind::Refund, self.refund(&sale, is_short))
             }
             (choice @ 4..8, _, Some(hold)) => {
-                (from, to, visit.site) = (hold.leg.from.clone(), hold.leg.to.clone(), visit.site.and(Some(hold.site)));
+                (from, to) = (hold.leg.from.clone(), hold.leg.to.clone());
+                visit.site = visit.till().or(visit.site.and(Some(hold.site)));
                 related = Some(hold.id);
                 let used = Amount::new(1 + self.below(hold.amount + 1));
-                match choice {
-                    4 => (Kind::Release, Order::release(hold.id, list(&from), to[0])),
-                    5 => (Kind::Hold, Order::hold(list(&from), to[0], amount).instead_of(hold.id)),
-                    _ => (Kind::Charge, Order::charge(hold.id, list(&from), to[0], used)),
+                match (choice, is_short) {
+                    (4, true) => (Kind::Release, Order::release_hold(hold.id)),
+                    (4, false) => (Kind::Release, Order::release(hold.id, list(&from), to[0])),
+                    (5, true) => (Kind::Hold, Order::replace_hold(hold.id, amount)),
+                    (5, false) => (Kind::Hold, Order::hold(list(&from), to[0], amount).instead_of(hold.id)),
+                    (_, true) => (Kind::Charge, Order::charge_hold(hold.id, used)),
+                    (_, false) => (Kind::Charge, Order::charge(hold.id, list(&from), to[0], used)),
                 }
             }
-            (8, ..) => (Kind::Hold, Order::hold(list(&from), to[0], amount)),
+            (8, ..) => (Kind::Hold, Order::hold(visit.names(&from), visit.names(&to).first(), amount)),
+            (20, ..) => {
+                let card = AccountId::new(&name.replace([' ', '.'], "_"), visit.home).unwrap();
+                (from, to) = (to, vec![card]);
+                (Kind::Payment, Order::pay(visit.names(&from), visit.names(&to).first(), amount).open_payee())
+            }
             (choice, ..) => {
                 if matches!(choice, 9..12) {
                     (from, to) = (to, vec![self.pick(&from)]);
                 }
+                let (payers, payee) = (visit.names(&from), visit.names(&to).first());
                 let order = match choice {
-                    9 | 10 => Order::fill_to(list(&from), to[0], amount),
-                    12 => Order::all(list(&from), to[0]),
-                    _ => Order::pay(list(&from), to[0], amount),
+                    9 | 10 => Order::fill_to(payers, payee, amount),
+                    12 => Order::all(payers, payee),
+                    _ => Order::pay(payers, payee, amount),
                 };
                 if self.one_in(7) { (Kind::Hold, order.until(now_ms() + 3_600_000)) } else { (Kind::Payment, order) }
             }
         };
         let payee_site = visit.site.filter(|_| self.one_in(4));
         let order = self.with_options(payee_site.into_iter().fold(order, Order::to_at), visit);
-        Leg { order, kind, from, to, name, id: None, reference: None, related, payee_site }
+        let till = visit.till();
+        let is_of_till = |site: &NodeId| kind == Kind::Payment && from.iter().all(|payer| payer.home() == *site);
+        let payee_site = payee_site.or(till.filter(is_of_till));
+        let is_short = is_short && related.is_some();
+        Leg { order, kind, from, to, name, id: None, reference: None, related, payee_site, till, is_short }
+    }
+
+    fn refund(&mut self, sale: &Earlier<'_>, is_short: bool) -> Order {
+        let amounts = [sale.amount, self.below(sale.amount + 1)];
+        let amount = Amount::new(self.pick(&amounts).max(1));
+        if !is_short {
+            return Order::refund(sale.id, sale.leg.to[0], list(&sale.leg.from), amount);
+        }
+        let name = sale.leg.reference.clone().filter(|_| self.one_in(2)).unwrap_or_else(|| sale.id.to_string());
+        Order::refund_of(&name, self.pick(&[Some(amount), None]))
     }
 
     fn with_options(&mut self, mut order: Order, visit: Visit) -> Order {
-        if let Some(site) = visit.site {
+        if let Some(site) = visit.site.filter(|_| !visit.is_at_till) {
             order = order.at(site);
         }
-        if visit.is_alone {
+        if visit.is_alone && !visit.is_at_till {
             order = order.alone();
         }
         if self.one_in(4) { order.up_to() } else { order }
