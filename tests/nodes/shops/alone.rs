@@ -198,7 +198,7 @@ async fn the_recipe_of_a_till_pays_each_order_once_through_an_outage_and_a_crash
     bank.until("C", |status| status.peers_up.len() == 2).await;
     bank.settled().await;
     run_the_recipe(&bank).await;
-    for (account, total) in [("card7@C", 3_500), ("alice@A", 6_800), ("shop@C", 4_700), ("float@C", 10_000)] {
+    for (account, total) in [("card7@C", 3_500), ("alice@A", 5_000), ("shop@C", 6_500), ("float@C", 10_000)] {
         assert_eq!(ends(&bank, 0, &format!("balance {account}")).await["total"], total, "{account}");
     }
     ends(&bank, 0, "verify").await;

@@ -68,8 +68,15 @@ async fn a_streaming_call_is_held_and_charged_once_also_while_the_home_is_down()
     }
     bank.settled().await;
     let (region, (_, script)) = (Http::of(&bank, "B").await, blocks_of(PAGE, "A streaming call").next().unwrap());
+    let now_ms = bank.client().new_id().unix_ms();
     let call = async |number: u8, balance: u64| {
-        let id = format!("919108f7-52d1-4320-9bac-f847db4148a{number}");
+        // Keys of version 7 become the ids of their holds, and the others their references.
+        let time = if number % 2 == 1 {
+            format!("{:08x}-{:04x}-7", now_ms >> 16, now_ms & 0xffff)
+        } else {
+            "919108f7-52d1-4".to_owned()
+        };
+        let id = format!("{time}320-9bac-f847db4148a{number}");
         let output = shell(script, directory.path(), &[("BANK", &region.at), ("CALL", &id)]).await;
         let expected = format!("{{\"outcome\":\"approved\",\"amount\":12,\"balance\":{balance}}}\n");
         assert_eq!(String::from_utf8_lossy(&output.stdout), expected, "{output:?}");

@@ -134,7 +134,7 @@ async fn the_recipe_of_a_till() {
     let node = Http::of(&bank, "C").await.at.replace("http://", "");
     let code: String = blocks("python").map(|(_, code)| code.replace("127.0.0.1:8080", &node)).collect();
     // Orders have UUIDs, too.
-    let code = code.replace("-{order}", "-919108f7-52d1-4320-9bac-{order:012}");
+    let code = code.replace("\"C-", "\"919108f7-52d1-4320-9bac-f847db4148a");
     std::fs::write(directory.path().join("till.py"), code).unwrap();
     let script = blocks("sh").map(|(_, script)| script).collect::<String>() + "python3 till.py && python3 till.py";
     let output = shell(&script, directory.path(), &[("PAXBANK_NODES", &bank.addresses())]).await;

@@ -67,10 +67,7 @@ impl Bakery {
 
     /// Makes a payment at the south, as the recipe "A till" does.
     async fn pay(&self, order: u32, (from, to): (&str, &str), cents: u64) {
-        let payment = serde_json::json!({
-            "from": from, "to": to, "amount": cents, "reference": format!("S-{order}"),
-            "at": "south", "to_at": "south", "alone": true,
-        });
+        let payment = serde_json::json!({ "from": from, "to": to, "amount": cents, "reference": format!("S-{order}") });
         let answer = self.ok("south", &format!("http /v1/transfers --data '{payment}'")).await;
         assert!(answer.contains(r#""approved""#), "{answer}");
     }
@@ -79,8 +76,8 @@ impl Bakery {
     async fn restore_head_office(&mut self, start: &str) {
         self.ok("hq", "paxbank settle; paxbank export bank.jsonl").await;
         self.chain.kill("hq").await;
-        self.pay(3, ("cash@south", "card-2@south"), 3_000).await;
-        self.pay(4, ("card-2@south", "sales@south"), 2_500).await;
+        self.pay(3, ("cash", "card-2"), 3_000).await;
+        self.pay(4, ("card-2", "sales"), 2_500).await;
         self.ok("hq", "rm -r hq; paxbank restore bank.jsonl --continue --voters hq --out restored.jsonl").await;
         self.ok("hq", "sed -i.before 's/15000.00 EUR/40.00 EUR/' keys/access.toml").await;
         self.chain.run_node(OFFICE, "hq", &format!("{start} --restored restored.jsonl")).await;
@@ -93,7 +90,7 @@ impl Bakery {
         self.ok("hq", "cp keys/access.toml.before keys/access.toml").await;
         self.chain.nodes["south"].logged("2 of 2 approvals of the lost bank are settled").await;
         assert!(self.chain.nodes["south"].log().contains(r#""client":"this node""#), "the audit log lacks them");
-        self.pay(4, ("card-2@south", "sales@south"), 2_500).await;
+        self.pay(4, ("card-2", "sales"), 2_500).await;
         self.until("hq", "paxbank balance sales@south", "can spend 75.00 EUR; settled 75.00").await;
     }
 }
