@@ -27,8 +27,8 @@ impl CsvArgs {
     }
 }
 
-/// Returns the cells of a reference and a note in a file for [`crate::cli::files::triplets`], which reads the same
-/// texts again.
+/// Returns the cells of a reference and a note, such that [`crate::cli::files::triplets`] reads the same texts again. A
+/// text that a spreadsheet would change gets an apostrophe, which marks it as text.
 pub(super) fn to_read_back<'a>(reference: &'a str, note: &'a str) -> [Cow<'a, str>; 2] {
     [marked(reference, has_mark(reference)), marked(note, note_has_mark(note))]
 }

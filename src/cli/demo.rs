@@ -62,7 +62,8 @@ pub(super) struct RunDemo {
 /// The names of the nodes.
 const NODES: [&str; 3] = ["A", "B", "C"];
 
-/// The account of a customer. Its colon gives the genesis the format level that advances need, so no block raises it.
+/// The account of a customer. A colon in a name needs a later format level, so the genesis begins at the level that
+/// advances need, and no block has to raise it.
 const CARD: &str = "card:ann@A";
 
 /// The opening balance of the card.

@@ -32,7 +32,7 @@ refused, with its line: two rows for one account, 50 where there are decimals, a
 Exit status: 0 printed, 2 wrong use, or a row that cannot be read.";
 
 /// Largest number of changed names on stderr.
-const SHOWN: usize = 20;
+const RENAMED_SHOWN_MAX: usize = 20;
 
 /// Creates the genesis file of a new bank from a table of accounts and balances.
 #[derive(Args)]
@@ -66,6 +66,7 @@ impl MakeGenesis {
     pub(super) fn run(self) -> Result<Finished, CommandFailure> {
         let nodes: BTreeSet<NodeId> = self.nodes.into_iter().collect();
         let units = UnitTable::new(self.unit.unwrap_or_default()).with(self.further_unit);
+        // `speak` makes these the units in which this process reads and prints amounts.
         units.map_err(|error| CommandFailure::usage(format!("--further-unit: {error}")))?.speak();
         if let Some(home) = self.home.filter(|home| !nodes.contains(home)) {
             return Err(CommandFailure::usage(format!("--home: {home} is not one of the nodes in --nodes")));
@@ -107,12 +108,12 @@ impl MakeGenesis {
 pub(super) fn report_reading(table: &GenesisTable, hint: &str) {
     table.warnings().for_each(remark);
     let renamed = table.renamed();
-    for renamed in renamed.iter().take(SHOWN) {
+    for renamed in renamed.iter().take(RENAMED_SHOWN_MAX) {
         let written = printable(&renamed.written);
         remark(format_args!("line {}: \"{written}\" becomes {}", renamed.line, renamed.account));
     }
-    if renamed.len() > SHOWN {
-        remark(format_args!("and {} more; {hint}", renamed.len() - SHOWN));
+    if renamed.len() > RENAMED_SHOWN_MAX {
+        remark(format_args!("and {} more; {hint}", renamed.len() - RENAMED_SHOWN_MAX));
     }
 }
 

@@ -141,8 +141,8 @@ impl Zone {
 
     /// Returns the first millisecond of a day or time since 1970, and the first one after it.
     ///
-    /// Periods that follow on each other by the clock also do so in time, when the clocks change too: a shift until
-    /// 02:59:59 ends where the one from 03:00:00 begins.
+    /// Periods that are adjacent by the clock are also adjacent in time, even when daylight saving time begins or ends:
+    /// a shift until 02:59:59 ends where the one from 03:00:00 begins.
     pub(super) fn of(&self, moment: &Moment) -> (u64, u64) {
         let at = |time| first_at(moment.zone.as_ref().unwrap_or(&self.zone), time);
         let (begins, ends) = match moment.when {
@@ -155,7 +155,9 @@ impl Zone {
 
     /// Returns the period of `--from` and `--to`, in milliseconds since 1970.
     pub(super) fn period(&self, first: Option<&Moment>, last: Option<&Moment>) -> Result<Range<u64>, CommandFailure> {
-        let period = first.map_or(0, |first| self.of(first).0)..last.map_or(u64::MAX, |last| self.of(last).1);
+        let start_ms = first.map_or(0, |first| self.of(first).0);
+        let end_ms = last.map_or(u64::MAX, |last| self.of(last).1);
+        let period = start_ms..end_ms;
         match first.zip(last).filter(|_| period.is_empty()) {
             Some((first, last)) => Err(CommandFailure::usage(format!(
                 "--from {} is after --to {}; give the earlier day first",

@@ -63,8 +63,8 @@ struct NodeProcess {
 pub(super) struct LocalBank {
     members: Vec<NodeProcess>,
     accounts: LoadAccounts,
-    /// Two ports for each node, and one for HTTP.
-    _ports: Vec<Port>,
+    /// The port for peers and the port for clients of each node, and then the one for HTTP.
+    ports: Vec<Port>,
     /// Connections with a delay between the nodes, if there is to be one, each with the indexes of its two nodes.
     wires: Vec<([usize; 2], TcpProxy)>,
     /// The Redis server, if the nodes keep their data in one.
@@ -99,7 +99,7 @@ impl LocalBank {
         let mut bank = Self {
             members: Vec::new(),
             accounts: settings.accounts,
-            _ports: ports,
+            ports: ports,
             wires: Vec::new(),
             redis,
             identity,
@@ -123,7 +123,7 @@ impl LocalBank {
         ids: &[NodeId],
         index: usize,
     ) -> Result<NodeProcess, CommandFailure> {
-        let addresses: Vec<_> = self._ports.iter().map(Port::address).collect::<Result<_, _>>().map_err(no_port)?;
+        let addresses: Vec<_> = self.ports.iter().map(Port::address).collect::<Result<_, _>>().map_err(no_port)?;
         let id = ids[index];
         let client_address = addresses[2 * index + 1].clone();
         let keys = self.path().join(KEYS);
@@ -175,7 +175,7 @@ impl LocalBank {
 
     /// Returns the address at which the first node serves HTTP, if it does.
     pub(super) fn http(&self) -> Option<String> {
-        self._ports.get(2 * self.len())?.address().ok()
+        self.ports.get(2 * self.len())?.address().ok()
     }
 
     /// Returns the socket of the Redis, if there is one.

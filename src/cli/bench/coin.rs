@@ -1,9 +1,10 @@
-//! A single coin that moves between two homes. Each home can only spend it after a block has settled the previous
-//! transfer.
+//! The workloads `shortage` and `takeover`, in which each transfer needs a Paxos round.
+//!
+//! A single *coin*, one unit of money, moves between two homes. Each home can only spend it after a block has settled
+//! the previous transfer.
 
 use std::time::Duration;
 
-use hdrhistogram::Histogram;
 use tokio::time::Instant;
 
 use super::bank::LocalBank;
@@ -93,17 +94,17 @@ pub(super) async fn rounds(
     let directory = bank.as_ref().map_or_else(std::env::temp_dir, |bank| bank.path().to_owned());
     let running = bank.as_ref().map(LocalBank::processes).unwrap_or_default();
     let floors = Floors::measure(&directory, ENTRY_BYTES, ENTRY_BYTES).await?;
-    let mut calls = Histogram::<u64>::new_with_bounds(1_000, 120_000_000_000, 3).expect("these bounds are good");
+    let mut calls = super::load::latency_histogram();
     transfer(&client, rich, here).await?;
     let mut began = Instant::now();
     let mut before = Usage::default();
     let mut own = own_cpu();
-    let mut warm = false;
+    let mut is_warmed_up = false;
     let start = Instant::now();
     while start.elapsed() < WARM_UP + bench.seconds() {
-        if !warm && start.elapsed() > WARM_UP {
+        if !is_warmed_up && start.elapsed() > WARM_UP {
             before = Usage::of(&running).with_writes(&client).await;
-            warm = true;
+            is_warmed_up = true;
             began = Instant::now();
             own = own_cpu();
             calls.reset();
@@ -123,6 +124,7 @@ pub(super) async fn rounds(
     let own = own_cpu() - own;
     let during = began.elapsed();
     let nodes = nodes.with_writes(&client).await.since(&before);
+    // The least work of a round: a node that keeps its ballot skips the first phase of Paxos.
     let (round_trips, syncs) = if workload == Workload::Shortage { (2, 1) } else { (3, 3) };
     report.load(&Measured {
         workload: workload.name(),

@@ -1,4 +1,6 @@
 //! Encodes the calls of a load without the client library, to save processor time.
+//!
+//! A *frame* is a call as it is sent: four bytes of length, and then MessagePack. Each transfer has the amount 1.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -58,6 +60,7 @@ impl Encoded {
             ends.push(bytes.len());
         }
         codec::encode_into(&mut id_header, &Transfer(0.into(), accounts[0], accounts[0], Amount::new(1)));
+        // An encoded transfer ends with 16 bytes of id, two accounts, and one byte for the amount 1.
         id_header.truncate(id_header.len() - 16 - 2 * ends[0] - 1);
         Self { bytes, ends, id_header }
     }
@@ -89,6 +92,7 @@ impl IdSequence {
     #[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a client's ids carry its wall clock")]
     pub(super) fn new(entropy: &mut Entropy) -> Self {
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or(Duration::ZERO);
+        // An id has its time above bit 80. Of the bits below, 30 are random, and 50 count.
         let random = u128::from(entropy.below(1 << 30)) << 50;
         Self(Rc::new(Cell::new((now.as_millis() << 80) | random)))
     }
@@ -131,7 +135,7 @@ impl Frames {
         let start = out.len();
         out.extend([0; 4]);
         codec::encode_into(out, &Call { tag, ask: self.call_without_transfers() });
-        // Replace the empty array of transfers by a longer one.
+        // Replaces the empty array of transfers (0x90) by an array with a length of 32 bits (0xdd).
         const EMPTY: &[u8] = b"transfers\x90";
         let field = memchr::memmem::find(&out[start..], EMPTY).expect("the call has this field");
         let rest = out.split_off(start + field + EMPTY.len());
@@ -144,6 +148,7 @@ impl Frames {
             out.extend(TransferId::from(first_id + index as u128).to_bytes());
             out.extend(self.accounts.get(from));
             out.extend(self.accounts.get(to));
+            // The amount.
             out.push(1);
         }
         out.extend(rest);

@@ -33,14 +33,17 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
     let mut rates = [Vec::new(), Vec::new()];
     for turn in 0..2 * TURNS {
         let phase = Rc::new(Cell::new(LoadPhase::WarmUp));
-        let mut demand = target.homes[0].demand(bench, Wait::Local, 1, callers);
-        demand.http.take_if(|_| turn % 2 == 0);
-        let began = tokio::task::spawn_local({
+        let mut spec = target.homes[0].demand(bench, Wait::Local, 1, callers);
+        // Even turns use the client port, odd turns HTTP.
+        if turn % 2 == 0 {
+            spec.http = None;
+        }
+        let callers_task = tokio::task::spawn_local({
             let address = target.homes[0].address.clone();
             let ids = ids.clone();
             let phase = phase.clone();
             let mut entropy = entropy.split();
-            async move { load::run(&address, &demand, &ids, &mut entropy, &phase).await.map(|tally| tally.approved) }
+            async move { load::run(&address, &spec, &ids, &mut entropy, &phase).await.map(|tally| tally.approved) }
         });
         sleep(WARM_UP).await;
         let since = Instant::now();
@@ -48,8 +51,9 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
         sleep(bench.seconds()).await;
         phase.set(LoadPhase::Over);
         let during = since.elapsed();
-        let paid =
-            began.await.map_err(|error| CommandFailure::usage(format!("the callers ended badly: {error}")))??;
+        let paid = callers_task
+            .await
+            .map_err(|error| CommandFailure::usage(format!("the callers ended badly: {error}")))??;
         rates[turn % 2].push(rate(paid, during));
     }
     let [port, over_http] = rates.map(|mut rates| {

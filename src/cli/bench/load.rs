@@ -58,9 +58,14 @@ pub(super) struct Tally {
     pub(super) unknown_ids: Vec<(u128, u64)>,
 }
 
+/// Returns an empty histogram for times from a microsecond to two minutes, in nanoseconds with three digits.
+pub(super) fn latency_histogram() -> Histogram<u64> {
+    Histogram::new_with_bounds(1_000, 120_000_000_000, 3).expect("these bounds are valid")
+}
+
 impl Tally {
     pub(super) fn new() -> Self {
-        let calls = Histogram::new_with_bounds(1_000, 120_000_000_000, 3).expect("these bounds are good");
+        let calls = latency_histogram();
         Self {
             calls,
             approved: 0,
@@ -163,11 +168,14 @@ struct PendingCall {
     frame: Vec<u8>,
     began: Instant,
     phase: LoadPhase,
+    /// Number of its transfers without an answer.
     open: usize,
+    /// True if the call must be sent again.
     busy: bool,
     all_approved: bool,
 }
 
+/// A connection that several callers share. The tag of a call is the index of its caller.
 struct CallerSocket {
     stream: Stream,
     home: NodeId,
@@ -197,7 +205,9 @@ impl CallerSocket {
         let mut out = Vec::new();
         let mut open = 0;
         for tag in 0..self.calls.len() {
-            open += usize::from(self.ask(tag, &mut out));
+            if self.begin_call(tag, &mut out) {
+                open += 1;
+            }
         }
         while open > 0 {
             self.stream.write_all(&out).await?;
@@ -209,7 +219,11 @@ impl CallerSocket {
                 let tag = usize::try_from(tag).unwrap_or(usize::MAX);
                 match self.take(tag, told)? {
                     CallProgress::Part => {}
-                    CallProgress::All => open -= usize::from(!self.ask(tag, &mut out)),
+                    CallProgress::All => {
+                        if !self.begin_call(tag, &mut out) {
+                            open -= 1;
+                        }
+                    }
                     CallProgress::Busy(frame) => {
                         busy = true;
                         out.extend(frame);
@@ -223,9 +237,9 @@ impl CallerSocket {
         Ok(())
     }
 
-    /// Sends another call, unless the load is over.
+    /// Appends the next call of a caller to `out`. Returns false if the load is over.
     #[allow(clippy::disallowed_methods, reason = "a benchmark measures real time")]
-    fn ask(&mut self, tag: usize, out: &mut Vec<u8>) -> bool {
+    fn begin_call(&mut self, tag: usize, out: &mut Vec<u8>) -> bool {
         if self.phase.get() == LoadPhase::Over || self.calls_left.get() == 0 {
             return false;
         }
@@ -242,6 +256,7 @@ impl CallerSocket {
         true
     }
 
+    /// Counts the outcomes in a reply to the call with this tag.
     fn take(&mut self, tag: usize, told: ReplyBody) -> std::io::Result<CallProgress<'_>> {
         let outcomes = match told {
             ReplyBody::Outcomes(outcomes) => outcomes,

@@ -41,8 +41,10 @@ struct Outage {
     /// True while the site is cut off.
     is_on: bool,
     /// True once the site has noticed that.
+    /// True once the site has noticed that it is cut off.
     is_known: bool,
-    /// Number of purchases that the customer's money and the limit cover, and of those that were approved.
+    /// Number of *covered* purchases, for which the customer's money and the limit of the advance suffice, and of those
+    /// among them that were approved.
     covered: u64,
     approved: u64,
     /// Number of all other purchases.
@@ -149,7 +151,9 @@ impl Shops {
         let until = Instant::now() + TIMEOUT;
         loop {
             let floats = self.read_floats().await?;
-            if floats.owed <= overspent && floats.advanced == floats.repaid + floats.owed || Instant::now() > until {
+            // A customer who has spent more than her card had can never repay the difference.
+            let is_collected = floats.owed <= overspent && floats.advanced == floats.repaid + floats.owed;
+            if is_collected || Instant::now() > until {
                 return Ok(floats);
             }
             sleep(ROUND_TRIP).await;
@@ -183,12 +187,15 @@ impl Shops {
         let mut spent = 0;
         let first = began + pause.mul_f64(fraction(&mut entropy));
         for purchase in 0..3 * PURCHASES {
-            let further = usize::try_from(entropy.below(2) * (1 + entropy.below(sites as u64 - 1))).unwrap_or_default();
+            // Half of the purchases are at her own site, and the others at any other site.
+            let is_away = entropy.below(2) == 1;
+            let other_site = 1 + entropy.below(sites as u64 - 1);
+            let further = if is_away { usize::try_from(other_site).unwrap_or_default() } else { 0 };
             let site = (number + further) % sites;
             let price = PRICE_FACTOR * price(&mut entropy);
             sleep_until(first + pause * purchase).await;
             let has_money = spent + price <= CARD;
-            if self.sell(site, (card, purchase, price), has_money).await? {
+            if self.sell(site, card, purchase, price, has_money).await? {
                 spent += price;
             }
         }
@@ -199,14 +206,14 @@ impl Shops {
     async fn sell(
         &self,
         site: usize,
-        (card, order, price): (AccountId, u32, u64),
+        card: AccountId,
+        order: u32,
+        price: u64,
         has_money: bool,
     ) -> Result<bool, CommandFailure> {
         let till = &self.tills[site];
-        let (is_counted, is_known) = {
-            let outage = self.outage.borrow();
-            (outage.is_on && site + 1 == self.tills.len(), outage.is_known)
-        };
+        let is_counted = self.outage.borrow().is_on && site + 1 == self.tills.len();
+        let is_known = self.outage.borrow().is_known;
         let began = Instant::now();
         let outcome = till.sell(card, order, price).await?;
         let took = began.elapsed();

@@ -34,7 +34,7 @@ pub(super) struct Measured<'a> {
     pub(super) own_cpu: Duration,
     pub(super) pushed_back: u64,
     pub(super) floors: Floors,
-    /// Time that the machine alone needs for one call of each caller.
+    /// The *floor*: the time that disk and network alone need for one call of each caller.
     pub(super) floor: Duration,
 }
 

@@ -106,7 +106,7 @@ async fn shop(bench: &RunBench, bank: &LocalBank, by: Decider) -> Result<Payment
     let customers: Vec<_> =
         accounts.into_iter().map(|account| spawn_local(run_customer(shop.clone(), account, entropy.split()))).collect();
     sleep(PAUSE * PAYMENTS_A_MONTH).await;
-    let answers = Histogram::new_with_bounds(1_000, 120_000_000_000, 3).expect("these bounds are good");
+    let answers = super::load::latency_histogram();
     *shop.counts.borrow_mut() = Some(PaymentTally { answers, refused: 0 });
     sleep(bench.seconds()).await;
     let tally = shop.counts.borrow_mut().take();
@@ -132,24 +132,24 @@ async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) 
         _ => None,
     };
     let mut site_index = 0;
-    let mut stays = exponential(&mut entropy, STAYS_AT_HOME);
+    let mut payments_left_here = exponential(&mut entropy, STAYS_AT_HOME);
     // Customers begin at different days of the month.
-    let mut month = u32::try_from(entropy.below(PAYMENTS_A_MONTH.into())).unwrap_or_default();
-    let first = WAGE * u64::from(PAYMENTS_A_MONTH - month) / u64::from(PAYMENTS_A_MONTH);
+    let mut day_of_month = u32::try_from(entropy.below(PAYMENTS_A_MONTH.into())).unwrap_or_default();
+    let first = WAGE * u64::from(PAYMENTS_A_MONTH - day_of_month) / u64::from(PAYMENTS_A_MONTH);
     shop.pay_wage(account, first, &mut redis).await?;
     sleep(PAUSE.mul_f64(fraction(&mut entropy))).await;
     loop {
-        month += 1;
-        if month == PAYMENTS_A_MONTH {
-            month = 0;
+        day_of_month += 1;
+        if day_of_month == PAYMENTS_A_MONTH {
+            day_of_month = 0;
             shop.pay_wage(account, WAGE, &mut redis).await?;
         }
-        stays -= 1.0;
-        if stays < 0.0 {
+        payments_left_here -= 1.0;
+        if payments_left_here < 0.0 {
             let others = shop.sites.len() as u64 - 1;
             site_index =
                 if site_index == 0 { 1 + usize::try_from(entropy.below(others)).unwrap_or_default() } else { 0 };
-            stays = exponential(&mut entropy, if site_index == 0 { STAYS_AT_HOME } else { STAYS_AWAY });
+            payments_left_here = exponential(&mut entropy, if site_index == 0 { STAYS_AT_HOME } else { STAYS_AWAY });
         }
         let began = Instant::now();
         let approved = shop.pay(account, site_index, price(&mut entropy), &mut redis).await?;
@@ -230,6 +230,7 @@ fn exponential(entropy: &mut Entropy, mean: f64) -> f64 {
 /// Returns a random price. Most prices are small and a few are large: log-normal with an average of 60.
 #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a price")]
 pub(super) fn price(entropy: &mut Entropy) -> u64 {
+    // The Box-Muller transform makes a normally distributed number of two uniform ones.
     let normal = (-2.0 * fraction(entropy).ln()).sqrt() * (TAU * fraction(entropy)).cos();
     (3.6 + normal).exp().max(1.0) as u64
 }

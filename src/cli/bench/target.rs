@@ -32,6 +32,7 @@ pub(super) struct TargetHome {
     pub(super) address: String,
     http: Option<String>,
     accounts: Rc<Encoded>,
+    /// Number of accounts at the beginning of `accounts` that have money to be debited.
     debits: usize,
     identity: Option<Identity>,
 }
@@ -44,6 +45,7 @@ impl TargetHome {
         Self { address, http: bank.http(), debits: accounts.len(), accounts, identity: bank.identity() }
     }
 
+    /// Returns the description of an endless load at this home.
     pub(super) fn demand(&self, bench: &RunBench, wait: Wait, batch: usize, callers: usize) -> LoadSpec {
         let accounts = self.accounts.clone();
         let debits = self.debits;

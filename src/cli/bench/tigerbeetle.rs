@@ -56,7 +56,7 @@ pub(super) async fn compare(
         let transfers = usize::try_from(probed * bench.seconds().as_secs()).unwrap_or(usize::MAX);
         let mut rates = [Vec::new(), Vec::new()];
         for _ in 0..TURNS {
-            rates[0].push(rate(bench, &target, wait, (batch, callers)).await?);
+            rates[0].push(rate(bench, &target, wait, batch, callers).await?);
             rates[1].push(other.rate(batch, callers, transfers.max(batch * callers)).await?);
         }
         let [ours, theirs] = rates.map(|mut rates| {
@@ -78,10 +78,15 @@ pub(super) async fn compare(
 }
 
 /// Returns the transfers per second of this bank.
-async fn rate(bench: &RunBench, target: &Target, wait: Wait, size: (usize, usize)) -> Result<u64, CommandFailure> {
+async fn rate(
+    bench: &RunBench,
+    target: &Target,
+    wait: Wait,
+    batch: usize,
+    callers: usize,
+) -> Result<u64, CommandFailure> {
     let mut entropy = Entropy::from_os();
     let phase = Rc::new(Cell::new(LoadPhase::WarmUp));
-    let (batch, callers) = size;
     let demand = target.homes[0].demand(bench, wait, batch, callers);
     let ids = IdSequence::new(&mut entropy);
     let address = target.homes[0].address.clone();

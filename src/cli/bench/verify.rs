@@ -19,7 +19,7 @@ const PAGE_WITHIN: Duration = Duration::from_secs(60);
 
 /// The ids of a load that are in the chain, with one bit for each id.
 struct Executed {
-    /// Calls by their first id: the number of ids, and the position of their bits.
+    /// Calls by their first id: the number of their ids, and the index of their first bit.
     calls: BTreeMap<u128, (u64, usize)>,
     bits: Vec<u64>,
     found: u64,

@@ -1,4 +1,7 @@
 //! The folder with the identity files of a bank.
+//!
+//! A *party* is a node or a client. Its identity file has its key, its certificate, and the certificates of the
+//! authorities that it trusts. The folder also has the key of the authority, and the access file.
 
 mod same_key;
 
@@ -211,6 +214,7 @@ impl Folder {
         let WantedIdentity { node, is_limited, ref hosts, may_keep_key } = *wanted;
         let party = Party::Node(node);
         let file = self.file(node.as_str());
+        // The hosts of the existing file, if there is one.
         let known = if file.exists() { self.parties(&[node.to_string()])?.remove(&party) } else { None };
         if known.is_none() {
             self.check_new([party].iter())?;

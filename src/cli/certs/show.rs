@@ -123,6 +123,7 @@ fn sentence(grants: &Grants) -> String {
     let freezes = grants.may_freeze();
     let schedules = grants.may_schedule();
     let written = grants.written_most();
+    // A limit is a whole number of smallest parts, or amounts that are written with their units.
     let parts = most.filter(|parts| parts.units() > 0 || written.is_empty()).map(|parts| parts.to_string());
     let limits: Vec<&str> = parts.as_deref().into_iter().chain(written.iter().map(AsRef::as_ref)).collect();
     let most = if limits.is_empty() { String::new() } else { format!(", at most {} at a time", limits.join(" or ")) };

@@ -33,7 +33,8 @@ pub(in crate::cli) fn given_token() -> Result<Option<String>, String> {
         (Some(_), Some(_)) => return Err("PAXBANK_TOKEN and PAXBANK_TOKEN_FILE are both set; unset one".to_owned()),
         (None, Some(file)) => File::open(file).and_then(SavedText::read),
         (Some(token), None) => {
-            // Of a file in UTF-16, `$(cat FILE)` drops the zeros, and leaves the byte order mark.
+            // If the token is `$(cat FILE)` of a file in UTF-16, the shell has dropped the zeros, and left the byte
+            // order mark.
             let ([0xff, 0xfe, bytes @ ..] | [0xfe, 0xff, bytes @ ..] | bytes) = token.as_encoded_bytes();
             SavedText::read(bytes)
         }

@@ -86,7 +86,8 @@ impl ListAccounts {
         };
         let client = self.nodes.client()?;
         let fetch = async |next: Option<AccountId>, count| {
-            let seen = next.map_or(all.seen, |_| client.seen());
+            // A later page must not come from a node that is behind the node of the page before.
+            let seen = if next.is_some() { client.seen() } else { all.seen };
             let query = AccountsQuery { after: next.or(self.after), count, seen, ..all.clone() };
             let FromNode { node, told: page } = client.list_accounts(&query, self.deadline.deadline).await?;
             Ok(ListPage { node, height: page.height, rows: page.accounts, next: page.next, gaps: page.gaps })

@@ -1,4 +1,4 @@
-//! Formats commands that set the holds and debts of a lost bank again, for people to copy.
+//! Formats the commands that set the holds and debts of a lost bank again in the restored one. People copy them.
 
 use crate::client::json;
 use crate::ledger::Held;

@@ -1,4 +1,8 @@
-//! Reads the file of an exported chain: a line of JSON for the genesis, then one for each block (docs/internals/export.md).
+//! Reads the file of an exported chain: a line of JSON for the genesis, then one for each block
+//! (docs/internals/export.md).
+//!
+//! The first line announces the height of the last block, so that a truncated file is noticed. A *growing* file, to
+//! which `paxbank export --follow` appends, announces none, and its last line may be incomplete.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -69,7 +73,7 @@ impl VerifiedArchive {
 pub(in crate::cli) struct ArchiveReader<R> {
     lines: FileLines<R>,
     genesis: Genesis,
-    /// The height of the last block, unless the file grows.
+    /// The height of the last block, according to the first line. `None` for a growing file.
     announced: Option<Height>,
     /// The cluster id after the blocks so far.
     cluster: Hash,
@@ -128,6 +132,7 @@ impl<R: BufRead> ArchiveReader<R> {
     pub(in crate::cli) fn next_block(&mut self) -> Result<Option<Arc<Block>>, CommandFailure> {
         let Some(block) = self.next_line()? else {
             self.is_over = true;
+            // The file is complete if it grows, or has reached the announced height.
             let Some(announced) = self.announced.filter(|height| *height != self.height) else { return Ok(None) };
             let name = self.name();
             let line = self.line + 1;
@@ -151,17 +156,17 @@ impl<R: BufRead> ArchiveReader<R> {
     }
 
     fn next_line(&mut self) -> Result<Option<BlockLine>, CommandFailure> {
-        let mut blank = None;
+        let mut blank_line_error = None;
         while !self.is_over
             && let Some(line) = self.lines.next()?
         {
             self.line = line.text.number();
             // Editors may leave blank lines at the end. A blank line before a block stands for a lost line.
             if line.text.is_blank() {
-                blank = blank.or_else(|| Some(line.damage("this is not a block: it is blank")));
+                blank_line_error = blank_line_error.or_else(|| Some(line.damage("this is not a block: it is blank")));
                 continue;
             }
-            if let Some(damage) = blank {
+            if let Some(damage) = blank_line_error {
                 return Err(damage);
             }
             // `paxbank export --follow` may still be writing the last line.

@@ -76,11 +76,15 @@ impl CancelTransfer {
         })?;
         let findings = client.search_id(id, Payer::Any, LOOKUP_TIMEOUT).await.ok();
         let outcome = json::OutcomeJson::of_cancelling(&client, id, from, &payers, &receipt, findings.as_ref()).await;
+        // The id may belong to a payment out of another account: then the user has named the wrong payer.
         let uses = findings.iter().flat_map(|findings| &findings.found).filter(|found| !found.was_never_seen());
         let (own, others): (Vec<_>, Vec<_>) =
             uses.partition(|found| accounts.iter().any(|account| account.whole() == found.from.whole()));
         let other = others.into_iter().find(|found| !found.only_names_payer());
-        if let (false, true, Some(other)) = (receipt.is_approved(), own.is_empty(), other) {
+        if !receipt.is_approved()
+            && own.is_empty()
+            && let Some(other) = other
+        {
             let asked = request_text(&json::OutcomeJson::found(other));
             let account = other.from.whole();
             let from = account_text(from);
@@ -90,6 +94,7 @@ impl CancelTransfer {
             )));
         }
         let text = outcome_text(&outcome);
+        // The exit statuses are listed in `NOTES`.
         let (status, text) = match outcome.outcome {
             OutcomeCode::Refused => (0, text.replacen("refused", "never will be executed", 1)),
             OutcomeCode::Approved => {

@@ -22,7 +22,7 @@ use crate::types::{Height, NodeId, nodes_text};
 const EXAMPLES: &str = "Examples:
   paxbank check-history history.jsonl
   paxbank check-history history.jsonl --complete --nodes 127.0.0.1:8001,127.0.0.1:8002
-  paxbank check-history history.jsonl --export bank.jsonl      without nodes, against an exported chain
+  paxbank check-history history.jsonl --export bank.jsonl      without nodes, against an read_export chain
   paxbank run transfers.txt --history run.jsonl && paxbank check-history run.jsonl";
 
 const NOTES: &str = "\
@@ -39,7 +39,7 @@ Exit status: 0 nothing contradicts the bank, 2 wrong use, or the file is not a h
 named), 3 no node reachable, 5 violations, or a chain that is damaged.";
 
 /// Maximum number of violations in the output for people.
-const SHOWN: usize = 20;
+const SHOWN_VIOLATIONS_MAX: usize = 20;
 
 /// Compares the answers that clients got with the chain and the logs.
 #[derive(Args)]
@@ -75,17 +75,17 @@ impl CheckHistory {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let name = shown(&self.file);
         let mut history = History { complete: self.complete, ..History::default() };
-        let lines = history::read(opened(&self.file)?, &mut history)
+        let lines = history::read(open_input(&self.file)?, &mut history)
             .map_err(|error| CommandFailure::usage(format!("{name}, {error}")))?;
         if lines == 0 {
             return Err(CommandFailure::usage(format!("{name} is empty: no call, so nothing to check")));
         }
         let found = match &self.export {
-            Some(file) => exported(file)?,
+            Some(file) => read_export(file)?,
             None => gather(&self.nodes.client()?, self.deadline.deadline).await?,
         };
-        if let Some(strange) = self.lost.iter().find(|node| !found.chain.tip().watermarks().contains_key(node)) {
-            return Err(CommandFailure::usage(format!("--lost: this bank has no node {strange}")));
+        if let Some(unknown_node) = self.lost.iter().find(|node| !found.chain.tip().watermarks().contains_key(node)) {
+            return Err(CommandFailure::usage(format!("--lost: this bank has no node {unknown_node}")));
         }
         let exempt = Exempt { destroyed: self.lost.into_iter().collect(), ..Exempt::default() };
         let height = found.chain.height();
@@ -97,7 +97,7 @@ impl CheckHistory {
     }
 }
 
-fn opened(file: &Path) -> Result<Box<dyn BufRead>, CommandFailure> {
+fn open_input(file: &Path) -> Result<Box<dyn BufRead>, CommandFailure> {
     if file.as_os_str() == "-" {
         return Ok(Box::new(BufReader::new(stdin())));
     }
@@ -106,9 +106,9 @@ fn opened(file: &Path) -> Result<Box<dyn BufRead>, CommandFailure> {
 }
 
 /// Reads the chain from an exported file, which has no logs.
-fn exported(file: &Path) -> Result<ChainAndLogs, CommandFailure> {
+fn read_export(file: &Path) -> Result<ChainAndLogs, CommandFailure> {
     let mut chain = None;
-    let archive = VerifiedArchive::read_each(&shown(file), opened(file)?, |genesis, block| {
+    let archive = VerifiedArchive::read_each(&shown(file), open_input(file)?, |genesis, block| {
         chain.get_or_insert_with(|| Chain::new(genesis)).append(block).map_err(|fault| fault.to_string())
     })?;
     let chain = chain.unwrap_or_else(|| Chain::new(&archive.genesis));
@@ -122,26 +122,26 @@ fn exported(file: &Path) -> Result<ChainAndLogs, CommandFailure> {
 /// neither.
 async fn gather(client: &Client, within: Duration) -> Result<ChainAndLogs, CommandFailure> {
     let (geneses, missing) = client.geneses(within).await?;
-    let mut last = None;
+    let mut last_error = None;
     for (node, error) in missing {
-        last = Some(not_heard(node, error)?);
+        last_error = Some(not_heard(node, error)?);
     }
     let mut logs = BTreeMap::new();
     for node in geneses.keys() {
         match log(client, *node, within).await {
             Ok(log) => drop(logs.insert(*node, log)),
-            Err(error) => last = Some(not_heard(*node, error)?),
+            Err(error) => last_error = Some(not_heard(*node, error)?),
         }
     }
     let mut found: Option<(Genesis, Chain)> = None;
     for (node, genesis) in geneses {
         let (_, chain) = found.get_or_insert_with(|| (genesis.clone(), Chain::new(&genesis)));
         if let Err(fault) = extend(client, chain, node, within).await {
-            last = Some(fault.or_not_heard()?);
+            last_error = Some(fault.or_not_heard()?);
             logs.remove(&node);
         }
     }
-    match (found, last) {
+    match (found, last_error) {
         (Some((_, chain)), _) if !logs.is_empty() => {
             // Includes nodes that have left, because their unsettled approvals are unknown too.
             let not_heard = chain.tip().watermarks().keys().filter(|node| !logs.contains_key(node)).copied().collect();
@@ -152,6 +152,7 @@ async fn gather(client: &Client, within: Duration) -> Result<ChainAndLogs, Comma
     }
 }
 
+/// Returns the error if it only means that the node did not answer. Any other error fails the command.
 fn not_heard(node: NodeId, error: ClientError) -> Result<ClientError, CommandFailure> {
     VerifyError::of(node, error).or_not_heard()
 }
@@ -244,9 +245,12 @@ impl CheckedCounts {
             0 => "\nNothing contradicts the bank.".to_owned(),
             count => format!("\n{count} violations:"),
         });
-        violations.iter().take(SHOWN).for_each(|violation| human.push_str(&format!("\n  {violation}")));
-        if violations.len() > SHOWN {
-            human.push_str(&format!("\n  and {} more; --output json shows all", violations.len() - SHOWN));
+        violations.iter().take(SHOWN_VIOLATIONS_MAX).for_each(|violation| human.push_str(&format!("\n  {violation}")));
+        if violations.len() > SHOWN_VIOLATIONS_MAX {
+            human.push_str(&format!(
+                "\n  and {} more; --output json shows all",
+                violations.len() - SHOWN_VIOLATIONS_MAX
+            ));
         }
         let json = json!({
             "calls": lines, "height": height, "approved": approved, "settled": settled, "refused": refused,

@@ -1,4 +1,6 @@
 //! Finds out whose clock is wrong: that of a node, or this machine's.
+//!
+//! A [`ClockLead`] says how far a node's clock is ahead of this machine's. It is a range, because of network delays.
 
 use std::collections::BTreeMap;
 
@@ -28,12 +30,14 @@ impl LocalClockError {
 /// Returns the evidence if most nodes contradict this machine's clock. A single node is not enough, because its own
 /// clock may be wrong.
 pub(super) fn local_clock_error(clocks: &BTreeMap<NodeId, ClockLead>) -> Option<LocalClockError> {
-    let group = |one: &ClockLead| -> Vec<NodeId> {
+    let agreeing_with = |one: &ClockLead| -> Vec<NodeId> {
         clocks.iter().filter(|(_, other)| apart_ms(one, other) <= SKEW_MAX_MS).map(|(node, _)| *node).collect()
     };
-    let (nodes, lead) = clocks.values().map(|lead| (group(lead), *lead)).max_by_key(|(nodes, _)| nodes.len())?;
-    let most = 2 * nodes.len() > clocks.len() + 1;
-    (most && lead.apart_ms() > SKEW_MAX_MS).then_some(LocalClockError { nodes, lead })
+    let (nodes, lead) =
+        clocks.values().map(|lead| (agreeing_with(lead), *lead)).max_by_key(|(nodes, _)| nodes.len())?;
+    // This machine counts as one more clock.
+    let is_majority = 2 * nodes.len() > clocks.len() + 1;
+    (is_majority && lead.apart_ms() > SKEW_MAX_MS).then_some(LocalClockError { nodes, lead })
 }
 
 /// Returns the probable reason why `home` rejected an id because of its time.
@@ -45,9 +49,9 @@ pub(super) fn cause(clocks: &BTreeMap<NodeId, ClockLead>, home: NodeId) -> Strin
         return format!("node {home} takes only later ids: it has taken such ones, or has a new store");
     };
     let side = if lead.least_ms > 0 { "ahead of" } else { "behind" };
-    let agree = clocks.values().filter(|lead| lead.apart_ms() <= SKEW_MAX_MS).count();
+    let agreeing_nodes = clocks.values().filter(|lead| lead.apart_ms() <= SKEW_MAX_MS).count();
     let apart = seconds(lead.apart_ms());
-    match agree {
+    match agreeing_nodes {
         0 => format!("the clock of node {home} is {apart} {side} this machine's, and one of them is wrong"),
         // The clock may have been corrected since the node took the ids that it has forgotten.
         _ => format!("the clock of node {home} is wrong or was, {apart} {side} this machine's and other nodes'"),

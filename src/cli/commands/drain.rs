@@ -63,11 +63,12 @@ impl DrainCommand {
                 )
             }
         };
-        let left = client.remark_of(node, &[UNDRAINED]).await.into_text();
+        // The node remarks in its status on money that it could not move.
+        let undrained = client.remark_of(node, &[UNDRAINED]).await.into_text();
         let mut json = settled_json(height, &not_heard, node);
-        let Some(left) = left else { return Ok(Report { human, json }.into()) };
-        let human = format!("{human}\n{node}: {left}");
-        json["warning"] = left.into();
+        let Some(undrained) = undrained else { return Ok(Report { human, json }.into()) };
+        let human = format!("{human}\n{node}: {undrained}");
+        json["warning"] = undrained.into();
         Ok(Report { human, json }.into())
     }
 }

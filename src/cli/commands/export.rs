@@ -41,6 +41,7 @@ grows instead; if the command or the machine fails, start it again, and it resum
 Exit status: 0 written, or --follow was ended, 2 wrong use, or the file cannot be written, 3 no node reachable that
 could answer, 5 a node sent an invalid chain, 130 interrupted.";
 
+/// Bounds of the pause while no node has the next block. The pause doubles each time.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
@@ -148,6 +149,7 @@ impl Export {
         let genesis = client.genesis(None, within).await?.told;
         let report = client.status().await?;
         let (last, level) = longest(&report);
+        // Counts the entries that the nodes have approved and that the exported blocks lack.
         let mut approved = ApprovalCounts::new(genesis.nodes(), &report);
         write(&genesis_line(&genesis, last, level))?;
         let mut feed = ChainFollower::new(client.clone(), Height(1), Some(genesis.id()));

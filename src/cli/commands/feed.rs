@@ -1,4 +1,7 @@
 //! Reads the blocks of the chain in their order, each once, from any node that has the next one.
+//!
+//! The caller gets a page of blocks from [`ChainFollower::poll`], and confirms each with [`ChainFollower::step`]. If
+//! the bank is restored meanwhile, the reader goes on with the restored bank.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -107,7 +110,8 @@ impl ChainFollower {
         }
     }
 
-    /// Goes on with the restored bank, if that is the cause of `error`, and it has all blocks so far (B6).
+    /// Switches to the restored bank if `error` comes from a restore, and that bank has all blocks that were read so
+    /// far (B6). Otherwise returns an error.
     async fn follow_restored(&mut self, error: ClientError) -> Result<(), FollowError> {
         if let Some(NodeError::WrongCluster { found, .. }) = error.node_error().as_deref()
             && self.lineage().is_some_and(|lineage| lineage.fork_of(*found).is_some())
@@ -116,11 +120,11 @@ impl ChainFollower {
             return Err(FollowError::Transient(error));
         }
         let Some((client, fork)) = successor(&self.client, &error).await else { return Err(FollowError::of(error)) };
-        let passed = Height(self.next.0.saturating_sub(1));
-        if passed > fork {
+        let last_read = Height(self.next.0.saturating_sub(1));
+        if last_read > fork {
             let advice =
                 format!("Check those payments, and then follow from block {} on, with a new file", fork.next());
-            return Err(FollowError::Permanent(beyond_fork("This command", passed, fork, &advice)));
+            return Err(FollowError::Permanent(beyond_fork("This command", last_read, fork, &advice)));
         }
         remark(format_args!("the bank was restored after block {fork}; going on with block {}", self.next));
         *self = Self::new(client, self.next, self.tip);
@@ -136,7 +140,7 @@ impl ChainFollower {
     /// histories.
     pub(super) fn step(&mut self, block: &Block) -> Result<(), CommandFailure> {
         let height = block.height();
-        // Each node that sends blocks has told its earlier cluster ids.
+        // The parent of block 1 is the genesis. The client knows its hash from the node that has sent the block.
         let tip = if height == Height(1) { self.lineage().map(|lineage| lineage.genesis()) } else { self.tip };
         if let Some(tip) = tip.filter(|tip| *tip != block.parent()) {
             let node = self.node.map_or_else(|| "a node".to_owned(), |node| format!("node {node}"));
@@ -168,6 +172,7 @@ async fn poll_heights(client: Client, sender: watch::Sender<Option<LongestChain>
         let Ok(report) = client.status().await else { continue };
         let ready = report.nodes.values().flatten().filter(|status| status.state == State::Ready);
         let are_all_ready = ready.clone().count() == report.nodes.len();
+        // A limited site, which is a shop that the bank does not fully trust, is chosen only if no other node is ready.
         let longest =
             ready.max_by_key(|status| (!status.is_limited(), status.height)).map(|status| (status.node, status.height));
         sender.send_replace(longest.map(|(node, height)| LongestChain { node, height, asked_at, are_all_ready }));

@@ -59,7 +59,9 @@ impl Find {
         set_refunds_apart(&mut json);
         let status = match (found.is_empty(), not_heard.is_empty()) {
             (false, _) => 0,
+            // All nodes have answered, so there is no such payment.
             (true, true) => 1,
+            // A node that was not heard may have it.
             (true, false) => 4,
         };
         Ok(Finished { report: Some(Report { human: human.join("\n"), json }), status })
@@ -91,11 +93,11 @@ fn line(referred: &Referred) -> String {
 /// Returns the line that follows a payment if it has paid an order again. Empty for all other payments.
 fn duplicate_text(findings: &Findings<Referred>, paid: &Referred) -> String {
     let Some(first) = findings.duplicate_of(paid) else { return String::new() };
-    let left = Some(paid.kept()).filter(|left| *left > Amount::ZERO);
-    let advice = left.map_or_else(
+    let unrefunded = Some(paid.kept()).filter(|unrefunded| *unrefunded > Amount::ZERO);
+    let advice = unrefunded.map_or_else(
         || "this one is refunded".to_owned(),
-        |left| {
-            let typed = Unit::of(paid.from).typed(left);
+        |unrefunded| {
+            let typed = Unit::of(paid.from).typed(unrefunded);
             let account = paid.from.whole();
             let refund = paxbank("transfer").arg(paid.to).arg(account).arg(typed).option("for", paid.id);
             format!("to refund this one: {refund}")

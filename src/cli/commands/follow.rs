@@ -66,6 +66,7 @@ Exit status: 0 after Ctrl-C, SIGTERM or --count, or when its output is closed; 1
 
 /// Longest pause between two requests while no node answers.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// Bounds of `--every`.
 const EVERY_MIN: Duration = Duration::from_millis(10);
 const EVERY_MAX: Duration = Duration::from_secs(60);
 /// How long to look for a node at the start.
@@ -127,7 +128,9 @@ impl Destination {
         }
     }
 
-    /// Passes a block on. Blocks before `first` are only compared with the position. Breaks when nothing is `left`.
+    /// Passes a block on. Blocks before `first` are only compared with the position.
+    ///
+    /// `left` counts down the blocks or payments of `--count`, and the result is `Break` when it reaches 0.
     async fn take(
         &mut self,
         block: &Block,
@@ -140,11 +143,13 @@ impl Destination {
             Self::BlockLines if block.height() >= first => say(&block_json(block).to_string()),
             Self::BlockLines => {}
         }
-        *left = left.map(|left| left - u64::from(block.height() >= first));
+        if block.height() >= first {
+            *left = left.map(|left| left - 1);
+        }
         Ok(if *left == Some(0) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
     }
 
-    /// Passes a page of blocks on, and leaves no line waiting. Breaks when nothing is `left`.
+    /// Calls [`Self::take`] for a page of blocks, and then delivers the lines that still wait for their batch.
     async fn take_page(
         &mut self,
         feed: &mut ChainFollower,
@@ -209,7 +214,9 @@ impl Follow {
             if std::mem::replace(&mut is_disconnected, false) {
                 remark(format_args!("resuming with block {}", feed.next()));
             }
-            feed.lineage().map_or(Ok(()), |lineage| destination.move_to_bank(&lineage))?;
+            if let Some(lineage) = feed.lineage() {
+                destination.move_to_bank(&lineage)?;
+            }
             if blocks.is_empty() {
                 if let Some(end) = feed.certain_end() {
                     destination.check_end(end)?;
@@ -230,9 +237,9 @@ impl Follow {
 
     /// Returns a reader of the chain, the height of the first block to print, and its destination.
     async fn begin(&self, client: Client) -> Result<(ChainFollower, Height, Destination), CommandFailure> {
-        let setup = self.webhook.open()?;
+        let webhook_setup = self.webhook.open()?;
         let lines = self.lines.open(self.webhook.position.as_deref())?;
-        let resumed = setup.as_ref().and_then(WebhookSetup::resumes_at);
+        let resumed = webhook_setup.as_ref().and_then(WebhookSetup::resumes_at);
         let resumed = resumed.or(lines.as_ref().and_then(LinesSetup::resumes_at)).map(|height| height.0);
         let (next, tip, first) = match resumed.or(self.from.map(NonZeroU64::get)) {
             Some(first) => {
@@ -248,8 +255,8 @@ impl Follow {
                 (next, Some(tip), next)
             }
         };
-        let destination = match (setup, lines) {
-            (Some(setup), _) => Destination::Webhook(Box::new(setup.begin(&client, first, tip).await?)),
+        let destination = match (webhook_setup, lines) {
+            (Some(webhook_setup), _) => Destination::Webhook(Box::new(webhook_setup.begin(&client, first, tip).await?)),
             (None, Some(lines)) => {
                 Destination::PaymentLines(Box::new(lines.begin(&client, first, tip, &self.webhook.accounts).await?))
             }

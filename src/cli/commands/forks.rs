@@ -1,4 +1,7 @@
 //! Decides whether a follower of a lost bank can go on with the restored one (B6).
+//!
+//! A *follower* is a command that reads the chain as it grows. It can go on if it has read no block above the fork. The
+//! [`Lineage`] of a bank lists the cluster ids that it had before each restore, with their forks.
 
 use std::time::Duration;
 

@@ -93,12 +93,12 @@ impl Import {
         let (geneses, missing) = answers?;
         let mut compared = Compared::default();
         for (node, error) in missing {
-            compared.missed(node, error)?;
+            compared.record_failure(node, error)?;
         }
         for node in geneses.into_keys() {
             match self.relation(&client, node, archive.replay.hashes()).await {
                 Ok(relation) => drop(compared.nodes.insert(node, relation)),
-                Err(error) => compared.missed(node, error)?,
+                Err(error) => compared.record_failure(node, error)?,
             }
         }
         match compared.not_heard.values().next() {
@@ -107,18 +107,19 @@ impl Import {
         }
     }
 
+    /// Compares the chain of a node with `hashes`, those of the file's blocks by height.
     async fn relation(&self, client: &Client, node: NodeId, hashes: &[Hash]) -> Result<Relation, ClientError> {
         let last = hashes.len() as u64 - 1;
         // A page is requested even if the file has no blocks, because the reply has the height of the node.
         let mut pages = client.chain(Some(node), Height(1), Some(Height(last.max(1))), self.deadline.deadline);
-        let mut compared = 1;
+        let mut next_height = 1;
         while let Some(page) = pages.next().await? {
             let known = page.iter().filter(|block| block.height().0 <= last);
-            let mut pairs = known.zip(&hashes[compared..]);
+            let mut pairs = known.zip(&hashes[next_height..]);
             if let Some((block, _)) = pairs.find(|(block, hash)| block.hash() != **hash) {
                 return Ok(Relation::Different(block.height()));
             }
-            compared = (compared + page.len()).min(hashes.len());
+            next_height = (next_height + page.len()).min(hashes.len());
         }
         let height = pages.height().unwrap_or_default().0;
         Ok(match height.checked_sub(last) {
@@ -131,7 +132,7 @@ impl Import {
 
 impl Compared {
     /// Records that a node could not be compared. Fails if its answer shows that its chain is damaged.
-    fn missed(&mut self, node: NodeId, error: ClientError) -> Result<(), CommandFailure> {
+    fn record_failure(&mut self, node: NodeId, error: ClientError) -> Result<(), CommandFailure> {
         match VerifyError::of(node, error) {
             VerifyError::Damage(failure) => Err(failure),
             VerifyError::NotHeard(error) => {

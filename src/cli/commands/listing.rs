@@ -46,7 +46,7 @@ impl ListLimit {
     }
 
     /// Counts printed rows. Returns true if there is room for more.
-    fn take(&mut self, rows: usize) -> bool {
+    fn count_rows(&mut self, rows: usize) -> bool {
         self.limit = self.limit.map(|left| left.saturating_sub(rows as u64));
         self.limit != Some(0)
     }
@@ -60,8 +60,9 @@ pub(super) struct UnsettledArgs {
     pub(super) is_wanted: bool,
 }
 
-/// Says on stderr why the answer of a node may lack entries. Returns the field for JSON, which has that instead.
-/// `unsettled` is the flag of the command, if it has one.
+/// Reports why the answer of a node may lack entries: on stderr for people, and in the returned field for JSON.
+///
+/// `unsettled` is the flag `--unsettled` of the command, if it has one.
 pub(super) fn report_gaps(
     layout: ListFormat,
     node: NodeId,
@@ -123,7 +124,8 @@ impl PagedList {
         head.extend(report_gaps(layout, page.node, page.gaps.as_ref(), self.unsettled));
         let mut listing = Listing::begin(layout, &head, self.items);
         loop {
-            let is_last = !limit.take(page.rows.len()) || page.next.is_none();
+            let has_room = limit.count_rows(page.rows.len());
+            let is_last = !has_room || page.next.is_none();
             let needs_header = listing.count == 0 && (!page.rows.is_empty() || self.empty_text.is_none());
             if layout == ListFormat::Text
                 && needs_header

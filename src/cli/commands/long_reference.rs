@@ -16,6 +16,7 @@ pub(super) fn fit_reference(reference: &str) -> String {
     }
     let reference = canonical(reference);
     let hash = Hasher::new("paxos-banking load 1").text(&reference).finish().to_string();
+    // The rest leaves room for the `~` and the hash, and ends between two characters.
     let kept = (0..REFERENCE_BYTES_MAX - HASH_DIGITS).rfind(|end| reference.is_char_boundary(*end)).unwrap_or(0);
     format!("{}~{hash:.HASH_DIGITS$}", &reference[..kept])
 }

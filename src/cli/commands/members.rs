@@ -152,7 +152,8 @@ impl Remove {
     }
 }
 
-/// Returns the line about the replacements of a limited site that has left (T6).
+/// Returns the advice about the lost cards that a limited site had replaced. Since it has left, money that reaches such
+/// a card is no longer passed on to the new one (T6).
 fn stopped_following(site: NodeId) -> String {
     format!(
         "Money no longer follows the cards that {site} has replaced. To let it go on, delete [site.{site}] from the \
@@ -241,10 +242,15 @@ async fn gets_its_limits(client: &Client, site: NodeId) -> bool {
     timeout(LIMITS_WITHIN, arrival).await.is_ok()
 }
 
-/// Returns the number of nodes and the last release whose clients accept no more, if the bank has just so many (V9).
+/// Returns the greatest number of nodes that the clients of an earlier release accept, and that release, if adding
+/// `new` exceeds this number for the first time (V9).
 fn outgrown_clients(report: &StatusReport, new: NodeId) -> Option<(usize, &'static str)> {
     let newest = report.nodes.values().flatten().filter(|status| status.node != new).max_by_key(|status| status.height);
-    let nodes = newest.filter(|status| report.voters().is_some() && !status.homes.contains_key(&new))?.homes.len();
+    let newest = newest?;
+    if report.voters().is_none() || newest.homes.contains_key(&new) {
+        return None;
+    }
+    let nodes = newest.homes.len();
     [(NODES_MAX, "0.4.0"), (FIFTH_LEVEL_SITES_MAX, "0.5.0")].into_iter().find(|(most, _)| *most == nodes)
 }
 

@@ -292,10 +292,10 @@ fn addresses(text: &str) -> Result<String, String> {
 /// Returns true if the text has the form HOST:PORT. The host is not looked up: the check is for lists with blanks, and
 /// for URLs.
 fn is_address(text: &str) -> bool {
-    let strange = |c: char| c.is_whitespace() || c == '/';
+    let is_forbidden = |c: char| c.is_whitespace() || c == '/';
     text.rsplit_once(':').is_some_and(|(host, port)| {
         !host.is_empty()
-            && !host.contains(strange)
+            && !host.contains(is_forbidden)
             && port.bytes().all(|b| b.is_ascii_digit())
             && port.parse::<u16>().is_ok()
     })

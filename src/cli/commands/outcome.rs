@@ -67,9 +67,11 @@ pub(super) async fn ask(
         OutcomeCode::Refused => 1,
         OutcomeCode::Unknown | OutcomeCode::NotSent => 4,
     };
+    // With several outcomes, the main one sums up the others, and comes after them.
     let is_summary = !outcome.is_of_one();
     let mut human: Vec<_> = outcome.others.iter().map(line).collect();
-    human.insert(if is_summary { human.len() } else { 0 }, line(&outcome));
+    let position = if is_summary { human.len() } else { 0 };
+    human.insert(position, line(&outcome));
     human.push(format!("id {id}"));
     Ok(Finished { report: Some(Report { human: human.join("\n"), json: json::value(&outcome) }), status })
 }

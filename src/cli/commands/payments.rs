@@ -91,7 +91,8 @@ impl ListPayments {
         let fetch = async |next: Option<PaymentCursor>, count| {
             let query = PaymentsQuery { before: next.or(self.before), count, ..conditions.clone() };
             let FromNode { node, told: page } = client.list_payments(&query, self.deadline.deadline).await?;
-            // The homes of the accounts may be behind dead lines.
+            // An empty list may come from a mistyped account. If the list has gaps, the check is skipped: the homes of
+            // the accounts may be cut off.
             if page.payments.is_empty() && next.is_none() && page.gaps.is_none() {
                 let named = [self.account, self.payer, self.payee].into_iter().flatten();
                 warn_of_unknown(&client, named).await;

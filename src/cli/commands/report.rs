@@ -149,7 +149,8 @@ fn aligned_rows(report: &PeriodReport) -> Vec<String> {
     let name_width = lines.iter().map(|line| line.name.len()).fold(NAME_WIDTH_MIN, usize::max);
     let width = lines.iter().flat_map(digits).map(|figure| figure.len()).fold(FIGURE_WIDTH_MIN, usize::max);
     let row = |name: &str, figures: Vec<String>, unit: &str| {
-        let cells = figures.iter().zip(&titles).map(|(cell, title)| format!("{cell:>0$}", width.max(title.len())));
+        let cells =
+            figures.iter().zip(&titles).map(|(cell, title)| format!("{cell:>width$}", width = width.max(title.len())));
         let row = format!("{name:<name_width$}  {}  {unit}", cells.collect::<Vec<_>>().join("  "));
         row.trim_end().to_owned()
     };

@@ -1,4 +1,7 @@
 //! `paxbank restore`: continues a lost bank from its exports and stores, or creates the genesis of a new one.
+//!
+//! This file has the second way, which keeps only the balances: those of the longest chain, and of the unsettled logs
+//! in the stores. `continuing` has the first way, `--continue`, which keeps the whole chain.
 
 mod continuing;
 mod file;
@@ -127,7 +130,7 @@ impl Restore {
         self.redis.clone().log_in(address).map(Some).map_err(CommandFailure::usage)
     }
 
-    /// Fails if a store may be that of a limited site, unless the operator trusts it (T1).
+    /// Fails if a log may be that of a limited site, unless `--trust` names it: a thief may have written that log (T1).
     fn check_trust<'a>(&self, logs: impl Iterator<Item = &'a SurvivingLog>, bank: &Bank) -> Result<(), CommandFailure> {
         let address = |node: &NodeId| bank.members().nodes().get(node)?.address.as_deref();
         let shops = logs.map(|log| log.node).filter(|node| address(node).is_some_and(is_dial_out));
@@ -189,7 +192,9 @@ impl Restore {
         if let Some(voters) = bank.members().voters().filter(|_| nodes.len() > NODES_MAX) {
             nodes.clone_from(voters);
         }
-        if let Some(known) = self.with.filter(|node| !nodes.insert(*node)) {
+        if let Some(known) = self.with
+            && !nodes.insert(known)
+        {
             return Err(CommandFailure::usage(format!(
                 "--with {known}: the old bank has that node; name one that it has not"
             )));
@@ -265,22 +270,22 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
             "Not in it: what {node} had approved after entry {node}:{last}, if it ran after its newest store that is there."
         ));
     }
-    let now = |account: AccountId| restored.renamed.get(&account).copied().unwrap_or(account);
+    let renamed = |account: AccountId| restored.renamed.get(&account).copied().unwrap_or(account);
     let holds = restored.encumbrances.holds().filter(|(_, held)| held.until_ms > wall_clock_ms());
-    let holds =
-        holds.map(|((from, _), held)| hold_command(now(from.whole()), &Held { to: now(held.to), ..held.clone() }));
+    let holds = holds
+        .map(|((from, _), held)| hold_command(renamed(from.whole()), &Held { to: renamed(held.to), ..held.clone() }));
     let holds: Vec<_> =
         holds.map(|command| format!("Not in it: a hold, whose money is free. Run: {command}")).collect();
     remarks.extend(holds);
     remarks.extend(restored.encumbrances.debts().iter().map(|debt| {
-        let command = repay_command(now(longest.bank.whole_of(debt.account)), now(debt.float), debt.amount);
+        let command = repay_command(renamed(longest.bank.whole_of(debt.account)), renamed(debt.float), debt.amount);
         format!("Not in it: a debt for an advance. To collect it, run: {command}")
     }));
     // Any site can have frozen an account. Closed comes last in the order of states, and wins.
     let states: BTreeSet<_> =
         restored.encumbrances.states().map(|(part, state)| (longest.bank.whole_of(part), state)).collect();
     for (account, state) in BTreeMap::from_iter(states) {
-        let account = now(account);
+        let account = renamed(account);
         remarks.extend(match state {
             AccountState::Open => None,
             AccountState::Frozen => {

@@ -1,4 +1,4 @@
-//! Sends a transfer or an opening.
+//! Sends a request of a command, such as a transfer or an opening, and reads the amounts that users type.
 //!
 //! The id is printed first, so that users can ask for the outcome after an interruption. If the home rejects an id
 //! because of its time, the request gets a new id. This is only done for ids that were generated here and sent once.

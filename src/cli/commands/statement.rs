@@ -78,6 +78,7 @@ impl ShowStatement {
             Some(dialect) => csv_row(entry, balance, Unit::of(self.account), &self.period.zone, dialect),
             None => line(entry, balance, Unit::of(self.account), &self.period.zone),
         };
+        // The rows go back in time, so the balance begins at the end of the period.
         let mut balance = RunningBalance::of(statement.head.told.settled, statement.head.told.uncovered);
         balance.0 += statement.unsettled_change;
         while listing.is_read() {
@@ -90,7 +91,9 @@ impl ShowStatement {
                 || row(&entry, balance),
                 || {
                     let mut value = json::value(&json::StatementEntryJson::new(self.account, &entry));
-                    [value["balance"], value["balance_text"]] = json::sum(balance.0);
+                    let [number, text] = json::sum(balance.0);
+                    value["balance"] = number;
+                    value["balance_text"] = text;
                     value
                 },
             );
@@ -108,7 +111,7 @@ impl ShowStatement {
 
     /// Returns the holds on the account, from the node that has answered. An old node knows none.
     async fn holds(&self, client: &Client, head: &FromNode<StatementPage>) -> Vec<Hold> {
-        // A node that is catching up lists no holds, and the others may be behind dead lines.
+        // A node that is cut off and catching up lists no holds, and the other nodes may be unreachable.
         if head.gaps.as_ref().is_some_and(|gaps| gaps.is_cut_off && gaps.is_behind) {
             return Vec::new();
         }
@@ -175,12 +178,14 @@ impl ShowStatement {
 struct RunningBalance(i128);
 
 impl RunningBalance {
-    /// Returns the balance at the end of the period.
+    /// Returns the balance at the end of the period. `uncovered` is what the account had paid by then out of money that
+    /// came in later.
     fn of(settled: Option<Amount>, uncovered: Option<Amount>) -> Self {
         let units = |amount: Option<Amount>| i128::from(amount.unwrap_or_default().units());
         Self(units(settled) - units(uncovered))
     }
 
+    /// Returns the balance before an entry.
     fn before(self, StatementEntry { credit, debit, .. }: &StatementEntry) -> Self {
         Self(self.0 - i128::from(credit.units()) + i128::from(debit.units()))
     }

@@ -24,7 +24,7 @@ when it was last heard, and whether it stopped with everything settled. Each lim
 Exit status: 0 if any node answers, 3 if none does, 5 if a node that --nodes or PAXBANK_NODES names has stopped for
 good. A peer that such a node only lists does not count, so that a health check of one node fails for that node alone.";
 
-const OPEN: &str = "whoever can reach it may do everything; see paxbank certs";
+const OPEN_ACCESS_WARNING: &str = "whoever can reach it may do everything; see paxbank certs";
 
 /// Shows the state of all nodes.
 #[derive(Args)]
@@ -44,8 +44,8 @@ impl ShowStatus {
 pub(super) async fn ask(client: &Client) -> Result<Finished, CommandFailure> {
     let statuses = client.status().await?;
     let named = client.given_nodes();
-    let stopped = |status: &&Status| status.state == State::Stopped && named.contains(&status.node);
-    let status = if statuses.nodes.values().flatten().any(|status| stopped(&status)) { 5 } else { 0 };
+    let is_named_and_stopped = |status: &Status| status.state == State::Stopped && named.contains(&status.node);
+    let status = if statuses.nodes.values().flatten().any(is_named_and_stopped) { 5 } else { 0 };
     Ok(Finished { report: Some(report(&statuses)), status })
 }
 
@@ -61,6 +61,7 @@ fn report(report: &StatusReport) -> Report {
         json["voters"] = json!(voters);
         lines.push(roles(report, voters));
     }
+    // Below the table: when each absent node was last heard, the allowances, and the remarks of the nodes.
     let off = report.sites_off();
     let absent =
         report.nodes.iter().filter(|(_, status)| status.is_none()).map(|(node, _)| (node, report.last_heard(*node)));
@@ -71,11 +72,11 @@ fn report(report: &StatusReport) -> Report {
     let reasons = statuses()
         .filter_map(|status| Some((status.node, format!(", {}: {}", status.state.name(), status.reason.as_ref()?))));
     let accesses = statuses().flat_map(|status| {
-        let open = status.access.as_ref().filter(|access| access.open).map(|_| OPEN);
+        let open = status.access.as_ref().filter(|access| access.open).map(|_| OPEN_ACCESS_WARNING);
         let trouble = status.access.as_ref().and_then(|access| access.trouble.as_deref());
         open.into_iter().chain(trouble).map(|text| (status.node, format!(": {text}")))
     });
-    // In a bank that can have 64 nodes, those with the same remark share a line.
+    // A bank with named voters can have many nodes, so nodes with the same remark share a line there.
     let mut remarks: Vec<(Vec<NodeId>, String)> = Vec::new();
     for (node, text) in reasons.chain(accesses) {
         match remarks.iter_mut().find(|(_, other)| *other == text && report.voters().is_some()) {
@@ -102,6 +103,7 @@ fn table(report: &StatusReport) -> String {
     let mut rows = vec![head.map(str::to_owned)];
     let off = report.sites_off();
     let mut shown: Vec<_> = report.nodes.iter().filter(|(node, _)| !off.contains(node)).collect();
+    // The voters come first.
     shown.sort_by_cached_key(|(node, _)| report.is_site(**node));
     rows.extend(shown.into_iter().map(|(node, status)| row(node, status.as_ref())));
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
@@ -116,8 +118,9 @@ fn table(report: &StatusReport) -> String {
 fn row(node: &NodeId, status: Option<&Status>) -> [String; 9] {
     let unknown = || "-".to_owned();
     let Some(status) = status else {
-        let mut row = [(); 9].map(|()| unknown());
-        (row[0], row[1]) = (node.to_string(), "unreachable".to_owned());
+        let mut row: [String; 9] = std::array::from_fn(|_| unknown());
+        row[0] = node.to_string();
+        row[1] = "unreachable".to_owned();
         return row;
     };
     let (sites, voters): (Vec<_>, Vec<_>) = status.peers_up.iter().partition(|peer| status.is_site(**peer));

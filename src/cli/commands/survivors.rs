@@ -1,4 +1,7 @@
-//! Opens the stores of nodes that are gone.
+//! Opens the stores of nodes that are gone, for `paxbank restore --continue` and `paxbank members lost`.
+//!
+//! A [`Survivor`] is the content of such a store: its chain, its log and its last vote. An *archive* is a file with the
+//! old blocks that a node has moved out of its Redis.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, ErrorKind};
@@ -22,6 +25,7 @@ pub(super) struct OpenStore {
     place: StorePlace,
 }
 
+/// The place from which a store is read.
 struct StorePlace {
     name: String,
     /// The directory with the copy that is read, and the directory of the original.

@@ -198,6 +198,7 @@ pub(super) async fn ask<T>(
     let Payment { to, amount, ref details, .. } = order.payment;
     // Any site may make a payment with a reference, so the messages name the account.
     let action = order.action();
+    // An *order* has a reference and names a site. The account's home decides it, or another site stands in.
     let is_order = order.is_order_at_site();
     let from = action.account();
     // The first of several payers may have paid nothing, so an id is looked up without it.
@@ -214,7 +215,8 @@ pub(super) async fn ask<T>(
         (None, Some(from)) if order.instead_of.is_some() => describe(Action::Hold { from, to, amount }),
         _ => what,
     };
-    // A retry that names the site which stood in is not paid elsewhere while that site is silent (S10).
+    // If another site stood in for the home, the advice names it. A retry that names that site is not paid elsewhere,
+    // even while the site is silent (S10).
     let stand_in =
         result.as_ref().ok().and_then(|receipt| receipt.payer).filter(|payer| is_order && payer.is_remote_part());
     let advice = match &result {
@@ -246,12 +248,11 @@ pub(super) async fn ask<T>(
         }
         (result, _) => {
             // A payment from a hold is found again without naming its site.
-            let remote_part =
-                stand_in
-                    .or(Some(from)
-                        .filter(|from| from.is_remote_part() && details.from_hold.or(order.instead_of).is_none()));
+            let uses_hold = details.from_hold.or(order.instead_of).is_some();
+            let named_part = (from.is_remote_part() && !uses_hold).then_some(from);
+            let remote_part = stand_in.or(named_part);
             let site = remote_part.map(|remote_part| remote_part.home()).filter(|_| !order.manner.is_alone);
-            finished_for(Some(order), &what, (id, from, site), wait, result, typed)?
+            finished_for(Some(order), &what, RequestKey { id, from, site }, wait, result, typed)?
         }
     };
     finished.report.iter_mut().for_each(|report| report.human.push_str(&advice));
@@ -303,18 +304,28 @@ pub(super) fn finished(
     result: Result<Receipt, ClientError>,
     typed: Typed,
 ) -> Result<Finished, CommandFailure> {
-    finished_for(None, what, (id, from, site), wait, result, typed)
+    finished_for(None, what, RequestKey { id, from, site }, wait, result, typed)
+}
+
+/// The facts with which a user asks for the outcome of a request again.
+#[derive(Clone, Copy)]
+struct RequestKey {
+    id: TransferId,
+    from: AccountId,
+    /// The site that a retry must name, if any.
+    site: Option<NodeId>,
 }
 
 /// Like [`finished`]. The approval of a `leg` has its content, as it has over HTTP.
 fn finished_for(
     leg: Option<&CheckedLeg>,
     what: &str,
-    (id, from, site): (TransferId, AccountId, Option<NodeId>),
+    request: RequestKey,
     wait: Wait,
     result: Result<Receipt, ClientError>,
     typed: Typed,
 ) -> Result<Finished, CommandFailure> {
+    let RequestKey { id, from, site } = request;
     let receipt = &result.map_err(|error| {
         let is_home = matches!(error, ClientError::NoNode(_));
         let failure = nothing_sent(error);

@@ -78,7 +78,8 @@ impl NameUnit {
         let unit = self.unit.unwrap_or_default();
         let human = format!("The unit is {what} (from node {node} at height {height}).{}", total_max_text(unit));
         let mut json = json_of(unit);
-        (json["height"], json["node"]) = (json!(height), json!(node));
+        json["height"] = json!(height);
+        json["node"] = json!(node);
         if let Some(word) = self.accounts {
             json["accounts"] = json!(word.pattern());
         }
@@ -105,6 +106,7 @@ impl NameUnit {
     }
 }
 
+/// The amount with which messages show how a unit is written.
 const EXAMPLE: Amount = Amount::new(1_250);
 
 /// The largest sum of all balances in one unit (U3).

@@ -1,4 +1,7 @@
-//! Counts the approvals of homes that a chain does not hold.
+//! Counts the approvals of each home that an exported or verified chain lacks, because they are not settled.
+//!
+//! A home reports its height and the length of its log. The seq of its last approval is its *watermark* at that height,
+//! which is its last settled seq, plus that length. The watermark is known once the chain was read up to there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +15,7 @@ use crate::types::{Height, NodeId, Seq, nodes_text};
 pub(super) struct ApprovalCounts {
     /// Height of each home and number of its unsettled entries, as reported. `None` if the home did not report them.
     reported: BTreeMap<NodeId, Option<(Height, u64)>>,
+    /// The seq of each home's last approval, once the chain was read up to its height.
     last: BTreeMap<NodeId, Seq>,
 }
 

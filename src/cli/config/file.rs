@@ -26,6 +26,7 @@ pub(super) struct Setting {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SettingType {
     Text,
+    /// A whole number.
     Whole,
     Switch,
     /// `true`, `false`, or a text with names.
@@ -81,11 +82,13 @@ impl ConfigFile {
         entries.sort_by_key(|(key, _)| key.span().start);
         let mut settings = BTreeMap::new();
         for (key, value) in entries {
-            let (key, kind) = (key.get_ref().to_string(), SettingType::of(&flags[key.get_ref().as_ref()]));
+            let key = key.get_ref().to_string();
+            let kind = SettingType::of(&flags[&key]);
             let Some(mut values) = kind.read(value.get_ref()) else {
                 return Err(wrong_type(file, key, value, kind));
             };
-            // The file has the identity itself. It is an identity file then, in which any text may surround the PEM.
+            // The value may be the PEM of the identity instead of a path. Then this file serves as the identity file,
+            // because any text may surround the PEM in such a file.
             if key == "identity" && values.iter().any(|text| text.contains("-----BEGIN ")) {
                 values = vec![file.path().to_string_lossy().into_owned()];
             }

@@ -98,8 +98,8 @@ impl FromArgMatches for ShowConfig {
             true => NodeFlags::from_arg_matches(matches).map_err(|error| error.to_string()),
             false => Err(format!("{} must be given, as a flag, in the environment or in the file", missing.join(", "))),
         };
-        let genesis = rows.iter().any(|row| row.name == "genesis" && !row.values.is_empty());
-        for row in rows.iter_mut().filter(|row| genesis && row.name == "opening") {
+        let has_genesis = rows.iter().any(|row| row.name == "genesis" && !row.values.is_empty());
+        for row in rows.iter_mut().filter(|row| has_genesis && row.name == "opening") {
             row.source = SettingSource::Unused;
         }
         Ok(Self { rows, node })
@@ -145,11 +145,12 @@ impl ShowConfig {
 
     fn table(&self) -> String {
         let shown = |row: &SettingRow| if row.values.is_empty() { "-".to_owned() } else { row.values.join(", ") };
-        let name = self.rows.iter().map(|row| row.name.len()).max().unwrap_or_default();
-        let value = self.rows.iter().map(|row| shown(row).chars().count()).max().unwrap_or_default().max(5);
-        let mut table = format!("{:name$}  {:value$}  source", "key", "value");
+        let name_width = self.rows.iter().map(|row| row.name.len()).max().unwrap_or_default();
+        let longest_value = self.rows.iter().map(|row| shown(row).chars().count()).max().unwrap_or_default();
+        let value_width = longest_value.max("value".len());
+        let mut table = format!("{:name_width$}  {:value_width$}  source", "key", "value");
         for row in &self.rows {
-            let line = write!(table, "\n{:name$}  {:value$}  {}", row.name, shown(row), row.source.text());
+            let line = write!(table, "\n{:name_width$}  {:value_width$}  {}", row.name, shown(row), row.source.text());
             line.expect("writing to a String does not fail");
         }
         table

@@ -1,6 +1,7 @@
 //! The table of lost approvals, which `paxbank members lost` writes and `paxbank run` reads.
 //!
-//! It begins with the columns of a table of payments.
+//! A *lost approval* is something that a node had approved, and that was lost with its store before a block had it. The
+//! table is CSV, and begins with the columns of a table of payments.
 
 mod reader;
 
@@ -40,13 +41,13 @@ pub(in crate::cli) struct LostApproval {
 pub(in crate::cli) enum ApprovalKind {
     /// A payment, a refund, or the charge of a hold.
     Pay,
-    /// The pay-out of a frozen account (L18).
+    /// A payment of all money out of a frozen account (L18).
     PayOut,
     Hold,
     Release,
     Open,
     Set(AccountState),
-    /// A freeze whose payee is the successor (C1).
+    /// A freeze of a lost card. The row's payee is the card that replaces it (C1).
     Replace,
     /// A new end of an account (E2).
     Expire,

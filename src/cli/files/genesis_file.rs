@@ -27,13 +27,15 @@ use crate::types::{
 
 mod plain;
 
-const NODES: &str = "a list of the names of all nodes, such as [\"A\", \"B\", \"C\"]";
-const ACCOUNTS: &str = "a table of all accounts with their balances, such as \"alice@A\" = 250 below a line [accounts]";
-const UNIT: &str = "a name with its decimals, such as \"EUR:2\" or \"kWh:0\"";
-const UNITS: &str = "a table of further units, such as \"pts-*\" = \"PTS:0\" below a line [units]";
-const SUM: &str =
+// The descriptions of the expected values, for error messages.
+const EXPECTED_NODES: &str = "a list of the names of all nodes, such as [\"A\", \"B\", \"C\"]";
+const EXPECTED_ACCOUNTS: &str =
+    "a table of all accounts with their balances, such as \"alice@A\" = 250 below a line [accounts]";
+const EXPECTED_UNIT: &str = "a name with its decimals, such as \"EUR:2\" or \"kWh:0\"";
+const EXPECTED_UNITS: &str = "a table of further units, such as \"pts-*\" = \"PTS:0\" below a line [units]";
+const EXPECTED_DECIMAL_AMOUNT: &str =
     "a sum in the bank's unit with all its decimals, such as 12.50 for EUR:2: 50 could mean 50.00 or 0.50";
-const AMOUNT: &str = "a whole number of the smallest unit, such as 250 (a name with a dot needs quotes)";
+const EXPECTED_WHOLE_AMOUNT: &str = "a whole number of the smallest unit, such as 250 (a name with a dot needs quotes)";
 
 /// Why a genesis file is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -149,16 +151,17 @@ struct GenesisSettings {
 }
 
 fn genesis(file: &TomlText<'_>) -> Result<Genesis, GenesisFileError> {
+    // The fast path for large files. It returns `None` at any mistake, which the full parser then explains.
     plain::genesis(file).map_or_else(|| parse_all(file), Ok)
 }
 
 fn settings(file: &TomlText<'_>) -> Result<GenesisSettings, GenesisFileError> {
     let table = file.parse()?;
     file.check_keys(&table, &["nodes", "unit", "units", "accounts"])?;
-    let nodes = nodes(file, table.get("nodes").ok_or_else(|| file.missing("nodes", NODES))?)?;
-    let accounts = table.get("accounts").ok_or_else(|| file.missing("accounts", ACCOUNTS))?;
+    let nodes = nodes(file, table.get("nodes").ok_or_else(|| file.missing("nodes", EXPECTED_NODES))?)?;
+    let accounts = table.get("accounts").ok_or_else(|| file.missing("accounts", EXPECTED_ACCOUNTS))?;
     let Some(accounts) = accounts.get_ref().as_table() else {
-        return Err(file.wrong_type("accounts", accounts, ACCOUNTS).into());
+        return Err(file.wrong_type("accounts", accounts, EXPECTED_ACCOUNTS).into());
     };
     let units = units(file, &table)?;
     Ok(GenesisSettings { opening: opening(file, accounts, &nodes, &units)?, nodes, units })
@@ -184,11 +187,13 @@ fn parse_all(file: &TomlText<'_>) -> Result<Genesis, GenesisFileError> {
 fn units(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<UnitTable, GenesisFileError> {
     let unit = |key: &str, value: &Spanned<DeValue<'_>>| {
         let unit = value.get_ref().as_str().and_then(|text| text.parse::<Unit>().ok());
-        unit.ok_or_else(|| file.wrong_type(key, value, UNIT))
+        unit.ok_or_else(|| file.wrong_type(key, value, EXPECTED_UNIT))
     };
     let mut units = UnitTable::new(table.get("unit").map_or(Ok(Unit::NONE), |value| unit("unit", value))?);
     let Some(further) = table.get("units") else { return Ok(units) };
-    for (pattern, value) in further.get_ref().as_table().ok_or_else(|| file.wrong_type("units", further, UNITS))? {
+    for (pattern, value) in
+        further.get_ref().as_table().ok_or_else(|| file.wrong_type("units", further, EXPECTED_UNITS))?
+    {
         let invalid = |why| GenesisFileError::Unit { place: file.place(pattern.span().start), why };
         let word = UnitWord::from_pattern(pattern.get_ref()).map_err(invalid)?;
         units = units.with([FurtherUnit::new(word, unit("each of units", value)?)]).map_err(invalid)?;
@@ -197,7 +202,7 @@ fn units(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<UnitTable, GenesisF
 }
 
 fn nodes(file: &TomlText<'_>, value: &Spanned<DeValue<'_>>) -> Result<BTreeSet<NodeId>, GenesisFileError> {
-    let list = value.get_ref().as_array().ok_or_else(|| file.wrong_type("nodes", value, NODES))?;
+    let list = value.get_ref().as_array().ok_or_else(|| file.wrong_type("nodes", value, EXPECTED_NODES))?;
     let mut nodes = BTreeSet::new();
     for entry in list.iter() {
         let place = file.place(entry.span().start);
@@ -231,14 +236,17 @@ fn opening(
             Err(why) => return Err(GenesisFileError::Name { place: place(), key: key(), why }),
         };
         let unit = units.of(account);
-        let (read, expected) =
-            if unit.is_none() { (whole_number(amount.get_ref()), AMOUNT) } else { (number(amount.get_ref()), SUM) };
+        let (read, expected) = if unit.is_none() {
+            (whole_number(amount.get_ref()), EXPECTED_WHOLE_AMOUNT)
+        } else {
+            (number(amount.get_ref()), EXPECTED_DECIMAL_AMOUNT)
+        };
         let digits = read.ok_or_else(|| file.wrong_type(key(), amount, expected))?;
-        // The point in a number of TOML stands before decimals. That in a text may not.
+        // In a TOML float, the point is certainly a decimal point. In a quoted text, it may separate thousands.
         let amount = match unit.read_setting(&digits, amount.get_ref().is_float()) {
             Ok(amount) => amount,
             Err(SumError::Amount(why)) => return Err(GenesisFileError::Amount { place: place(), key: key(), why }),
-            Err(_) => return Err(file.wrong_type(key(), amount, SUM).into()),
+            Err(_) => return Err(file.wrong_type(key(), amount, EXPECTED_DECIMAL_AMOUNT).into()),
         };
         if let Some(warning) = unit.thousands_warning(&digits, amount).filter(|_| !has_warned) {
             has_warned = true;

@@ -62,6 +62,7 @@ impl Separator {
     /// the cells.
     pub(crate) fn of(row: &str) -> Self {
         let mut is_quoted = false;
+        // The last character that is no blank and no tab.
         let mut before = ',';
         let mut found = Self::Blanks;
         for (at, character) in row.char_indices() {
@@ -74,8 +75,8 @@ impl Separator {
                 ',' if found == Self::Blanks => found = Self::Character(','),
                 _ => {}
             }
-            if character != ' ' {
-                before = if character == '\t' { before } else { character };
+            if !matches!(character, ' ' | '\t') {
+                before = character;
             }
         }
         found
@@ -178,8 +179,8 @@ pub(crate) fn without_margins<'a, 'b>(mut cells: &'b [Cell<'a>]) -> &'b [Cell<'a
     cells
 }
 
-/// Returns the number that was probably split into two cells, as it was written, and advice on how to write it. Between
-/// commas, 4,50 and 1,000 are two cells each.
+/// Returns the number that was probably split into two cells, as it was written, and advice on how to write it. In a
+/// row with commas between its cells, 4,50 and 1,000 are two cells each. Returns `None` if the cells look unrelated.
 pub(crate) fn split_number(first: &Cell<'_>, second: &Cell<'_>, separator: Separator) -> Option<(String, String)> {
     let length = second.text.find(|c: char| !c.is_ascii_digit()).unwrap_or(second.text.len());
     let (digits, rest) = second.text.split_at(length);
@@ -193,7 +194,7 @@ pub(crate) fn split_number(first: &Cell<'_>, second: &Cell<'_>, separator: Separ
         _ => rest,
     };
     let is_number = !whole.is_empty() && whole.bytes().all(|byte| byte.is_ascii_digit()) && names_unit(currency.trim());
-    let is_parted = is_number && matches!(length, 1..=3) && (rest.is_empty() || is_currency(rest));
+    let is_split = is_number && matches!(length, 1..=3) && (rest.is_empty() || is_currency(rest));
     let between = match separator {
         Separator::Character(',') => ',',
         Separator::Blanks if is_thousand => ' ',
@@ -206,7 +207,7 @@ pub(crate) fn split_number(first: &Cell<'_>, second: &Cell<'_>, separator: Separ
         false if fraction.is_empty() => "it without a comma".to_owned(),
         false => "it with a point, or in quotes".to_owned(),
     };
-    (is_parted && !first.is_quoted && !second.is_quoted).then(|| (written(), instead))
+    (is_split && !first.is_quoted && !second.is_quoted).then(|| (written(), instead))
 }
 
 /// Returns true if no cell of a row has text, or if the row only names the separator, as in `sep=;`, which spreadsheets

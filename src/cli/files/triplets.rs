@@ -190,7 +190,9 @@ impl<R: Read> Reader<R> {
                     return Ok(Some(TripletLine { number, triplet, details, lists }));
                 }
                 Err(fault) => {
-                    undecoded.map_or(Ok(()), Err)?;
+                    if let Some(error) = undecoded {
+                        return Err(error.into());
+                    }
                     // A single transfer above this line may be a title of the same form, such as Payments November
                     // 2026.
                     let heading = (self.table.header.is_none() && self.count < 2)

@@ -17,7 +17,7 @@ use crate::store::redb::panics_are_contained;
 const WAITING_BYTES_MAX: usize = 4 << 20;
 
 /// Memory that a waiting line needs in addition to its text.
-const LINE_BYTES: usize = 64;
+const LINE_OVERHEAD_BYTES: usize = 64;
 
 /// Time that a process waits at its end until its last lines are written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -93,7 +93,7 @@ impl LogWriter {
 /// `tracing_subscriber` writes each event with a single call, so each call is one line.
 impl Write for &LogWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let bytes = line.len() + LINE_BYTES;
+        let bytes = line.len() + LINE_OVERHEAD_BYTES;
         if self.backlog.waiting_bytes.fetch_add(bytes, Ordering::Relaxed) > WAITING_BYTES_MAX {
             self.backlog.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
             self.backlog.dropped.fetch_add(1, Ordering::Relaxed);
@@ -130,7 +130,7 @@ impl<W: Write> LogThread<W> {
         match job {
             LogJob::Line(line) => {
                 let written = self.write(&line);
-                let waiting = self.backlog.waiting_bytes.fetch_sub(line.len() + LINE_BYTES, Ordering::Relaxed);
+                let waiting = self.backlog.waiting_bytes.fetch_sub(line.len() + LINE_OVERHEAD_BYTES, Ordering::Relaxed);
                 if written.is_err() {
                     self.backlog.dropped.fetch_add(1, Ordering::Relaxed);
                 } else if waiting < WAITING_BYTES_MAX / 2 {
@@ -194,7 +194,8 @@ fn stderr() -> Box<dyn Write + Send> {
 fn report_panics_behind_lines() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        // The report can hang if nobody reads stderr. In this case, end the process anyway.
+        // The report can hang if nobody reads stderr. So a watchdog thread aborts the process, unless `_reporting` is
+        // dropped in time.
         let _reporting = (!panics_are_contained()).then(|| {
             LogWriter::in_use().map(LogWriter::finish);
             let (reporting, reported) = mpsc::channel::<()>();

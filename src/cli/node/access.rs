@@ -1,7 +1,8 @@
 //! The files with the node's identity and the rights of clients. They are read at the start, and again after each
 //! change.
 //!
-//! An error in one of them changes nothing: the previous content stays in force.
+//! An error in one of them changes nothing: the previous content stays in force. A shop may get its access file from
+//! the voters, and then reads the copy that it keeps.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -194,7 +195,9 @@ impl CredentialFiles {
             let now = self.read_state();
             checks_alone = if secured_peers.is_zero() { checks_alone + 1 } else { 0 };
             let is_shut_out = checks_alone >= SHUT_OUT_CHECKS;
-            if (now != loaded || is_foreign && is_shut_out) && now == before {
+            let needs_reload = now != loaded || (is_foreign && is_shut_out);
+            let is_stable = now == before;
+            if needs_reload && is_stable {
                 let read = self.reload(&sender.borrow().clone(), is_shut_out);
                 // The files may have changed while they were read.
                 if self.read_state() == now {

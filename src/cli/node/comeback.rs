@@ -1,6 +1,8 @@
 //! Takes a shop from a lost bank to the restored one, once an operator has let it in (B8).
 //!
-//! A file beside the store records each stage before it begins, so the next start continues after a crash.
+//! The *comeback* has three stages: the shop moves its old store aside, starts with a new one, and makes the approvals
+//! of the old store again that the restored bank lacks. A file beside the store records each stage before it begins, so
+//! the next start continues after a crash.
 
 mod repeating;
 
@@ -19,7 +21,7 @@ use crate::store::StoreAddress;
 use crate::store::durable::{create_parents, sync_name};
 use crate::types::{Hash, Height, NodeId};
 
-/// The last return of a shop with an embedded store.
+/// The state of a shop's latest comeback. Only a shop with a redb store can have one.
 pub(super) struct Comeback {
     node: NodeId,
     directory: PathBuf,
@@ -28,6 +30,7 @@ pub(super) struct Comeback {
 
 #[derive(Default, Serialize, Deserialize)]
 struct ComebackRecord {
+    /// The cluster id of the restored bank.
     bank: Hash,
     /// The lost banks that the settings of the shop may still name, the oldest first.
     lost: Vec<Hash>,
@@ -86,7 +89,8 @@ impl Comeback {
         self.enter(ComebackStage::Moving)
     }
 
-    /// Moves the old store aside, if that is due. Returns the repeater of a shop that has returned.
+    /// Continues the comeback at a start: moves the old store aside, if that is due. Returns the repeater of its
+    /// approvals, or `None` if the shop has never had a comeback.
     pub(super) fn resume(mut self) -> Result<Option<Repeater>, CommandFailure> {
         if self.record.stage == ComebackStage::Moving {
             let aside = self.old_store();
@@ -96,7 +100,10 @@ impl Comeback {
             info!("the store of the lost bank is now in {}", aside.display());
             self.enter(ComebackStage::Repeating)?;
         }
-        (!self.record.lost.is_empty()).then(|| Repeater::new(self)).transpose()
+        if self.record.lost.is_empty() {
+            return Ok(None);
+        }
+        Repeater::new(self).map(Some)
     }
 
     fn move_store(&self, aside: &Path) -> io::Result<()> {
@@ -114,6 +121,7 @@ impl Comeback {
         sync_name(&aside.join(&database)).and_then(|()| sync_name(aside))
     }
 
+    /// Records the next stage in the file.
     fn enter(&mut self, stage: ComebackStage) -> Result<(), CommandFailure> {
         self.record.stage = stage;
         let text =

@@ -148,7 +148,8 @@ pub(in crate::cli) struct NodeFlags {
     pub log_format: LogFormat,
 }
 
-/// Nodes that a new store does not wait for.
+/// The value of `--force-admission`. A new store normally waits until every founder has confirmed it. These are the
+/// founders for which it does not wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::cli) enum Excused {
     Nobody,
@@ -326,6 +327,7 @@ impl NodeFlags {
             {
                 return wrong(format!("{first} is the float of the same unit; give one for each unit"));
             }
+            // A later block may still give the account a unit, and then the limit is read in that unit.
             let has_final_unit =
                 units.further_of(account).is_some() || (UnitWord::of(account).is_none() && !units.own().is_none());
             if let Some(error) = float.limit(units).err().filter(|_| has_final_unit) {

@@ -1,4 +1,6 @@
-//! `--http-listen`: JSON and metrics. Requires the feature `http`.
+//! Starts and stops the HTTP server of `--http-listen`, which serves JSON and metrics.
+//!
+//! The module `served` exists twice. Without the feature `http`, its types have no values, and the flag is an error.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

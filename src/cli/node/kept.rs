@@ -1,4 +1,7 @@
 //! The settings of the voters, which a shop keeps beside its store, so that it can start while its line is down (D4).
+//!
+//! They are the addresses of the voters, the certificates that these have withdrawn, and with `--access voters` their
+//! access file. The voters send them over their links, and a thread writes each change.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -58,7 +61,7 @@ impl NodeFlags {
 }
 
 impl KeptSettings {
-    /// Reads the file about the voters. If it is missing or damaged, they tell its content again.
+    /// Reads the file about the voters. A missing or damaged file counts as empty, because they send its content again.
     fn read(&self) -> KeptVoters {
         read_file(&self.voters)
             .ok()
@@ -87,14 +90,15 @@ impl KeptSettings {
         self.write(&KeptVoters { addresses, ..self.read() })
     }
 
-    /// Starts a thread that writes what the voters tell, until the sender is dropped.
+    /// Starts a thread that writes the settings which the voters send, until the returned sender is dropped.
     pub(super) fn start_keeper(self) -> Result<mpsc::Sender<ToldSettings>, CommandFailure> {
         let (sender, news) = mpsc::channel();
         let keep_all = move || {
             let mut unwritten = None;
             loop {
                 match news.recv_timeout(if unwritten.is_some() { RETRY_DELAY } else { Duration::MAX }) {
-                    Ok(told) => unwritten = news.try_iter().last().or(Some(told)),
+                    // Only the newest settings are written.
+                    Ok(told) => unwritten = Some(news.try_iter().last().unwrap_or(told)),
                     Err(RecvTimeoutError::Timeout) => {}
                     Err(RecvTimeoutError::Disconnected) => return,
                 }

@@ -1,4 +1,5 @@
-//! The bank that a node belongs to: that of a genesis, or a restored one (B2, B3).
+//! Finds the bank that a node belongs to, and prepares its store for it: the bank of a genesis, or a restored one (B2,
+//! B3).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -202,7 +203,8 @@ async fn load(
         }
     }
     info!(cluster = %file.genesis.cluster(), height = file.height.0, "the store has the restored chain");
-    // Until the horizon has passed, new ids would count as expired.
+    // The *horizon* is the greatest id that the restored bank treats as expired, and it is slightly ahead of the time
+    // of the restore. Until the clock has passed it, new ids would be rejected.
     let ahead = Duration::from_millis(file.restoration.horizon.unix_ms().saturating_sub(wall_clock_ms()));
     sleep(ahead.min(HORIZON_AHEAD)).await;
     Ok(())

@@ -91,9 +91,10 @@ pub(super) fn check_apart(listens: &[(&str, &str)]) -> Result<(), CommandFailure
 fn are_overlapping(one: &str, other: &str) -> bool {
     let parse = |at: &str| at.replace("localhost:", "127.0.0.1:").parse::<SocketAddr>();
     let (Ok(a), Ok(b)) = (parse(one), parse(other)) else { return one == other && !one.ends_with(":0") };
-    // Other systems let a socket take one address away from a socket that has all of them.
+    // On Linux, an address such as 0.0.0.0 overlaps with all others. Other systems let a socket take one away from it.
     let has_all = cfg!(target_os = "linux") && (a.ip().is_unspecified() || b.ip().is_unspecified());
-    a.port() == b.port() && a.port() != 0 && (a.ip() == b.ip() || has_all && a.is_ipv4() == b.is_ipv4())
+    let is_same_host = a.ip() == b.ip() || (has_all && a.is_ipv4() == b.is_ipv4());
+    a.port() == b.port() && a.port() != 0 && is_same_host
 }
 
 pub(super) fn warn_if_exposed(listeners: &[TcpListener]) -> Result<(), CommandFailure> {

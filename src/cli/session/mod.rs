@@ -98,7 +98,7 @@ struct Position {
     /// True at a prompt, where errors do not end the session.
     prompt: bool,
     /// True if there can be several lines.
-    numbered: bool,
+    has_several_lines: bool,
     /// The number of the line.
     line: usize,
     /// Number of the command in its line, if the line has several.
@@ -108,13 +108,13 @@ struct Position {
 }
 
 impl Position {
-    fn new(prompt: bool, numbered: bool) -> Self {
-        Self { prompt, numbered, line: 0, command: None, status: 0 }
+    fn new(prompt: bool, has_several_lines: bool) -> Self {
+        Self { prompt, has_several_lines, line: 0, command: None, status: 0 }
     }
 
     /// Returns the number of the line if errors should contain it. At a prompt, the user sees the last line.
     fn named_line(&self) -> Option<usize> {
-        (self.numbered || (self.command.is_some() && !self.prompt)).then_some(self.line)
+        (self.has_several_lines || (self.command.is_some() && !self.prompt)).then_some(self.line)
     }
 
     /// Returns the position of a command as the beginning of an error message, if it is not obvious.
@@ -148,12 +148,12 @@ impl Session {
         // From now on, a signal ends the session and not the process.
         let mut signals = Signals::new()?;
         let prompt = self.at_terminal();
-        let (mut lines, numbered) = match &self.arguments.commands {
+        let (mut lines, has_several_lines) = match &self.arguments.commands {
             Some(text) => (LineSource::given(text), text.trim_end().contains(['\n', '\r'])),
             None if prompt => (LineSource::typed(self.program, self.grammar, self.names.clone())?, false),
             None => (LineSource::piped()?, true),
         };
-        let mut position = Position::new(prompt, numbered);
+        let mut position = Position::new(prompt, has_several_lines);
         let is_piped = !prompt && self.arguments.commands.is_none();
         loop {
             if position.prompt {
@@ -199,6 +199,8 @@ impl Session {
         signals: &mut Signals,
     ) -> Flow {
         let mut commands = parse_each(line, self.grammar);
+        // Amounts are read in the bank's unit, so the line is parsed again once that is known. A command that failed to
+        // parse may have an amount, too.
         let has_amount = |command: &Result<Command, _>| matches!(command, Ok(Command::Transfer { .. }) | Err(_));
         let mut unit = Ok(());
         if commands.iter().any(has_amount) {

@@ -36,7 +36,8 @@ pub fn complete(line: &str, grammar: Grammar, names: &Names) -> (usize, Vec<Stri
     let accounts = || names.accounts.iter().map(AccountId::to_string).collect();
     let commands = || grammar.words().map(|word| word.name.to_owned());
     let settled = || vec!["settled".to_owned()];
-    let bare = words.first().is_some_and(|word| grammar.word(word).is_none());
+    let is_bare_transfer = words.first().is_some_and(|word| grammar.word(word).is_none());
+    // The candidates depend on the first word, and on the number of complete words.
     let candidates: Vec<String> = match (words.first().copied(), words.len()) {
         (None, _) if before.contains('(') => accounts(),
         (None, _) => commands().chain(accounts()).collect(),
@@ -44,8 +45,8 @@ pub fn complete(line: &str, grammar: Grammar, names: &Names) -> (usize, Vec<Stri
         (Some("transfer"), 1 | 2) | (Some("balance"), 1) => accounts(),
         (Some("transfer"), 4) => settled(),
         (Some("log" | "kill" | "revive"), 1) | (Some("partition"), _) => nodes(),
-        (Some(_), 1) if bare => accounts(),
-        (Some(_), 3) if bare => settled(),
+        (Some(_), 1) if is_bare_transfer => accounts(),
+        (Some(_), 3) if is_bare_transfer => settled(),
         _ => Vec::new(),
     };
     (start, candidates.into_iter().filter(|candidate| candidate.starts_with(begun)).collect())

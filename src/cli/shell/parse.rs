@@ -122,7 +122,7 @@ fn with_word(word: &'static Word, words: &[&str], text: &str, grammar: Grammar) 
 /// such as `$5` or `.50`.
 fn is_bare_triplet(words: &[&str]) -> bool {
     let number = |text: &&str| text.trim_start_matches(['-', '+']).starts_with(|c: char| c.is_ascii_digit());
-    let is_amount = |text: &&str| number(text) || !text.starts_with(char::is_alphabetic) && Unit::may_read(text);
+    let is_amount = |text: &&str| number(text) || (!text.starts_with(char::is_alphabetic) && Unit::may_read(text));
     words.len() >= 3 && words.get(2).is_some_and(is_amount)
 }
 
@@ -169,9 +169,12 @@ impl<'a> CommandArguments<'a> {
         text.parse().map_err(|error: T::Err| self.wrong(error.to_string()))
     }
 
+    /// Takes the next word if it is `settled`, and returns true then.
     fn settled(&mut self) -> bool {
         let settled = self.words.get(self.at) == Some(&"settled");
-        self.at += usize::from(settled);
+        if settled {
+            self.at += 1;
+        }
         settled
     }
 

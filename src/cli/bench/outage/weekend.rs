@@ -1,4 +1,5 @@
-//! Measures how many purchases a chain approves while half of its shops are closed.
+//! Measures how many purchases a chain of shops approves while half of them are closed. A purchase is *covered* if the
+//! card has the money for it.
 //!
 //! The first site is the voter, and all cards are from the other sites, the shops. These have no floats. All are open on
 //! Friday, one half on Saturday, and the other half on Sunday. They close each evening.

@@ -1,4 +1,6 @@
-//! Checks who can connect to the nodes, and whether their access files agree.
+//! The checks of `paxbank doctor` for access: who can connect to the nodes, and whether their access files agree.
+//!
+//! It also checks the *limited* sites: shops that may settle only a certain amount a day, which is their *allowance*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,14 +56,16 @@ pub(super) fn check_all(statuses: &[&Status], findings: &mut CheckResults) {
 }
 
 /// The use of an allowance from which the operator is warned, in percent.
-const NEARLY_USED: u8 = 80;
+const WARNING_PERCENT: u8 = 80;
 
 /// Checks the allowances of the limited sites (T3).
 pub(super) fn check_allowances(report: &StatusReport, findings: &mut CheckResults) {
     const ADVICE: &str = "raise its limits in the access file of the voters, or run paxbank members remove --stolen";
-    let mut largest = None;
+    // Of the sites that need no warning, only the one that has used most of its allowance is reported.
+    let mut fullest = None;
     for (site, status) in &report.nodes {
-        let (Some(allowance), subject) = (report.allowance_of(*site), format!("site {site}")) else { continue };
+        let Some(allowance) = report.allowance_of(*site) else { continue };
+        let subject = format!("site {site}");
         if allowance.waiting > 0 {
             findings.problem(&subject, allowance.to_string(), ADVICE);
         } else if status.as_ref().is_some_and(|status| !status.is_limited()) {
@@ -69,13 +73,13 @@ pub(super) fn check_allowances(report: &StatusReport, findings: &mut CheckResult
             findings.warning(&subject, message, "withdraw that, and run paxbank invite again");
         } else if allowance.entries.limit == 0 {
             findings.problem(&subject, "may settle nothing", "copy the access file with its limits to the voters");
-        } else if allowance.percent() >= NEARLY_USED {
+        } else if allowance.percent() >= WARNING_PERCENT {
             findings.warning(&subject, allowance.to_string(), ADVICE);
         } else {
-            largest = largest.max(Some((allowance.percent(), subject, allowance.to_string())));
+            fullest = fullest.max(Some((allowance.percent(), subject, allowance.to_string())));
         }
     }
-    if let Some((_, subject, usage)) = largest {
+    if let Some((_, subject, usage)) = fullest {
         findings.ok(&subject, format!("{usage}, the most of the sites that are well within their limits"));
     }
 }

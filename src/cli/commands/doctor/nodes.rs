@@ -1,4 +1,6 @@
-//! Checks a running bank: which nodes answer, their state, and whether they agree.
+//! The checks of `paxbank doctor` for a running bank: which nodes answer, their state, and whether they agree.
+//!
+//! Here, a *site* is a node without a vote. Such a node may be off, which is no problem for the bank.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,14 +38,16 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     let mut failed = report.unexpected_failures();
     let off = report.sites_off();
     let of_another_bank = failed.values().any(|error| matches!(error, NodeError::WrongCluster { .. }));
-    let unknown = if of_another_bank { "see which node answers for another bank below" } else { UNREACHABLE_ADVICE };
+    let no_address_advice =
+        if of_another_bank { "see which node answers for another bank below" } else { UNREACHABLE_ADVICE };
     for (node, status) in report.nodes.iter().filter(|(node, _)| !off.contains(node)) {
         let subject = format!("node {node}");
         match status {
             Some(status) => check_node(&subject, status, &off, findings),
+            // The error of a silent node is found by its client address, which the other nodes know.
             None => match statuses.iter().find_map(|status| failed.remove(status.homes.get(node)?.as_ref()?)) {
                 Some(error) => report_unreachable(&subject, &error, findings),
-                None => findings.problem(&subject, "nobody knows where it listens for clients", unknown),
+                None => findings.problem(&subject, "nobody knows where it listens for clients", no_address_advice),
             },
         }
     }
@@ -55,13 +59,12 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     // The node with the longest chain knows the members of the bank best.
     let newest = statuses.iter().max_by_key(|status| status.height);
     let majority = newest.map_or(report.nodes.len() / 2 + 1, |status| status.majority());
-    match !newest.is_some_and(|status| status.are_a_majority(ready_nodes())) {
-        true => {
-            let verb = if majority == 1 { "is" } else { "are" };
-            let message = format!("{}, {majority} {verb} needed", ready_text(ready_nodes().count(), report));
-            findings.problem("bank", message, "nothing is settled until more of them are up");
-        }
-        false => findings.ok("bank", ready_text(ready_nodes().count(), report)),
+    if newest.is_some_and(|status| status.are_a_majority(ready_nodes())) {
+        findings.ok("bank", ready_text(ready_nodes().count(), report));
+    } else {
+        let verb = if majority == 1 { "is" } else { "are" };
+        let message = format!("{}, {majority} {verb} needed", ready_text(ready_nodes().count(), report));
+        findings.problem("bank", message, "nothing is settled until more of them are up");
     }
     check_tips(&statuses, findings);
     check_versions(&statuses, findings);
@@ -209,9 +212,10 @@ fn check_links(subject: &str, status: &Status, off: &BTreeSet<NodeId>, findings:
     let message = format!("has no link with {}", nodes_text(missing.iter().copied()));
     let advice = "see whether they run; of two nodes, the one that was added later must reach the other's peer port, or else the one \
                   with the smaller name";
-    match !status.are_a_majority(status.peers_up.iter().chain([&status.node])) {
-        true => findings.problem(subject, format!("{message}: it is without a majority"), advice),
-        false => findings.warning(subject, message, advice),
+    if status.are_a_majority(status.peers_up.iter().chain([&status.node])) {
+        findings.warning(subject, message, advice);
+    } else {
+        findings.problem(subject, format!("{message}: it is without a majority"), advice);
     }
 }
 
@@ -285,14 +289,14 @@ const CLOCK_ADVICE: &str = "have the machines keep time (NTP): a home takes no i
                       that is older than those that it has forgotten";
 
 fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
-    let before = findings.0.len();
-    let here = local_clock_error(&report.clocks);
-    if let Some(wrong) = &here {
+    let findings_before = findings.0.len();
+    let local_error = local_clock_error(&report.clocks);
+    if let Some(wrong) = &local_error {
         findings.warning("this machine", format!("its clock is {}", wrong.sentence()), CLOCK_ADVICE);
     }
     // If this machine's clock is wrong, the nodes that contradict it are right.
-    let right = here.map(|wrong| wrong.nodes).unwrap_or_default();
-    for (node, clock) in report.clocks.iter().filter(|(node, _)| !right.contains(node)) {
+    let correct_nodes = local_error.map(|wrong| wrong.nodes).unwrap_or_default();
+    for (node, clock) in report.clocks.iter().filter(|(node, _)| !correct_nodes.contains(node)) {
         if clock.apart_ms() > SKEW_MAX_MS {
             let side = if clock.least_ms > 0 { "ahead of" } else { "behind" };
             let message = format!("its clock is {} {side} this machine's", seconds(clock.apart_ms()));
@@ -308,7 +312,7 @@ fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
         let message = format!("the clock of {fast} is {} ahead of that of {slow}", seconds(apart));
         findings.warning("bank", message, CLOCK_ADVICE);
     }
-    if findings.0.len() == before {
+    if findings.0.len() == findings_before {
         findings.ok("bank", "the clocks of the nodes that report them agree with this machine's");
     }
 }

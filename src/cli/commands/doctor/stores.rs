@@ -1,4 +1,5 @@
-//! Checks stores, and the machine below them. Changes no record, and does not disturb a running node.
+//! The checks of `paxbank doctor` for stores, and for the machine below them. They change no record, and do not disturb
+//! a running node.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -40,6 +41,7 @@ fn check_redb(subject: &str, directory: &Path, findings: &mut CheckResults) {
     machine::check_directory(subject, directory, findings);
     match files(directory) {
         Ok(files) => files.iter().for_each(|path| check_redb_file(path, findings)),
+        // Exit status 5 stands for damage.
         Err(failure) if failure.status == 5 => findings.problem(subject, failure.message, None),
         Err(failure) => findings.warning(subject, failure.message, None),
     }
@@ -201,8 +203,8 @@ mod machine {
     pub(super) fn check_file_access(_: &str, _: &Path, _: &mut CheckResults) {}
 }
 
-/// Returns the remote parts that were opened by a client, and not by a home. They may have been ordinary accounts of
-/// other customers (S1).
+/// Returns the accounts that have the name of a part, such as `alice..A@B`, but were opened by a client and not by a
+/// node. Such an account may have been meant for another customer than `alice@A` (S1).
 fn opened_by_clients(store: &mut dyn Store, audit: &Audit) -> Result<BTreeSet<AccountId>, StoreError> {
     let bank = &audit.home.bank;
     let accounts = bank.balances().names();

@@ -44,14 +44,14 @@ impl<'a> GrowingFile<'a> {
         }
         sync_name(path).map_err(|error| write_error(path, &error))?;
         let mut growing = Self { path, file, replay: Replay::new(&genesis), entries: 0 };
-        let foreign = || {
+        let foreign_file_error = || {
             let shown = path.display();
             CommandFailure::usage(format!(
                 "{shown} is no file of this bank that paxbank export --follow began; give another name"
             ))
         };
         if !growing.is_ours(&growing_header(&genesis)).map_err(|error| write_error(path, &error))? {
-            return Err(foreign());
+            return Err(foreign_file_error());
         }
         growing.cut_torn_line().map_err(|error| write_error(path, &error))?;
         if growing.file.metadata().map_err(|error| write_error(path, &error))?.len() == 0 {
@@ -76,6 +76,7 @@ impl<'a> GrowingFile<'a> {
     /// Removes an incomplete last line, which a power failure may leave.
     fn cut_torn_line(&mut self) -> io::Result<()> {
         let mut end = self.file.metadata()?.len();
+        // Searches backwards for the last line feed, 64 KiB at a time.
         let mut part = vec![0; 1 << 16];
         while end > 0 {
             let begin = end.saturating_sub(part.len() as u64);
@@ -102,11 +103,11 @@ impl<'a> GrowingFile<'a> {
         let mut feed = ChainFollower::new(client, self.replay.height().next(), Some(self.replay.tip()));
         let mut pause = POLL_INTERVAL;
         let mut is_disconnected = false;
-        let mut is_reported = false;
+        let mut has_reported_up_to_date = false;
         loop {
             match feed.poll(None).await {
                 Ok(blocks) if blocks.is_empty() => {
-                    if !std::mem::replace(&mut is_reported, true) {
+                    if !std::mem::replace(&mut has_reported_up_to_date, true) {
                         remark(format_args!("{} is up to date at block {}", self.path.display(), self.replay.height()));
                     }
                     pause = POLL_INTERVAL;
@@ -124,7 +125,7 @@ impl<'a> GrowingFile<'a> {
                         remark(format_args!("waiting for a node to go on with block {}: {error}", feed.next()));
                     }
                     pause = (pause * 2).min(PAUSE_MAX);
-                    is_reported = false;
+                    has_reported_up_to_date = false;
                 }
             }
             sleep(pause).await;
@@ -145,7 +146,8 @@ impl<'a> GrowingFile<'a> {
     }
 }
 
-/// Checks that the file is of the client's bank, or of a lost bank whose blocks the client's bank has kept (B6).
+/// Checks that the file is of the client's bank, or of the lost bank from which that was restored. In the second case,
+/// the file must have no block after the fork that the restored bank lacks (B6).
 async fn check_continues(
     shown: &str,
     archive: &VerifiedArchive,

@@ -1,7 +1,8 @@
 //! `paxbank follow --payments`: prints each settled payment as a line of JSON, or hands the lines to a command.
 //!
-//! Each line has its position, which is the `webhook-id` of the payment. A reader that stores the position together
-//! with the payment, and continues `--after` it, gets each payment once. A position file only knows what was delivered.
+//! Each line has its position in the chain, `msg_HASH_HEIGHT_ENTRY`, which is also the `webhook-id` of the payment. A
+//! reader that stores the position together with the payment, and continues `--after` it, gets each payment once. A
+//! position file is written after the delivery, so a crash between the two repeats lines.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -65,7 +66,7 @@ fn parse_command(text: &str) -> Result<String, &'static str> {
     if text.trim().is_empty() { Err("give a command that stores the lines of its input") } else { Ok(text.to_owned()) }
 }
 
-/// The start of a printer that has not asked the bank yet.
+/// The opened files and the flags of a [`PaymentLines`], before any node was asked.
 pub(super) struct LinesSetup {
     outlet: Outlet,
     file: Option<PositionFile>,
@@ -82,8 +83,9 @@ pub(super) struct PaymentLines {
     pub(super) position: ChainPosition,
     /// Lines that are not delivered yet.
     batch: Vec<String>,
-    /// The position of the newest line, and of the last one before `batch`.
+    /// The position of the newest line.
     newest_line: Option<String>,
+    /// The position of the last line before `batch`.
     delivered_line: Option<String>,
     /// The line of `--after`, until its block has been compared with it.
     unchecked: Option<PrintedLine>,
@@ -155,7 +157,7 @@ impl PaymentLines {
     pub(super) fn check_end(&self, end: Height) -> Result<(), CommandFailure> {
         match &self.unchecked {
             Some(line) if line.height > end => {
-                Err(line.is_foreign(&self.position, &format!("their chain ends with block {end}")))
+                Err(line.foreign_error(&self.position, &format!("their chain ends with block {end}")))
             }
             _ => self.position.check_end(end),
         }
@@ -171,9 +173,9 @@ impl PaymentLines {
         if let Some(line) = self.unchecked.take_if(|line| line.height == block.height())
             && self.position.webhook_id(block, line.entry as usize) != line.text
         {
-            return Err(line.is_foreign(&self.position, &format!("they have another block {}", line.height)));
+            return Err(line.foreign_error(&self.position, &format!("they have another block {}", line.height)));
         }
-        if self.position.reach(block)? {
+        if self.position.check_block(block)? {
             for (index, (entry, time_ms, details)) in entries_of(block).enumerate().skip(self.position.entry) {
                 let entry = (entry, time_ms, details.as_deref());
                 let Some(mut event) = payment_event(&self.accounts, block.height(), entry) else { continue };
@@ -207,7 +209,8 @@ impl PaymentLines {
 }
 
 impl PrintedLine {
-    fn is_foreign(&self, position: &ChainPosition, evidence: &str) -> CommandFailure {
+    /// Returns the error for a position that is not in the chain of these nodes.
+    fn foreign_error(&self, position: &ChainPosition, evidence: &str) -> CommandFailure {
         if let Some(fork) = position.fork_below(self.height) {
             let advice = format!("Check those payments, and then leave out --after, and give --from {}", fork.next());
             return beyond_fork(&format!("The position {}", self.text), self.height, fork, &advice);

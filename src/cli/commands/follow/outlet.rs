@@ -80,7 +80,8 @@ impl BatchCommand {
             sleep(pause).await;
             pause = (pause * 2).min(RETRY_MAX);
         }
-        if pause > RETRY_MIN {
+        let has_failed_before = pause > RETRY_MIN;
+        if has_failed_before {
             remark("the command of --exec has succeeded");
         }
         Ok(())
@@ -101,7 +102,8 @@ async fn wait_and_report(mut run: CommandRun) -> io::Result<ExitStatus> {
     let mut limit = SLOW_AFTER;
     loop {
         if let Ok(status) = timeout_at(began + limit, run.wait()).await {
-            if limit > SLOW_AFTER {
+            let was_reported = limit > SLOW_AFTER;
+            if was_reported {
                 remark(format_args!("the command of --exec has ended after {} s", began.elapsed().as_secs()));
             }
             return status;

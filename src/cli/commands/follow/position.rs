@@ -30,15 +30,18 @@ const SAVED_BYTES_MAX: u64 = 4 << 10;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ChainPosition {
-    /// The cluster id, which all banks with the same settings have.
+    /// The cluster id. It is not unique: two banks that began with the same genesis have the same one.
     pub(super) bank: Hash,
     pub(super) height: Height,
     /// The index of the entry in its block.
     pub(super) entry: usize,
-    /// The hash of the block at [`ChainPosition::passed_height`], which tells such banks apart. `None` until that block
-    /// was read.
+    /// The hash of the block at [`ChainPosition::passed_height`], which tells banks with the same cluster id apart.
+    /// `None` until that block was read.
     pub(super) hash: Option<Hash>,
-    /// The last block whose payments release 0.4.0 may have sent. `None` in a file of that release.
+    /// The last block whose payments keep the `webhook-id` of release 0.4.0, which may have sent them already. Those
+    /// ids have the cluster id in place of the block's hash.
+    ///
+    /// Height 0 if no block is concerned. `None` in a file of that release, until the sender of webhooks sets it.
     pub(super) old_ids_to: Option<Height>,
     /// The `webhook-id` of the entry, if the receiver has failed to accept it.
     pub(super) rejected: Option<String>,
@@ -49,7 +52,7 @@ pub(super) struct ChainPosition {
 
 impl ChainPosition {
     /// Returns the position of an earlier run, which must be of the client's bank. Without one, returns the beginning
-    /// of the block `first`, with the hash of its parent if that is known.
+    /// of the block at `height`. `hash` is that of its parent, if known.
     pub(super) async fn resume(
         stored: Option<Self>,
         client: &Client,
@@ -64,7 +67,8 @@ impl ChainPosition {
         Ok(position)
     }
 
-    /// Checks that the position is one of this bank, or of a lost bank and not above its fork (B6).
+    /// Takes over the cluster id of the nodes' bank. Fails unless the position is of that bank, or of the lost bank
+    /// from which it was restored and not above their fork (B6).
     pub(super) fn move_to_bank(&mut self, lineage: &Lineage) -> Result<(), CommandFailure> {
         let bank = lineage.cluster();
         let passed = self.passed_height();
@@ -101,17 +105,23 @@ impl ChainPosition {
     }
 
     /// Compares the next block of the chain with the position. Returns true if it may have entries to deliver.
-    pub(super) fn reach(&mut self, block: &Block) -> Result<bool, CommandFailure> {
+    ///
+    /// The block that the position has passed last must have the position's hash. A position without one learns it
+    /// here.
+    pub(super) fn check_block(&mut self, block: &Block) -> Result<bool, CommandFailure> {
         let height = block.height();
-        if height == self.passed_height() && *self.hash.get_or_insert(block.hash()) != block.hash() {
-            return Err(another_bank(&format!("they have another block {height}")));
+        if height == self.passed_height() {
+            let known_hash = *self.hash.get_or_insert(block.hash());
+            if known_hash != block.hash() {
+                return Err(another_bank(&format!("they have another block {height}")));
+            }
         }
         Ok(height >= self.height)
     }
 
     /// Returns the height of the last block that is delivered, wholly or in part.
     pub(super) fn passed_height(&self) -> Height {
-        Height(self.height.0 - u64::from(self.entry == 0))
+        if self.entry == 0 { Height(self.height.0 - 1) } else { self.height }
     }
 
     /// Moves to an entry of `block`.
@@ -172,7 +182,8 @@ impl PositionFile {
     }
 
     pub(super) fn write(&mut self, position: &ChainPosition) -> Result<(), CommandFailure> {
-        let line = format!("{:1$}\n", crate::client::json::value(position).to_string(), self.length - 1);
+        let json = crate::client::json::value(position).to_string();
+        let line = format!("{json:width$}\n", width = self.length - 1);
         let written = self.file.rewind().and_then(|()| self.file.write_all(line.as_bytes()));
         written.map_err(|error| file_error(&self.path, &error))
     }

@@ -1,5 +1,7 @@
-//! One run of the command of `--exec`. No process of it outlives the follower, or it could store an old batch behind
-//! newer ones.
+//! Runs the command of `paxbank follow --exec` once, so that none of its processes outlives the follower. A survivor
+//! could store an old batch of payments behind newer ones.
+//!
+//! A *guard* sees to that: a small shell process that kills the command when its pipe from the follower is closed.
 
 use std::fs::File;
 use std::io::{self, Seek as _, Write as _};

@@ -70,8 +70,8 @@ impl OutputFile {
         let start = readable.seek(SeekFrom::Start(readable.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
         let mut tail = Vec::new();
         readable.take(TAIL_BYTES).read_to_end(&mut tail)?;
-        let whole = tail.iter().rposition(|byte| *byte == b'\n').map_or(0, |line_feed| line_feed + 1);
-        let torn = &tail[whole..];
+        let last_line_start = tail.iter().rposition(|byte| *byte == b'\n').map_or(0, |line_feed| line_feed + 1);
+        let torn = &tail[last_line_start..];
         if torn.is_empty() {
             return Ok(());
         }
@@ -81,7 +81,7 @@ impl OutputFile {
             return self.0.write_all(b"\n");
         }
         remark("removing an incomplete line from the end of the output");
-        self.0.set_len(start + whole as u64)?;
+        self.0.set_len(start + last_line_start as u64)?;
         self.0.seek(SeekFrom::End(0)).map(drop)
     }
 }

@@ -63,7 +63,7 @@ pub(super) struct WebhookArgs {
     skip: Option<String>,
 }
 
-/// The files and the receiver of a sender that has not asked the bank yet.
+/// The opened files and the receiver of a [`Webhook`], before any node was asked.
 pub(super) struct WebhookSetup {
     endpoint: Endpoint,
     secrets: WebhookSecrets,
@@ -126,8 +126,8 @@ impl WebhookSetup {
         self.stored.as_ref().map(|position| position.height)
     }
 
-    /// Checks that an earlier run was of the same bank, or else records the block `first`, with the hash of its
-    /// parent if that is known.
+    /// Begins at the position of an earlier run, which must be of the same bank. Otherwise begins at the block `first`,
+    /// whose parent may be known. Syncs that position to the file.
     pub(super) async fn begin(
         self,
         client: &Client,
@@ -151,8 +151,8 @@ impl WebhookSetup {
     }
 }
 
-/// Returns the last block that release 0.4.0 may have sent. After a power failure, that is any block of the chain,
-/// whatever its `position` says.
+/// Returns the last block whose payments release 0.4.0 may have sent. That can be any block of the chain, because a
+/// power failure may have left an older `position` in the file.
 async fn last_block_of_old_sender(client: &Client, position: &ChainPosition) -> Result<Height, CommandFailure> {
     // A node that does not answer may have had the block of the position.
     let height_of = |status: &Option<Status>| status.as_ref().map_or(position.height, |status| status.height);
@@ -173,7 +173,7 @@ impl Webhook {
     /// Delivers the payments of the next block that an earlier run has not delivered. Of the block before the position,
     /// only the hash is checked.
     pub(super) async fn deliver_block(&mut self, block: &Block) -> Result<(), CommandFailure> {
-        if !self.position.reach(block)? {
+        if !self.position.check_block(block)? {
             return self.file.write(&self.position);
         }
         for (index, (entry, time_ms, details)) in entries_of(block).enumerate().skip(self.position.entry) {
@@ -218,9 +218,12 @@ impl Webhook {
                 Ok(ResponseHead { status, retry_after }) => (status_text(status), retry_after),
                 Err(why) => (why, None),
             };
-            let pause = self.entropy.upper_half(backoff).max(retry_after.unwrap_or_default().min(RETRY_AFTER_MAX));
+            let jittered = self.entropy.upper_half(backoff);
+            let requested = retry_after.unwrap_or_default().min(RETRY_AFTER_MAX);
+            let pause = jittered.max(requested);
             remark(format_args!("{name} has not accepted {id} ({why}); retrying in {:.1} s", pause.as_secs_f64()));
-            // The end of the log has the advice, however long the payment has waited.
+            // The advice comes after the first failure, and again with each of the longest pauses, so that the end of
+            // the log has it however long the payment has waited.
             if backoff == RETRY_MIN || backoff == RETRY_MAX {
                 let skip = self.file.skip_command(id);
                 remark(format_args!(

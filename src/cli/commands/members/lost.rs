@@ -1,4 +1,8 @@
 //! `paxbank members lost`: lists the approvals that were lost with a store.
+//!
+//! The bank *ends* a store with the block that replaces or removes its node, or that restores the bank. An entry of
+//! that store is lost if no block up to that one has it. `old_store` finds the entries, and `rows` makes a table of
+//! them.
 
 mod old_store;
 mod rows;
@@ -92,8 +96,8 @@ async fn find_losses(
     let mut logs = Vec::new();
     let mut lost_at = Height(u64::MAX);
     // The stores in one Redis may have the same blocks above the fork.
-    let mut entries = BTreeSet::new();
-    let mut supplies = BTreeSet::new();
+    let mut seen_entries = BTreeSet::new();
+    let mut seen_supplies = BTreeSet::new();
     for mut store in (StoreOpener { copies_in: None, archives }).open(store)? {
         let node = store.content.log.node;
         let cluster = store.content.genesis.cluster();
@@ -116,8 +120,8 @@ async fn find_losses(
     }
     losses.append(&mut logs);
     losses.retain(|loss| match loss {
-        Loss::Entry(LostEntry { entry, .. }) => entries.insert((entry.origin, entry.seq)),
-        Loss::Supply(supply) => supplies.insert(supply.id),
+        Loss::Entry(LostEntry { entry, .. }) => seen_entries.insert((entry.origin, entry.seq)),
+        Loss::Supply(supply) => seen_supplies.insert(supply.id),
     });
     Ok((losses, lost_at))
 }

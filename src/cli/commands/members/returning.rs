@@ -1,4 +1,7 @@
 //! `paxbank members replace` for a shop that has stopped because the bank was restored (B8).
+//!
+//! Such a shop *returns*: it gets a new store, and repeats the approvals of its old one that the restored bank lacks.
+//! It reports its progress as remarks in its status. A *newcomer* is a node that asks to be let in with a new store.
 
 use std::time::Duration;
 

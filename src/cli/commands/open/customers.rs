@@ -1,4 +1,7 @@
-//! Checks that an account which exists belongs to the customer in a row.
+//! Checks for `paxbank open FILE` that an existing account belongs to the customer in a row.
+//!
+//! Two customers can get the same account name, such as Möller and Moller. The id of the account's opening has a hash
+//! of the name as it was spelled (see `spelling`), which tells them apart.
 
 use std::time::Duration;
 
@@ -21,12 +24,12 @@ impl TableOpener {
         if self.are_same_customers {
             return Ok(());
         }
-        let is_loaded = card.balance > Amount::ZERO;
+        let has_balance = card.balance > Amount::ZERO;
         let began = Instant::now();
         let customer = loop {
             match self.customer_of_opening(card).await {
                 Ok(customer) => break customer,
-                Err(error) if !is_loaded || is_final(&error) => break Customer::Unknown,
+                Err(error) if !has_balance || is_final(&error) => break Customer::Unknown,
                 Err(error) if began.elapsed() >= self.within => {
                     let message = format!("not sent: it exists, and its opening cannot be read yet: {error}");
                     return Err(CommandFailure { code: "not_sent", status: 3, message });
@@ -35,7 +38,7 @@ impl TableOpener {
             }
         };
         match customer {
-            Customer::Unknown if is_loaded && card.spelling.is_converted => {
+            Customer::Unknown if has_balance && card.spelling.is_converted => {
                 Err(conflict(card, "exists, and may belong to another customer"))
             }
             customer => self.check_customer(card, customer),

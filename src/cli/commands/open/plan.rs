@@ -35,7 +35,8 @@ pub(super) fn cards(table: &GenesisTable) -> impl Iterator<Item = Card<'_>> {
     })
 }
 
-/// Returns a note as a payment can have it, or the reason why there is none. A note never keeps a card from its money.
+/// Returns a note in a form that a payment accepts, or the reason why it is left out. A bad note never stops the
+/// payment.
 fn fit_note(note: &str, balance: Amount) -> Result<String, &'static str> {
     if balance == Amount::ZERO {
         return Err("left out, because an account with the balance 0 gets no payment");
@@ -51,6 +52,7 @@ fn fit_note(note: &str, balance: Amount) -> Result<String, &'static str> {
 /// Returns one sentence for each way in which notes do not reach the chain as they are.
 pub(super) fn note_warnings(table: &GenesisTable) -> Vec<String> {
     let cut = format!("cut to {NOTE_BYTES_MAX} bytes");
+    // Each kind of change, with the first account that it concerns and the number of further ones.
     let mut changes: Vec<(&str, AccountId, usize)> = Vec::new();
     for (account, balance) in table.accounts() {
         let Some(note) = table.notes.get(account) else { continue };
@@ -106,9 +108,10 @@ fn first_rows(table: &GenesisTable) -> Vec<String> {
         [account.to_string(), Unit::of(account).show(balance).to_string(), printable(&note.unwrap_or_default())]
     };
     let rows: Vec<_> = cards(table).take(ROWS_SHOWN).map(cells).collect();
-    let [left, right] = [0, 1].map(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0));
+    let [account_width, balance_width] =
+        [0, 1].map(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0));
     let line = |[account, balance, note]: &[String; 3]| {
-        format!("{account:left$}  {balance:>right$}  {note}").trim_end().to_owned()
+        format!("{account:account_width$}  {balance:>balance_width$}  {note}").trim_end().to_owned()
     };
     let more = table.accounts().len() - rows.len();
     rows.iter().map(line).chain((more > 0).then(|| format!("and {more} more; --output json lists all"))).collect()

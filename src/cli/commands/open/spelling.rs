@@ -1,8 +1,8 @@
 //! Tells apart customers whose names become the same in ASCII, such as Möller and Moller, also if they are in two files.
 //!
-//! An opening has no note, and the note of a load belongs to the table. So the ids of both carry a hash of the name as
-//! the table spells it. After their time, they have 32 bits that show that they carry one, the hash in 32 bits, and 16
-//! random bits.
+//! An opening has no note, and the note of the payment that loads a card belongs to the table. So the ids of both carry
+//! a hash of the name as the table spells it. After its time, such an id has a tag of 32 bits, that hash in 32 bits,
+//! and 16 random bits.
 
 use crate::ledger::details::canonical;
 use crate::types::{AccountId, Hasher, TransferId};
@@ -10,6 +10,7 @@ use crate::types::{AccountId, Hasher, TransferId};
 /// The name of an account as a table spells it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Spelling {
+    /// A hash of the account alone. It shows that an id carries the hash of a name.
     tag: u32,
     hash: u32,
     /// True if letters of the name were converted to ASCII.
@@ -46,7 +47,9 @@ impl Spelling {
     /// Returns the customer for whom the request with this id was made.
     pub(super) fn customer_of(self, id: TransferId) -> Customer {
         let bits = u128::from(id);
-        match ((bits >> 48) as u32 == self.tag, (bits >> 16) as u32 == self.hash) {
+        let has_tag = (bits >> 48) as u32 == self.tag;
+        let has_same_hash = (bits >> 16) as u32 == self.hash;
+        match (has_tag, has_same_hash) {
             (true, true) => Customer::Same,
             (true, false) => Customer::Other,
             (false, _) => Customer::Unknown,

@@ -1,7 +1,9 @@
 //! `paxbank open FILE`: opens the accounts of a table, and loads each with its balance.
 //!
-//! The command keeps no state, and can be repeated at any time: an account is opened once by its name, and loaded once
-//! by a reference that contains its name.
+//! To *load* an account is to pay it its balance out of `--from`. The command keeps no state, and can be repeated at
+//! any time: an account is opened once by its name, and loaded once by a reference that contains its name.
+//!
+//! Earlier releases allowed no colon in a name, and made another account of such a row: its *former* account.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -140,7 +142,7 @@ impl TableOpener {
         }))
     }
 
-    /// Opens and loads a row. In a bank whose format level allows no colon in a name, the row has its former account.
+    /// Opens and loads a row. If the bank's format level allows no colon in a name, uses the row's former account.
     async fn open_row(&self, card: Card<'_>) -> RowResult {
         let row = self.open_and_load(&card).await;
         let lacks_level = row.opened.is_none() && row.failure.as_ref().is_some_and(|failure| failure.code == "version");
@@ -159,8 +161,11 @@ impl TableOpener {
             if let Some(paid) = self.find_former_load(card).await? {
                 row.account = paid.to;
                 row.opened = Some(Done::Before);
-                row.loaded = (paid.amount == balance).then_some(Done::Before);
-                return row.loaded.map(|_| ()).ok_or_else(|| other_amount(paid.to, paid.amount));
+                if paid.amount != balance {
+                    return Err(other_amount(paid.to, paid.amount));
+                }
+                row.loaded = Some(Done::Before);
+                return Ok(());
             }
             let opened = self.open(card).await?;
             row.opened = Some(opened);
@@ -270,8 +275,10 @@ impl TableOpener {
             return Err(CommandFailure { code: "not_sent", status: 3, message });
         }
         let id = Cell::new(self.client.new_id_with(home, |random| card.spelling.id_bits(random)));
-        let result = self.client.send_with_valid_id(&id, false, action, self.within, send, |_| {}).await;
+        let is_id_given = false;
+        let result = self.client.send_with_valid_id(&id, is_id_given, action, self.within, send, |_| {}).await;
         let result = result.map(|receipt| (id.get(), receipt)).map_err(CommandFailure::from);
+        // An opening that is not settled in time counts as no answer, and so does status 3: no node could answer.
         let is_silent = match &result {
             Ok((_, Receipt { outcome: Outcome::Approved(approval), .. })) => {
                 approval.height.is_none() && matches!(action, Action::Open { .. })

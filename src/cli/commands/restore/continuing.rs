@@ -1,4 +1,7 @@
 //! `paxbank restore --continue`: writes the whole chain of a lost bank, and the blocks with which it goes on (B1).
+//!
+//! Those blocks have the approvals that only the surviving stores have: in their last votes, and in their logs. The
+//! last block, the *restore block*, names the new voters, and its hash is the new cluster id.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -83,6 +86,7 @@ impl Restore {
     }
 }
 
+/// Adds advice to the failure for a damaged source, which has the exit status 5.
 fn with_advice(failure: CommandFailure) -> CommandFailure {
     let advice = if failure.status == 5 { ". Nothing was written; give another copy, or leave it out" } else { "" };
     CommandFailure { message: format!("{}{advice}", failure.message), ..failure }

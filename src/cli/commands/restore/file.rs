@@ -1,4 +1,5 @@
-//! The file that `paxbank restore --continue` writes: an export whose last block is a restore block.
+//! The file that `paxbank restore --continue` writes: an export whose last block is a *restore block*. That block names
+//! the new voters, and its hash is the cluster id of the restored bank.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom};
@@ -17,7 +18,7 @@ use crate::types::Height;
 /// Bytes at the end of a file that have room for the line of any restore block.
 const LAST_LINE_BYTES: u64 = 64 << 10;
 
-/// A file of which the first and the last line were read, which takes no longer for a long chain.
+/// An opened file. Only its first and its last line were read, so opening is quick however long the chain is.
 pub(in crate::cli) struct RestoredFile {
     path: PathBuf,
     /// The genesis, with the cluster id of the restored bank.
@@ -35,7 +36,8 @@ impl RestoredFile {
             last_block(path).map_err(|error| CommandFailure::usage(format!("cannot read {name}: {error}")))?;
         let announced = reader.announced();
         let is_whole = |last: &Arc<Block>| Some(last.height()) == announced;
-        // The file may have another encoding. If it is damaged or cut, this names the line.
+        // The last line alone was not enough: the file may have another encoding, or be damaged or cut. Reading all of
+        // it finds the last block, or the line of the fault.
         if !last.as_ref().is_some_and(is_whole) {
             while let Some(block) = reader.next_block()? {
                 last = Some(block);

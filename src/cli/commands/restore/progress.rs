@@ -27,7 +27,8 @@ impl ChainProgress {
         Self { last, entries: 0, reported: None, yielded: Instant::now() }
     }
 
-    /// Counts a block. Returns a text for the first one, and then every few seconds.
+    /// Counts a block, and yields to other tasks now and then. Returns a progress text for the first block, and then
+    /// every few seconds.
     pub(in crate::cli) async fn count(&mut self, block: &Block) -> Option<String> {
         self.entries += block.entry_count();
         let now = Instant::now();

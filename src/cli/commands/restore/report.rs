@@ -14,7 +14,7 @@ use crate::ledger::restore::continuation::{Ending, LastEntry, LeftOutReason, Los
 use crate::types::shell::paxbank;
 use crate::types::{Hash, NodeId, nodes_text};
 
-/// Number of the entries that are left out of one log which people get to see. Programs get all.
+/// Maximum number of left-out entries of one log in the output for people. JSON has all of them.
 const ENTRIES_SHOWN: usize = 10;
 
 /// Returns the report of a restore of the bank `earlier`, at the time `now_ms`.

@@ -1,4 +1,8 @@
-//! The options of lines: lists of payers, and the flags that apply to each line.
+//! The flags of `paxbank run` that apply to each line of the file, and the lists of payers in a line.
+//!
+//! A line is *ordinary* if one payer pays exactly its amount. Otherwise it is a *balancing* line, whose amounts the
+//! site chooses by the balances: it has several payers, or one of `--up-to`, `--fill-to` and `--all`. Lines with
+//! `--alone` are sent in the same way.
 
 use clap::Args;
 
@@ -82,10 +86,12 @@ impl LineFlags {
             _ if self.all => *amount = Amount::new(u64::MAX),
             _ => {}
         }
+        // A line without a reference gets that of `--reference`.
         if let (Some(text), Ok(details @ Details { reference: None, .. })) = (&self.reference, &mut line.details) {
             let reference = Details::new(&fit_reference(&format!("{text} {to}")), "", None);
             details.reference = reference.map_err(|error| format!("--reference: {error}"))?.reference;
         }
+        // A refill with a reference records its total, unless the line has a note of its own.
         if let (Some(_), Ok(Details { reference: Some(_), note: note @ None, .. })) = (&self.fill_to, &mut line.details)
         {
             *note = Some(total_note(Unit::of(*from), *amount).into());
@@ -93,6 +99,7 @@ impl LineFlags {
         if line.lists.is_none() && self.at.is_none() && self.are_ordinary() {
             return Ok(Vec::new());
         }
+        // Checks the line as the client will check its payment. The id does not matter for that.
         let [payers, payees] = line.lists.take().map_or_else(|| [(*from).into(), (*to).into()], |lists| *lists);
         let site = self.at.filter(|_| !from.is_remote_part()).or(self.alone.then(|| from.home()));
         let details = line.details.clone().unwrap_or_default();
@@ -108,6 +115,7 @@ impl LineFlags {
         Ok(leg.others)
     }
 
+    /// Returns true if the flags leave each line an ordinary payment.
     fn are_ordinary(&self) -> bool {
         self.price().is_fixed() && self.manner() == Manner::default()
     }

@@ -11,13 +11,20 @@ use crate::client::history::{HistoryLine, Told};
 use crate::ledger::Grounds;
 use crate::store::durable::sync_name;
 
+/// The times at which a line was sent and answered, in nanoseconds since the run began.
+#[derive(Clone, Copy, Default)]
+pub(super) struct CallTimes {
+    pub(super) called_ns: u64,
+    pub(super) returned_ns: u64,
+}
 /// A history file that is being written.
 pub(super) struct HistoryWriter {
     path: PathBuf,
     file: File,
     /// True if an earlier run may have sent the same transfers. Its calls are not in this file.
     again: bool,
-    written: bool,
+    /// False after a write has failed.
+    is_intact: bool,
 }
 
 impl HistoryWriter {
@@ -29,26 +36,30 @@ impl HistoryWriter {
                 path.display()
             ))
         })?;
-        Ok(Self { path, file: created, again, written: true })
+        Ok(Self { path, file: created, again, is_intact: true })
     }
 
     /// Writes a line at once, so that the call is recorded even if this process ends.
-    pub(super) fn write(&mut self, transfer: Transfer, end: &End, (call, ret): (u64, u64)) {
+    pub(super) fn write(&mut self, transfer: Transfer, end: &End, times: CallTimes) {
         let Transfer(id, from, to, amount) = transfer;
-        let asked = HistoryLine { again: self.again, ..HistoryLine::transfer("run", call, id, from, (to, amount)) };
+        let CallTimes { called_ns, returned_ns } = times;
+        let asked =
+            HistoryLine { again: self.again, ..HistoryLine::transfer("run", called_ns, id, from, (to, amount)) };
         let line = match end {
-            End::Held(_) => return,
-            End::Approved(approval) => asked.approved(ret, (approval.origin, approval.seq), approval.height),
+            End::HeldBack(_) => return,
+            End::Approved(approval) => asked.approved(returned_ns, (approval.origin, approval.seq), approval.height),
             // A history only has rules for refusals that depend on balances alone.
-            End::Refused(Grounds { cause: Some(_), .. }) => asked.told(ret, Told::Unknown),
-            End::Refused(Grounds { reason, .. }) => asked.refused(ret, reason),
+            End::Refused(Grounds { cause: Some(_), .. }) => asked.told(returned_ns, Told::Unknown),
+            End::Refused(Grounds { reason, .. }) => asked.refused(returned_ns, reason),
             // A line that was paid before has no entry of its own.
-            End::PaidBefore(..) | End::Chosen(_) | End::Unknown(_) | End::UnderWay => asked.told(ret, Told::Unknown),
-            End::NotSent(open) if open.is_conflict() => asked.told(ret, Told::Conflict),
-            End::NotSent(_) => asked.told(ret, Told::NotSent),
+            End::PaidBefore(..) | End::Decided(_) | End::Unknown(_) | End::UnderWay => {
+                asked.told(returned_ns, Told::Unknown)
+            }
+            End::NotSent(reason) if reason.is_conflict() => asked.told(returned_ns, Told::Conflict),
+            End::NotSent(_) => asked.told(returned_ns, Told::NotSent),
         };
         // The transfers go on if their history cannot be written.
-        if self.written {
+        if self.is_intact {
             let written = writeln!(self.file, "{}", line.text());
             self.check(written);
         }
@@ -56,7 +67,7 @@ impl HistoryWriter {
 
     /// Makes the history durable at the end of the run.
     pub(super) fn finish(mut self) {
-        if self.written {
+        if self.is_intact {
             let synced = self.file.sync_all().and_then(|()| sync_name(&self.path));
             self.check(synced);
         }
@@ -64,7 +75,7 @@ impl HistoryWriter {
 
     fn check(&mut self, written: io::Result<()>) {
         if let Err(error) = written {
-            self.written = false;
+            self.is_intact = false;
             let shown = self.path.display();
             remark(format_args!("{shown} cannot be written to its end, and must not be used: {error}"));
         }

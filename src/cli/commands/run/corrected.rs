@@ -1,5 +1,7 @@
-//! Explains lines whose account has already used their reference for another payment. Mostly, the file was corrected
-//! after it was paid.
+//! Explains lines of `paxbank run` whose account has already used their reference for another payment. Mostly, the file
+//! was corrected after it was paid.
+//!
+//! A *refill* is a line of `--fill-to`: it pays what the payee lacks of a total.
 
 use std::collections::BTreeSet;
 
@@ -60,7 +62,7 @@ impl Homes {
             let reference = printable(reference);
             let end = match self.paid_for(line).await {
                 Ok(Some(paid)) if line.balancing.is_some() => used_otherwise(line, &paid),
-                Ok(Some(paid)) => self.compared(&line.triplet, &paid).await,
+                Ok(Some(paid)) => self.compare_with_paid(&line.triplet, &paid).await,
                 Ok(None) if self.approval(id, from).await.is_some() => {
                     End::conflict(format!("it was paid before, for another reference, with the id {id}"))
                 }
@@ -103,10 +105,12 @@ impl Homes {
         }
     }
 
-    async fn compared(&self, line: &Triplet, paid: &Referred) -> End {
+    /// Returns the result of a line, given the payment that has used its reference. The line counts as paid if refunds
+    /// have brought that payment down to the line's amount. Otherwise it is a conflict.
+    async fn compare_with_paid(&self, line: &Triplet, paid: &Referred) -> End {
         let Referred { id, from, to, amount, refunded, .. } = paid;
-        let left = refunded.and_then(|refunded| amount.checked_sub(refunded));
-        if (*to, left) == (line.to, Some(line.amount))
+        let net_amount = refunded.and_then(|refunded| amount.checked_sub(refunded));
+        if (*to, net_amount) == (line.to, Some(line.amount))
             && let Some(approval) = self.approval(*id, *from).await
         {
             let mut receipt = Receipt::new(Outcome::Approved(approval), Some(Cause::PaidBefore(*id)));
@@ -119,7 +123,7 @@ impl Homes {
             Some(refunded) if *refunded > Amount::ZERO => format!(", of which {} came back", unit.show(*refunded)),
             _ => String::new(),
         };
-        let too_much = left.and_then(|left| left.checked_sub(line.amount)).filter(|_| *to == line.to);
+        let too_much = net_amount.and_then(|net_amount| net_amount.checked_sub(line.amount)).filter(|_| *to == line.to);
         let more = match too_much {
             Some(more) if more > Amount::ZERO => {
                 // The command has the amount as users type it.

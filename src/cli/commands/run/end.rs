@@ -1,4 +1,4 @@
-//! Results of the lines of a run.
+//! The result of a line of `paxbank run`: how it has ended, and how that is printed.
 
 use serde_json::Value;
 
@@ -22,14 +22,15 @@ pub(super) enum End {
     /// the id of that payment, and its refunds.
     PaidBefore(Box<Receipt>),
     Refused(Grounds),
-    /// The decision about a line whose amounts or whose site the bank has chosen, or that was refunded since.
-    Chosen(Box<Receipt>),
+    /// An approval or refusal that needs its whole receipt: the bank has chosen the line's amounts or its site, or the
+    /// payment was refunded since.
+    Decided(Box<Receipt>),
     /// The home may have received the line, and may approve or refuse it now or later.
     Unknown(UndecidedReason),
     /// The home does not have the line, or will never pay it.
     NotSent(UndecidedReason),
     /// The run did not send the line.
-    Held(HeldBackReason),
+    HeldBack(HeldBackReason),
 }
 
 /// Reason why a line is not decided.
@@ -99,15 +100,15 @@ impl End {
 
     /// Converts the answer of the client library about a line.
     pub(super) fn of_line(line: &TransferLine, result: Result<Receipt, ClientError>) -> Self {
-        let is_chosen = |receipt: &Receipt| {
+        let needs_receipt = |receipt: &Receipt| {
             let is_paid_elsewhere =
                 receipt.cause.is_none() && receipt.payer.is_some_and(|one| one != line.triplet.from);
             let is_refunded = receipt.cause.is_none() && receipt.refunded.is_some();
             line.balancing.is_some() || is_paid_elsewhere || is_refunded
         };
         match result {
-            Ok(receipt) if !matches!(receipt.outcome, Outcome::Unknown(_)) && is_chosen(&receipt) => {
-                Self::Chosen(receipt.into())
+            Ok(receipt) if !matches!(receipt.outcome, Outcome::Unknown(_)) && needs_receipt(&receipt) => {
+                Self::Decided(receipt.into())
             }
             result => Self::of(result),
         }
@@ -115,22 +116,26 @@ impl End {
 
     /// Converts the answer of the client library.
     pub(super) fn of(result: Result<Receipt, ClientError>) -> Self {
-        let open = |code, why: String, is_home_down| UndecidedReason { code, why, is_home_down };
+        let undecided = |code, why: String, is_home_down| UndecidedReason { code, why, is_home_down };
         if let Ok(receipt @ Receipt { cause: Some(Cause::PaidBefore(_)), .. }) = result {
             return Self::PaidBefore(receipt.into());
         }
-        let (result, cause) =
-            result.map_or_else(|error| (Err(error), None), |receipt| (Ok(receipt.outcome), receipt.cause));
+        let (result, cause) = match result {
+            Ok(receipt) => (Ok(receipt.outcome), receipt.cause),
+            Err(error) => (Err(error), None),
+        };
         match result {
             Ok(Outcome::Approved(approval)) => Self::Approved(approval),
             Ok(Outcome::Refused(reason)) => Self::Refused(Grounds { reason, cause }),
             Ok(Outcome::Unknown(Unknown { why, .. })) => {
-                Self::Unknown(open(why.code(), why.to_string(), !waits_for_money(&why)))
+                Self::Unknown(undecided(why.code(), why.to_string(), !waits_for_money(&why)))
             }
             // The home knows the id with other content, and did nothing for this line.
-            Err(error @ ClientError::Conflict(_)) => Self::NotSent(open(error.code(), error.to_string(), false)),
-            Err(error) if error.code() == NOT_ALLOWED => Self::NotSent(open(error.code(), error.to_string(), false)),
-            Err(error) => Self::NotSent(open(error.code(), error.to_string(), true)),
+            Err(error @ ClientError::Conflict(_)) => Self::NotSent(undecided(error.code(), error.to_string(), false)),
+            Err(error) if error.code() == NOT_ALLOWED => {
+                Self::NotSent(undecided(error.code(), error.to_string(), false))
+            }
+            Err(error) => Self::NotSent(undecided(error.code(), error.to_string(), true)),
         }
     }
 
@@ -141,7 +146,7 @@ impl End {
     }
 
     pub(super) fn is_conflict(&self) -> bool {
-        matches!(self, Self::NotSent(open) if open.is_conflict())
+        matches!(self, Self::NotSent(undecided) if undecided.is_conflict())
     }
 
     /// Returns the result of a line that its home may have received in an earlier call.
@@ -149,20 +154,20 @@ impl End {
     /// `NotSent` becomes `Unknown`: a home that accepted nothing now may have decided the earlier call.
     pub(super) fn after_another_call(self) -> Self {
         match self {
-            Self::NotSent(open) if !open.is_conflict() => Self::Unknown(open),
+            Self::NotSent(undecided) if !undecided.is_conflict() => Self::Unknown(undecided),
             end => end,
         }
     }
 
     pub(super) fn is_refused(&self) -> bool {
-        matches!(self, Self::Refused(_)) || matches!(self, Self::Chosen(receipt) if !receipt.is_approved())
+        matches!(self, Self::Refused(_)) || matches!(self, Self::Decided(receipt) if !receipt.is_approved())
     }
 
     pub(super) fn is_decided(&self) -> bool {
         match self {
-            Self::Approved(_) | Self::PaidBefore(..) | Self::Refused(_) | Self::Chosen(_) => true,
-            Self::NotSent(open) => open.is_final(),
-            Self::UnderWay | Self::Unknown(_) | Self::Held(_) => false,
+            Self::Approved(_) | Self::PaidBefore(..) | Self::Refused(_) | Self::Decided(_) => true,
+            Self::NotSent(undecided) => undecided.is_final(),
+            Self::UnderWay | Self::Unknown(_) | Self::HeldBack(_) => false,
         }
     }
 
@@ -171,12 +176,12 @@ impl End {
         let Transfer(id, from, to, amount) = transfer;
         let text = match self {
             Self::UnderWay => format!("unknown: {}; id {id}", Why::Interrupted),
-            Self::Approved(_) | Self::PaidBefore(_) | Self::Refused(_) | Self::Chosen(_) => {
+            Self::Approved(_) | Self::PaidBefore(_) | Self::Refused(_) | Self::Decided(_) => {
                 sentence(&self.outcome(transfer, order))
             }
-            Self::Unknown(open) => format!("unknown: {}; id {id}", open.why),
-            Self::NotSent(open) => format!("not sent: {}", open.why),
-            Self::Held(held) => format!("not sent: {}", held.why()),
+            Self::Unknown(undecided) => format!("unknown: {}; id {id}", undecided.why),
+            Self::NotSent(undecided) => format!("not sent: {}", undecided.why),
+            Self::HeldBack(held) => format!("not sent: {}", held.why()),
         };
         format!("{:<16}  {text}", request_text(Triplet { from, to, amount }, order))
     }
@@ -194,25 +199,29 @@ impl End {
     }
 
     fn outcome(&self, Transfer(id, from, to, amount): Transfer, order: Option<&CheckedLeg>) -> json::OutcomeJson {
-        let open =
+        let undecided =
             |kind, code, why: String| json::OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why)));
         let of = |receipt: &Receipt| json::OutcomeJson::of(id, receipt, from);
         let outcome = match self {
-            Self::UnderWay => open(OutcomeCode::Unknown, Why::Interrupted.code(), Why::Interrupted.to_string()),
+            Self::UnderWay => undecided(OutcomeCode::Unknown, Why::Interrupted.code(), Why::Interrupted.to_string()),
             Self::Approved(approval) => of(&Outcome::Approved(*approval).into()),
-            Self::PaidBefore(receipt) | Self::Chosen(receipt) => of(receipt),
+            Self::PaidBefore(receipt) | Self::Decided(receipt) => of(receipt),
             Self::Refused(Grounds { reason, cause }) => {
                 of(&Receipt::new(Outcome::Refused(reason.clone()), cause.clone()))
             }
-            Self::Unknown(still) => open(OutcomeCode::Unknown, still.code, still.why.clone()),
-            Self::NotSent(still) => open(OutcomeCode::NotSent, still.code, still.why.clone()),
-            Self::Held(held) => {
-                open(OutcomeCode::NotSent, "not_sent", format!("it was not sent, because {}", held.why()))
+            Self::Unknown(reason) => undecided(OutcomeCode::Unknown, reason.code, reason.why.clone()),
+            Self::NotSent(reason) => undecided(OutcomeCode::NotSent, reason.code, reason.why.clone()),
+            Self::HeldBack(held) => {
+                undecided(OutcomeCode::NotSent, "not_sent", format!("it was not sent, because {}", held.why()))
             }
         };
         let amount = outcome.amount.unwrap_or(amount);
-        let from = if let Self::Chosen(receipt) = self { receipt.payer.unwrap_or(from) } else { from };
-        order.into_iter().fold(outcome.moving(from, to, amount), json::OutcomeJson::of_leg)
+        let from = if let Self::Decided(receipt) = self { receipt.payer.unwrap_or(from) } else { from };
+        let outcome = outcome.moving(from, to, amount);
+        match order {
+            Some(leg) => outcome.of_leg(leg),
+            None => outcome,
+        }
     }
 }
 

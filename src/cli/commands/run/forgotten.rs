@@ -1,5 +1,6 @@
-//! Finds out how to go on with lines whose ids their home has forgotten (R10).
+//! Finds out how `paxbank run` goes on with lines whose ids their home has forgotten (R10).
 //!
+//! A home remembers only its latest ids, and answers an older one with "expired".
 //! An expired id is never executed again, but may have been executed before: for an earlier process with the same run
 //! id, or for a request of this process whose answer was lost. A line gets its next id only after these steps:
 //!
@@ -109,7 +110,8 @@ impl ForgottenPayments {
         self.past.record_approval(approval);
     }
 
-    /// Like [`Self::learn`], for the ids of lines. Of several payers, it asks the home for which the id has expired.
+    /// Like [`Self::learn`], for the ids of lines. If a line has several payers, it first finds out for which of them
+    /// the id has expired, with payments that cannot succeed (see [`Self::search`]).
     pub(super) async fn learn_of_lines(
         &self,
         lines: impl Iterator<Item = (&TransferLine, TransferId)>,
@@ -123,9 +125,9 @@ impl ForgottenPayments {
             }
         }
         if !probes.is_empty() {
-            let nobody = self.nobody().await?;
+            let unknown_payee = self.unknown_payee().await?;
             let transfers: Vec<_> =
-                probes.iter().map(|(from, id)| Transfer(*id, *from, nobody, Amount::new(1))).collect();
+                probes.iter().map(|(from, id)| Transfer(*id, *from, unknown_payee, Amount::new(1))).collect();
             let replies = self.client.transfers(&transfers, Wait::Local, self.within).await;
             for (probe, reply) in probes.into_iter().zip(replies) {
                 match reply {
@@ -152,14 +154,14 @@ impl ForgottenPayments {
         asked.iter().for_each(|(account, id)| raise(&mut self.waiting.borrow_mut(), *account, *id));
         let _guard = self.learning.lock().await;
         // Each search settles the logs and reads the log of a home. Thousands of lines in progress share one search.
-        asked.retain(|account, id| self.expired.borrow().get(account) < Some(&*id));
+        asked.retain(|account, id| self.expired.borrow().get(account).is_none_or(|known| known < &*id));
         if asked.is_empty() {
             return Ok(BTreeSet::new());
         }
         let mut expired = self.waiting.take();
         asked.into_iter().for_each(|(account, id)| raise(&mut expired, account, id));
         let homes: BTreeSet<NodeId> = expired.keys().map(AccountId::home).collect();
-        let ahead = self.search(&mut expired).await?;
+        let without_valid_id = self.search(&mut expired).await?;
         for home in homes {
             // Settles twice: a home with a full log keeps requests pending that it could approve, until the next
             // settlement makes room.
@@ -169,13 +171,13 @@ impl ForgottenPayments {
             self.past.read_new_entries(&self.client, home, self.within).await?;
         }
         // These accounts stay unknown, so that other callers get the same answer.
-        expired.retain(|account, _| !ahead.contains(account));
+        expired.retain(|account, _| !without_valid_id.contains(account));
         let mut known = self.expired.borrow_mut();
         if known.len() + expired.len() > ACCOUNTS_MAX {
             known.clear();
         }
         expired.into_iter().for_each(|(account, id)| raise(&mut known, account, id));
-        Ok(ahead)
+        Ok(without_valid_id)
     }
 
     /// Finds the last expired step of each account by binary search, if more than the first step has expired. There may
@@ -186,9 +188,9 @@ impl ForgottenPayments {
     ///
     /// Returns the accounts for which there is no valid id.
     async fn search(&self, expired: &mut BTreeMap<AccountId, TransferId>) -> Result<BTreeSet<AccountId>, SearchError> {
-        let mut ahead = BTreeSet::new();
+        let mut without_valid_id = BTreeSet::new();
         if expired.values().all(|id| self.ids.step_of(*id) == 0) {
-            return Ok(ahead);
+            return Ok(without_valid_id);
         }
         let mut clocks = BTreeMap::new();
         for home in expired.keys().map(AccountId::home).collect::<BTreeSet<_>>() {
@@ -201,12 +203,12 @@ impl ForgottenPayments {
             let last = self.ids.step_of(*id);
             let now_ms = now_ms(account.home());
             if last >= self.ids.last_step_at(now_ms) {
-                ahead.insert(*account);
+                without_valid_id.insert(*account);
             } else if last > 0 {
                 ranges.insert(*account, (last, last.max(self.ids.step_at(now_ms)) + 1));
             }
         }
-        let nobody = self.nobody().await?;
+        let unknown_payee = self.unknown_payee().await?;
         loop {
             let open = ranges.iter().filter(|(_, (last, next))| next - last > 1);
             let probes: Vec<_> = open.map(|(account, (last, next))| (*account, last.midpoint(*next))).collect();
@@ -214,7 +216,7 @@ impl ForgottenPayments {
                 break;
             }
             let probe = |(account, step): &(AccountId, u64)| {
-                Transfer(self.ids.last_of(*step), *account, nobody, Amount::new(1))
+                Transfer(self.ids.last_of(*step), *account, unknown_payee, Amount::new(1))
             };
             let transfers: Vec<_> = probes.iter().map(probe).collect();
             let replies = self.client.transfers(&transfers, Wait::Local, self.within).await;
@@ -232,11 +234,11 @@ impl ForgottenPayments {
                 }
             }
         }
-        Ok(ahead)
+        Ok(without_valid_id)
     }
 
     /// Returns an account that this bank never has, at a node that does not belong to it.
-    async fn nobody(&self) -> Result<AccountId, SearchError> {
+    async fn unknown_payee(&self) -> Result<AccountId, SearchError> {
         let nodes = self.client.nodes(self.within).await?;
         let name =
             (1..=16).map(|length| "-".repeat(length)).find(|name| nodes.keys().all(|node| node.as_str() != name));

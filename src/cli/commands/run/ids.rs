@@ -1,4 +1,7 @@
-//! Derives the ids of a run's lines. They are the same in every run of the file with the same run id.
+//! Derives the ids of the lines of `paxbank run`. They are the same in every run of the file with the same run id.
+//!
+//! A home forgets old ids, and then rejects them. So each line has a sequence of ids, which differ only in their times.
+//! A *step* is a position in that sequence, and each step is one second later than the one before.
 
 use crate::cli::files::triplets::Triplet;
 use crate::types::{Hash, Hasher, TransferId};
@@ -31,8 +34,8 @@ impl From<LineKey> for u128 {
 
 /// Ids of the lines of a run.
 ///
-/// Each line has a sequence of ids, one for each step, which differ in their times only. The first ids are the same as
-/// in release 0.1.0. A later id is used only if the home will never execute the id before it, and has not done so.
+/// The ids of step 0 are the same as in release 0.1.0. A later id is used only if the home will never execute the id
+/// before it, and has not done so.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ids {
     run: TransferId,

@@ -1,4 +1,4 @@
-//! Checks all lines of a file before the first is sent.
+//! Checks all lines of a file for `paxbank run`, before the first is sent.
 //!
 //! The checked lines are kept in temporary files. So the input is read once, even from a pipe, and cannot change
 //! between the check and the payment.
@@ -30,7 +30,7 @@ const IN_MEMORY_MAX: usize = 1 << 20;
 
 /// All lines of a file, which have the right form.
 pub(super) struct Checked {
-    kept: BufWriter<SpooledTempFile>,
+    spool: BufWriter<SpooledTempFile>,
     count: u64,
     /// Counts lines with the same payer, payee and amount. They are numbered, so that each gets ids of its own.
     repeats: Repeats,
@@ -38,7 +38,7 @@ pub(super) struct Checked {
     /// unknown one.
     homes: BTreeMap<NodeId, (u64, AccountId)>,
     /// First line with details that cannot be recorded, and the reason.
-    unfit: Option<(u64, DetailsError)>,
+    invalid_details: Option<(u64, DetailsError)>,
     /// First line that refunds a payment.
     refund: Option<u64>,
     references: LineReferences,
@@ -50,7 +50,7 @@ pub(super) struct Checked {
 
 /// Checked lines, to be sent in their order.
 pub(super) struct TransferLines {
-    kept: BufReader<SpooledTempFile>,
+    spool: BufReader<SpooledTempFile>,
     left: u64,
     numbers: LineNumbers,
     ids: Ids,
@@ -92,13 +92,13 @@ impl Checked {
         options: TableOptions,
         flags: LineFlags,
     ) -> Result<Self, CommandFailure> {
-        let kept = BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX));
+        let spool = BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX));
         let mut checked = Self {
-            kept,
+            spool,
             count: 0,
             repeats: Repeats::new(),
             homes: BTreeMap::new(),
-            unfit: None,
+            invalid_details: None,
             refund: None,
             references: LineReferences::default(),
             doubtful: Vec::new(),
@@ -115,10 +115,10 @@ impl Checked {
             let others =
                 others.map_err(|why| CommandFailure::usage(format!("{shown}, line {}: {why}", line.number)))?;
             let details = line.details.unwrap_or_else(|error| {
-                checked.unfit.get_or_insert((line.number, error));
+                checked.invalid_details.get_or_insert((line.number, error));
                 Details::default()
             });
-            checked.keep(line.number, &line.triplet, &details, &others).map_err(|error| temp_file_error(&error))?;
+            checked.add_line(line.number, &line.triplet, &details, &others).map_err(|error| temp_file_error(&error))?;
             if let Some(number) = reader.doubtful().last().filter(|number| number.line == line.number) {
                 checked.doubtful.push((number.clone(), line.triplet));
             }
@@ -144,7 +144,8 @@ impl Checked {
         Ok(())
     }
 
-    fn keep(&mut self, number: u64, triplet: &Triplet, details: &Details, others: &[AccountId]) -> io::Result<()> {
+    /// Counts a line, and appends it to the temporary file. `number` is its position in the input.
+    fn add_line(&mut self, number: u64, triplet: &Triplet, details: &Details, others: &[AccountId]) -> io::Result<()> {
         let Triplet { from, to, amount } = triplet;
         for account in [from, to].into_iter().chain(others) {
             if self.homes.len() <= NODES_EVER_MAX {
@@ -157,7 +158,8 @@ impl Checked {
         }
         self.repeats.add(content(triplet))?;
         self.references.add(number, *from, details)?;
-        rmp_serde::encode::write(&mut self.kept, &(number, from, to, amount, details, others)).map_err(io::Error::other)
+        rmp_serde::encode::write(&mut self.spool, &(number, from, to, amount, details, others))
+            .map_err(io::Error::other)
     }
 
     /// Fails if the chain cannot record the details of all lines.
@@ -191,7 +193,7 @@ impl Checked {
     /// Returns the first line whose details cannot be recorded, or whose reference its payer uses a second time, with
     /// advice.
     fn first_invalid_details(&mut self) -> io::Result<Option<(u64, String)>> {
-        if let Some((number, why)) = &self.unfit {
+        if let Some((number, why)) = &self.invalid_details {
             let advice = "to leave it out of the chain, give its column another name, such as comment";
             return Ok(Some((*number, format!("{why}; {advice}"))));
         }
@@ -223,11 +225,11 @@ impl Checked {
         &mut self,
         mut predicate: impl FnMut(AccountId, &Details) -> io::Result<bool>,
     ) -> io::Result<Option<(u64, AccountId, Details)>> {
-        self.kept.flush()?;
-        let mut kept = BufReader::new(self.kept.get_mut());
-        kept.rewind()?;
+        self.spool.flush()?;
+        let mut spool = BufReader::new(self.spool.get_mut());
+        spool.rewind()?;
         for _ in 0..self.count {
-            let (number, Triplet { from, .. }, details, _) = stored(&mut kept)?;
+            let (number, Triplet { from, .. }, details, _) = read_spooled_line(&mut spool)?;
             if predicate(from, &details)? {
                 return Ok(Some((number, from, details)));
             }
@@ -260,18 +262,19 @@ impl Checked {
 
     pub(super) fn into_lines(self, ids: Ids, records_details: bool) -> Result<TransferLines, CommandFailure> {
         let lines = || {
-            let mut kept = self.kept.into_inner().map_err(io::IntoInnerError::into_error)?;
-            kept.rewind()?;
-            let kept = BufReader::new(kept);
+            let mut spool = self.spool.into_inner().map_err(io::IntoInnerError::into_error)?;
+            spool.rewind()?;
+            let spool = BufReader::new(spool);
             let numbers = self.repeats.count()?;
-            Ok(TransferLines { kept, left: self.count, numbers, ids, records_details, flags: self.flags })
+            Ok(TransferLines { spool, left: self.count, numbers, ids, records_details, flags: self.flags })
         };
         lines().map_err(|error: io::Error| temp_file_error(&error))
     }
 }
 
-fn stored(kept: &mut impl Read) -> io::Result<(u64, Triplet, Details, Vec<AccountId>)> {
-    let (number, from, to, amount, details, others) = rmp_serde::decode::from_read(kept).map_err(io::Error::other)?;
+/// Reads the next line back from the temporary file: its number, transfer, details and further payers.
+fn read_spooled_line(spool: &mut impl Read) -> io::Result<(u64, Triplet, Details, Vec<AccountId>)> {
+    let (number, from, to, amount, details, others) = rmp_serde::decode::from_read(spool).map_err(io::Error::other)?;
     Ok((number, Triplet { from, to, amount }, details, others))
 }
 
@@ -285,7 +288,7 @@ fn temp_file_error(error: &io::Error) -> CommandFailure {
 
 impl TransferLines {
     fn read(&mut self) -> io::Result<TransferLine> {
-        let (_, triplet, stored_details, others) = stored(&mut self.kept)?;
+        let (_, triplet, stored_details, others) = read_spooled_line(&mut self.spool)?;
         let number = self.numbers.next(content(&triplet))?;
         // The details are not part of the id, because the level of the chain may be raised between two runs.
         let key = self.ids.line(&triplet, number);

@@ -136,8 +136,10 @@ impl RunFile {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let shown = shown(&self.file);
-        let kept = KeptId::of(&self.file, &shown).filter(|_| !self.dry_run);
-        kept.as_ref().map_or(Ok(()), |kept| kept.check_can_begin(self.run_id))?;
+        let id_file = KeptId::of(&self.file, &shown).filter(|_| !self.dry_run);
+        if let Some(id_file) = &id_file {
+            id_file.check_can_begin(self.run_id)?;
+        }
         // The units of the bank determine how the amounts are read.
         client.units_for_parsing(within).await?;
         let peeked = approvals::peek(opened(&self.file)?);
@@ -166,7 +168,8 @@ impl RunFile {
                 false => preview.show(lines),
             };
         }
-        let book = self.history.as_deref().map(|file| HistoryWriter::new(file, self.run_id.is_some())).transpose()?;
+        let history =
+            self.history.as_deref().map(|file| HistoryWriter::new(file, self.run_id.is_some())).transpose()?;
         let (run, before) = match self.run_id {
             Some(run) => (run, Height(0)),
             // Existing blocks cannot have entries of a run that begins now.
@@ -177,22 +180,27 @@ impl RunFile {
             remark(format_args!("{shown} holds no transfers"));
         }
         let ids = Ids::new(run);
-        let kept = kept.filter(|_| !checked.is_paid_once());
+        // A file in which each line has a reference can be begun anew at any time, so its run id need not be kept.
+        let id_file = id_file.filter(|_| !checked.is_paid_once());
         let mut lines = checked.into_lines(ids, records_details)?;
         let together = if self.together { Some(together::all(&client, &mut lines, within).await?) } else { None };
         let signals = Signals::new()?;
-        kept.as_ref().map_or(Ok(()), |kept| kept.keep(run))?;
+        if let Some(id_file) = &id_file {
+            id_file.keep(run)?;
+        }
         // The id is printed before anything is sent, with every output format: without it, an interrupted run could
         // only be begun anew.
         remark(format_args!("run {run}; after an interruption, go on with --run-id {run}"));
         let began = Instant::now();
-        let mut results = Results::new(run, output, progress(total, "transfers"), book, kept);
+        let mut results = Results::new(run, output, progress(total, "transfers"), history, id_file);
         let forgotten = ForgottenPayments::new(&client, ids, within, before);
         if let Some(lines) = together {
             let are_paid =
                 together::send(&client, &lines, &forgotten, within, self.run_id.is_none(), &mut results).await?;
             let finished = results.finish(total, began.elapsed().as_secs_f64());
-            return Ok(Finished { status: finished.status.max((!are_paid).into()), ..finished });
+            // A refused group ends with status 1, unless the summary has a higher one.
+            let status = finished.status.max(if are_paid { 0 } else { 1 });
+            return Ok(Finished { status, ..finished });
         }
         let homes = Homes { client, within, forgotten, is_new_run: self.run_id.is_none() };
         if let Err(error) = Sender::new(&homes, ids, lines, self.window.get()).send(signals, &mut results).await {

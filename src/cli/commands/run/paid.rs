@@ -1,4 +1,5 @@
-//! A hash table of paid lines in a temporary file, so that memory does not grow with their number.
+//! A hash table of the lines that `paxbank run` has found paid. It is in a temporary file, so that memory does not grow
+//! with their number.
 //!
 //! The keys of lines are hashes, and spread evenly. Each line is in the slot that the last bits of its key name, or in
 //! one of the next slots.

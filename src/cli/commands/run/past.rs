@@ -106,7 +106,8 @@ impl EarlierPayments {
     }
 }
 
-/// A set of sequence numbers, stored as ranges because most of them are consecutive.
+/// A set of sequence numbers, stored as ranges because most of them are consecutive. Maps the first number of each
+/// range to its last.
 #[derive(Default)]
 struct Seqs(BTreeMap<u64, u64>);
 

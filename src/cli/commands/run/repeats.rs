@@ -1,7 +1,8 @@
-//! Numbers the lines with the same content, in memory that does not grow with the file.
+//! Numbers the lines with the same content (1, 2, 3, ...), in memory that does not grow with the file.
 //!
-//! Lines with the same content have the same hash. The hashes are divided among temporary files, in the order of the
-//! lines, and counted file by file. A second pass over the lines finds the next number in the file of the line's hash.
+//! Lines with the same content have the same hash. The hashes are divided among temporary files, the *parts*, in the
+//! order of the lines, and counted part by part. A part with too many hashes is divided again, at the next *level*, by
+//! further bits of the hash. A second pass over the lines finds each number in the part of the line's hash.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, BufWriter, Read as _, Seek as _, Write as _};
@@ -49,6 +50,7 @@ impl Repeats {
         self.parts[part_of(hash, self.level)].write_all(&hash.to_le_bytes())
     }
 
+    /// Numbers all hashes that were added.
     pub(super) fn count(self) -> io::Result<LineNumbers> {
         let Self { level, counted_max, parts } = self;
         let mut greatest = 0;
@@ -62,6 +64,8 @@ impl Repeats {
 }
 
 impl LineNumbers {
+    /// Returns the number of the next line, which has this hash. The lines must come in the order in which they were
+    /// added.
     pub(super) fn next(&mut self, hash: u128) -> io::Result<u64> {
         let mut number = [0; 8];
         self.parts[part_of(hash, self.level)].read_exact(&mut number)?;
@@ -69,6 +73,7 @@ impl LineNumbers {
     }
 }
 
+/// Returns a file with the number of each hash of a part, in their order. Raises `greatest` to the greatest of them.
 fn count_part(
     hashes: &mut BufReader<SpooledTempFile>,
     level: u32,

@@ -1,4 +1,5 @@
-//! Makes the rows of a table of lost approvals again, one after the other.
+//! Makes the rows of a table of lost approvals again, one after the other. `paxbank members lost` writes such a table
+//! from a store whose last approvals the bank lacks.
 //!
 //! Each row keeps its id and its time (R19), so a later run finds it in the chain. A *step* is one row, or the rows
 //! of a group.
@@ -115,7 +116,8 @@ async fn make_all(
     Ok(())
 }
 
-/// Gives an id to the release of a hold at its end time. All of these have one id, which no client may use (L4).
+/// Gives a usable id to a row that releases a hold at its end time. Homes make all such releases under one id, which no
+/// client may use (L4).
 fn with_usable_id(mut row: LostApproval) -> LostApproval {
     if let Some(hold) = row.details.from_hold.filter(|_| row.id == EXPIRY_ID.into()) {
         row.id = refund_part_id(hold, 1);

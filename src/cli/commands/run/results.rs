@@ -1,12 +1,14 @@
-//! Prints the result of each line as it ends, and a summary.
+//! Prints the result of each line of `paxbank run` as it ends, and a summary.
 //!
-//! Results are not collected in memory. If a result cannot be written, the transfers go on, and the exit status reports
-//! their outcome.
+//! Results are not collected in memory. With JSON, [`Results::new`] opens one object, each result is added to its array
+//! `transfers`, and [`Results::finish`] closes it with the summary.
+//!
+//! If a result cannot be written, the transfers go on, and the exit status reports their outcome.
 
 use indicatif::ProgressBar;
 use serde_json::json;
 
-use super::book::HistoryWriter;
+use super::book::{CallTimes, HistoryWriter};
 use super::end::{End, HeldBackReason};
 use super::kept_id::KeptId;
 use super::sender::ResultSink;
@@ -18,6 +20,7 @@ use crate::types::TransferId;
 /// Approximate size of the pieces in which JSON is written, in bytes.
 pub(super) const BUFFER_BYTES: usize = 1 << 16;
 
+/// The printer and the counters of a run.
 pub(super) struct Results {
     run: TransferId,
     output: Output,
@@ -36,7 +39,8 @@ pub(super) struct Results {
     conflicts: u64,
     /// Number of lines for which money was at sites that could not be reached.
     out_of_reach: u64,
-    kept: Option<KeptId>,
+    /// The file with the id of the run, which is deleted when all lines are decided.
+    id_file: Option<KeptId>,
 }
 
 impl Results {
@@ -45,7 +49,7 @@ impl Results {
         output: Output,
         bar: ProgressBar,
         history: Option<HistoryWriter>,
-        kept: Option<KeptId>,
+        id_file: Option<KeptId>,
     ) -> Self {
         let buffer = format!("{{\"run_id\":\"{run}\",\"transfers\":[");
         let printed = Printed::Yes;
@@ -63,10 +67,34 @@ impl Results {
             not_sent: 0,
             conflicts: 0,
             out_of_reach: 0,
-            kept,
+            id_file,
         }
     }
 
+    fn count(&mut self, end: &End) {
+        match end {
+            End::Approved(_) => self.approved += 1,
+            End::PaidBefore(..) => {
+                self.approved += 1;
+                self.paid_before += 1;
+            }
+            End::Decided(receipt) if receipt.is_approved() => {
+                self.approved += 1;
+                if matches!(receipt.cause, Some(Cause::PaidBefore(_))) {
+                    self.paid_before += 1;
+                }
+            }
+            End::Refused(_) | End::Decided(_) => self.refused += 1,
+            End::Unknown(_) | End::UnderWay => self.unknown += 1,
+            End::NotSent(_) | End::HeldBack(_) => self.not_sent += 1,
+        }
+        if end.is_conflict() {
+            self.conflicts += 1;
+        }
+        if matches!(end, End::Decided(receipt) if !receipt.out_of_reach.is_empty()) {
+            self.out_of_reach += 1;
+        }
+    }
     fn result_count(&self) -> u64 {
         self.approved + self.refused + self.unknown + self.not_sent
     }
@@ -85,19 +113,16 @@ impl Results {
         self.not_sent += total.saturating_sub(self.result_count());
         let Self { run, approved, paid_before, refused, unknown, not_sent, conflicts, .. } = self;
         let is_over = unknown == 0 && not_sent == conflicts;
-        if let Some(kept) = self.kept.take().filter(|_| is_over) {
-            kept.end();
+        if let Some(id_file) = self.id_file.take().filter(|_| is_over) {
+            id_file.end();
         }
-        let status = match (unknown, not_sent) {
-            (0, 0) => 0,
-            (0, _) => 3,
-            _ => 4,
-        };
+        let status = exit_status(unknown, not_sent);
         if self.output == Output::Json {
             let summary = json!({
                 "approved": approved, "paid_before": paid_before, "refused": refused, "unknown": unknown,
                 "not_sent": not_sent, "seconds": seconds,
             });
+            // The fields of the summary continue the open object, and its closing brace ends that.
             self.buffer.push_str("],");
             self.buffer.push_str(summary.to_string().trim_start_matches('{'));
             self.buffer.push('\n');
@@ -121,8 +146,18 @@ impl Results {
     }
 }
 
+/// Returns the exit status of a run with these numbers of lines: 4 if an outcome is unknown, otherwise 3 if a line was
+/// not sent, otherwise 0.
+pub(super) fn exit_status(unknown: u64, not_sent: u64) -> u8 {
+    match (unknown, not_sent) {
+        (0, 0) => 0,
+        (0, _) => 3,
+        _ => 4,
+    }
+}
+
 impl ResultSink for Results {
-    fn record(&mut self, (transfer, order): (Transfer, Option<&CheckedLeg>), end: &End, times: (u64, u64)) {
+    fn record(&mut self, transfer: Transfer, order: Option<&CheckedLeg>, end: &End, times: CallTimes) {
         if let Some(history) = &mut self.history {
             history.write(transfer, end, times);
         }
@@ -136,30 +171,13 @@ impl ResultSink for Results {
                 }
             }
             // People only see the number of these lines.
-            Output::Human if *end == End::Held(HeldBackReason::Interrupt) => {}
+            Output::Human if *end == End::HeldBack(HeldBackReason::Interrupt) => {}
             Output::Human if self.printed == Printed::Yes => {
                 self.printed = self.bar.suspend(|| conclude(&end.text(transfer, order)));
             }
             Output::Human => {}
         }
-        self.out_of_reach += u64::from(matches!(end, End::Chosen(receipt) if !receipt.out_of_reach.is_empty()));
-        *match end {
-            End::Approved(_) => &mut self.approved,
-            End::PaidBefore(..) => {
-                self.paid_before += 1;
-                &mut self.approved
-            }
-            End::Chosen(receipt) if receipt.is_approved() => {
-                self.paid_before += u64::from(matches!(receipt.cause, Some(Cause::PaidBefore(_))));
-                &mut self.approved
-            }
-            End::Refused(_) | End::Chosen(_) => &mut self.refused,
-            End::Unknown(_) | End::UnderWay => &mut self.unknown,
-            End::NotSent(_) | End::Held(_) => {
-                self.conflicts += u64::from(end.is_conflict());
-                &mut self.not_sent
-            }
-        } += 1;
+        self.count(end);
         self.bar.set_position(self.result_count());
     }
 }

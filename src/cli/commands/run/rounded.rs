@@ -1,6 +1,8 @@
-//! Asks the bank whether a number that ends in zeros is a rounded copy of one that it has paid for.
+//! Asks the bank whether a long number that ends in zeros is a rounded copy of one that it has paid for.
 //!
-//! A file with one or two such numbers cannot show that itself.
+//! A spreadsheet keeps only the first 15 digits of a number, such as a card number, and replaces the others by zeros. A
+//! file with one or two such numbers does not show whether that has happened. So this module looks up the reference of
+//! each number from which the rounded one may have come.
 
 use std::time::Duration;
 
@@ -34,7 +36,8 @@ impl DoubtfulPayment<'_> {
         let (kept, zeros) = digits.split_at(DIGITS_KEPT);
         let width = zeros.len();
         let mut node = self.home;
-        let cut = (0..if width == 1 { 10 } else { 100 }).map(|tail| format!("{kept}{tail:0width$}"));
+        let tails = if width == 1 { 0..10 } else { 0..100 };
+        let cut = tails.map(|tail| format!("{kept}{tail:0width$}"));
         // Some programs round 17 digits up. With 16, the numbers just below are too often those of earlier cards.
         let below = kept.parse::<u64>().ok().filter(|_| width == 2).and_then(|kept| kept.checked_sub(1));
         let raised = below.into_iter().flat_map(|below| (50..100).map(move |tail| format!("{below}{tail}")));

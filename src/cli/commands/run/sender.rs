@@ -10,6 +10,7 @@ use futures_util::stream::FuturesOrdered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::time::Instant;
 
+use super::book::CallTimes;
 use super::end::{End, HeldBackReason};
 use super::ids::Ids;
 use super::lines::{TransferLine, TransferLines};
@@ -25,9 +26,10 @@ const WINDOW_MAX: usize = 50_000;
 /// Maximum number of lines in a slice.
 const SLICE_MAX: usize = 1_024;
 
-/// Receives the result of each line, in the order of the file, with the times of call and return in nanoseconds.
+/// Receives the result of each line, in the order of the file.
 pub(super) trait ResultSink {
-    fn record(&mut self, line: (Transfer, Option<&CheckedLeg>), end: &End, times: (u64, u64));
+    /// `order` is the whole payment of a line whose amounts the site chooses.
+    fn record(&mut self, transfer: Transfer, order: Option<&CheckedLeg>, end: &End, times: CallTimes);
 }
 
 pub(super) struct Sender<'a> {
@@ -68,29 +70,29 @@ impl<'a> Sender<'a> {
         let homes = self.homes;
         let mut under_way: VecDeque<Rc<Slice>> = VecDeque::new();
         let mut in_flight = FuturesOrdered::new();
-        let mut end = Ok(());
+        let mut read_result = Ok(());
         loop {
-            while end.is_ok() && in_flight.len() < self.window.div_ceil(slice_max) {
+            while read_result.is_ok() && in_flight.len() < self.window.div_ceil(slice_max) {
                 let slice = match self.take(slice_max, in_flight.is_empty()) {
                     Ok(Some(slice)) => Rc::new(slice),
                     Ok(None) => break,
                     // Lines in progress still get their results.
                     Err(error) => {
-                        end = Err(error);
+                        read_result = Err(error);
                         break;
                     }
                 };
                 under_way.push_back(slice.clone());
                 in_flight.push_back(async move { homes.decide(&slice).await });
             }
-            let over = tokio::select! {
+            let ended_slice = tokio::select! {
                 biased;
                 // Signals are checked before results, which may arrive without a pause.
                 _ = signals.next() => break,
-                over = in_flight.next() => over,
+                ended_slice = in_flight.next() => ended_slice,
             };
-            if over.is_none() {
-                return end;
+            if ended_slice.is_none() {
+                return read_result;
             }
             under_way.pop_front().iter().for_each(|slice| self.report(slice, sink));
         }
@@ -101,11 +103,8 @@ impl<'a> Sender<'a> {
         let rest = self.next.take().map(Ok).into_iter().chain(self.lines);
         for line in rest {
             let line = line?;
-            sink.record(
-                (transfer(self.ids, &line), line.balancing.as_deref()),
-                &End::Held(HeldBackReason::Interrupt),
-                (0, 0),
-            );
+            let end = End::HeldBack(HeldBackReason::Interrupt);
+            sink.record(transfer(self.ids, &line), line.balancing.as_deref(), &end, CallTimes::default());
         }
         Ok(())
     }
@@ -118,17 +117,17 @@ impl<'a> Sender<'a> {
         let mut lines = Vec::new();
         while lines.len() < slice_max {
             let Some(line) = self.next.take().map(Ok).or_else(|| self.lines.next()).transpose()? else { break };
-            let held = line.triplets().find_map(|triplet| self.unsent.reason_to_wait(&triplet));
-            let is_first = held.is_none() && !self.responsive_homes.contains(&line.triplet.from.home());
+            let held_back = line.triplets().find_map(|triplet| self.unsent.reason_to_wait(&triplet));
+            let is_first = held_back.is_none() && !self.responsive_homes.contains(&line.triplet.from.home());
             if is_first && !(nothing_is_under_way && lines.is_empty()) {
                 self.next = Some(line);
                 break;
             }
-            if held.is_some() {
+            if held_back.is_some() {
                 line.triplets().for_each(|triplet| self.unsent.add(&triplet));
             }
             let id = self.ids.id(line.key, 0);
-            lines.push((line, id, held));
+            lines.push((line, id, held_back));
             if is_first {
                 break;
             }
@@ -138,26 +137,26 @@ impl<'a> Sender<'a> {
 
     /// Passes the results of a slice to `sink`, and records which homes respond and which lines stay undecided.
     fn report(&mut self, slice: &Slice, sink: &mut impl ResultSink) {
-        let times = (slice.call, self.now());
+        let times = CallTimes { called_ns: slice.call, returned_ns: self.now() };
         for ((transfer, end), line) in slice.results().into_iter().zip(&slice.lines) {
             let from = line.triplet.from;
             match &end {
-                End::Approved(_) | End::PaidBefore(..) | End::Refused(_) | End::Chosen(_) => {
+                End::Approved(_) | End::PaidBefore(..) | End::Refused(_) | End::Decided(_) => {
                     self.responsive_homes.insert(from.home());
                 }
                 // The line is not paid, and changes no balance.
-                End::NotSent(open) if open.is_final() => drop(self.responsive_homes.insert(from.home())),
-                End::Held(_) | End::UnderWay => {}
-                End::Unknown(open) | End::NotSent(open) => {
+                End::NotSent(reason) if reason.is_final() => drop(self.responsive_homes.insert(from.home())),
+                End::HeldBack(_) | End::UnderWay => {}
+                End::Unknown(reason) | End::NotSent(reason) => {
                     line.triplets().for_each(|triplet| self.unsent.add(&triplet));
-                    if open.is_home_down {
+                    if reason.is_home_down {
                         self.unsent.mark_home_down(from.home());
                     } else {
                         self.responsive_homes.insert(from.home());
                     }
                 }
             }
-            sink.record((transfer, line.balancing.as_deref()), &end, times);
+            sink.record(transfer, line.balancing.as_deref(), &end, times);
         }
     }
 

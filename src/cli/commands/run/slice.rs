@@ -35,7 +35,7 @@ pub(super) struct Homes {
 impl Slice {
     /// Returns a slice of lines, each with its first id. Lines with a `HeldBackReason` are not sent.
     pub(super) fn new(lines: Vec<(TransferLine, TransferId, Option<HeldBackReason>)>, call: u64) -> Self {
-        let end = |held: Option<HeldBackReason>| held.map_or(End::UnderWay, End::Held);
+        let end = |held: Option<HeldBackReason>| held.map_or(End::UnderWay, End::HeldBack);
         let (lines, ends) = lines.into_iter().map(|(line, id, held)| (line, (id, end(held)))).unzip();
         Self { lines, ends: RefCell::new(ends), call }
     }
@@ -67,23 +67,24 @@ fn transfer(line: &TransferLine, id: TransferId) -> Transfer {
 impl Homes {
     /// Sends the lines, and retries until each is decided or its home decides nothing any more.
     pub(super) async fn decide(&self, slice: &Slice) {
-        let is_sent = |index: &usize| !matches!(slice.ends.borrow()[*index].1, End::Held(_));
-        let mut open: Vec<usize> = (0..slice.lines.len()).filter(is_sent).collect();
-        self.find_ids(slice, &mut open);
+        let is_sent = |index: &usize| !matches!(slice.ends.borrow()[*index].1, End::HeldBack(_));
+        let mut undecided: Vec<usize> = (0..slice.lines.len()).filter(is_sent).collect();
+        self.find_ids(slice, &mut undecided);
         // `sent` has the lines that their homes may have received in an earlier call with the same id.
         let mut sent = BTreeSet::new();
+        // Lines that are looked at again at the end: their reference was used for another payment, or for this one.
         let mut conflicts = Vec::new();
         let mut repeated = Vec::new();
         let mut has_new_ids = self.is_new_run;
-        while !open.is_empty() {
-            open.iter().for_each(|index| slice.end(*index, End::UnderWay));
-            let replies = self.send(slice, &open, std::mem::take(&mut has_new_ids)).await;
+        while !undecided.is_empty() {
+            undecided.iter().for_each(|index| slice.end(*index, End::UnderWay));
+            let replies = self.send(slice, &undecided, std::mem::take(&mut has_new_ids)).await;
             // `expired` and `late` are lines that need a new id, or are undecided. `deciding` are the homes that made
             // progress in this round.
             let mut expired = Vec::new();
             let mut late = Vec::new();
             let mut deciding = BTreeSet::new();
-            for (index, result) in open.drain(..).zip(replies) {
+            for (index, result) in undecided.drain(..).zip(replies) {
                 if has_expired(&result) {
                     deciding.insert(slice.home(index));
                     sent.remove(&index);
@@ -100,7 +101,7 @@ impl Homes {
                 match end {
                     End::Approved(approval) => self.forgotten.record_approval(approval),
                     _ if end.is_conflict() => conflicts.push(index),
-                    End::Chosen(ref receipt) if matches!(receipt.cause, Some(Cause::PaidBefore(_))) => {
+                    End::Decided(ref receipt) if matches!(receipt.cause, Some(Cause::PaidBefore(_))) => {
                         repeated.push(index)
                     }
                     _ => {}
@@ -113,11 +114,11 @@ impl Homes {
                 slice.end(index, end);
             }
             // A home that decided other lines meanwhile is slow, but not down.
-            open.extend(late.into_iter().filter(|index| deciding.contains(&slice.home(*index))));
+            undecided.extend(late.into_iter().filter(|index| deciding.contains(&slice.home(*index))));
             if !expired.is_empty() {
                 self.renew_expired_ids(slice, &mut expired).await;
-                open.append(&mut expired);
-                open.sort_unstable();
+                undecided.append(&mut expired);
+                undecided.sort_unstable();
             }
         }
         if !conflicts.is_empty() {
@@ -127,11 +128,11 @@ impl Homes {
     }
 
     /// Sends these lines once, as a batch.
-    async fn send(&self, slice: &Slice, open: &[usize], has_new_ids: bool) -> Vec<Result<Receipt, ClientError>> {
-        let legs: Vec<_> = open.iter().map(|index| slice.lines[*index].leg(slice.transfer(*index).0)).collect();
+    async fn send(&self, slice: &Slice, undecided: &[usize], has_new_ids: bool) -> Vec<Result<Receipt, ClientError>> {
+        let legs: Vec<_> = undecided.iter().map(|index| slice.lines[*index].leg(slice.transfer(*index).0)).collect();
         let delivery = Delivery::new(Wait::Local, self.within).without_deadline(has_new_ids);
         let mut results = self.client.send_legs(&legs, delivery).await;
-        for ((index, leg), result) in open.iter().zip(&legs).zip(&mut results) {
+        for ((index, leg), result) in undecided.iter().zip(&legs).zip(&mut results) {
             if has_expired(result) && matches!(self.forgotten.next(&slice.lines[*index]), Ok(Next::Paid(..))) {
                 *result = self.client.find_made(leg, self.within).await;
             }
@@ -144,10 +145,11 @@ impl Homes {
         let ids = expired.iter().map(|index| (&slice.lines[*index], slice.transfer(*index).0));
         let learned = self.forgotten.learn_of_lines(ids).await;
         match learned {
-            Ok(ahead) => {
+            Ok(without_valid_id) => {
                 expired.retain(|index| {
                     let from = slice.lines[*index].triplet.from;
-                    let is_ahead = slice.lines[*index].triplets().any(|triplet| ahead.contains(&triplet.from));
+                    let is_ahead =
+                        slice.lines[*index].triplets().any(|triplet| without_valid_id.contains(&triplet.from));
                     if is_ahead {
                         slice.end(*index, End::without_id(from.home()));
                     }
@@ -155,27 +157,27 @@ impl Homes {
                 });
                 self.find_ids(slice, expired);
             }
-            Err(trouble) => {
-                let end = End::forgotten(&trouble.to_string());
+            Err(error) => {
+                let end = End::forgotten(&error.to_string());
                 expired.drain(..).for_each(|index| slice.end(index, end.clone()));
             }
         }
     }
 
-    /// Gives lines the ids with which to send them. Removes lines from `open` that are already paid, or that cannot be
-    /// looked up.
-    fn find_ids(&self, slice: &Slice, open: &mut Vec<usize>) {
-        open.retain(|index| {
+    /// Gives lines the ids with which to send them. Removes lines from `undecided` that are already paid, or that
+    /// cannot be looked up.
+    fn find_ids(&self, slice: &Slice, undecided: &mut Vec<usize>) {
+        undecided.retain(|index| {
             let (id, end) = match self.forgotten.next(&slice.lines[*index]) {
                 Ok(Next::Ask(id)) => (id, End::UnderWay),
                 // The client looks up the amounts.
                 Ok(Next::Paid(id, _)) if slice.lines[*index].balancing.is_some() => (id, End::UnderWay),
                 Ok(Next::Paid(id, approval)) => (id, End::Approved(approval)),
-                Err(trouble) => (slice.transfer(*index).0, End::forgotten(&trouble.to_string())),
+                Err(error) => (slice.transfer(*index).0, End::forgotten(&error.to_string())),
             };
-            let asks = end == End::UnderWay;
+            let must_be_sent = end == End::UnderWay;
             slice.ends.borrow_mut()[*index] = (id, end);
-            asks
+            must_be_sent
         });
     }
 }

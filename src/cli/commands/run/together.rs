@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::book::CallTimes;
 use super::end::{End, has_expired};
 use super::forgotten::{ForgottenPayments, Next};
 use super::lines::{TransferLine, TransferLines};
@@ -64,14 +65,14 @@ pub(super) async fn send(
         }
         let learned = forgotten.learn(legs.iter().map(|leg| (leg.payment.from, leg.id()))).await;
         let next = match learned {
-            Ok(ahead) if !ahead.is_empty() => {
+            Ok(without_valid_id) if !without_valid_id.is_empty() => {
                 break (ids, lines.iter().map(|line| End::without_id(line.triplet.from.home())).collect());
             }
             learned => learned.and_then(|_| forgotten.next_together(lines)),
         };
         let next = match next {
             Ok(next) => next,
-            Err(trouble) => break (ids, vec![End::forgotten(&trouble.to_string()); lines.len()]),
+            Err(error) => break (ids, vec![End::forgotten(&error.to_string()); lines.len()]),
         };
         let are_paid = next.iter().any(|next| matches!(next, Next::Paid(..)));
         let (next_ids, ends) = next.into_iter().map(end_of_paid).unzip();
@@ -84,7 +85,7 @@ pub(super) async fn send(
     for ((TransferLine { triplet: Triplet { from, to, amount }, balancing, .. }, id), end) in
         lines.iter().zip(ids).zip(&ends)
     {
-        results.record((Transfer(id, *from, *to, *amount), balancing.as_deref()), end, (0, 0));
+        results.record(Transfer(id, *from, *to, *amount), balancing.as_deref(), end, CallTimes::default());
     }
     Ok(!are_refused)
 }

@@ -50,6 +50,7 @@ const BITS: u64 = 1 << 26;
 const HASH_COUNT: u64 = 4;
 
 impl AccountBloomFilter {
+    /// Returns the index of the word and the mask for each bit of an account.
     fn bit_positions(&self, account: AccountId) -> impl Iterator<Item = (usize, u64)> + use<> {
         let [first, step] = self.hashers.each_ref().map(|hasher| hasher.hash_one(account));
         (0..HASH_COUNT).map(move |index| {

@@ -87,7 +87,10 @@ pub(in crate::cli) fn read(input: impl Read) -> Result<Vec<LostApproval>, String
             approvals.push(row.approval().map_err(|what| at_line(number, &what))?);
         }
     }
-    references.changed().map_or(Ok(approvals), |(number, what)| Err(at_line(number, &what)))
+    match references.changed() {
+        Some((number, what)) => Err(at_line(number, &what)),
+        None => Ok(approvals),
+    }
 }
 
 struct ApprovalCells<'a> {
@@ -185,6 +188,7 @@ impl ApprovalCells<'_> {
                 "the cell parts needs an amount for each account of the list, and their sum is the amount".into()
             );
         }
+        // A side with a single account has it in each part.
         let account = |list: &[AccountId], index: usize| *list.get(index).unwrap_or(&list[0]);
         let part = |(index, amount)| PaymentPart::new(account(&from, index), account(&to, index), amount);
         Ok(amounts.into_iter().enumerate().map(part).collect())

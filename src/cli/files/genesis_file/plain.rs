@@ -1,4 +1,4 @@
-//! Reads the plain lines of accounts in a genesis file, such as `"alice@A" = 12.50`.
+//! The fast path for reading a genesis file. It parses the *plain* lines of accounts, such as `"alice@A" = 12.50`.
 //!
 //! A node reads its file at each start, and the parser of TOML takes a second and half a gigabyte for a million lines.
 //! So that parser gets only the other lines. It gets the whole file if there is any mistake, and reports it.
@@ -20,11 +20,11 @@ pub(super) fn genesis(file: &TomlText<'_>) -> Option<Genesis> {
     let balances = balances.collect::<Option<AccountsBuilder<_>>>()?;
     let listed = balances.len();
     let balances = balances.build_sorted();
-    if listed == 0 || balances.len() < listed {
-        None
-    } else {
-        Genesis::of_table(nodes, Arc::new(balances), &units).ok()
+    let has_duplicates = balances.len() < listed;
+    if listed == 0 || has_duplicates {
+        return None;
     }
+    Genesis::of_table(nodes, Arc::new(balances), &units).ok()
 }
 
 /// Returns the plain lines below `[accounts]`, and the text without them.
@@ -32,7 +32,13 @@ fn separate(text: &str) -> Option<(Vec<PlainLine<'_>>, String)> {
     let mut lines = text.split_inclusive('\n');
     let mut plain = Vec::new();
     let mut others = String::new();
-    lines.by_ref().inspect(|line| others.push_str(line)).find(|line| line.trim() == "[accounts]")?;
+    loop {
+        let line = lines.next()?;
+        others.push_str(line);
+        if line.trim() == "[accounts]" {
+            break;
+        }
+    }
     for line in lines.by_ref() {
         if let Some(line) = PlainLine::parse(line) {
             plain.push(line);
@@ -72,7 +78,8 @@ impl<'a> PlainLine<'a> {
             Some((_, rest)) => rest,
             None => rest,
         };
-        let is_number = whole == "0" || !whole.is_empty() && !whole.starts_with('0');
+        // TOML allows no leading zeros.
+        let is_number = whole == "0" || (!whole.is_empty() && !whole.starts_with('0'));
         (is_number && is_end_of_line(rest)).then(|| Self { name, number: &value[..value.len() - rest.len()] })
     }
 
@@ -86,12 +93,13 @@ impl<'a> PlainLine<'a> {
             return Some((account, Amount::new(whole.bytes().chain(decimals.bytes()).try_fold(0, append)?)));
         }
         let amount = unit.read_setting(self.number, !decimals.is_empty()).ok()?;
-        // The full parser prints the warning.
-        Some((account, amount)).filter(|_| !unit.is_none() && unit.thousands_warning(self.number, amount).is_none())
+        // The full parser reports decimals without a unit, and warns of an amount that is read as thousands.
+        let is_plain = !unit.is_none() && unit.thousands_warning(self.number, amount).is_none();
+        is_plain.then_some((account, amount))
     }
 }
 
-/// Splits a text before the first byte that does not belong to its beginning. That must be the first of a character.
+/// Splits a text before the first byte for which `belongs` is false. That byte must begin a character.
 fn split_while(text: &str, belongs: impl Fn(u8) -> bool) -> (&str, &str) {
     text.split_at(text.bytes().position(|byte| !belongs(byte)).unwrap_or(text.len()))
 }

@@ -1,4 +1,7 @@
-//! The columns that a table of accounts may have.
+//! The columns that a table of accounts may have, and the titles by which each is found in a header.
+//!
+//! The titles in `fallback` count only if the header has none of `names`. Even then the user must choose the column, if
+//! an unknown title has one of the words in `rivals`.
 
 use crate::cli::files::table::{CellContent, Column, ColumnCount, Fallback, Layout};
 

@@ -24,9 +24,12 @@ pub(super) struct TableReader<'a> {
     header: Option<Header<GenesisColumnKind>>,
     table: GenesisTable,
     line_by_account: BTreeMap<AccountId, u64>,
+    /// Notices names that a spreadsheet has changed.
     names: Identifiers,
     balances: Amounts,
+    /// Notices an unknown column that may have the right balances.
     rivals: RivalColumns,
+    /// Notices rows that are sums of other rows, and no accounts.
     sums: SumRows,
 }
 
@@ -76,7 +79,8 @@ impl<'a> TableReader<'a> {
                 Err(what) => Err(what),
             };
             if let Err(what) = read {
-                // Below a header, another code page may be in a text that does no harm.
+                // Blame the encoding only if it may be the cause. Below a header, text in another code page may be in a
+                // harmless cell, such as a note.
                 let is_cause =
                     self.header.is_none() || what.contains(char::REPLACEMENT_CHARACTER) || text.contains('\0');
                 return Err(match undecoded.filter(|_| is_cause) {
@@ -181,11 +185,18 @@ impl<'a> TableReader<'a> {
 
     /// Returns the table, unless a whole column shows a mistake.
     fn finish(mut self) -> Result<GenesisTable, TableError> {
-        let unnamed = self.options.check_without_header().err().filter(|_| self.header.is_none());
-        let empty = || (1, "the table has no accounts; write rows such as alice@A,250".to_owned());
-        let mistake = unnamed.map(|what| (1, what)).or(self.sums.mistake()).or(self.balances.end());
-        let mistake = self.rivals.doubt("balance").or(mistake);
-        if let Some((line, what)) = mistake.or(self.names.changed()).or(self.table.accounts.is_empty().then(empty)) {
+        let missing_header = if self.header.is_none() { self.options.check_without_header().err() } else { None };
+        let no_accounts = || (1, "the table has no accounts; write rows such as alice@A,250".to_owned());
+        // Of several mistakes, the first in this order is reported.
+        let mistake = self
+            .rivals
+            .doubt("balance")
+            .or(missing_header.map(|what| (1, what)))
+            .or(self.sums.mistake())
+            .or(self.balances.end())
+            .or(self.names.changed())
+            .or(self.table.accounts.is_empty().then(no_accounts));
+        if let Some((line, what)) = mistake {
             return Err(TableError { line, what });
         }
         if self.names.doubtful().is_empty() {

@@ -98,14 +98,16 @@ pub(super) fn account(
     };
     let written = without_apostrophe(&row.account.text);
     // In alice@1,1,000 the second cell is not a home, but a part of the balance.
-    let parted = row.home.as_ref().and_then(|home| split_number(home, &row.balance, row.separator));
-    let parted = parted.map(|(balance, instead)| {
+    let split_balance_error = row.home.as_ref().and_then(|home| split_number(home, &row.balance, row.separator));
+    let split_balance_error = split_balance_error.map(|(balance, instead)| {
         format!("the balance {balance:?} has a comma between its digits; write {instead}, if it means that")
     });
-    let has_zero = row.balance.text.len() > 1 && row.balance.text.starts_with('0');
-    let named = match (row.home.as_ref().map(|home| node(&home.text)), parted) {
-        (Some(Err(_)), Some(parted)) => return Err(parted),
-        (Some(_), Some(parted)) if written.contains('@') || has_zero => return Err(parted),
+    let has_leading_zero = row.balance.text.len() > 1 && row.balance.text.starts_with('0');
+    let named = match (row.home.as_ref().map(|home| node(&home.text)), split_balance_error) {
+        (Some(Err(_)), Some(split_balance_error)) => return Err(split_balance_error),
+        (Some(_), Some(split_balance_error)) if written.contains('@') || has_leading_zero => {
+            return Err(split_balance_error);
+        }
         (named, _) => named.transpose()?,
     };
     let (name, home) = match written.rsplit_once('@') {
@@ -139,7 +141,10 @@ pub(super) fn account(
 
 /// Returns the account that releases before 0.5.0 made of a name with a colon, which names could not have.
 pub(crate) fn former_account(account: AccountId) -> Option<AccountId> {
-    account.name().contains(':').then(|| AccountId::new(&plain(account.name()), account.home()).ok())?
+    if !account.name().contains(':') {
+        return None;
+    }
+    AccountId::new(&plain(account.name()), account.home()).ok()
 }
 
 /// Returns a name in ASCII letters and digits, with a dash for all other characters between them.

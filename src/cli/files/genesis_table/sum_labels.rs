@@ -77,18 +77,26 @@ impl SumLabel {
         let is_between = |c: char| c.is_whitespace() || c.is_ascii_punctuation() || "：（）–—".contains(c);
         let words: Vec<LabelWord> = name.split(is_between).filter(|word| !word.is_empty()).map(LabelWord::of).collect();
         let (Some(&first), Some(&last)) = (words.first(), words.last()) else { return Self::None };
-        let is_label = words.iter().all(|word| word.is_sum() || *word == LabelWord::Qualifier)
-            && words.iter().any(|word| word.is_sum())
-            && (words.len() > 1 || first == LabelWord::MostlySums || name.trim_matches(is_between) == "sum");
+        let has_only_sum_words = words.iter().all(|word| word.is_sum() || *word == LabelWord::Qualifier)
+            && words.iter().any(|word| word.is_sum());
+        // A single word such as `Soma` may be a person. `Total` and `Sum` are not.
+        let is_unlike_a_person =
+            words.len() > 1 || first == LabelWord::MostlySums || name.trim_matches(is_between) == "sum";
+        let is_label = has_only_sum_words && is_unlike_a_person;
         let has_blank = name.contains(char::is_whitespace);
-        match () {
-            () if last == LabelWord::LegalForm => Self::None,
-            () if words.contains(&LabelWord::OnlySums) || is_label && !has_home => Self::Certain,
-            () if is_label || last == LabelWord::MostlySums && has_blank => Self::Likely,
-            () if !has_blank && name.contains(|c: char| c.is_ascii_digit()) => Self::None,
-            () if first.is_sum() || last.is_sum() => Self::Possible,
-            () => Self::None,
+        let is_code = || !has_blank && name.contains(|c: char| c.is_ascii_digit());
+
+        if last == LabelWord::LegalForm {
+            return Self::None;
         }
+        // A spreadsheet adds no home to its labels, so `Total@A` may be an account.
+        if words.contains(&LabelWord::OnlySums) || (is_label && !has_home) {
+            return Self::Certain;
+        }
+        if is_label || (last == LabelWord::MostlySums && has_blank) {
+            return Self::Likely;
+        }
+        if (first.is_sum() || last.is_sum()) && !is_code() { Self::Possible } else { Self::None }
     }
 
     pub(super) fn has_sum_word(self) -> bool {

@@ -1,7 +1,10 @@
-//! Detects rows with the sum of other rows, which are no accounts.
+//! Detects rows in a table of accounts that have the sum of other rows, and are no accounts.
 //!
 //! The name of a row decides. Its amount only confirms a name that an account could have too, because a formula may
 //! miss a row, and cards of 25, 25 and 50 are common.
+//!
+//! A row is *labelled* if its name has a word for a sum, and *plain* otherwise. A *code* is a name such as a card
+//! number, among which a word stands out.
 
 use std::collections::BTreeSet;
 
@@ -27,8 +30,13 @@ pub(super) struct SumRows {
     codes: u64,
     /// The first different amounts of plain rows.
     amounts: BTreeSet<u128>,
-    /// All rows, the rows that do not add up those before them, and the rows after the last one that does.
-    running: [Group; 3],
+    /// All rows, labelled or not.
+    all: Group,
+    /// The rows whose amount is not a subtotal, which is the sum of `since_subtotal` at that point.
+    without_subtotals: Group,
+    /// The rows after the last subtotal.
+    since_subtotal: Group,
+    /// The form of the last plain row's name.
     previous: Option<NameForm>,
     /// The last row, if its amount is the sum of the others.
     last_sum: Option<LastRow>,
@@ -88,13 +96,12 @@ impl SumRows {
         let form = NameForm::of(name, has_home);
         let verdict = self.is_sum_of_all(balance, has_home).then(|| self.judge_by_name(name, label, &form));
         self.last_sum = verdict.flatten().map(|verdict| LastRow { line, verdict });
-        let [all, accounts, part] = &mut self.running;
-        all.add(amount);
-        if part.adds_up_to(amount) {
-            *part = Group::default();
+        self.all.add(amount);
+        if self.since_subtotal.adds_up_to(amount) {
+            self.since_subtotal = Group::default();
         } else {
-            accounts.add(amount);
-            part.add(amount);
+            self.without_subtotals.add(amount);
+            self.since_subtotal.add(amount);
         }
         if label.has_sum_word() {
             let is_typed = name.contains('@') || !name.contains(char::is_whitespace) && name.contains(['-', '_', '.']);
@@ -117,16 +124,17 @@ impl SumRows {
     /// 100, 0 and 100 are three accounts, if the last one names its home.
     pub(super) fn is_sum_of_all(&self, balance: Amount, has_home: bool) -> bool {
         let amount = u128::from(balance.units());
-        let [all, accounts, part] = &self.running;
-        let has_parts = all.filled > 1 || all.rows > 1 && !has_home;
-        has_parts && (all.adds_up_to(amount) || accounts.adds_up_to(amount) || part.adds_up_to(amount))
+        let has_several_rows = self.all.filled > 1 || (self.all.rows > 1 && !has_home);
+        let groups = [&self.all, &self.without_subtotals, &self.since_subtotal];
+        has_several_rows && groups.iter().any(|group| group.adds_up_to(amount))
     }
 
     /// Judges a row whose amount is the sum of those above. Returns `None` if its name is that of an account.
     fn judge_by_name(&self, name: &str, label: SumLabel, form: &NameForm) -> Option<SumVerdict> {
         let previous = self.previous.as_ref()?;
-        let is_alike = form.is_code && self.codes > 0 || form.prefix.is_some() && form.prefix == previous.prefix;
-        let stands_out = self.are_codes() && !name.contains('@') || previous.has_home && !form.has_home;
+        let has_same_prefix = form.prefix.is_some() && form.prefix == previous.prefix;
+        let is_alike = (form.is_code && self.codes > 0) || has_same_prefix;
+        let stands_out = (self.are_codes() && !name.contains('@')) || (previous.has_home && !form.has_home);
         match label {
             SumLabel::Denied => None,
             SumLabel::None if is_alike => None,
@@ -153,7 +161,10 @@ impl SumRows {
         match label {
             SumLabel::Certain => true,
             SumLabel::Likely => is_exact || is_large || stands_out,
-            _ => is_exact || stands_out && (is_large || group.rows == 0 && amount > below.largest),
+            _ => {
+                let may_sum_rows_below = group.rows == 0 && amount > below.largest;
+                is_exact || (stands_out && (is_large || may_sum_rows_below))
+            }
         }
     }
 

@@ -1,5 +1,8 @@
 //! Reads a column of amounts. Alone, `50` could be 50.00 or 0.50. But spreadsheets save 50.00 and 12.50 as `50` and
-//! `12.5`, so the rest of the column can decide. So can its title, or a flag.
+//! `12.5`, so the rest of the column can decide. So can a *denomination*: the unit that the title of the column or a
+//! flag names, such as EUR or cents.
+//!
+//! An amount is *doubtful* if its point or comma could also separate thousands, as in `1.000`.
 
 use super::denomination::{Denomination, is_name_of};
 use super::marks::DecimalMarks;
@@ -18,6 +21,7 @@ pub(crate) struct Amounts {
     /// The first currency of a row, in a bank without a unit.
     currency: Option<String>,
     marks: DecimalMarks,
+    /// True in the first of two passes over the file, in which a doubtful amount is no error.
     only_finds_marks: bool,
     /// The warning about the first doubtful amount that was read as thousands, and the number of further ones.
     thousands: Option<(String, u64)>,
@@ -161,8 +165,9 @@ impl AmountsInUnit {
                 self.unit.read(&format!("{text}{}", self.unit.fraction()))
             }
             Ok(amount) if self.unit.decimals() > 0 => {
+                let is_decimal_mark = || DecimalMark::doubtful_in(text).is_none_or(|written| mark == Some(written));
                 if let Some((whole, decimals)) = text.split_once(['.', ','])
-                    && (mark == DecimalMark::doubtful_in(text) || DecimalMark::doubtful_in(text).is_none())
+                    && is_decimal_mark()
                     && are_digits(whole)
                     && are_digits(decimals)
                 {
@@ -175,6 +180,8 @@ impl AmountsInUnit {
         }
     }
 
+    /// Returns the first whole number that could mean two sums. A table explains its whole numbers if it has decimals,
+    /// and drops their last zeros: then `50` stands for 50.00.
     fn end(&mut self) -> Option<(u64, SumError)> {
         let is_explained = self.has_decimals && !self.keeps_zeros;
         self.ambiguous.take().or(self.whole.take().filter(|_| !is_explained))

@@ -1,4 +1,7 @@
 //! The columns that a table may have, and the rules that find them by the titles in its header.
+//!
+//! A flag names a column best, then one of its usual names, and last a *fallback* name such as `amount` for a balance.
+//! A *rival* is an unknown column that may be meant instead of one that has only a fallback name.
 
 use super::{Denomination, TableOptions};
 use crate::ledger::details::canonical;
@@ -72,6 +75,7 @@ pub(crate) enum ColumnCount {
 
 /// The reason why a title is taken for a column, the best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+// In this order: named by `--column`, one of the column's names, one of its fallback names.
 enum Rank {
     Chosen,
     Named,
@@ -129,9 +133,9 @@ impl<'a, K: Copy + PartialEq> Matches<'a, K> {
         let Some((column, Rank::Fallback)) = amounts.min_by_key(|(_, rank)| *rank) else { return Vec::new() };
         let may_be_better = |title: &str| {
             let words = words(title);
-            let has = |wanted: &dyn Fn(&str) -> bool| words.iter().any(|word| wanted(word));
-            has(&|word| column.fallback.rivals.contains(&word))
-                || !words.is_empty() && !has(&|word| OTHER_NUMBERS.split(' ').any(|other| other == word))
+            let has_rival_word = words.iter().any(|word| column.fallback.rivals.contains(&word.as_str()));
+            let is_other_number = || words.iter().any(|word| OTHER_NUMBERS.split(' ').any(|other| other == word));
+            has_rival_word || (!words.is_empty() && !is_other_number())
         };
         positions().filter(|at| self.found[*at].is_none() && may_be_better(&self.titles[*at])).collect()
     }
@@ -219,6 +223,7 @@ fn is_title(given: &str, title: &str) -> bool {
     given.trim() == title || !name.is_empty() && (name == key(title) || name == key(Denomination::split(title).0))
 }
 
+/// Returns true if a title has one of the `wanted` words, and is not about a detail or a circumstance.
 fn has_word(title: &str, wanted: &[&str]) -> bool {
     let words = words(title);
     let has = |wanted: &[&str]| words.iter().any(|word| wanted.contains(&word.as_str()));

@@ -28,6 +28,7 @@ impl Denomination {
         let is_between = |c: char| c.is_whitespace() || "()[]（）_-,:".contains(c);
         let mut name = title;
         let mut found = None::<Self>;
+        // Takes words off the end, as long as they name cents or a unit, or are the "in" before these.
         while let Some((before, word)) = name.trim_end_matches(is_between).rsplit_once(is_between) {
             if is_cents(word) {
                 found.get_or_insert_default().is_cents = true;
@@ -49,16 +50,16 @@ impl Denomination {
                 self.unit.as_ref().is_none_or(|name| is_name_of(unit, name)) && (!self.is_cents || unit.decimals() >= 2)
             }
         };
-        match () {
-            () if fits => Ok(()),
-            () if unit.is_none() => Err(format!(
+        if fits {
+            return Ok(());
+        }
+        if unit.is_none() {
+            return Err(format!(
                 "the amounts are in {self}, and the bank has no unit; give it one first, or write whole numbers of the \
                  smallest unit and name no unit"
-            )),
-            () => {
-                Err(format!("the amounts are in {self}, and this account counts in {unit}; use one file for each unit"))
-            }
+            ));
         }
+        Err(format!("the amounts are in {self}, and this account counts in {unit}; use one file for each unit"))
     }
 }
 

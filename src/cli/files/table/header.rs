@@ -1,4 +1,6 @@
 //! The header of a table, which determines the order of its columns.
+//!
+//! A *title* is a cell of the header. `K` is the enum of the columns that this kind of table may have.
 
 use std::io::Read;
 
@@ -92,8 +94,8 @@ impl<K: Copy + PartialEq> Header<K> {
         Some((&self.titles[at], self.rivals.iter().map(|at| (*at, self.titles[*at].as_str())).collect()))
     }
 
-    /// Returns true if a line is written like the row that begins above it, and not like prose. `Harbour Road, 18` has
-    /// a blank in its name and one after its comma, and `card-1,25` has none.
+    /// Returns true if a line is written like the row that begins above it, and not like prose that continues a quoted
+    /// text. `Harbour Road, 18` has a blank in its name and one after its comma, and `card-1,25` has none.
     pub(super) fn is_row_like(&self, line: &str, above: &str) -> bool {
         let before_quote = above.rsplit_once('"').map_or(above, |(before, _)| before);
         let cells = self.split(line).unwrap_or_default();
@@ -109,8 +111,10 @@ impl<K: Copy + PartialEq> Header<K> {
         };
         let mut required =
             (0..self.columns.len()).filter(|at| self.column(*at).is_some_and(|c| c.number == ColumnCount::One));
-        required.all(|at| if Some(at) == self.amount_position() { self.has_amount(line) } else { is_filled_alike(at) })
-            && (!is_spaced(line) || is_spaced(before_quote))
+        let is_filled =
+            |at| if Some(at) == self.amount_position() { self.has_amount(line) } else { is_filled_alike(at) };
+        let is_spaced_alike = || !is_spaced(line) || is_spaced(before_quote);
+        required.all(is_filled) && is_spaced_alike()
     }
 
     /// Returns true if a row ends within a quoted cell, as one does whose text has a line break.
@@ -158,6 +162,7 @@ impl<K: Copy + PartialEq> Header<K> {
     /// A cell has no column, is malformed, or is ambiguous.
     pub(crate) fn cells<'a>(&self, row: &'a str) -> Result<Vec<Cell<'a>>, String> {
         let cells = self.split(row)?;
+        // The `#` may begin a comment, or the text of the first cell.
         if self.is_text(0) && row.trim_start().starts_with('#') {
             let last =
                 self.columns.iter().rposition(|column| column.is_some_and(|column| column.number == ColumnCount::One));

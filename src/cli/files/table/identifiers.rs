@@ -177,6 +177,7 @@ fn is_shortened(text: &str) -> bool {
 }
 
 /// Reads a number with a fraction, or with something between its thousands.
+// The parts are the runs of digits: 5.711,00 has 5, 711 and 00. `between` has the characters between them.
 fn number(text: &str) -> Option<Form> {
     let is_between = |c: char| matches!(c, '.' | ',' | '\'' | '’') || c.is_whitespace();
     let between: Vec<char> = text.chars().filter(|c| !c.is_ascii_digit()).collect();
@@ -193,14 +194,15 @@ fn number(text: &str) -> Option<Form> {
     let is_one_sign = |between: &[char]| between.iter().all(|c| *c == between[0]);
     let rest = &parts[..parts.len() - 1];
     let signs = &between[..between.len() - 1];
+    // The number ends in `.0` or `,00`, after plain digits or after thousands with another separator.
+    let is_whole_with_decimals = has_zeros
+        && (rest.len() == 1 || (are_thousands(rest) && is_one_sign(signs) && !signs.contains(&between[signs.len()])));
     Some(if are_thousands(&parts) && is_one_sign(&between) {
         let change = SpreadsheetChange { what: "put something between the digits of", before: Some(parts.concat()) };
-        // Versions have points, and a comma may part two numbers.
+        // People type such values too: versions have points, and a comma may separate two numbers.
         let is_typed = matches!(between[0], '.' | ' ') || between[..] == [','] && first.len() == 3;
         if is_typed { Form::Grouped(change) } else { Form::Changed(change) }
-    } else if has_zeros && are_thousands(rest) && is_one_sign(signs) && !signs.contains(&between[signs.len()])
-        || has_zeros && rest.len() == 1
-    {
+    } else if is_whole_with_decimals {
         let change = SpreadsheetChange { what: "made a decimal number of", before: Some(rest.concat()) };
         if rest.concat().len() == 1 { Form::Decimal(change) } else { Form::Changed(change) }
     } else {

@@ -1,6 +1,7 @@
 //! Detects numbers of 16 or 17 digits that a spreadsheet has rounded.
 //!
-//! A single one proves nothing, because every tenth card number ends in 0. Their share of the column does.
+//! A spreadsheet keeps 15 digits, and replaces the others by zeros. A single *round* number, which ends that way,
+//! proves nothing, because every tenth card number ends in 0. Their share of the column does.
 
 /// Number of digits that spreadsheets keep of a number. They replace the others by zeros.
 pub(crate) const DIGITS_KEPT: usize = 15;
@@ -20,10 +21,12 @@ pub(crate) struct RoundNumber {
 pub(super) struct LongNumbers {
     /// The first numbers that end in zeros.
     round: Vec<RoundNumber>,
-    /// Digits after the 15th in round numbers, less those in the others.
+    /// The evidence of rounding: the number of digits after the 15th in round numbers, less those in the others. A
+    /// number counts with two digits at most.
     surplus: i64,
     has_others: bool,
-    /// True if a round number has a 15th digit above 0. Otherwise all are made that way, as times in microseconds are.
+    /// True if a round number has a 15th digit above 0. Otherwise the numbers may be round by nature, as times in
+    /// microseconds are.
     has_15th_digit: bool,
     /// True if the last 0 of a round number is not its check digit.
     has_wrong_check_digit: bool,

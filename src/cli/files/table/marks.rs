@@ -1,5 +1,8 @@
 //! Finds the decimal mark of a column. Alone, `1.000` could be one or a thousand, and an amount such as `12.50` above
 //! or below it decides.
+//!
+//! An amount such as `1.000` is *doubtful*, and one such as `12.50` *proves* a mark. The proof may stand below, so the
+//! file is read twice. [`DecimalMark::spoken`] is the mark of `--decimal-mark`.
 
 use std::io::{self, Read, Seek as _, Write as _};
 
@@ -79,14 +82,16 @@ impl DecimalMarks {
             self.proven[table] = self.proven[table].with(mark);
             return Some(mark);
         };
-        let shown = match (DecimalMark::spoken(), self.proven[table]) {
+        let known_mark = match (DecimalMark::spoken(), self.proven[table]) {
             (None, ProvenMark::One(mark)) => Some(mark),
             (flag, _) => flag,
         };
         let needs_proof = unit.read_counting(text, None, true).is_err();
-        let mark = shown.unwrap_or(if needs_proof { written } else { written.other() });
-        let mut of_table = self.assumed.iter().rev().take_while(|one| one.table == table);
-        if !of_table.any(|one| (one.written, one.mark, one.needs_proof) == (written, mark, needs_proof)) {
+        let mark = known_mark.unwrap_or(if needs_proof { written } else { written.other() });
+        let mut of_table = self.assumed.iter().rev().take_while(|assumption| assumption.table == table);
+        if !of_table.any(|assumption| {
+            (assumption.written, assumption.mark, assumption.needs_proof) == (written, mark, needs_proof)
+        }) {
             let doubt = unit.mark_doubt(text);
             let text = text.chars().take(40).collect();
             self.assumed.push(Assumption { table, written, mark, needs_proof, line, text, doubt });
@@ -96,25 +101,27 @@ impl DecimalMarks {
 
     /// Returns the first doubtful amount that its table does not settle as it was read, with its line.
     pub(super) fn end(&self) -> Option<(u64, String)> {
-        self.assumed.iter().find_map(|one| Some((one.line, self.objection_to(one)?)))
+        self.assumed.iter().find_map(|assumption| Some((assumption.line, self.objection_to(assumption)?)))
     }
 
-    fn objection_to(&self, one: &Assumption) -> Option<String> {
-        let text = &one.text;
+    /// Returns the error message for a doubtful amount, unless the flag or its table confirms how it was read.
+    fn objection_to(&self, assumption: &Assumption) -> Option<String> {
+        let text = &assumption.text;
         let flag = DecimalMark::spoken();
-        let is_contradicted = || self.assumed.iter().any(|other| other.table == one.table && other.mark != one.mark);
-        let is_settled = match self.proven[one.table] {
+        let is_contradicted =
+            || self.assumed.iter().any(|other| other.table == assumption.table && other.mark != assumption.mark);
+        let is_settled = match self.proven[assumption.table] {
             ProvenMark::One(mark) if flag.is_some_and(|flag| flag != mark) => {
                 return Some(format!(
                     "{text:?} could mean two sums, because the other amounts have another decimal mark than \
                      --decimal-mark; correct the flag, or the amounts"
                 ));
             }
-            ProvenMark::One(mark) => mark == one.mark,
-            ProvenMark::Both => flag == Some(one.mark),
-            ProvenMark::None => flag.is_some() || !one.needs_proof && !is_contradicted(),
+            ProvenMark::One(mark) => mark == assumption.mark,
+            ProvenMark::Both => flag == Some(assumption.mark),
+            ProvenMark::None => flag.is_some() || !assumption.needs_proof && !is_contradicted(),
         };
-        (!is_settled).then(|| one.doubt.to_string())
+        (!is_settled).then(|| assumption.doubt.to_string())
     }
 }
 
@@ -131,7 +138,10 @@ impl TableOptions {
         let first_reading = Self { only_finds_marks: true, ..self.clone() };
         let decimal_marks = if may_doubt { find_marks(&mut recording, first_reading) } else { Vec::new() };
         let Recording { input, mut copy, error } = recording;
-        error.map_or_else(|| copy.rewind(), Err)?;
+        if let Some(error) = error {
+            return Err(error);
+        }
+        copy.rewind()?;
         Ok((copy.chain(input), Self { decimal_marks, ..self.clone() }))
     }
 }

@@ -1,7 +1,7 @@
 //! Notices a column that may have the right amounts, although its title is unknown.
 //!
 //! Exports have the amount with which a card was issued beside the part of it that is used or left, under titles in
-//! any language. The cells give such a column away: they are amounts, and most are not larger than the issued one.
+//! any language. The cells give such a *rival* away: they are amounts, and most are not larger than the issued one.
 
 use super::columns::choice_message;
 use super::{Cell, Header};
@@ -24,7 +24,7 @@ struct Rival {
     /// Number of cells with text.
     filled: u64,
     /// Number of cells with an amount that is not larger than that of their row.
-    within: u64,
+    not_larger: u64,
     /// True if one of these amounts differs from that of its row.
     differs: bool,
     /// True if all cells are 0 or 1, as for yes and no.
@@ -40,7 +40,7 @@ impl RivalColumns {
             position,
             title: title.to_owned(),
             filled: 0,
-            within: 0,
+            not_larger: 0,
             differs: false,
             is_flag: true,
         };
@@ -59,7 +59,7 @@ impl RivalColumns {
             rival.filled += 1;
             rival.is_flag &= matches!(text, "0" | "1");
             if let Some(other) = read(text).filter(|other| *other <= amount) {
-                rival.within += 1;
+                rival.not_larger += 1;
                 rival.differs |= other != amount;
             }
         }
@@ -73,7 +73,7 @@ impl RivalColumns {
 
     fn titles_in_question(&self) -> Option<(u64, Vec<String>)> {
         let rivals =
-            self.rivals.iter().filter(|rival| rival.differs && !rival.is_flag && 2 * rival.within >= rival.filled);
+            self.rivals.iter().filter(|rival| rival.differs && !rival.is_flag && 2 * rival.not_larger >= rival.filled);
         let (line, title) = &self.header;
         let titles: Vec<_> = std::iter::once(title).chain(rivals.map(|rival| &rival.title)).cloned().collect();
         (titles.len() > 1).then_some((*line, titles))

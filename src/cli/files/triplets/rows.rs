@@ -1,4 +1,7 @@
 //! Reads the rows of a file of transfers, each by the header above it.
+//!
+//! A *triplet* is the payer, the payee and the amount of a row. A cell may also have a *list* of accounts, such as
+//! several payers. With `--all` or `--fill-to TOTAL`, rows have no amount.
 
 use super::columns::{LAYOUT, TransferColumnKind, WITHOUT_AMOUNTS};
 use super::{Triplet, TripletFault, read_without_header, shown};
@@ -41,6 +44,7 @@ impl EarlierRows {
             return Err(TripletFault::Form("this header is a comment; delete the # before it".to_owned()));
         }
         let layout = self.layout();
+        // The row is read as a transfer first, and as a header only if that fails.
         let read = match self.header {
             // Without an amount, the titles of a header could be the names of accounts.
             _ if self.options.lacks_amounts && Header::read(row, layout, &self.options).is_some() => Err(no_pair(row)),
@@ -66,8 +70,12 @@ impl EarlierRows {
 
     /// Returns the first mistake that only the whole file shows, with its line.
     pub(super) fn end(&mut self) -> Option<(u64, String)> {
-        let unnamed = self.options.check_without_header().err().filter(|_| self.header.is_none());
-        unnamed.map(|what| (1, what)).or_else(|| self.amounts.end()).or_else(|| self.references.changed())
+        if self.header.is_none()
+            && let Err(what) = self.options.check_without_header()
+        {
+            return Some((1, what));
+        }
+        self.amounts.end().or_else(|| self.references.changed())
     }
 
     fn layout(&self) -> &'static Layout<TransferColumnKind> {
@@ -171,6 +179,7 @@ impl EarlierRows {
         };
         self.references.add(line, reference).map_err(form)?;
         let details = Details::new(without_mark(reference), note_without_mark(note), refund_of);
+        // With a site in the column `at`, each payer becomes its part at that site.
         match (site, &details) {
             ("", _) | (_, Err(_)) => Ok(Some((triplet, details, lists))),
             (site, Ok(parsed)) => {

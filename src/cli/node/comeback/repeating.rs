@@ -1,5 +1,8 @@
-//! Makes the approvals of a shop's old store again (R19), as a client of its own node. So all rules for new sales
-//! hold, and the shop needs no right at any other node.
+//! Makes the approvals of a shop's old store again, after the bank was restored without them (R19).
+//!
+//! The shop does that as a client of its own node. So all rules for new sales hold, and the shop needs no right at any
+//! other node. The node keeps its tills waiting until the first try is over, or until it turns out that it cannot
+//! settle.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,6 +33,7 @@ const WITHIN: Duration = Duration::from_secs(10);
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 
+/// The task that repeats the approvals.
 pub(in crate::cli::node) struct Repeater {
     comeback: Comeback,
     token: String,
@@ -65,6 +69,7 @@ impl Repeater {
         let client = client.confined(&self.token).adopting_bank_unit();
         let status = server.remarks();
         status.do_send(Remark(Some(REPEATING.to_owned())));
+        // The receiver wakes when the node's runtime ends, and drops this task with the sender.
         let (mut node_runs, node_ended) = oneshot::channel::<()>();
         actix_rt::spawn(async move { node_runs.closed().await });
         let work = move || {
@@ -84,7 +89,7 @@ impl Repeater {
         let old_store = self.comeback.old_store();
         let mut pause = PAUSE_MIN;
         loop {
-            // A shop sells while it is cut off, and while its entries wait.
+            // The tills need not wait while the shop is cut off, or while the voters hold its entries back.
             if self.cannot_settle(client).await {
                 self.own_client.let_others_in();
             }

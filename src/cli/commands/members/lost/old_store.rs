@@ -10,7 +10,7 @@ use crate::client::{Client, ClientError};
 use crate::ledger::{Bank, Change, Entry};
 use crate::types::{Hash, Height, Incarnation, NodeId, Seq, UnitTable};
 
-/// The content of a store that comes after the last block which the bank is known to have, too.
+/// The part of an old store that the bank may lack: its log, and its blocks above the fork.
 pub(super) struct OldStore {
     node: NodeId,
     incarnation: Incarnation,
@@ -25,7 +25,7 @@ pub(super) struct OldStore {
     pub(super) log: Vec<Loss>,
 }
 
-/// A block, and the last entry of each node up to it.
+/// A height, and the watermarks there: the seq of each node's last entry in the blocks up to that height.
 #[derive(Clone)]
 pub(super) struct ChainEnd {
     pub(super) height: Height,
@@ -68,8 +68,8 @@ impl OldStore {
         Ok(Self { node, incarnation, cluster, common, has_left, units, settled, log })
     }
 
-    /// Returns the block with which this store ended. The entries that it does not include are lost. Returns `None` if
-    /// the bank still uses the store.
+    /// Returns the block that has ended this store: it replaces or removes the node, or restores the bank. The entries
+    /// that the result does not include are lost. Returns `None` if the bank still uses the store.
     pub(super) async fn end(&self, client: &Client, page_within: Duration) -> Result<Option<ChainEnd>, ClientError> {
         let mut position = self.common.clone();
         if self.has_left {

@@ -1,4 +1,7 @@
-//! Turns lost entries into the approvals that clients have asked for.
+//! Turns the entries that were lost with a store into rows of a table, from which `paxbank run` makes them again.
+//!
+//! A row ([`LostApproval`]) is what a client has asked for. So the entries of one payment with several payers become
+//! one row, and entries that a node made by itself become none.
 
 use std::collections::BTreeMap;
 
@@ -34,6 +37,7 @@ pub(super) fn approvals(losses: &[Loss], lost_at: Height) -> Vec<LostApproval> {
     let mut approvals = Vec::new();
     let mut rest = losses;
     while let Some(first) = rest.first() {
+        // `together` is the number of entries that were approved as one group.
         let count = match first {
             Loss::Entry(lost) => (lost.details.together as usize).clamp(1, rest.len()),
             Loss::Supply(Supply { id, to, after, .. }) => {
@@ -50,8 +54,8 @@ pub(super) fn approvals(losses: &[Loss], lost_at: Height) -> Vec<LostApproval> {
                 1
             }
         };
-        let group;
-        (group, rest) = rest.split_at(count);
+        let (group, after_group) = rest.split_at(count);
+        rest = after_group;
         let entries = group.iter().filter_map(|loss| match loss {
             Loss::Entry(lost) => is_needed(lost).then_some(lost),
             Loss::Supply(_) => None,
@@ -61,6 +65,7 @@ pub(super) fn approvals(losses: &[Loss], lost_at: Height) -> Vec<LostApproval> {
     postpone_restrictions(approvals)
 }
 
+/// Returns true if an entry must be made again.
 fn is_needed(LostEntry { entry, details, .. }: &LostEntry) -> bool {
     match entry.operation.action {
         // The new home sweeps and refills by itself.
@@ -84,9 +89,9 @@ fn of_group(entries: &[&LostEntry], lost_at: Height) -> Vec<LostApproval> {
     let is_part = |(index, (row, LostEntry { details, .. })): (usize, (&LostApproval, &&LostEntry))| {
         let is_payment = matches!(row.kind, ApprovalKind::Pay | ApprovalKind::PayOut) && details.from_hold.is_none();
         let is_same_request = match details.refund_of {
-            // L16
+            // The parts of a refund have ids that are derived from the first (L16).
             Some(_) => (row.id, row.from()) == (refund_part_id(first.id, index), first.from()),
-            // L15
+            // The parts of a payment share their id, payee and reference (L15).
             None => (row.id, row.to(), &details.reference) == (first.id, first.to(), &first_details.reference),
         };
         is_payment && is_same_request && details.refund_of == first_details.refund_of
@@ -136,10 +141,12 @@ fn of_entry(LostEntry { entry, details, time_ms }: &LostEntry, lost_at: Height) 
 /// Moves each freeze and each closing behind the payments that it would stop. Other sites approved those before they
 /// had its block.
 fn postpone_restrictions(approvals: Vec<LostApproval>) -> Vec<LostApproval> {
-    // The last row before the next reopening in which an account pays, and in which it is paid.
+    // The rows are visited from the last to the first. For each account, these maps have the index of the last row
+    // before its next reopening in which it pays, and in which it is paid.
     let mut last_debit = BTreeMap::<AccountId, usize>::new();
     let mut last_credit = BTreeMap::new();
     let mut placed = Vec::with_capacity(approvals.len());
+    // The current group, and the index of its last row. A row is never moved into a group.
     let mut end_of_group = (None, 0);
     for (index, approval) in approvals.into_iter().enumerate().rev() {
         if approval.group.is_none() || approval.group != end_of_group.0 {
@@ -172,7 +179,9 @@ fn postpone_restrictions(approvals: Vec<LostApproval>) -> Vec<LostApproval> {
             ApprovalKind::Release | ApprovalKind::Open | ApprovalKind::Supply => {}
             ApprovalKind::Expire | ApprovalKind::Refill | ApprovalKind::StopRefill => {}
         }
-        placed.push(((behind.unwrap_or(index), behind.is_some(), index), approval));
+        // A moved row is sorted right after the row `behind`. Moved rows keep their order.
+        let sort_key = (behind.unwrap_or(index), behind.is_some(), index);
+        placed.push((sort_key, approval));
     }
     placed.sort_unstable_by_key(|(place, _)| *place);
     placed.into_iter().map(|(_, approval)| approval).collect()

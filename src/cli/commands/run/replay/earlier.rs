@@ -1,4 +1,5 @@
-//! Finds the rows that an earlier run has made, and those that later entries have overruled.
+//! Finds the rows of a table of lost approvals that an earlier run has made again, and those that are *overruled*:
+//! making them now would undo a later change, such as a freeze.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -74,10 +75,14 @@ impl SinceLoss {
                     let approval = Approval { origin: entry.origin, seq: entry.seq, height: Some(block.height()) };
                     match entry.operation.action {
                         _ if wanted.contains(&identity) => {
-                            _ = earlier.made.insert(identity, MadeEntry { approval, amount })
+                            earlier.made.insert(identity, MadeEntry { approval, amount });
                         }
-                        Action::Set { account, state: AccountState::Open } => _ = restricted_since.remove(&account),
-                        Action::Set { account, .. } if !is_of_home(&entry) => _ = restricted_since.insert(account),
+                        Action::Set { account, state: AccountState::Open } => {
+                            restricted_since.remove(&account);
+                        }
+                        Action::Set { account, .. } if !is_of_home(&entry) => {
+                            restricted_since.insert(account);
+                        }
                         _ => {}
                     }
                 }
@@ -87,7 +92,8 @@ impl SinceLoss {
         Ok(earlier)
     }
 
-    /// `restricted_since` has the accounts that somebody has frozen or closed after the loss.
+    /// Records the rows that are overruled. `restricted_since` has the accounts that somebody has frozen or closed
+    /// after the loss.
     fn find_overruled(&mut self, rows: &[LostApproval], restricted_since: &BTreeSet<AccountId>) {
         let mut with_later_state = BTreeSet::new();
         let mut ended_holds = BTreeSet::new();
@@ -131,7 +137,7 @@ impl SinceLoss {
         entries().map(|entry| entry.approval).min_by_key(|approval| approval.seq).filter(|_| is_same)
     }
 
-    /// Returns the results of a step that need not be sent.
+    /// Returns the results of a step, which is one row or the rows of a group, if it need not be sent.
     pub(super) fn ends_of(&self, step: &[LostApproval]) -> Option<Vec<RowEnd>> {
         let end = |row: &LostApproval| {
             // A pay-out may have been interrupted between its two payments. Their references keep them from repeating.
@@ -144,9 +150,10 @@ impl SinceLoss {
         };
         let ends: Vec<_> = step.iter().map(end).collect();
         let without_entry = || RowEnd::Needless("its group was made without it");
-        ends.iter()
-            .any(Option::is_some)
-            .then(|| ends.into_iter().map(|end| end.unwrap_or_else(without_entry)).collect())
+        if ends.iter().all(Option::is_none) {
+            return None;
+        }
+        Some(ends.into_iter().map(|end| end.unwrap_or_else(without_entry)).collect())
     }
 }
 

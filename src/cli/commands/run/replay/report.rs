@@ -1,8 +1,9 @@
-//! Prints the result of each row, and a summary, in the form of any other run.
+//! Prints the result of each row of a table of lost approvals, and a summary, in the form of any other run.
 
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use crate::cli::commands::run::results::exit_status;
 use crate::cli::commands::transfer::sentence;
 use crate::cli::files::approvals::{ApprovalKind, LostApproval};
 use crate::cli::{Finished, Output, Report, conclude};
@@ -24,7 +25,7 @@ pub(super) enum RowEnd {
     Needless(&'static str),
     /// The pay-out with this id has paid more than the row, and the refund of the difference was not approved.
     Overpaid(TransferId, Box<Payment>),
-    /// The site has not exempted the id from its horizon.
+    /// The site has rejected the row's id as too old, instead of accepting it as a repetition.
     Expired,
     /// An earlier row is not decided.
     HeldBack,
@@ -122,20 +123,23 @@ impl ReplayReport {
 
     pub(super) fn record(&mut self, row: &LostApproval, end: &RowEnd) {
         let outcome = end.outcome(row);
-        self.counts.paid_before += u64::from(outcome.paid_before.is_some() || matches!(end, RowEnd::Needless(_)));
-        *match outcome.outcome {
-            OutcomeCode::Approved => &mut self.counts.approved,
-            OutcomeCode::Refused => &mut self.counts.refused,
-            OutcomeCode::Unknown => &mut self.counts.unknown,
-            OutcomeCode::NotSent => &mut self.counts.not_sent,
-        } += 1;
+        if outcome.paid_before.is_some() || matches!(end, RowEnd::Needless(_)) {
+            self.counts.paid_before += 1;
+        }
+        match outcome.outcome {
+            OutcomeCode::Approved => self.counts.approved += 1,
+            OutcomeCode::Refused => self.counts.refused += 1,
+            OutcomeCode::Unknown => self.counts.unknown += 1,
+            OutcomeCode::NotSent => self.counts.not_sent += 1,
+        }
         if self.output == Output::Json {
             let outcome = match action_of(row) {
                 Some(action) => outcome.asked(&action, None),
                 None => outcome,
             };
             let mut json = json::value(&outcome);
-            (json["action"], json["lost_id"]) = (json!(row.kind.name()), json!(row.id));
+            json["action"] = json!(row.kind.name());
+            json["lost_id"] = json!(row.id);
             return self.rows.push(json);
         }
         let result = match (end, &outcome.reason) {
@@ -163,11 +167,7 @@ impl ReplayReport {
             "transfers": self.rows, "approved": approved, "paid_before": paid_before, "refused": refused,
             "unknown": unknown, "not_sent": not_sent, "seconds": seconds,
         });
-        let status = match (unknown, not_sent) {
-            (0, 0) => 0,
-            (0, _) => 3,
-            _ => 4,
-        };
+        let status = exit_status(unknown, not_sent);
         Finished { report: Some(Report { human, json }), status }
     }
 }

@@ -1,4 +1,6 @@
-//! Sends the rows of a step once, to the site that had approved them.
+//! Sends the rows of a table of lost approvals again, each to the site that had approved it.
+//!
+//! A *step* is one row, or the rows of a group. A *pay-out* has emptied a frozen account.
 
 use std::time::Duration;
 
@@ -14,7 +16,7 @@ use crate::types::Amount;
 
 type Answer = Result<Receipt, ClientError>;
 
-/// A client whose orders get the time of one step.
+/// A client whose orders carry the original time of a step, so that the site accepts their old ids (R19).
 struct RowSender {
     client: Client,
     within: Duration,
@@ -140,7 +142,7 @@ impl RowSender {
             }
             ApprovalKind::Pay | ApprovalKind::Hold | ApprovalKind::Release => {
                 let mut answers = self.pay(&row.payments()).await;
-                // The part that has failed tells why.
+                // The parts that were refused only because another one was have no reason of their own.
                 let is_cause = |answer: &Answer| !matches!(answer, Ok(Receipt { cause: Some(Cause::Together), .. }));
                 answers.swap_remove(answers.iter().position(is_cause).unwrap_or_default())
             }
