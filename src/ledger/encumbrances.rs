@@ -1,4 +1,7 @@
 //! Holds, debts, and accounts that are frozen, closed or replaced.
+//!
+//! A *hold* reserves money for a payee. A *debt* is an advance that an account has not repaid yet. The *successor* of
+//! an account has taken its place, like a new card for a lost one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};

@@ -77,8 +77,8 @@ impl AccountState {
 }
 
 impl Action {
-    /// Returns true if the names say that it opens a remote part, or moves money between an account and its remote
-    /// parts.
+    /// Returns true if, judging by the names of its accounts, the action opens a remote part, or moves money between
+    /// the parts of one account. A *remote part* is the part at another site than the home, such as `alice..A@B`.
     ///
     /// [`Bank::is_within_an_account`](super::Bank::is_within_an_account) also knows which accounts are remote parts.
     pub fn is_within_an_account(&self) -> bool {
@@ -121,7 +121,7 @@ impl Action {
         matches!(self, Self::Transfer { .. } | Self::Open { .. })
     }
 
-    /// Returns true if an account of the action has an extended name (N2).
+    /// Returns true if an account of the action has an extended name, which only format level 5 and later allow (N2).
     #[inline]
     pub(crate) fn is_extended(&self) -> bool {
         let [from, to] = self.accounts();

@@ -1,5 +1,7 @@
-//! The options of a leg that exclude each other. Clients check them before they send, and nodes when they receive. The
-//! table in `docs/payments.md` is generated from them.
+//! The options of a leg that exclude each other. A *leg* is one payment, hold, charge, release or refund.
+//!
+//! Clients check these rules before they send, and nodes when they receive. The table in `docs/payments.md` is
+//! generated from them.
 
 use super::details::Details;
 use super::leg::Manner;

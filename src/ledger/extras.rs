@@ -1,7 +1,9 @@
-//! The times and details of entries, from [`LEVEL_WITH_EXTRAS`] on.
+//! The *extras* of entries: their times and their details, such as a reference or a note. A chain has them from
+//! [`LEVEL_WITH_EXTRAS`] on.
 //!
-//! They are stored next to the operations of a log or a run. Most entries have only a time, which many of them share,
-//! so a thousand entries need as much room as one.
+//! They are stored next to the operations of a log, or of a *run*, which is the entries of one home in a block. Most
+//! entries have only a time, which many of them share, so a thousand entries need as much room as one. The *seq* of an
+//! entry is its number in the log of its home.
 
 use std::collections::{BTreeMap, VecDeque, vec_deque};
 use std::ops::Range;
@@ -230,6 +232,7 @@ impl Extras {
         let mut fitting = count.min(room);
         for (index, (seq, _)) in self.details.range(self.count_before(first)..).enumerate() {
             let place = usize::try_from(seq.0 - first.0).unwrap_or(usize::MAX);
+            // Each entry with details up to this one takes additional room, so that fewer entries fit.
             if place >= fitting {
                 break;
             }

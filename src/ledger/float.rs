@@ -23,6 +23,7 @@ pub struct Float {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Limit {
+    /// An amount in the smallest parts of the unit, such as cents.
     Parts(Amount),
     /// The value depends on the unit of the float, which a later block may name.
     Written(Box<str>),

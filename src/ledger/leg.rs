@@ -1,4 +1,7 @@
 //! A leg of an order: one payment, hold, charge, release or refund, with all its options (L14 to L18).
+//!
+//! A *hold* reserves money for a payee. A *charge* pays from a hold, and a *release* ends it without a payment. A leg
+//! may name several *payers*, the accounts that share its price.
 
 use std::collections::BTreeSet;
 

@@ -57,6 +57,7 @@ pub(crate) const STREAM_MARKS: u64 = 9_000;
 
 /// Returns the number, from 1 on, by which a position in an event stream names its bank.
 pub(crate) fn stream_mark(cluster: Hash) -> u64 {
+    // The remainder of the whole hash as one number, computed byte by byte.
     cluster.as_bytes().iter().fold(0, |remainder, byte| (remainder << 8 | u64::from(*byte)) % STREAM_MARKS) + 1
 }
 
@@ -64,6 +65,6 @@ pub(crate) fn stream_mark(cluster: Hash) -> u64 {
 ///
 /// All ids of a bank end with the same three digits. So a node notices a wrong genesis before it has any block.
 pub(crate) fn may_descend_from(cluster: Hash, genesis: Hash) -> bool {
-    let ending = |hash: Hash| (hash.as_bytes()[30] & 0xf, hash.as_bytes()[31]);
-    ending(cluster) == ending(genesis)
+    let last_three_hex_digits = |hash: Hash| (hash.as_bytes()[30] & 0xf, hash.as_bytes()[31]);
+    last_three_hex_digits(cluster) == last_three_hex_digits(genesis)
 }

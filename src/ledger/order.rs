@@ -1,4 +1,6 @@
 //! Orders: the one form in which the requests of a client's call reach the ledger.
+//!
+//! A *leg* is one payment, hold, charge, release or refund.
 
 pub(super) mod released;
 

@@ -1,4 +1,7 @@
 //! A request with its details, and the earlier payments that the index has found for it (R15).
+//!
+//! A *reference* is a name that the caller gives to a payment, such as an invoice number. The *index* finds settled
+//! entries by such keys. A *seq* is the number of an entry in the log of its home.
 
 use crate::ledger::cause::Deadline;
 use crate::ledger::details::Details;

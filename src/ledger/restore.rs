@@ -1,4 +1,7 @@
 //! The balances of a bank that has lost a majority of its stores: its longest chain, and the logs that survive.
+//!
+//! The result is the opening balances of a new bank. The *sources* are the copies of stores that are left. A *remote
+//! part* is the money of an account at another node than its home.
 
 pub(crate) mod continuation;
 
@@ -68,7 +71,8 @@ impl Restored {
             parked: BTreeMap::new(),
         };
         let is_unsettled = |entry: &Entry| entry.seq > bank.watermark(entry.origin);
-        restored.add(newest.values().map(|log| log.entries.iter().copied().filter(is_unsettled).collect()).collect());
+        let unsettled = newest.values().map(|log| log.entries.iter().copied().filter(is_unsettled).collect());
+        restored.add(unsettled.collect());
         let event = |entry: &Entry| AccountEvent::of(&entry.operation, newest[&entry.origin].extras.details(entry.seq));
         restored.added.iter().filter_map(event).for_each(|event| restored.encumbrances.apply(event));
         restored
@@ -84,6 +88,7 @@ impl Restored {
                 self.added.extend(log.drain(..fits));
             }
             if self.added.len() == before {
+                // No log can go on. Give up one entry, so that those behind it get their turn.
                 match logs.iter_mut().find_map(VecDeque::pop_front) {
                     Some(entry) => self.unfit.push(entry),
                     None => return,
@@ -172,7 +177,10 @@ fn apply(balances: &mut BTreeMap<AccountId, Amount>, action: Action) -> bool {
         Action::Transfer { from, to, amount } => {
             let debited = balances.get(&from).and_then(|balance| balance.checked_sub(amount));
             let credited = balances.get(&to).and_then(|balance| balance.checked_add(amount));
-            let (Some(debited), Some(credited), true) = (debited, credited, from != to) else { return false };
+            let (Some(debited), Some(credited)) = (debited, credited) else { return false };
+            if from == to {
+                return false;
+            }
             balances.extend([(from, debited), (to, credited)]);
             true
         }

@@ -1,4 +1,6 @@
 //! The units of a bank, and how much there is of each. Only new money changes a total (R12, U3).
+//!
+//! A *unit* is what balances count, such as EUR. Besides its own unit, a bank may have *further* ones.
 
 use std::fmt;
 
@@ -38,7 +40,8 @@ impl Totals {
     /// Creates the totals that a checkpoint states.
     pub(super) fn stated(own: (Unit, Amount), further: &[(FurtherUnit, Amount)]) -> Result<Self, UnitTableError> {
         let units = UnitTable::new(own.0).with(further.iter().map(|(unit, _)| *unit))?;
-        Ok(Self { units, amounts: [own.1].into_iter().chain(further.iter().map(|(_, total)| *total)).collect() })
+        let further_totals = further.iter().map(|(_, total)| *total);
+        Ok(Self { units, amounts: [own.1].into_iter().chain(further_totals).collect() })
     }
 
     /// Returns the units.

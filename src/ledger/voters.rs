@@ -1,4 +1,6 @@
 //! The nodes that vote on blocks, and the size of a majority.
+//!
+//! A block can *name* the voters. In this file, a *site* is a node of such a bank that has no vote.
 
 use std::collections::BTreeSet;
 
@@ -26,8 +28,11 @@ pub const VOTERS_MAX: usize = 7;
 /// The voters are those that the chain has named (V1). Otherwise they are all nodes of the bank, or all but one (R17).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Voters {
+    /// The number of votes that decides a height.
     enough: usize,
+    /// The one node without a vote, while the voters are not named.
     voteless: Option<NodeId>,
+    /// The voters, if a block has named them.
     named: Option<[Option<NodeId>; VOTERS_MAX]>,
 }
 

@@ -1,7 +1,8 @@
 //! The balance of an account at all sites (S12).
 //!
 //! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site. The
-//! *watermark* of a site is the number of its last entry in a chain.
+//! *watermark* of a site is the number of its last entry in a chain. Each site *answers* with the balance in its own
+//! chain, and with the effect of its own log on its parts.
 
 use std::collections::BTreeSet;
 use std::iter::once;
@@ -158,8 +159,8 @@ impl WholeBalance {
         let chains = others.iter().filter(|other| self.continues(other));
         let chain = chains.max_by_key(|other| other.height).unwrap_or(self);
         let mut parts = chain.parts.clone();
-        for answer in once(self).chain(others).filter(|answer| answer.continues(chain) || answer.has_balances_of(chain))
-        {
+        let is_usable = |answer: &&Self| answer.continues(chain) || answer.has_balances_of(chain);
+        for answer in once(self).chain(others).filter(is_usable) {
             for own in answer.current_parts() {
                 if chain.lacks(own) && parts.iter().all(|part| part.account != own.account) {
                     parts.push(*own);

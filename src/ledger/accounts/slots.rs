@@ -1,4 +1,4 @@
-//! A hash table of positions, with linear probing.
+//! A hash table with linear probing, which finds the position of an account in its table by the hash of its name.
 //!
 //! A lookup reads one cache line, which the hash alone determines. So a caller can prefetch it for many accounts at
 //! once. The tables of libraries read two lines, one after the other, and offer no prefetch.
@@ -22,6 +22,7 @@ impl Slots {
     /// Returns the slot at which the search for a hash begins.
     #[inline]
     fn first(&self, hash: u32) -> usize {
+        // Scales the hash from the range of a `u32` to the number of slots. That is faster than a division.
         ((u128::from(hash) * self.slots.len() as u128) >> 32) as usize
     }
 

@@ -1,4 +1,7 @@
 //! The rules of blocks about units and new money (L13, U1 to U3).
+//!
+//! A *unit* is what balances count, such as EUR. Besides its own unit, a bank may have *further* ones. The name of an
+//! account says which unit it counts in. A [`Trial`] tries a block without changing the bank.
 
 use std::sync::Arc;
 

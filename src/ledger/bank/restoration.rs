@@ -1,4 +1,8 @@
 //! The rules of the restore block (B1).
+//!
+//! That block continues the chain of a bank that has lost a majority of its stores. Its hash becomes the new cluster
+//! id. The *fork* is the height of the longest chain that has survived. A [`Trial`] tries a block without changing the
+//! bank.
 
 use super::{BlockFault, Trial};
 use crate::ledger::block::Block;

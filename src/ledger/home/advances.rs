@@ -1,7 +1,8 @@
 //! Advances (A5). A site that decides alone pays what a customer lacks out of its *float*, if its chain shows that she
 //! has the money elsewhere. She owes it to the float from then on, and `repay.rs` collects it.
 //!
-//! A *part* is the money of an account at one site.
+//! A *part* is the money of an account at one site. A *leg* is one payment of an order, and its *bill* lists the
+//! accounts that may pay it.
 
 mod repay;
 
@@ -215,6 +216,7 @@ fn credit_of(local: &LocalBank, payer: AccountId, float: AccountId, limit: Amoun
     let owed = sum(local.usable_parts(whole).map(|(part, _)| local.own_debts().between(part, float)));
     let here = local.spendable(payer).unwrap_or_default();
     let elsewhere = local.whole_spendable(whole, &BTreeSet::new()).checked_sub(here);
+    // Without a settled account, or without money elsewhere, there is no credit.
     local.bank.balance(whole).and(elsewhere).min(limit.checked_sub(owed)).unwrap_or_default()
 }
 

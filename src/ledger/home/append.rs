@@ -1,6 +1,7 @@
 //! Makes decisions final: appends approved entries to the log, and remembers refusals. No other file writes entries.
 //!
-//! All functions write to a [`Step`]. Its answers are sent after its log entries and refusals are durable.
+//! All functions write to a [`Step`], which collects the records and answers of one call of the home. Its answers are
+//! sent after its log entries and refusals are durable. The *memory* has the outcomes of recent ids, for retries.
 
 use super::own_entry::OwnEntry;
 use super::{Home, Step, TransferAccounts};
@@ -106,6 +107,8 @@ impl Home {
         match operation.action {
             Action::Transfer { ref from, ref to, amount } => {
                 let places = [accounts.from?, accounts.to?];
+                // `is_new` means that only the log has opened the payer. A *rebalancing* moves money to the payer's
+                // part at another site.
                 let is_home_of_both = self.local.is_home_of(*to);
                 let is_new = self.local.in_chain(accounts.from).is_none();
                 let credited = self.local.in_chain(accounts.to);

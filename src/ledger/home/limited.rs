@@ -1,5 +1,7 @@
 //! Limited sites: shops whose keys may be stolen. Voters settle only what their limits allow (T3).
 //!
+//! The *allowances* of a site are what is left of its daily limits: a number of entries, and an amount of money.
+//!
 //! - `budget.rs` counts the allowances of a site, and `screen.rs` cuts its log. The rest of the log *waits*.
 //! - `backlogs.rs` knows at every node whose entries wait.
 //! - `own.rs` keeps an honest site within its limits.
@@ -58,7 +60,7 @@ pub(super) struct AllowedLogs {
 struct CutLog {
     log: LogOffer,
     obstacle: WaitReason,
-    /// False once a further entry fits.
+    /// True while even the first waiting entry does not fit into the allowances.
     is_held: bool,
 }
 
@@ -199,7 +201,7 @@ impl LimitedSites {
         lacks.truncate(LACKS_MAX);
         lacks.retain(|lack| local.bank.home_of(lack.to) == site && budget.allows(&local.bank, site, lack.from));
         // Each request to open a payee's part counts as an entry (A4).
-        lacks.retain(|lack| lack.part_to_open().is_none() || budget.entries.left() > 0 && budget.entries.take(1));
+        lacks.retain(|lack| lack.part_to_open().is_none() || (budget.entries.left() > 0 && budget.entries.take(1)));
         lacks
     }
 

@@ -1,4 +1,7 @@
-//! The other sites that a node can hear now.
+//! Tracks the other sites that a node can hear now.
+//!
+//! A *collection* gets the unsettled logs of all nodes for the next block. It cannot hear a peer without a link, nor a
+//! limited site whose entries wait because its daily limits are used up.
 
 use std::collections::BTreeSet;
 

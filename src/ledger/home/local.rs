@@ -1,6 +1,8 @@
 //! The bank as one node knows it: the settled state, and on top of it the node's unsettled log.
 //!
-//! Every concern of a home reads a [`LocalBank`], and none changes it. This file has the log, and the others have:
+//! Every concern of a home, such as holds or advances, reads a [`LocalBank`], and none changes it. The *seq* of an
+//! entry is its number at its home, and the *watermark* of a home is its last settled seq. This file has the log, and
+//! the others have:
 //!
 //! - `places.rs`: which accounts exist, and where they are in the table of balances.
 //! - `money.rs`: what an account can spend and what it owes, here and at other sites.
@@ -61,7 +63,8 @@ impl LocalBank {
         local
     }
 
-    /// Returns true if this node is a site without a vote.
+    /// Returns true if this node is a shop: the bank has named its voters, and this node is none of them. [`Voters`]
+    /// calls such a node a site.
     pub(super) fn is_shop(&self) -> bool {
         self.voters.is_site(self.me)
     }

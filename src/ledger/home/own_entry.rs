@@ -1,4 +1,7 @@
-//! Entries that no client has requested (S9). The concerns of a home decide on them, and `append.rs` appends them.
+//! Entries that no client has requested (S9), such as the end of a hold or a move between sites. The concerns of a home
+//! decide on them, and `append.rs` appends them.
+//!
+//! Their ids are derived from the home and the entry's number, so anybody can tell them from the entries of clients.
 
 use super::{Clock, LocalBank};
 use crate::ledger::entry::EXPIRY_ID;

@@ -4,7 +4,8 @@
 //! transfers, which can be spent once a block holds them.
 //!
 //! A *part* is the money of an account at one site. A *site* is the node that is the home of a
-//! part. A *collection* gets the unsettled logs of all nodes for the next block.
+//! part. A *collection* gets the unsettled logs of all nodes for the next block. A [`Lack`] is a request for money, and
+//! a *gift* is the transfer that answers it.
 //!
 //! This file decides whom to ask and how much to give. `lack.rs` has the requests, and `drain.rs` empties a site.
 

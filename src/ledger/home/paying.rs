@@ -8,7 +8,8 @@
 //! 5. `conclude.rs` carries that out. An order that lacks money stays pending, and returns to step 4 after each block
 //!    and each collection.
 //!
-//! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement.
+//! A *leg* is one payment, hold, charge, release or refund, and has a request for each of its payers. A *collection*
+//! gets the unsettled logs of all nodes, as the first part of a settlement.
 
 pub(super) mod attempt;
 pub(super) mod bill;

@@ -1,7 +1,10 @@
 //! Makes the approvals of a lost store again, under their first ids and with their first times (R19).
 //!
-//! A repeated order is decided like a new one, except that the horizon of the lost store does not count for it,
-//! and that its refusal is not remembered.
+//! A client reads such approvals from the old store, and sends each as a *repeated* order. Their ids are at or below
+//! the *horizon* of the lost store: the id up to which the new store rejects all unknown ids as expired.
+//!
+//! A repeated order is decided like a new one, except that this horizon does not count for it, and that its refusal is
+//! not remembered.
 
 use std::collections::BTreeMap;
 
@@ -16,14 +19,15 @@ use crate::types::{AccountId, TransferId};
 pub(super) struct Repetitions {
     /// The times of their first approvals, by debit account and id.
     times_ms: BTreeMap<(AccountId, TransferId), u64>,
-    /// True while the order that has just arrived is a repeated one.
+    /// True while the home decides a repeated order that has just arrived. That order must not be taken for a retry of
+    /// itself.
     is_arriving: bool,
 }
 
 impl Repetitions {
     /// Records the arrival of an order that a lost store has approved at `time_ms`.
     pub(super) fn begin_arrival(&mut self, pending: &PendingOrders, order: &Order, time_ms: u64) {
-        // The clients of an order that is pending already rely on its refusal.
+        // An id that is pending already stays an ordinary request, because its clients rely on a final refusal.
         for (account, id) in order.identities().filter(|(account, id)| pending.find(*account, *id).is_none()) {
             self.times_ms.insert((account, id), time_ms);
         }
@@ -48,7 +52,7 @@ impl Repetitions {
             && local.open_hold((account, id)).is_none()
     }
 
-    /// Returns what the memory knows of an id, with the exemption of repeated requests.
+    /// Returns `known`, which the memory of outcomes has found for an id. An expired id counts as new if it is exempt.
     pub(super) fn with_exemption(
         &self,
         local: &LocalBank,

@@ -1,7 +1,8 @@
 //! The ledger's part in Paxos rounds: it offers its log, composes blocks, and checks blocks of other nodes (R4, R5). It
 //! also proposes changes of the bank itself (R14, R16).
 //!
-//! A *horizon* is the last id that a lost store, or a node that leaves, may have decided.
+//! A *horizon* is the last id that a lost store, or a node that leaves, may have decided. A *raise* is the block that
+//! lifts the format level of the chain. A [`Delta`] is the effect of a checked block on the balances.
 
 mod apply;
 pub(super) mod saving;

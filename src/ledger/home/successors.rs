@@ -38,7 +38,11 @@ fn last_successor(local: &LocalBank, account: AccountId) -> Option<AccountId> {
     let mut last = successor_of(local, account)?;
     let mut passed = BTreeSet::new();
     while let Some(next) = successor_of(local, last) {
-        last = passed.insert(last).then_some(next)?;
+        let is_circle = !passed.insert(last);
+        if is_circle {
+            return None;
+        }
+        last = next;
     }
     Some(last)
 }

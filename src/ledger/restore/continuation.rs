@@ -1,6 +1,7 @@
 //! Continues the chain of a lost bank with the votes and logs that survive, and ends it with the restore block (B1).
 //!
-//! The *fork* is the height of the longest surviving chain. No block is kept, so memory does not grow with the chain.
+//! The *fork* is the height of the longest surviving chain. A *seq* is the number of an entry in the log of its home.
+//! No block is kept, so memory does not grow with the chain.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -117,7 +118,9 @@ impl Continuation {
         // A client may have heard "settled" for this block, although no survivor has applied it.
         let fitting = votes.iter().filter(|vote| self.bank.check(&vote.block).is_ok());
         let vote = fitting.max_by_key(|vote| vote.ballot).filter(|vote| vote.block.entry_count() > 0);
-        vote.into_iter().for_each(|vote| self.append(vote.block.clone(), &mut blocks));
+        if let Some(vote) = vote {
+            self.append(vote.block.clone(), &mut blocks);
+        }
         let voted = vote.map_or(0, |vote| vote.block.entry_count());
         // A log may have waited for a higher level (L12), so the raise comes before the logs.
         if self.bank.level() < LEVEL_FIFTH {
@@ -150,6 +153,7 @@ impl Continuation {
         let mut logs = std::mem::take(&mut self.logs);
         logs.retain(|compared| self.bank.nodes().any(|node| node == compared.log.node));
         logs.sort_by_key(|ComparedLog { log, contradiction }| (contradiction.is_none(), log.last, log.height));
+        // The best log of each node comes last, and replaces the others.
         logs.into_iter().fold(BTreeMap::new(), |mut newest, compared| {
             newest.insert(compared.log.node, compared);
             newest

@@ -1,7 +1,8 @@
 //! Repayments (A6). The home of a part pays the part's free money to the floats that it owes, before it decides
 //! anything else. It asks the other sites for the rest until the debt is gone.
 //!
-//! A *part* is the money of an account at one site. A *float* is an account that has made advances.
+//! A *part* is the money of an account at one site. A *float* is an account that has made advances. A *successor* is
+//! the account that has replaced a lost card.
 
 use std::collections::BTreeSet;
 

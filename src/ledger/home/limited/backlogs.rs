@@ -1,4 +1,5 @@
-//! The sites whose entries wait, as every node knows them (T7).
+//! Tracks the limited sites whose entries wait, because their daily limits are used up (T7). The waiting entries of a
+//! site are its *backlog*.
 //!
 //! Only a proposer sees that entries wait, so voters pass that on. Such news may be late or repeated: each node's own
 //! chain shows when a backlog has ended.
@@ -50,6 +51,7 @@ impl LimitedSites {
     }
 }
 
+/// Returns the height since which a site has its current store.
 fn store_since(local: &LocalBank, site: NodeId) -> Height {
     local.bank.members().nodes().get(&site).map_or(Height(0), |member| member.since)
 }

@@ -1,4 +1,8 @@
-//! The allowances of one limited site, which refill evenly over a day (T3).
+//! The allowances of one limited site: how many entries and how much money the voters still settle for it. Each is a
+//! token bucket that refills evenly over a day (T3).
+//!
+//! To *forward* is to pass money that reaches a lost card on to its *successor*, the card that has replaced it. Such
+//! money counts for the site that has named the successor, and may use only half of its limit (T6).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -53,6 +57,7 @@ impl Bucket {
     }
 }
 
+/// The limits of a site, and their use.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Budget {
     pub(super) limits: SiteLimits,
@@ -155,7 +160,10 @@ impl Budget {
         else {
             return None;
         };
-        (**old == bank.whole_of(from) && bank.marks().debts().owed_by(from) == Amount::ZERO).then_some(())?;
+        let is_forwarded = **old == bank.whole_of(from) && bank.marks().debts().owed_by(from) == Amount::ZERO;
+        if !is_forwarded {
+            return None;
+        }
         limited_namers(bank, bank.marks(), &self.limited_sites, from, to)
     }
 

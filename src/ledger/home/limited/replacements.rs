@@ -1,8 +1,9 @@
 //! Keeps the replacements of limited sites within their limits (T6).
 //!
-//! The *namer* of a successor is the site whose freeze names it. A thief could replace empty cards by his own, and wait
-//! for their top-ups. So money that follows on the word of a limited namer counts for its allowance, when it moves. It
-//! moves in portions, which leave half of the allowance for sales.
+//! When a lost card is replaced, money that reaches it later is *forwarded* to the new card, its *successor*. The
+//! *namer* of a successor is the site whose freeze names it. A thief could replace empty cards by his own, and wait for
+//! their top-ups. So money that follows on the word of a limited namer counts for its allowance (the rest of its daily
+//! limit), when it moves. It moves in portions, which leave half of the allowance for sales.
 
 use std::collections::{BTreeMap, BTreeSet};
 

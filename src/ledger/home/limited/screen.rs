@@ -1,7 +1,7 @@
-//! Finds the entries of a limited site that a block may take (T3).
+//! Finds the entries of a limited site that a block may take (T3): those that are valid, and fit into its daily limits.
 //!
-//! Blocks leave holds, debts and details to the homes (L1). A limited site may lie, so the proposer checks these, too:
-//! its heir has to go on with them.
+//! Blocks leave holds, debts and details to the homes (L1). A limited site may be stolen and lie, so the proposer
+//! checks these, too: the node that takes over its accounts has to go on with them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,6 +49,8 @@ pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) 
         holds: BTreeMap::new(),
         debts: BTreeMap::new(),
     };
+    // `end` is the end of the last whole group that has passed, and `group_end` that of the current group. An entry
+    // outside of groups is a group of its own.
     let mut end = settled;
     let mut group_end = settled;
     let mut entries = log.operations.iter().zip(log.extras.times_ms()).enumerate().skip(settled);
@@ -115,9 +117,12 @@ impl Screening<'_> {
         };
         let named = details.into_iter().flat_map(|details| [&details.replaces, &details.successor, &details.paid_to]);
         let is_possible = is_possible && named.flatten().all(|account| self.exists(**account));
-        (is_possible && self.is_own(operation.account()) && operation.action.level() <= self.bank.level())
-            .then_some(())?;
-        event.map_or(Some(()), |event| self.apply_event(event))?;
+        if !is_possible || !self.is_own(operation.account()) || operation.action.level() > self.bank.level() {
+            return None;
+        }
+        if let Some(event) = event {
+            self.apply_event(event)?;
+        }
         if let Action::Transfer { from, to, amount } = operation.action {
             self.change_free(from, |free| free.checked_sub(amount))?;
             self.change_free(to, |free| free.checked_add(amount))?;
@@ -128,7 +133,10 @@ impl Screening<'_> {
     fn apply_event(&mut self, event: AccountEvent) -> Option<()> {
         match event {
             AccountEvent::Held(id, held) => {
-                self.hold(id).replace(held.amount).is_none().then_some(())?;
+                let is_duplicate = self.hold(id).replace(held.amount).is_some();
+                if is_duplicate {
+                    return None;
+                }
                 self.change_free(id.0, |free| free.checked_sub(held.amount))
             }
             AccountEvent::Ended(id) => {

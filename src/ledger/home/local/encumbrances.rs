@@ -1,4 +1,5 @@
-//! Open holds, debts and the states of accounts, by the chain and the log (L1, L9).
+//! The *encumbrances* of accounts: open holds, debts, and frozen or closed states, by the chain and the log (L1, L9).
+//! `Bank::marks` has those of the chain alone.
 //!
 //! The *parts* of an account are the account itself and its parts at other nodes (*sites*). Each site sets the state
 //! of its own part, so the order in which entries of different sites arrive does not matter.

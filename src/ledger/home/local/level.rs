@@ -23,7 +23,8 @@ pub(super) struct LevelRaise {
 impl LocalBank {
     /// Sets the highest level to which a first use may raise the chain, and the highest one that all nodes read.
     ///
-    /// The log shows only the level that its entries need. But the levels up to 4 come together, also after a restart.
+    /// A stored log shows only the lowest level that its entries need. The levels up to 4 are raised in one step, so a
+    /// raise that is resumed after a restart aims at least as high as these two limits allow, up to level 4.
     pub(in crate::ledger::home) fn set_levels(&mut self, may_rise_to: u8, read_by_all: u8) {
         self.raise.may_rise_to = may_rise_to;
         self.raise.target = self.raise.target.map(|needed| LEVEL_FOURTH.min(may_rise_to).min(read_by_all).max(needed));

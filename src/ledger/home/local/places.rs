@@ -2,7 +2,7 @@
 //!
 //! An account is *new* if this home has opened it, and no block has it yet (A3, A4). This home pays into it and out of
 //! it at once, because its entries follow the opening in the same log. Other homes know it only with its block. Until
-//! then, the memory keeps its ids with those of the accounts that do not exist.
+//! then, the memory of outcomes keeps its ids with those of the accounts that do not exist.
 
 use crate::ledger::accounts::{Place, Places};
 use crate::ledger::home::LocalBank;
@@ -40,7 +40,7 @@ impl LocalBank {
         }
     }
 
-    /// Returns where the memory keeps the ids of the debit account, if that is known.
+    /// Returns the *shelf* of the debit account, if that is known: the place at which the memory keeps its ids.
     #[inline]
     pub(in crate::ledger::home) fn shelf(&self, accounts: TransferAccounts) -> Option<Place> {
         self.book.shelf(accounts.from?)

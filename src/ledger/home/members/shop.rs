@@ -1,4 +1,7 @@
-//! The home of a *shop*, a site without a vote, whose settlements a voter makes (D1); and shops that are added (V6).
+//! The home of a *shop*, which is a site without a vote. A shop proposes no blocks for its sales: it asks a voter to
+//! settle for it, and says which logs it needs (D1). It proposes by itself only to change the bank.
+//!
+//! This file also decides whether a node goes on without a restart after a block has added a shop (V6).
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,10 @@
 //! Drains a site before it stops, and takes the money of a shop's own customers back when it starts (V8).
 //!
 //! A *shop* is a site without a vote. Any shop may be the next to close, so the money goes to a voter. Only that voter
-//! can open a part for it, and the site asks for this with a PULL that names the missing part.
+//! can open a part for it, and the site asks for this with a request for money (PULL) that names the missing part.
+//!
+//! A drain takes several *rounds*, one after each collection of the logs. A *gift* is a transfer to another part of the
+//! same account.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -46,7 +49,10 @@ impl OpeningProgress {
     /// Returns the voter to ask for this number of parts, or `None` if all have failed.
     fn next_voter(&mut self, voters: &[NodeId], missing: usize) -> Option<NodeId> {
         let before = self.missing.replace(missing);
-        self.failures += usize::from(before.is_some_and(|before| before > 0 && before <= missing));
+        let has_no_progress = before.is_some_and(|before| before > 0 && before <= missing);
+        if has_no_progress {
+            self.failures += 1;
+        }
         voters.get(self.failures / TRIES_FOR_A_VOTER).copied()
     }
 }
@@ -122,6 +128,7 @@ impl Drain {
 
     /// Returns true if this shop needs the money of an account, should it start without a line.
     fn is_kept(&self, local: &LocalBank, floats: &Floats, account: AccountId) -> bool {
+        // A name also counts without the prefix of its unit: `pts-sales` is kept like `sales`.
         let word = local.bank.units().further().iter().find(|unit| unit.covers(account)).map(|unit| unit.word.as_str());
         let in_unit = word.and_then(|word| account.name().strip_prefix(word)?.strip_prefix('-'));
         let mut names = in_unit.into_iter().chain([account.name()]);

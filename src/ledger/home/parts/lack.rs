@@ -1,4 +1,5 @@
-//! The requests that one site sends to another in a PULL: for money, or for the opening of a part.
+//! The requests that one site sends to another in a PULL message: for money of an account's part there, or for the
+//! opening of a part.
 
 use std::collections::BTreeMap;
 

@@ -5,8 +5,10 @@
 //! two agree, it pays. Otherwise it asks the other sites for the difference, until a collection shows that no more will
 //! come, or the patience of the order ends.
 //!
-//! A *site* is a node at which an account or one of its remote parts can be spent. A *collection* gets the unsettled
-//! logs of all nodes for the next block.
+//! A *leg* is one payment of an order, and its *bill* lists the accounts that may pay it. A *site* is a node at which
+//! an account or one of its remote parts can be spent. A *collection* gets the unsettled logs of all nodes for the next
+//! block, and a site that it misses is *silent*. The *patience* of an order is the short time for which it waits for
+//! money that it can do without.
 
 use std::collections::{BTreeMap, BTreeSet};
 

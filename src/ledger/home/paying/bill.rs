@@ -1,7 +1,8 @@
 //! Turns the legs of an order into *bills*, and divides their prices among the payers (L6, L14 to L18).
 //!
-//! A bill has the payers that the rules allow. A division says what each of them pays if it has a certain amount. The
-//! home divides the same bills several times: by what the payers have at this site, and by what they have at others.
+//! A *leg* is one payment, hold or refund. Its bill has the payers that the rules allow. A division says what each of
+//! them pays if it has a certain amount. The home divides the same bills several times: by what the payers have at this
+//! site, and by what they have at others.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,7 @@
-//! The ends of a wait. A home refuses what it has not decided by its deadline, even if it reaches no other node. An
-//! order with a short patience is decided by the money that is here when that ends, or when the line goes down (A2).
+//! Ends the waits of pending orders when their time is over.
+//!
+//! A home refuses what it has not decided by its deadline, even if it reaches no other node. Some orders also have a
+//! shorter *patience*: when that ends, or when the line goes down, they are decided by the money that is here (A2).
 
 use super::pending::PendingOrder;
 use crate::ledger::effect::Effect;
@@ -42,7 +44,7 @@ impl Home {
         self.finish(step)
     }
 
-    /// Applies the deadline of a copy that this node does not accept otherwise.
+    /// Gives a pending request the deadline of a copy of it, if that is earlier. The copy itself is not accepted.
     pub fn bring_deadline(&mut self, request: &Request, until: Deadline) {
         if let Some((number, _)) = self.pending.find(request.from, request.id) {
             self.pending.tighten_deadline(number, until);

@@ -1,5 +1,8 @@
 //! Recognizes an order that was sent before, by its ids (R10) or by its references (R15), and repeats its answer.
 //! `same_payment.rs` compares a leg with the payment that was found.
+//!
+//! A *leg* is one payment of an order, and the *fate* of a request is what became of it. *Facts* are what a client
+//! learns besides the outcome, such as the amounts that were paid.
 
 use super::pending::PendingOrder;
 use super::{Waiter, pay_out};
@@ -93,7 +96,8 @@ impl Home {
     /// Refuses the other legs of a group of which an id was cancelled before it arrived (L7).
     fn refuse_new_legs<'a>(&mut self, step: &mut Step, legs: &[Leg], waiters: impl Iterator<Item = &'a Waiter>) {
         for waiter in waiters {
-            let (leg, waiter) = (&legs[waiter.leg], Waiter { leg: 0, ..*waiter });
+            let leg = &legs[waiter.leg];
+            let waiter = Waiter { leg: 0, ..*waiter };
             let grounds = self.local.grounds_for(&leg.payment.request, Cause::Together);
             self.refuse_order(step, std::slice::from_ref(leg), &[waiter], 0, grounds, &Split::default());
         }

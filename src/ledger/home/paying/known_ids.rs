@@ -1,4 +1,7 @@
 //! Looks up what a home remembers about the ids of requests (R10). Changes nothing.
+//!
+//! The *memory* keeps the outcomes of recent ids. The *horizon* of an account is the id up to which it has forgotten
+//! them, so that unknown ids count as expired. A *leg* is one payment, which has an entry for each of its payers.
 
 use crate::ledger::home::repeating::Repetitions;
 use crate::ledger::home::{LocalBank, TransferAccounts};

@@ -1,4 +1,8 @@
-//! Explains the refusals that a missing line or waiting entries have caused (A8, T7).
+//! Explains refusals to clients (A8, T7).
+//!
+//! An [`Obstacle`] is a circumstance that has caused a refusal, such as an empty float or a site that is out of reach.
+//! The entries of a limited site *wait* when its daily limits are used up, and then other sites do not hear of them.
+//! The explanation travels in a [`Split`], among the *facts* of the answer.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,7 @@
-//! The debts of an account that is emptied, and the money that stays (L18).
+//! The rules for a *pay-out*: a payment of all that an account has (L18).
+//!
+//! The account's debts come first, so it pays only what they leave. Held money stays, and so does money at the sites
+//! that were not heard. A *leg* is one payment of an order, and its *bill* lists the accounts that may pay it.
 
 use std::collections::BTreeSet;
 

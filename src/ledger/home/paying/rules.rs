@@ -1,4 +1,6 @@
 //! The rules that decide whether a transfer or a hold passes. New, pending and grouped requests are all judged here.
+//!
+//! An *order* is one payment or a group. *Grounds* are the reason and the cause of a refusal.
 
 use std::collections::BTreeSet;
 
@@ -186,7 +188,7 @@ impl Judge<'_> {
         // A remote part is opened by the first payment out of it, if its account exists.
         let whole = account.whole();
         let can_open_part = || self.local.bank.balances().place(whole).is_some() || self.may_be_opened(whole);
-        self.local.book.is_opening(account) || whole != account && can_open_part()
+        self.local.book.is_opening(account) || (whole != account && can_open_part())
     }
 }
 

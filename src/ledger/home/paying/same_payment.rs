@@ -1,5 +1,6 @@
-//! Compares a leg with an earlier payment (R15). A retry has the payers, the payee, the amount, the refunded payment
-//! and the hold of the first try. Any other request is a conflict.
+//! Compares a *leg*, which is one payment as a client asks for it, with an earlier payment that has used its reference
+//! (R15). A retry has the payers, the payee, the amount, the refunded payment and the hold of the first try. Any other
+//! request is a conflict.
 //!
 //! Entries are ordinary transfers, so logs and blocks have neither the price of a leg nor its list. A leg with several
 //! payers, or with a price that the home chooses, is compared with the entries that were made (L14, L15).

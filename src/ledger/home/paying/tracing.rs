@@ -1,5 +1,7 @@
-//! The search for an id. The memory finds outcomes by account, so a search reads all accounts, in several steps if they
-//! are many.
+//! Searches a home for the outcome of an id whose payer is unknown.
+//!
+//! The memory of outcomes is organized by account, so a search reads all accounts. It does that in several steps if
+//! they are many, so that payments need not wait.
 
 use std::collections::BTreeMap;
 

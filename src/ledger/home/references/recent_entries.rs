@@ -1,4 +1,6 @@
 //! The latest entries of a home that have details, found by their keys (K1, K4).
+//!
+//! A *key* is a text that an account may use only once, such as a reference. An entry has up to two.
 
 use std::collections::VecDeque;
 use std::hash::BuildHasher as _;
@@ -91,6 +93,7 @@ impl RecentEntries {
             let RecentEntry { used, keys } = &self.oldest_first[position];
             let own =
                 keys.iter().flatten().find(|own| text_of(&own.bytes).eq(key.as_bytes()) && used.from == account)?;
+            // The entries of the payment's other payers are next to this one, and count for its total.
             let around = self.oldest_first.range(position.saturating_sub(PAYERS_MAX)..).take(2 * PAYERS_MAX);
             Some(Used {
                 amount: own.amount,

@@ -1,4 +1,6 @@
-//! The amounts of refunds (R15): those to several payers (L16), and those of payments that the index does not have yet
+//! Finds out how much of a payment is left to refund (R15), and divides a refund among several payers (L16).
+//!
+//! The index knows the older payments and refunds. Those that it does not have yet come from the memory of this home
 //! (A4).
 
 use super::{References, Reserved};

@@ -1,4 +1,8 @@
-//! The latest refunds in which two sites may have a say (C6). The index has them about a second after their block.
+//! Remembers the latest refunds that involve two sites: those that other homes have made, and those out of another
+//! account than the one that was paid (C6).
+//!
+//! The index has them about a second after their block. Until then, this table keeps a payment from being refunded
+//! beyond its amount.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,4 +1,6 @@
 //! Decides when to write a checkpoint, and writes it in small parts.
+//!
+//! A *checkpoint* is the saved state at one height. It spares a restart from applying the whole chain again.
 
 use std::collections::VecDeque;
 

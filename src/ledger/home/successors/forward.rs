@@ -1,6 +1,7 @@
 //! Moves the money of replaced accounts: first to their debts, then to their successors (C2, C3).
 //!
-//! Each site moves its own parts, by its chain and its log. None waits for a site that is off.
+//! The *successor* of an account has taken its place, like a new card for a lost one. A *part* is the money of an
+//! account at one site. Each site moves its own parts, by its chain and its log. None waits for a site that is off.
 
 use std::collections::BTreeSet;
 
