@@ -3,6 +3,8 @@
 //! The *contact* is the node that the client asks for the change. The *heir* of a removed node serves its customers. A
 //! *newcomer* is a store with which a node tried to connect, and which the bank does not know: the node is new, or has
 //! lost its old store. Its peers reject it, but report its id, which the client then names in the change.
+//!
+//! The *format level* says what the blocks of a chain may contain. A *remark* is one of the reasons in a node's status.
 
 mod removal;
 
@@ -219,9 +221,9 @@ impl Client {
     async fn check_clocks(&self) -> Result<(), ClientError> {
         let mut clocks = self.status().await?.clocks;
         clocks.retain(|node, _| self.directory.believes(*node));
-        let last = clocks.iter().max_by_key(|(_, lead)| lead.least_ms);
-        let first = clocks.iter().min_by_key(|(_, lead)| lead.most_ms);
-        let (Some((last, ahead)), Some((first, behind))) = (last, first) else { return Ok(()) };
+        let most_ahead = clocks.iter().max_by_key(|(_, lead)| lead.least_ms);
+        let most_behind = clocks.iter().min_by_key(|(_, lead)| lead.most_ms);
+        let (Some((last, ahead)), Some((first, behind))) = (most_ahead, most_behind) else { return Ok(()) };
         let days = ahead.least_ms.saturating_sub(behind.most_ms) / CLOCKS_APART_MAX_MS;
         if days < 1 {
             return Ok(());
@@ -254,6 +256,8 @@ impl Client {
         let rank = |status: &&Status| {
             let peer = status.peers.get(&node);
             let has_seen_new_store = peer.is_some_and(|peer| peer.newcomer.is_some());
+            // `false` sorts first: a node with a link, then a voter, then one that has seen the new store, then one
+            // that knows the node at all.
             (!status.peers_up.contains(&node), status.is_site(status.node), !has_seen_new_store, peer.is_none())
         };
         let Some(other) = others.min_by_key(rank) else {

@@ -1,6 +1,9 @@
 //! Reads the state of all nodes, and the messages between them.
 //!
 //! A node that does not answer delays the result by two seconds after its name is resolved.
+//!
+//! A *site* is a node without a vote here. A *limited site* is a shop whose key may be stolen, so the client does not
+//! *believe* what it says about the bank, unless it was given the address of that site (T4).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -102,9 +105,10 @@ impl StatusReport {
         let homes = self.nodes.values().flatten().flat_map(|status| &status.homes);
         let by_address: BTreeMap<_, _> = homes.filter_map(|(node, at)| Some((at.as_ref()?, *node))).collect();
         // A node forgets the addresses of others when it restarts. Each such site explains one address of nobody.
-        let mut without_address = off.iter().filter(|site| !by_address.values().any(|node| node == *site));
+        let mut off_without_address = off.iter().filter(|site| !by_address.values().any(|node| node == *site));
         failed.retain(|at, error| {
-            let mut is_off = || by_address.get(at).or_else(|| without_address.next()).is_some_and(|n| off.contains(n));
+            let mut is_off =
+                || by_address.get(at).or_else(|| off_without_address.next()).is_some_and(|node| off.contains(node));
             !(matches!(error, NodeError::Unreachable { .. }) && is_off())
         });
         failed
@@ -129,10 +133,10 @@ impl ClockLead {
     fn new(reported_ms: u64, asked_ms: u64, answered_ms: u64) -> Self {
         let [reported, asked, answered] =
             [reported_ms, asked_ms, answered_ms].map(|ms| i64::try_from(ms).unwrap_or(i64::MAX));
-        let one = reported.saturating_sub(asked);
-        let other = reported.saturating_sub(answered);
+        let lead_if_read_first = reported.saturating_sub(asked);
+        let lead_if_read_last = reported.saturating_sub(answered);
         // If this machine's clock was set back in between, the bounds are in reverse order.
-        Self { least_ms: one.min(other), most_ms: one.max(other) }
+        Self { least_ms: lead_if_read_first.min(lead_if_read_last), most_ms: lead_if_read_first.max(lead_if_read_last) }
     }
 
     /// Returns the smallest possible difference between the two clocks.

@@ -1,4 +1,4 @@
-//! Names the voters of a bank (V1).
+//! Names the voters of a bank (V1): the few nodes whose majority decides each block.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Calls of a connection that wait for their replies.
 //!
-//! A reply is assigned to its call by tag. The memory is bounded by the number of waiting calls and the number of
-//! transfers in each.
+//! A reply repeats the *tag*, the number of its call. The memory is bounded by the number of waiting calls and the
+//! number of transfers in each.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

@@ -2,6 +2,9 @@
 //!
 //! Calls go out through a writer task behind a bounded queue. A reader task passes each reply to the call with its tag.
 //! After an error all calls fail, and the connection is not used again.
+//!
+//! The *greeting* is the node's first answer, with its name and its bank. A *shortcut* carries orders to a node in the
+//! same process, without the socket.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -43,7 +46,7 @@ const GREETING_TIME_FACTOR: u32 = 5;
 /// Maximum number of frames that wait for the writer. Each has less than two megabytes.
 const QUEUE_FRAMES: usize = 16;
 
-/// Maximum number of calls that wait for their answers.
+/// Maximum number of calls that wait for their answers. Each holds a permit.
 const CALLS_MAX: usize = 1_024;
 
 /// Time after which a node that accepts no bytes counts as broken.
@@ -70,6 +73,7 @@ pub(in crate::client) struct NodeConnection {
     calls: Arc<Calls>,
     units: Arc<KnownUnits>,
     queue: mpsc::Sender<Vec<u8>>,
+    /// The addresses of a connection without TLS, by which a node in this process recognizes it.
     ends: Option<SocketEnds>,
     /// The queue for orders if the node runs in this process. The first order finds that out.
     shortcut: OnceCell<Option<mpsc::Sender<Box<CallFrame>>>>,
@@ -199,6 +203,7 @@ impl NodeConnection {
         timeout(within, answer).await.ok()?.ok()?.ok().map(|reply| self.believed(reply))
     }
 
+    /// Reduces the reply of a distrusted site to what it says about itself (T4).
     fn believed(&self, reply: ReplyBody) -> ReplyBody {
         if self.is_distrusted { about_itself(self.node(), reply) } else { reply }
     }
@@ -335,7 +340,8 @@ impl Drop for NodeConnection {
     }
 }
 
-/// Returns how long a node may take so that its answer arrives in time.
+/// Returns how long a node may take so that its answer arrives in time. A tenth of the remaining time, and at most half
+/// a second, is left for the way.
 fn within(until: Instant) -> Duration {
     let left = until.saturating_duration_since(Instant::now());
     left.saturating_sub((left / 10).min(Duration::from_millis(500)))

@@ -53,6 +53,7 @@ impl SteadyReading {
         if is_newer || other.at(now) >= self.at(now) {
             *self = other;
         } else {
+            // The kept reading is at least as exact as the new one, so it need not be read again.
             self.round_trip = self.round_trip.min(ROUND_TRIP_MAX);
         }
     }

@@ -1,4 +1,6 @@
 //! The units of a bank, as its nodes report them.
+//!
+//! A *unit* is what balances count, such as EUR. Besides its own unit, a bank may have *further* ones.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};

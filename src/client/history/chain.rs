@@ -1,4 +1,6 @@
-//! A chain with the state at each of its heights.
+//! A chain with the state at each of its heights, against which the answers in a client's history are checked.
+//!
+//! The *origin* of an entry is the home that approved it, and its *seq* is its number in the log of that home.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

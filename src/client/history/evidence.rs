@@ -1,4 +1,7 @@
 //! Data with which a history is compared, and known faults of nodes.
+//!
+//! A *history* has the requests of clients, and the answers that they got. The *origin* of an entry is the home that
+//! approved it, and its *seq* is its number there.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,7 @@
 //! The file format of a history: one JSON object on each line, for one call of a client
 //! (docs/internals/client-history.md).
+//!
+//! `call` is the time at which the client began the call, and `ret` the time at which the call returned.
 
 use std::collections::BTreeSet;
 use std::io::BufRead;

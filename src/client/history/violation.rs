@@ -1,4 +1,6 @@
-//! Rules that a history can violate.
+//! Rules that a history can violate, and the texts that describe a violation.
+//!
+//! A *history* has the requests of clients, and the answers that they got. A *story* is its part about one request.
 
 use std::fmt;
 

@@ -2,7 +2,9 @@
 //! counts, too.
 //!
 //! A *story* is all that clients sent and received for one request. A node is *doubled* while two processes run as that
-//! node, and *destroyed* if it has lost its store; both excuse some answers.
+//! node, and *destroyed* if it has lost its store; both excuse some answers. The *identity* of a request is its debit
+//! account and its id, and its *content* is its credit account and its amount. The checks have the numbers of their
+//! rules in `docs/internals/protocol.md`.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -73,6 +75,7 @@ impl<'a> Witness<'a> {
         }
         entries.sort_by_key(|moment| (moment.entry.origin, moment.entry.seq));
         let moments = TimeIndex::new(&entries);
+        // An opening credits its own account with 0.
         let opened = history.stories.iter().filter_map(|((account, _), story)| match &story.outcome {
             Some((FinalDecision::Approved(..), (to, Amount::ZERO), _)) if to == account => {
                 story.heights.iter().next().map(|(height, answered)| (*account, (*height, *answered)))
@@ -411,6 +414,7 @@ impl<'a> Witness<'a> {
             self.count_unchecked();
             return Ok(());
         };
+        // Only the home reports `spendable`.
         // An account that only its home's log has opened has nothing settled (A3).
         if bank.balance(account).or(balance.spendable.map(|_| Amount::ZERO)) != Some(balance.settled) {
             return wrong_balance(

@@ -86,6 +86,7 @@ fn is_changed_by_spreadsheets(text: &str) -> bool {
                           falskt sann usann sand falsk tosi epatosi dogru yanlis pravda nepravda igaz hamis";
     let plain = deunicode(text).to_lowercase();
     let is_month = || MONTHS.split(' ').any(|month| plain.starts_with(month));
+    // The Latin letters end before U+0250.
     let is_in_latin = text.starts_with(|c: char| c < '\u{250}');
     let has_digit = text.contains(char::is_numeric);
     match text.chars().next() {

@@ -1,4 +1,6 @@
 //! Records requests and answers of a client as lines of a history (docs/internals/client-history.md).
+//!
+//! Each function completes the line `asked`, which was made before the call. `returned_at` is the time of the answer.
 
 use crate::client::error::{ClientError, Outcome};
 use crate::client::history::{HistoryLine, Told};
@@ -6,15 +8,18 @@ use crate::client::paying::receipt::Receipt;
 use crate::client::reading::reads::FromNode;
 use crate::wire::client::Balance;
 
-/// Returns the line of a transfer or an opening. `asked` is the request, and `result` its outcome at the time `ret`.
-pub fn outcome_line(asked: HistoryLine, ret: u64, result: &Result<Outcome, ClientError>) -> HistoryLine {
+/// Returns the line of a transfer or an opening. `asked` is the request, and `result` its outcome at the time
+/// `returned_at`.
+pub fn outcome_line(asked: HistoryLine, returned_at: u64, result: &Result<Outcome, ClientError>) -> HistoryLine {
     match result {
-        Ok(Outcome::Approved(approval)) => asked.approved(ret, (approval.origin, approval.seq), approval.height),
-        Ok(Outcome::Refused(reason)) => asked.refused(ret, reason),
-        Err(ClientError::Conflict(_)) => asked.told(ret, Told::Conflict),
-        Err(error) if !error.may_have_been_sent() => asked.told(ret, Told::NotSent),
+        Ok(Outcome::Approved(approval)) => {
+            asked.approved(returned_at, (approval.origin, approval.seq), approval.height)
+        }
+        Ok(Outcome::Refused(reason)) => asked.refused(returned_at, reason),
+        Err(ClientError::Conflict(_)) => asked.told(returned_at, Told::Conflict),
+        Err(error) if !error.may_have_been_sent() => asked.told(returned_at, Told::NotSent),
         // Expired ids also count as unknown, because the first of several attempts may have been executed.
-        Ok(Outcome::Unknown(_)) | Err(_) => asked.told(ret, Told::Unknown),
+        Ok(Outcome::Unknown(_)) | Err(_) => asked.told(returned_at, Told::Unknown),
     }
 }
 
@@ -22,18 +27,22 @@ pub fn outcome_line(asked: HistoryLine, ret: u64, result: &Result<Outcome, Clien
 ///
 /// Refusals with a cause are recorded as unknown, because a history only has rules for refusals that depend on
 /// balances.
-pub fn receipt_line(asked: HistoryLine, ret: u64, result: &Result<Receipt, ClientError>) -> HistoryLine {
+pub fn receipt_line(asked: HistoryLine, returned_at: u64, result: &Result<Receipt, ClientError>) -> HistoryLine {
     match result {
-        Ok(Receipt { cause: Some(_), .. }) => asked.told(ret, Told::Unknown),
-        Ok(receipt) => outcome_line(asked, ret, &Ok(receipt.outcome.clone())),
-        Err(error) => outcome_line(asked, ret, &Err(error.clone())),
+        Ok(Receipt { cause: Some(_), .. }) => asked.told(returned_at, Told::Unknown),
+        Ok(receipt) => outcome_line(asked, returned_at, &Ok(receipt.outcome.clone())),
+        Err(error) => outcome_line(asked, returned_at, &Err(error.clone())),
     }
 }
 
-/// Returns the line of a read with its answer at the time `ret`.
-pub fn balance_line(asked: HistoryLine, ret: u64, result: &Result<FromNode<Balance>, ClientError>) -> HistoryLine {
+/// Returns the line of a read with its answer at the time `returned_at`.
+pub fn balance_line(
+    asked: HistoryLine,
+    returned_at: u64,
+    result: &Result<FromNode<Balance>, ClientError>,
+) -> HistoryLine {
     match result {
-        Ok(FromNode { node, told: balance }) => asked.heard(ret, *node, balance.clone()),
-        Err(_) => asked.told(ret, Told::Unknown),
+        Ok(FromNode { node, told: balance }) => asked.heard(returned_at, *node, balance.clone()),
+        Err(_) => asked.told(returned_at, Told::Unknown),
     }
 }

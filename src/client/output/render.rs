@@ -1,4 +1,7 @@
 //! Output of commands and examples: JSON for programs, and text for people.
+//!
+//! A *remote part* is the money of an account at another site than its home. A *replay* is a node's chain that was
+//! verified from the genesis on.
 
 mod reasons;
 mod values;
@@ -263,7 +266,8 @@ pub(crate) fn refunds_text(refunded: Option<Amount>, unit: Unit) -> String {
     refunded.map(|refunded| format!("; {} of it came back", unit.show(refunded))).unwrap_or_default()
 }
 
-/// Returns the amounts of a balancing payment as text that follows its outcome. Empty for other requests.
+/// Returns the amounts that the home has chosen or could not reach, as text that follows an outcome. Empty if there are
+/// none.
 pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
     let unit = outcome.payer_unit;
     let split = &outcome.split;

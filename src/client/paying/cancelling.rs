@@ -1,7 +1,8 @@
 //! Cancelling a payment at every site that could make it, and looking up ids that homes have forgotten.
 //!
 //! A *site* is a node at which an account can pay. A *part* is the money of the account at one site: the account itself
-//! at its home, and a remote part of it at any other node.
+//! at its home, and a remote part of it at any other node. An id has *expired* if it is so old that its home no longer
+//! remembers it. Only the chain can tell its outcome then.
 
 use std::collections::BTreeMap;
 use std::mem::discriminant;

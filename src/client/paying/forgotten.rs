@@ -1,5 +1,8 @@
-//! Finds the entries of a leg in the chain, if its site has forgotten them. `cancelling.rs` compares only accounts and
-//! amount, which is enough for one payer and a fixed price, without a refund or a hold to end.
+//! Finds the entries of a leg in the chain, if its site has forgotten them. A *leg* is one payment, hold or refund. It
+//! has several entries if it names a list of payers.
+//!
+//! `cancelling.rs` has a simpler search. It compares only accounts and amount, which is enough for one payer and a
+//! fixed price, without a refund or a hold to end.
 
 use std::time::Duration;
 
@@ -56,7 +59,8 @@ impl Client {
             let ids_from_ms = self.ids_from_ms(from.home()).await;
             let mut entries = Vec::new();
             // The entries of a refund have one payer, and an id each.
-            for index in 0..if leg.is_refund() { leg.transfers().count() } else { 1 } {
+            let ids = if leg.is_refund() { leg.transfers().count() } else { 1 };
+            for index in 0..ids {
                 let findings = match self.find_forgotten(refund_part_id(id, index), from, within).await {
                     Ok(findings) => findings,
                     Err(error) => return Ok(unknown(error.node_error())),
@@ -77,9 +81,11 @@ impl Client {
             let is_asked = |found: &Found| leg.transfers().any(|Transfer(_, _, to, _)| to == found.to);
             let is_same_kind = is_same_kind(&leg.payment.details, &entries[0]);
             let paid = sum(entries.iter().map(|found| found.amount));
-            if !is_same_kind || !entries.iter().all(is_asked) || paid > amount || paid < amount && !leg.may_pay_less() {
+            let has_other_amount = paid > amount || (paid < amount && !leg.may_pay_less());
+            if !is_same_kind || !entries.iter().all(is_asked) || has_other_amount {
                 return Err(ClientError::Conflict(id));
             }
+            // Entries of 0 only name a payer. The first one is kept all the same.
             let paying = entries.iter().enumerate().filter(|(index, found)| found.amount > Amount::ZERO || *index == 0);
             let parts = paying.map(|(_, found)| PaymentPart::new(found.from, found.to, found.amount));
             let parts = parts.filter(|_| !leg.others.is_empty()).collect();

@@ -1,4 +1,7 @@
-//! The request for one entry, and the opening of accounts.
+//! [`Payment`], the request for one entry, and the opening of accounts.
+//!
+//! A *part* is the money of an account at one site. A *leg* is one payment, hold or refund of an order, with its
+//! options.
 
 use std::time::Duration;
 

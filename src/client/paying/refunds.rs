@@ -1,4 +1,8 @@
 //! Payments that were made before under the same reference: the sites that made them, and their refunds.
+//!
+//! A *reference* is the name that a caller gives to an *order*, such as an invoice number. Two sites that are cut off
+//! from each other may both pay the same order. The payment of which more is *kept*, that is, not refunded, then
+//! counts.
 
 use std::cmp::Reverse;
 use std::time::Duration;

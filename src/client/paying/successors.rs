@@ -1,5 +1,7 @@
 //! Replaces an account, such as a lost card (C1). The request is a freeze that names the successor. The sites move the
 //! money by themselves, and the client reports how far they have got.
+//!
+//! The *successor* is the account that takes the place of the old one. A *part* is the money of an account at one site.
 
 use std::time::Duration;
 
@@ -44,18 +46,19 @@ impl Client {
                 Some(LeftBehind { held: left.held, owed: left.owed }).filter(|left| *left != LeftBehind::default());
             receipt.not_heard.extend(left.not_heard);
         }
-        let has = self.read_once_at(site, new, ReadLevel::Local).await;
-        let has = has.map(|has| has.total.checked_sub(has.owed).unwrap_or_default());
-        Ok(Receipt { balance: has.map(|has| PayerBalance::new(has, !receipt.not_heard.is_empty())), ..receipt })
+        let successor = self.read_once_at(site, new, ReadLevel::Local).await;
+        let money = successor.map(|balance| balance.total.checked_sub(balance.owed).unwrap_or_default());
+        Ok(Receipt { balance: money.map(|money| PayerBalance::new(money, !receipt.not_heard.is_empty())), ..receipt })
     }
 
     /// Reads the balance of a replaced account. If the replacement is settled, first waits for the sites that respond.
     async fn balance_after_forwarding(&self, old: AccountId, approval: Approval) -> Option<WholeBalance> {
         let mut last = None;
-        for _ in (0..SETTLEMENTS_MAX).filter(|_| approval.height.is_some()) {
+        let settlements = if approval.height.is_some() { SETTLEMENTS_MAX } else { 0 };
+        for _ in 0..settlements {
             let Some(left) = self.read_once_at(approval.origin, old, ReadLevel::Fresh).await else { break };
             let is_done = |part: &PartBalance| {
-                left.not_heard.contains(&part.site) || part.settled <= part.held && part.owed == Amount::ZERO
+                left.not_heard.contains(&part.site) || (part.settled <= part.held && part.owed == Amount::ZERO)
             };
             if left.parts.iter().all(is_done) {
                 return Some(left);

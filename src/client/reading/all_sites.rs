@@ -1,7 +1,8 @@
 //! The balance and the holds of an account at all sites (S12).
 //!
 //! A *site* is a node at which an account can pay. One node gives the whole answer from its chain. The other sites are
-//! asked only for the entries that they have not settled yet.
+//! asked only for the entries that they have not settled yet. A *part* is the money of the account at one site. A
+//! *limited site* is a shop whose key may be stolen, so it is believed only about its own part.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

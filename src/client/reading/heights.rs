@@ -28,6 +28,7 @@ impl Heights {
         let rank = |status: &&Status| {
             (status.height, status.state == State::Ready, !status.is_site(status.node), status.peers_up.len())
         };
+        // A zombie is catching up, but has a chain to read.
         let is_serving = |status: &&Status| matches!(status.state, State::Ready | State::Zombie);
         self.0.values().filter(is_serving).max_by_key(rank).map(|status| status.node)
     }
@@ -39,6 +40,7 @@ impl Heights {
 
     /// Returns true if a majority has responded. A node with a new store does not count: it has forgotten its votes.
     pub(super) fn is_of_majority(&self) -> bool {
+        // A baby is a node with a new store.
         let voters = self.0.iter().filter(|(_, status)| status.state != State::Baby).map(|(node, _)| node);
         self.highest().is_some_and(|status| status.are_a_majority(voters))
     }
@@ -48,7 +50,7 @@ impl Heights {
         let Some(Status { height, homes, heirs, .. }) = self.highest() else { return false };
         let is_of_all = homes.keys().all(|node| self.0.contains_key(node) || heirs.contains_key(node));
         // A majority votes for each block, and each voter has the block before it.
-        block > *height && is_of_all || block > height.next() && self.is_of_majority()
+        (block > *height && is_of_all) || (block > height.next() && self.is_of_majority())
     }
 }
 

@@ -10,7 +10,7 @@ use crate::client::Client;
 use crate::client::error::ClientError;
 use crate::ledger::{Block, Entry, Extras};
 use crate::types::{Height, NodeId, Seq};
-use crate::wire::client::{CallBody, ReplyBody};
+use crate::wire::client::{CallBody, LogEntry, ReplyBody};
 
 /// The unsettled entries in the log of one home, page by page.
 pub struct LogPages {
@@ -76,11 +76,11 @@ impl LogPages {
             _ => return Err(self.client.unexpected_response(node, "its log")),
         };
         // Entries that were settled meanwhile are missing, so numbers may be skipped. They must still increase.
-        let first = page.first().map_or(from, |entry| entry.0);
+        let first = page.first().map_or(from, |LogEntry(seq, _)| *seq);
         if first < from || page.windows(2).any(|pair| pair[0].0 >= pair[1].0) {
             return Err(self.client.unexpected_response(node, "its log in order"));
         }
-        self.next = page.last().map(|entry| entry.0.next());
+        self.next = page.last().map(|LogEntry(seq, _)| seq.next());
         let page: Vec<_> = page.into_iter().map(|entry| entry.entry(node)).collect();
         Ok(Some((page, extras)).filter(|(page, _)| !page.is_empty()))
     }

@@ -1,4 +1,8 @@
 //! Reads and settlements. The client retries them until the deadline, with the same node or with another one.
+//!
+//! The other files of the client build on three ways to ask: [`Client::try_once`] asks one node once, [`Client::ask`]
+//! retries until some node answers, and [`Client::ask_each`] asks several nodes at the same time. An argument `ask` is
+//! the call, or a function that makes it from the time that is left.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Turnover, from the sums that each node with an index keeps.
+//! Turnover: the payments that accounts have received, and their refunds. Each node with an index keeps these sums.
 
 use std::time::Duration;
 
@@ -24,6 +24,7 @@ impl Client {
             false => self.ask_around_dead_lines(site, ask, deadline).await?,
         };
         match told {
+            // The periods lie between the edges in the query, and each line has the number of its period.
             ReplyBody::Turnover(told) if told.lines.iter().all(|line| line.period < query.edges_ms.len()) => {
                 Ok(FromNode { node, told })
             }

@@ -8,6 +8,9 @@
 //! 2. Any other request goes to the first choice for its kind, which `first_choice.rs` makes.
 //! 3. While a site that may have the id is silent, the refusal of another site leaves the outcome unknown. See
 //!    [`Client::conclude`].
+//!
+//! A *survey* has the answers of the sites: whether they can decide, and what they remember of the id. *Patience* is
+//! the time limit for one such question.
 
 mod conclude;
 mod route;
@@ -49,13 +52,14 @@ pub(in crate::client) struct SiteRequest {
     pub(in crate::client) may_pay_less: bool,
 }
 
-/// The 12 bits after the time in each id that a client generates. No UUID of version 7 has them.
+/// The 12 bits after the time in each id that a client generates. No UUID of version 7 has them. The time takes the
+/// first 48 of the 128 bits, so 68 bits follow the mark.
 const MARK: u128 = 0xb47 << 68;
 const MARK_BITS: u128 = 0xfff << 68;
 
 /// Marks the random bits of a new id as those of a client.
 pub(in crate::client) fn with_mark(random: u128) -> u128 {
-    random & !MARK_BITS | MARK
+    (random & !MARK_BITS) | MARK
 }
 
 /// Returns true if a client has probably generated this id. No site stands in for a silent home with any other.

@@ -1,7 +1,8 @@
 //! Chooses the site for a request that no responding site has seen (S10, L9).
 //!
 //! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site. A site *stands
-//! in* if it decides in place of the account's home.
+//! in* if it decides in place of the account's home. An *order* is a payment with a reference that names a site. The
+//! *survey* has the answers of the sites, and *patience* is the time limit for a further question.
 
 use std::time::Duration;
 
@@ -56,7 +57,7 @@ impl Client {
         // A home that rejects this client decides the payments of others.
         if survey.can_decide(home, Ability::Money)
             || survey.is_out_of_reach(home)
-            || survey.can_decide(home, Ability::Log) && !self.has_remote_parts(account, survey, patience).await
+            || (survey.can_decide(home, Ability::Log) && !self.has_remote_parts(account, survey, patience).await)
             || !self.suspects(request, survey, patience).await.is_empty()
         {
             return Route::To(account);
@@ -127,7 +128,8 @@ impl Client {
         let payer = request.named;
         let until = Instant::now() + patience;
         let site = survey.able_sites().min_by_key(|site| *site != payer.home())?;
-        for account in [payer, request.action.parts().1] {
+        let (_, payee, _) = request.action.parts();
+        for account in [payer, payee] {
             if let Ok(ReplyBody::Holds(holds)) = self.try_once(site, until, CallBody::Holds { account }).await {
                 return holds.iter().find(|open| open.id == hold && open.from.whole() == payer).map(|open| open.from);
             }

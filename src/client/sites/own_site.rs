@@ -1,5 +1,5 @@
-//! Reads at a site whose lines may be dead (A7). The client's *own site* is the node at the first address that it was
-//! given.
+//! Reads at a site whose lines may be dead (A7), so that it has no link to other nodes. The client's *own site* is the
+//! node at the first address that it was given. A *given node* is one at any such address.
 
 use std::future::pending;
 use std::ops::Range;

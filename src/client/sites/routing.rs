@@ -1,5 +1,9 @@
-//! Sends legs that more than one site could decide: those with a reference that name a site, holds, and the ends of holds.
-//! `deciding.rs` has the rule for the site (S10). It is the same for a single leg, in a batch, and in a group.
+//! Sends legs that more than one site could decide: those with a reference that name a site, holds, and the ends of
+//! holds. `deciding.rs` has the rule for the site (S10). It is the same for a single leg, in a batch, and in a group.
+//!
+//! A *leg* is one payment, hold or refund. The legs of a *batch* are independent, and those of a *group* are all made
+//! or none. A *part* is the money of an account at one site. The *survey* has the answers of the sites, and *patience*
+//! is the time limit for one question.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -189,6 +193,7 @@ impl Client {
             (request.kind == SiteRequestKind::Order)
                 .then(|| (names_silent_home(request), Reverse(request.account().home())))
         };
+        // Of equal requests `max_by_key` returns the last, so the order is reversed to get the first.
         requests.iter().copied().rev().max_by_key(|request| (known(request), has_hold(request), precedence(request)))
     }
 
@@ -205,7 +210,9 @@ impl Client {
         let routed = leg.at_site_of(part).payment.from;
         let receipt = result?.or_by(routed);
         if let Outcome::Refused(Reason::UnknownAccount { account, .. }) = receipt.outcome
-            && (account, true) == (named.whole(), leg.is_order_at_site() && leg.is_ordinary())
+            && account == named.whole()
+            && leg.is_order_at_site()
+            && leg.is_ordinary()
             && routed != named
         {
             let as_named = self.deliver(std::slice::from_ref(leg), delivery).await.pop();

@@ -241,6 +241,7 @@ impl Client {
         let was_silent = |site: &NodeId| self.directory.was_silent(*site);
         let are_first = ids.is_empty() || self.directory.homes().len() > NODES_MAX;
         let mut head_start = (are_first && !preferred.iter().any(was_silent)).then(|| began + HEAD_START);
+        // A site may need the patience twice: for the connection, and for its answer.
         let last = Instant::now() + *patience * 2;
         let mut end = last;
         while !is_enough(&survey) {
@@ -255,6 +256,7 @@ impl Client {
             if awaited.iter().all(is_skipped) {
                 return survey;
             }
+            // A site to which no other one has a link is probably off, so the survey waits less for it.
             let are_unlinked = awaited.iter().all(|site| survey.is_unlinked(self.directory.serving_node(*site)));
             let grace = if awaited.iter().all(was_silent) { LINGER } else { UNLINKED_WITHIN + began.elapsed() };
             end = if are_unlinked { end.min(Instant::now() + grace) } else { last };
@@ -313,7 +315,7 @@ impl Client {
             if !is_temporary || Instant::now() + delay >= until {
                 let node = connection.node();
                 let may_be_limited =
-                    self.directory.is_limited(node) || node != site && !self.directory.voters().is_empty();
+                    self.directory.is_limited(node) || (node != site && !self.directory.voters().is_empty());
                 return answer
                     .map(|report| SiteReport { may_be_limited, ..self.believed_part(node, report, questions) });
             }

@@ -1,7 +1,8 @@
 //! Removes a node from the bank (R18).
 //!
 //! A node that answers, in any state, is asked to leave by itself, so that it settles its log first. Only a node that
-//! does not answer is *lost*: another node removes it, and its unsettled approvals are given up.
+//! does not answer is *lost*: another node removes it, and its unsettled approvals are given up. The *heir* is the node
+//! that serves its customers afterwards.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

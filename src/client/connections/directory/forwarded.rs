@@ -1,7 +1,7 @@
 //! Reaches a node through another one, if its own address does not lead to it from this machine.
 //!
-//! That is so behind a forwarded port or a load balancer, and for a shop behind a router (D3). A *gateway* is a node that
-//! has answered at a given address. For a shop, each voter is one, too.
+//! That is so behind a forwarded port or a load balancer, and for a shop behind a router (D3). A *shop* is a node
+//! without a vote. A *gateway* is a node that has answered at a given address. For a shop, each voter is one, too.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -91,6 +91,7 @@ impl Directory {
         })
     }
 
+    /// Tries to reach `node` through the gateway at the address `at`. Returns `None` if that is not worth trying.
     async fn through(
         &self,
         (at, gateway): (String, NodeId),
@@ -100,8 +101,11 @@ impl Directory {
     ) -> Option<Opened> {
         let soon = until.min(Instant::now() + self.connect_within);
         // A load balancer has led to this very node before, and leads to any node next time.
-        if gateway != node && timeout_at(soon, self.has_link(&at, gateway, node, soon)).await != Ok(Some(true)) {
-            return None;
+        if gateway != node {
+            let has_link = timeout_at(soon, self.has_link(&at, gateway, node, soon)).await;
+            if has_link != Ok(Some(true)) {
+                return None;
+            }
         }
         let found = self.look_up(&at, until).await.ok()?;
         let hop = Hop { forward_to: Some(node), is_given: self.is_given(&at) };

@@ -1,4 +1,6 @@
 //! Searches all known addresses for a node, and explains why it is not found.
+//!
+//! The *given* addresses are those that the client was configured with. The *learned* ones come from the nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,7 +32,7 @@ impl Directory {
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NotFound> {
         // The error that best explains the failure so far, with its rank.
-        let mut worst = last.map(|error| (rank(&error) + 1, Arc::new(error)));
+        let mut best_error = last.map(|error| (rank(&error) + 1, Arc::new(error)));
         let mut unreachable = BTreeMap::new();
         let mut probes = FuturesUnordered::new();
         loop {
@@ -50,30 +52,33 @@ impl Directory {
                     if let NodeError::Unreachable { address, why } = &error {
                         unreachable.insert(address.clone(), why.clone());
                     }
-                    if worst.as_ref().is_none_or(|(worst, _)| *worst < rank) {
-                        worst = Some((rank, Arc::new(error)));
+                    if best_error.as_ref().is_none_or(|(best_rank, _)| *best_rank < rank) {
+                        best_error = Some((rank, Arc::new(error)));
                     }
                 }
             }
         }
         let knows_no_node = self.homes().is_empty();
-        if let Some((_, error)) = worst.as_mut().filter(|_| knows_no_node && tried.len() > 1)
+        if let Some((_, error)) = best_error.as_mut().filter(|_| knows_no_node && tried.len() > 1)
             && let NodeError::Unreachable { why, .. } = &**error
         {
             // No node answers at any address, so the error names all of them.
             let address = tried.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
             *error = Arc::new(NodeError::Unreachable { address, why: why.clone() });
         }
-        if let (Some((0, error)), Some(node), false) = (worst.as_mut(), wanted, knows_no_node) {
+        if !knows_no_node
+            && let Some(node) = wanted
+            && let Some((RANK_OTHER, error)) = best_error.as_mut()
+        {
             // Errors of addresses that belong to other nodes do not explain why this node is missing.
             *error = Arc::new(self.unreachable_error(node, unreachable));
         }
         // A retry is useless if the wanted node itself is incompatible, or if an incompatible node is all that was
         // found.
-        let is_permanent = worst
+        let is_permanent = best_error
             .as_ref()
             .is_some_and(|(rank, _)| *rank > RANK_INCOMPATIBLE || (*rank == RANK_INCOMPATIBLE && knows_no_node));
-        let error = match (worst, wanted) {
+        let error = match (best_error, wanted) {
             (Some((_, error)), _) => error,
             (None, Some(node)) => Arc::new(NodeError::NoAddress { node }),
             (None, None) => Arc::new(no_address()),
@@ -128,11 +133,17 @@ impl Directory {
 /// The [`rank`] of a node of another bank or protocol version. A retry does not resolve these errors.
 const RANK_INCOMPATIBLE: u8 = 4;
 
+/// The [`rank`] of another node at the address.
+const RANK_WRONG_NODE: u8 = 2;
+
+/// The [`rank`] of any other error.
+const RANK_OTHER: u8 = 0;
+
 /// Returns how well an error explains why a node is not found. The caller adds 1 if the error is about that very node.
 fn rank(error: &NodeError) -> u8 {
     match error {
         NodeError::WrongCluster { .. } | NodeError::Version { .. } => RANK_INCOMPATIBLE,
-        NodeError::WrongNode { .. } => 2,
-        _ => 0,
+        NodeError::WrongNode { .. } => RANK_WRONG_NODE,
+        _ => RANK_OTHER,
     }
 }

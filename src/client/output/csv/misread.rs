@@ -11,11 +11,15 @@ pub(crate) fn is_formula(text: &str) -> bool {
     text.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠', '\t', '\r'])
 }
 
-/// Returns true for the name of an error, as in #N/A or #REF!, and for a cell that was too narrow.
+/// Returns true for the name of an error, as in #N/A or #REF!, and for a cell that was too narrow. `name` is the text
+/// after the first `#`.
 pub(crate) fn is_error(name: &str) -> bool {
-    let is_shouted = name.trim_start_matches(['¡', '¿']).starts_with(char::is_uppercase) && name.ends_with(['!', '?']);
+    let is_error_name =
+        name.trim_start_matches(['¡', '¿']).starts_with(char::is_uppercase) && name.ends_with(['!', '?']);
     let is_too_wide = name.len() > 2 && name.bytes().all(|byte| byte == b'#');
-    is_shouted && !name.contains(char::is_whitespace) || is_too_wide || matches!(name, "N/A" | "NV" | "N/D" | "N/V")
+    (is_error_name && !name.contains(char::is_whitespace))
+        || is_too_wide
+        || matches!(name, "N/A" | "NV" | "N/D" | "N/V")
 }
 
 /// Returns true if a spreadsheet may read a text as a day or a time.

@@ -1,4 +1,4 @@
-//! Blocks, and entries of blocks and logs.
+//! The JSON forms of blocks, and of the entries of blocks and logs.
 
 use serde::Serialize;
 
@@ -174,7 +174,12 @@ impl BlockJson {
     /// Returns a block with at most `most` of its entries.
     pub(crate) fn with_first(block: &ledger::Block, most: usize) -> Self {
         let entry = |(entry, time_ms, details)| EntryJson::new(&entry, time_ms, details);
-        let (mut level, mut replaced, mut added, mut removed, mut unit, mut supplied) = Default::default();
+        let mut level = None;
+        let mut replaced = None;
+        let mut added = None;
+        let mut removed = None;
+        let mut unit = None;
+        let mut supplied = None;
         let mut further_units = Vec::new();
         let mut voters = None;
         let mut restored = None;

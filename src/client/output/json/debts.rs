@@ -1,4 +1,6 @@
-//! Floats, and the debts to them.
+//! The JSON forms of floats, and of the debts to them.
+//!
+//! A *float* is an account out of which a site that is cut off advances money to its customers.
 
 use serde::Serialize;
 

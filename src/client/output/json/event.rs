@@ -38,7 +38,9 @@ pub(crate) fn payment_event(
         return None;
     }
     let mut data = json::value(&EntryJson::new(&entry, time_ms, details));
-    (data["from"], data["to"], data["height"]) = (json!(from), json!(to), json!(height));
+    data["from"] = json!(from);
+    data["to"] = json!(to);
+    data["height"] = json!(height);
     // `from` and `to` name the accounts already.
     data.as_object_mut()?.retain(|name, _| !matches!(name.as_str(), "from_account" | "to_account"));
     // Chains of format level 1 have no times.

@@ -1,4 +1,7 @@
 //! Lines of an exported chain as JSON, and their conversion from and to blocks.
+//!
+//! The first line has the genesis, and each further one a block. A file either names its number of blocks, or *grows*
+//! with the chain. The two kinds have different format numbers.
 
 mod change;
 mod entry;
@@ -79,18 +82,18 @@ pub(crate) fn genesis_line(genesis: &Genesis, height: Height, level: u8) -> Stri
     text(&GenesisLine::new(genesis, versions_of(level).export, Some(height)))
 }
 
-fn growing(genesis: &Genesis) -> u32 {
+fn growing_format(genesis: &Genesis) -> u32 {
     versions_of(genesis.level()).growing_export
 }
 
 /// Returns the first bytes of a file that grows with the chain.
 pub(crate) fn growing_header(genesis: &Genesis) -> String {
-    format!("{{\"format\":{},", growing(genesis))
+    format!("{{\"format\":{},", growing_format(genesis))
 }
 
 /// Returns the first line of a file that grows with the chain.
 pub(crate) fn growing_line(genesis: &Genesis) -> String {
-    text(&GenesisLine::new(genesis, growing(genesis), None))
+    text(&GenesisLine::new(genesis, growing_format(genesis), None))
 }
 
 /// Returns the line of a block.
@@ -138,7 +141,8 @@ impl GenesisLine {
 
     /// Converts the line to a genesis. Fails if its hash differs from the id in the line.
     pub(crate) fn genesis(self) -> Result<Genesis, String> {
-        if LEVELS.iter().any(|level| level.growing_export == self.format) == self.height.is_some() {
+        let is_growing = LEVELS.iter().any(|level| level.growing_export == self.format);
+        if is_growing == self.height.is_some() {
             return Err("the number of blocks is missing, or is given in a file that grows".to_owned());
         }
         let units = UnitTable::new(self.unit).with(self.further_units).map_err(|error| error.to_string())?;
@@ -156,6 +160,7 @@ impl BlockLine {
         if let Some(change) = self.change()? {
             return self.checked(Block::of_change(self.height, self.parent, self.state, change));
         }
+        // A run has the consecutive entries of one origin. The extras with the same index have their times and details.
         let mut runs = Vec::<Run>::new();
         let mut extras = Vec::<Extras>::new();
         for entry in &self.entries {

@@ -1,4 +1,6 @@
 //! The accounts and sites behind the names of remote parts.
+//!
+//! A *remote part* is the money of an account at another site than its home: `alice..A@B` is that of `alice@A` at B.
 
 use serde::Serialize;
 

@@ -1,4 +1,7 @@
 //! Explains to people why a request is refused.
+//!
+//! The *reason* is one of the few that every release knows. A *cause* is more specific, and an *obstacle* adds a
+//! circumstance, such as why no advance was made.
 
 use crate::ledger::{Cause, Obstacle, Reason};
 use crate::types::{Amount, Unit, nodes_text};

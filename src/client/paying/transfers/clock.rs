@@ -1,4 +1,6 @@
 //! Gives up orders whose ids are so far in the future that their home will not accept them before the deadline.
+//!
+//! An id begins with a time. A home does not accept an id that is more than a minute ahead of its own clock.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,8 +34,9 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             let after_ms = clocks.accepted_after_ms(self.home, self.orders[*index].id())?;
             let open = self.open.get(index)?;
             let is_first = clocks.is_first(self.orders[*index].id());
-            (after_ms > left_ms && open.turned_away && !open.undecided && (is_first || was_ready))
-                .then_some((*index, is_first))
+            // An id that was sent before may be known to the home, which checks that only once it is ready.
+            let is_undecided_for_sure = open.turned_away && !open.undecided && (is_first || was_ready);
+            (after_ms > left_ms && is_undecided_for_sure).then_some((*index, is_first))
         };
         let rejected: BTreeMap<usize, bool> = self.waiting.iter().filter_map(too_far_ahead).collect();
         let Some((&first_index, &is_first)) = rejected.first_key_value() else { return };

@@ -1,4 +1,8 @@
-//! The kinds of requests that a home decides, and their calls.
+//! The kinds of requests that a home decides, and the call that carries each kind.
+//!
+//! A home of an older release speaks an older *version* of the client protocol, and lacks the later calls. So each
+//! request names the lowest version that it needs, with the advice for a home that is too old. A *leg* is one payment,
+//! hold or refund.
 
 use std::borrow::Cow;
 
@@ -10,6 +14,15 @@ use crate::wire::client::{
     TRANSFERS_MAX, Transfer,
 };
 use crate::wire::version::SCHEDULES;
+
+/// Lowest version with which a home takes references, notes and refunds.
+const TAKES_DETAILS: u32 = 4;
+
+/// Lowest version with which a home takes holds, groups of payments, and states of accounts.
+const TAKES_HOLDS: u32 = 5;
+
+/// Lowest version with which a home pays up to a price.
+const PAYS_UP_TO: u32 = 6;
 
 /// Settings for all requests of a call.
 #[derive(Clone, Copy)]
@@ -116,18 +129,21 @@ impl ClientOrder for LegRequest<'_> {
                 (ORDERS, "it does not support references of holds; run a later version of paxbank there")
             }
             _ if leg.is_ordinary() => match (self.is_together(), details) {
-                (true, _) => (5, "it cannot make payments together; run a later version of paxbank there"),
+                (true, _) => (TAKES_HOLDS, "it cannot make payments together; run a later version of paxbank there"),
                 (_, details) if details.has_terms() => {
-                    (5, "it does not support holds; run a later version of paxbank there")
+                    (TAKES_HOLDS, "it does not support holds; run a later version of paxbank there")
                 }
                 (_, details) if details.is_empty() => (Self::VERSION, Self::TOO_OLD),
-                _ => (4, "it does not support references, notes and refunds; run a later version of paxbank there"),
+                _ => (
+                    TAKES_DETAILS,
+                    "it does not support references, notes and refunds; run a later version of paxbank there",
+                ),
             },
             manner if self.is_together() || details.has_terms() || manner.pays_part && leg.is_refund() => {
                 (ORDERS, "it does not support these options together; run a later version of paxbank there")
             }
             Manner::UP_TO if leg.is_simple() => {
-                (6, "it cannot pay up to a price; run a later version of paxbank there")
+                (PAYS_UP_TO, "it cannot pay up to a price; run a later version of paxbank there")
             }
             Manner { is_alone: true, .. } if leg.is_simple() => {
                 (DECIDES_ALONE, "it cannot decide alone; run a later version of paxbank there")
@@ -158,8 +174,8 @@ impl ClientOrder for LegRequest<'_> {
         let fits = |Self { leg, .. }: &Self| {
             transfers += 1 + leg.others.len();
             are_plain &= leg.is_ordinary() && leg.payment.details.is_empty();
-            transfers <= if are_plain { TRANSFERS_MAX } else { DESCRIBED_MAX }
-                && (version >= ORDERS || leg.is_ordinary())
+            let transfers_max = if are_plain { TRANSFERS_MAX } else { DESCRIBED_MAX };
+            transfers <= transfers_max && (version >= ORDERS || leg.is_ordinary())
         };
         // An older home takes any other leg in a call of its own.
         orders.take_while(fits).count().max(1)
@@ -182,7 +198,8 @@ impl ClientOrder for LegRequest<'_> {
         let mut transfers = Vec::with_capacity(orders.len());
         legs().for_each(|leg| transfers.extend(leg.transfers()));
         let mut details: Vec<_> = (0..).zip(legs().map(|leg| details_for(version, leg).into_owned())).collect();
-        details.retain(|(index, one)| together && *index == 0 || !one.is_empty());
+        // The details of the first leg carry the size of a group, so they stay even if they are empty.
+        details.retain(|(index, one)| (together && *index == 0) || !one.is_empty());
         match details.first_mut() {
             Some((_, first)) if together => first.together = u32::try_from(transfers.len()).unwrap_or(u32::MAX),
             Some(_) => {}
@@ -243,7 +260,7 @@ impl ClientOrder for AccountRequest<'_> {
             _ if self.successor.is_some() => {
                 (ORDERS, "it cannot replace accounts; run a later version of paxbank there")
             }
-            Some(_) => (5, "it does not support frozen accounts; run a later version of paxbank there"),
+            Some(_) => (TAKES_HOLDS, "it does not support frozen accounts; run a later version of paxbank there"),
             None => (Self::VERSION, Self::TOO_OLD),
         }
     }
@@ -267,7 +284,9 @@ impl ClientOrder for AccountRequest<'_> {
             return CallBody::Schedule { id, account, schedule, opens, reference, wait, within_ms };
         }
         // An older home gets the request without its reference (K5).
-        match (reference.filter(|_| version >= ORDERS).or(successor.map(|_| "")), state) {
+        let reference = reference.filter(|_| version >= ORDERS);
+        // Only `Account` can name a successor. An empty reference stands for none.
+        match (reference.or(successor.map(|_| "")), state) {
             (Some(reference), _) => {
                 CallBody::Account { id, account, state, reference: reference.into(), successor, wait, within_ms }
             }

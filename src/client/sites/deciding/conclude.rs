@@ -1,4 +1,7 @@
 //! The step after the answer: a refusal counts only if no other site may have approved the request.
+//!
+//! A *part* is the money of an account at one site. The *survey* has what the sites remember of the id. A *suspect* is
+//! a part whose site may have made the request without saying so. *Patience* is the time limit for one question.
 
 use std::time::Duration;
 
@@ -36,7 +39,8 @@ impl Client {
             return first;
         }
         // After an answer the other silent sites count, and without one the site of the hold.
-        suspects.retain(|suspect| survey.known(id, *suspect).is_none() && (*suspect == part) == result.is_err());
+        let is_relevant = |suspect: AccountId| if result.is_err() { suspect == part } else { suspect != part };
+        suspects.retain(|suspect| survey.known(id, *suspect).is_none() && is_relevant(*suspect));
         if suspects.is_empty() { result } else { Ok(self.unknown_at(id, &suspects, survey, patience)) }
     }
 

@@ -1,4 +1,8 @@
 //! Finds the sites that may have made a request without saying so, and looks for their approval in the chain.
+//!
+//! A *part* is the money of an account at one site, and a *remote part* is one outside its home. The *survey* has what
+//! the sites remember of an id ([`Known`]). *Patience* is the time limit for further questions; with zero, none is
+//! asked.
 
 use std::time::Duration;
 

@@ -1,4 +1,7 @@
-//! Changes of the bank in the line of a block.
+//! Changes of the bank in the line of an exported block.
+//!
+//! Each type here has the fields of one kind of [`Change`], and the ledger's type explains them. Ids of stores are
+//! written as hexadecimal texts.
 
 use std::collections::{BTreeMap, BTreeSet};
 

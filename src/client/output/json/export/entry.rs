@@ -1,4 +1,4 @@
-//! An entry in the line of a block.
+//! An entry in the line of an exported block: its action and its [`Details`], as optional fields.
 
 use serde::{Deserialize, Serialize};
 

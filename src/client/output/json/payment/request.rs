@@ -1,4 +1,7 @@
 //! Adds the request to its outcome, and reads it back.
+//!
+//! A *leg* is one payment, hold or refund, which may name a list of payers. A *remote part* is the money of an account
+//! at another site than its home.
 
 use super::OutcomeJson;
 use crate::client::output::json::Digits;
@@ -50,7 +53,8 @@ impl OutcomeJson {
     #[cfg(feature = "cli")]
     pub(crate) fn of_leg(mut self, order: &crate::client::CheckedLeg) -> Self {
         if !order.others.is_empty() {
-            *if order.is_refund() { &mut self.to } else { &mut self.from } = None;
+            let listed_side = if order.is_refund() { &mut self.to } else { &mut self.from };
+            *listed_side = None;
             let from = self.from;
             self = self.paid_by(from);
         }
