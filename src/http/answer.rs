@@ -1,4 +1,4 @@
-//! Error responses.
+//! Error responses. A handler returns a [`Problem`], which becomes a status and a JSON body with a code and a message.
 
 use std::fmt;
 

@@ -1,4 +1,7 @@
 //! Requests with many payments, which are independent of each other or made as a group.
+//!
+//! A checked payment is a *leg*. The *key* of a list is its header `Idempotency-Key` or its `reference`: with the same
+//! key, a retry pays nothing twice.
 
 use std::time::Duration;
 
@@ -169,6 +172,8 @@ async fn pay(
         ListResult::Done(checked) => checked,
         ListResult::KeyUsed(conflicts) => return Ok(ListResult::KeyUsed(conflicts)),
     };
+    // From here on, `checked` has only the positions: `Ok(())` for each leg in `legs`, and the outcome of each other
+    // one.
     let mut legs = Vec::with_capacity(checked.len());
     let checked: Vec<_> = checked.into_iter().map(|leg| leg.map(|leg| legs.push(leg))).collect();
     let not_sent = |leg: &CheckedLeg, code: &str, why: String| {

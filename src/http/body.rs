@@ -45,6 +45,7 @@ impl<T: DeserializeOwned + 'static> FromRequest for Body<T> {
             let late = || format!("the body did not come within {BODY_WITHIN:?}; nothing was done: send it again");
             let late = |_| Problem::new(StatusCode::REQUEST_TIMEOUT, "timed_out", late());
             let bytes = timeout(BODY_WITHIN, bytes).await.map_err(late)?.map_err(|error| read_problem(&error))?;
+            // The body may begin with a byte order mark: that of UTF-16 in either byte order, or that of UTF-8.
             let text: Cow<'_, [u8]> = match &bytes[..] {
                 [0xff, 0xfe, text @ ..] => utf_16(text, u16::from_le_bytes)?.into_bytes().into(),
                 [0xfe, 0xff, text @ ..] => utf_16(text, u16::from_be_bytes)?.into_bytes().into(),

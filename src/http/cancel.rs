@@ -1,4 +1,6 @@
 //! The request that cancels a payment at every site that could make it.
+//!
+//! A *site* is a node at which an account can pay. Each decides for itself, so all of them have to refuse the id.
 
 use std::time::Duration;
 

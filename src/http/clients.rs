@@ -1,4 +1,8 @@
 //! Callers of the HTTP server: their admission, their rights, and the limit of their orders.
+//!
+//! A *caller* sends an HTTP request, and a *client* is the connection with the bank that the request borrows. An
+//! *order* is a request that moves money or changes an account. Each order in progress has one of [`ORDERS_MAX`]
+//! *slots*.
 
 use std::collections::VecDeque;
 use std::future::{Ready, ready};
@@ -159,7 +163,8 @@ impl HttpCaller {
         let client = self.clients.pool.lend_for_order(self.login()?, sharing)?.with_till_site(self.till_site);
         let mut running = RunningOrder { clients: &self.clients, work: None };
         let (work, _) = running.work.insert((Box::pin(work(client)), slot));
-        if sharing == Sharing::Always && self.clients.slots.available_permits() < ORDERS_MAX - 1 {
+        let has_other_orders = || self.clients.slots.available_permits() < ORDERS_MAX - 1;
+        if sharing == Sharing::Always && has_other_orders() {
             // All requests that have arrived are read first. They then wake the node once, and share a write.
             yield_now().await;
         }

@@ -7,6 +7,7 @@ use super::answer::Problem;
 use crate::node::demo::{DemoError, DemoOrder, Link, Orders};
 use crate::types::NodeId;
 
+/// Passes an order to the demo, and returns its answer as JSON.
 async fn give(orders: &Orders, order: DemoOrder) -> Result<HttpResponse, Problem> {
     match orders.give(order).await {
         Ok(standing) => Ok(HttpResponse::Ok().json(standing)),

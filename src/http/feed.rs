@@ -30,6 +30,7 @@ pub(super) type Numbered = (u64, Bytes);
 
 pub(super) struct BlockFeed {
     monitor: Watched,
+    /// The height of the chain, and when it was read.
     tip: Mutex<Option<(Instant, u64)>>,
     recent: Mutex<RecentBlocks>,
 }
@@ -46,12 +47,14 @@ impl RecentBlocks {
         self.blocks.back().map_or(0, |(height, _)| *height)
     }
 
+    /// Returns the cached blocks after the height `last`, or `None` if the next one is not among them.
     fn after(&self, last: u64) -> Option<Vec<Numbered>> {
         let skipped = usize::try_from((last + 1).checked_sub(self.blocks.front()?.0)?).ok()?;
         let found: Vec<_> = self.blocks.iter().skip(skipped).cloned().collect();
         (!found.is_empty()).then_some(found)
     }
 
+    /// Appends blocks, and drops the oldest ones above the limit. After a gap, the cache begins anew.
     fn add(&mut self, found: &[Numbered]) {
         if found.first().is_some_and(|(first, _)| *first != self.last() + 1) {
             *self = Self::default();

@@ -71,7 +71,9 @@ impl Guard {
 /// same token.
 struct AuditedRequest {
     from: Option<SocketAddr>,
+    /// The fingerprint of the caller's token.
     shown: Option<String>,
+    /// The method and the path.
     what: String,
     /// `None` if the caller closed the connection before the response.
     status: Option<StatusCode>,

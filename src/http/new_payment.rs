@@ -1,4 +1,7 @@
 //! The body of a request for a payment, and the checks before it is sent.
+//!
+//! The body becomes a *leg*, which is the client's form of one payment or hold. The *key* of a request is its header
+//! `Idempotency-Key` (`key.rs`).
 
 use std::time::Duration;
 

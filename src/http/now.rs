@@ -27,8 +27,11 @@ const CACHE_TIME: Duration = Duration::from_millis(500);
 /// Timeout for each request to a node.
 const WITHIN: Duration = Duration::from_secs(1);
 
-/// Maximum number of blocks, and of entries of each block.
-const BLOCKS: (usize, usize) = (8, 20);
+/// Maximum number of blocks.
+const BLOCKS_MAX: usize = 8;
+
+/// Maximum number of entries of each block.
+const BLOCK_ENTRIES_MAX: usize = 20;
 
 /// Maximum number of unsettled entries of each node.
 const LOG_ENTRIES_MAX: usize = 6;
@@ -39,8 +42,8 @@ const RECENT_MS: u64 = 10_000;
 /// The cached data: with accounts for callers that may read all of them, and without for others.
 #[derive(Default)]
 pub(super) struct Now {
-    whole: Mutex<Option<CachedPage>>,
-    open: Mutex<Option<CachedPage>>,
+    with_accounts: Mutex<Option<CachedPage>>,
+    without_accounts: Mutex<Option<CachedPage>>,
 }
 
 struct CachedPage {
@@ -72,6 +75,7 @@ struct PageData<'a> {
 /// Data that is read again after a node has changed.
 #[derive(Clone, Default, Serialize)]
 struct BankSnapshot {
+    /// The progress of the nodes when the data was read. Empty if a part is missing, so that it is read again.
     #[serde(skip)]
     of: Vec<NodeProgress>,
     /// Balance of each node's own account.
@@ -96,9 +100,11 @@ struct ShownBlock {
 type NodeProgress = (NodeId, State, Height, Option<u64>);
 
 impl Now {
+    /// Returns the JSON for a caller, as [`CachedPage::response_for`] does. Reads it again if the cache is too old.
     pub(super) async fn get(&self, caller: &HttpCaller) -> Result<(web::Bytes, bool), Problem> {
         let can_read_all = caller.can_read_all();
-        let mut last = if can_read_all { &self.whole } else { &self.open }.lock().await;
+        let cache = if can_read_all { &self.with_accounts } else { &self.without_accounts };
+        let mut last = cache.lock().await;
         if let Some(cached) = last.as_mut().filter(|cached| cached.since.elapsed() < CACHE_TIME) {
             return Ok(cached.response_for(caller, can_read_all));
         }
@@ -133,6 +139,7 @@ async fn read(client: &Client, of: Vec<NodeProgress>, before: BankSnapshot, can_
         shown.logs.insert(*node, log.unwrap_or_default());
         shown.balances.extend(balance.ok().flatten().map(|balance| (*node, balance)));
         let now_ms = messages.iter().flatten().map(|sent| sent.at_ms).max().unwrap_or(0);
+        // Messages of Paxos count if they are about the last two blocks or a later one, and others if they are recent.
         let is_new = |sent: &SentMessage| match sent.ballot.is_some() || sent.name == "COMMIT" {
             true => sent.height >= Some(Height(tip.0.saturating_sub(1))),
             false => sent.at_ms + RECENT_MS > now_ms,
@@ -187,19 +194,19 @@ async fn query_node(client: &Client, node: NodeId, state: State, can_read_all: b
 
 /// Adds new blocks, and removes the oldest ones above the limit.
 async fn read_blocks(client: &Client, tip: Height, blocks: &mut Vec<Arc<ShownBlock>>) -> Option<()> {
-    if blocks.is_empty() && tip.0 < BLOCKS.0 as u64 {
+    if blocks.is_empty() && tip.0 < BLOCKS_MAX as u64 {
         blocks.push(Arc::new(ShownBlock { block: BlockJson::first(client.lineage()?.genesis()), more: 0 }));
     }
     let known = blocks.last().map_or(0, |last| last.block.height.0);
-    let first = (tip.0 + 1).saturating_sub(BLOCKS.0 as u64).max(known + 1);
+    let first = (tip.0 + 1).saturating_sub(BLOCKS_MAX as u64).max(known + 1);
     let mut pages = client.chain(None, Height(first), Some(tip), WITHIN);
     while let Some(page) = pages.next().await.ok()? {
         let part = |block: &Arc<ledger::Block>| {
-            let more = block.entry_count().saturating_sub(BLOCKS.1);
-            Arc::new(ShownBlock { block: BlockJson::with_first(block, BLOCKS.1), more })
+            let more = block.entry_count().saturating_sub(BLOCK_ENTRIES_MAX);
+            Arc::new(ShownBlock { block: BlockJson::with_first(block, BLOCK_ENTRIES_MAX), more })
         };
         blocks.extend(page.iter().map(part));
     }
-    blocks.drain(..blocks.len().saturating_sub(BLOCKS.0));
+    blocks.drain(..blocks.len().saturating_sub(BLOCKS_MAX));
     Some(())
 }

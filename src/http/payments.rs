@@ -1,6 +1,7 @@
 //! Requests for payments. Each payment is made only once, however often it is sent.
 //!
-//! A site is a node that can pay out of an account: its home, or another node that has a part of its money.
+//! A *site* is a node that can pay out of an account: its home, or another node that has a part of its money. A *leg*
+//! is the client's form of one payment or hold.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -136,6 +137,7 @@ pub(super) async fn send_until_decided<F: Future<Output = Result<Receipt, Client
     }
 }
 
+/// Turns the result of a request into its outcome. A conflict is a refusal.
 pub(super) fn outcome_of_receipt(
     id: TransferId,
     (action, details): AskedAction<'_>,

@@ -1,7 +1,8 @@
 //! Positions in event streams, which clients keep to continue after a break.
 //!
 //! Each bank numbers its events from 1, and a restored bank has other events above its fork. So the position that a
-//! browser keeps also identifies the bank. It is still a number, as programs expect.
+//! browser keeps also identifies the bank. It is still a number, as programs expect. The *fork* is the last block that
+//! the restored bank shares with the lost one.
 
 use crate::ledger::lineage::stream_mark;
 use crate::types::Hash;

@@ -3,6 +3,9 @@
 //! The sales of one token share a client. Any other request has one of its own if it can, because a node answers the
 //! questions of a connection one after the other. But nodes take few connections. So beyond some number, reads wait for
 //! their turn, and orders use the shared client.
+//!
+//! An *order* moves money or changes an account. A *sale* is a single payment that is no refund and no charge of a
+//! hold, and whose id the server generates.
 
 use std::collections::VecDeque;
 use std::ops::Deref;

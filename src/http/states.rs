@@ -1,4 +1,6 @@
 //! Requests that freeze, close, reopen or replace an account.
+//!
+//! A replacement is a freeze that names a *successor*: the account that gets the money of the old one.
 
 use actix_web::{HttpRequest, HttpResponse, post, web};
 use futures_util::FutureExt as _;

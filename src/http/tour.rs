@@ -37,6 +37,7 @@ const OPENING: u64 = 100;
 #[derive(Clone, Copy)]
 enum TourEvent {
     Begin,
+    /// The payer, the payee and the amount.
     Pay(&'static str, &'static str, u64),
     /// Like `Pay`, but the node with the last name is killed when ACCEPT is sent to it.
     PayWhileDying(&'static str, &'static str, u64, &'static str),
@@ -114,13 +115,14 @@ impl TourNode {
 
 /// Records the messages between the nodes.
 #[derive(Default)]
-struct Wire {
+struct MessageRecorder {
     recorded: Vec<RecordedMessage>,
     /// Node that loses the next ACCEPT message to it, and the notification of that loss.
     trap: Option<(NodeId, Rc<Notify>)>,
 }
 
-impl Wire {
+impl MessageRecorder {
+    /// Records a message. Returns false if it gets lost.
     fn pass(&mut self, Outgoing { from, to, message, .. }: &Outgoing) -> bool {
         let is_trapped = |trap: &mut (NodeId, Rc<Notify>)| trap.0 == *to && message.name() == "ACCEPT";
         let trap = self.trap.take_if(is_trapped);
@@ -135,16 +137,18 @@ impl Wire {
     }
 }
 
+/// The three nodes that play the example.
 struct Stage {
     cluster: Cluster,
     genesis: Genesis,
-    wire: Rc<RefCell<Wire>>,
+    wire: Rc<RefCell<MessageRecorder>>,
     entropy: Entropy,
+    /// The greatest height so far.
     height: Height,
 }
 
 impl Stage {
-    async fn set() -> Result<Self, ClusterError> {
+    async fn start() -> Result<Self, ClusterError> {
         let nodes: BTreeSet<NodeId> = ["A", "B", "C"].into_iter().flat_map(str::parse).collect();
         let genesis = Genesis::with_equal_openings(nodes, Amount::new(OPENING)).expect("three nodes are a bank");
         // Blocks are created only when a payment needs money of other nodes, so that each run is the same.
@@ -152,7 +156,7 @@ impl Stage {
         let mut timing = Timing { settle_age: None, ..Timing::default() };
         timing.proposer.grace = None;
         let mut entropy = Entropy::from_os();
-        let wire = Rc::<RefCell<Wire>>::default();
+        let wire = Rc::<RefCell<MessageRecorder>>::default();
         let recorder = wire.clone();
         let tap = Box::new(move |message: &Outgoing| recorder.borrow_mut().pass(message));
         let config = ClusterConfig { genesis: genesis.clone(), limits, timing, store: StoreAddress::Memory };
@@ -245,7 +249,7 @@ async fn played() -> Result<web::Bytes, Problem> {
         tracing::subscriber::with_default(NoSubscriber::default(), || {
             let played = actix_rt::System::new().block_on(async {
                 let played = async {
-                    let mut stage = Stage::set().await?;
+                    let mut stage = Stage::start().await?;
                     let mut steps = Vec::new();
                     for event in SCRIPT {
                         steps.push(stage.play(event).await?);

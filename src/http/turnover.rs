@@ -126,6 +126,7 @@ pub(super) async fn get_turnover(
     let client = caller.client().await?;
     let FromNode { node, told: page } = client.turnover(&query, params.1.within_ms.0).await?;
     let units = client.units(params.1.within_ms.0).await?;
+    // The word with which the names of its accounts begin identifies a further unit. The bank's own has none.
     let json = |period: usize, site, word: Option<UnitWord>, sums: Turnover| {
         let further = units.further().iter().find(|further| Some(further.word) == word);
         let from_ms = query.edges_ms[period];
@@ -171,6 +172,7 @@ impl TurnoverParams {
         let zone = time_zone(self.zone.as_deref())?;
         let to_ms = self.to_ms.0;
         let next = |start_ms: &u64| self.by.next_start(*start_ms, &zone).filter(|next_ms| *next_ms < to_ms);
+        // The edges are the beginning of each line's period, and then the end of the last one.
         let edges_ms = std::iter::successors(Some(self.from_ms.0), next).take(PERIODS_MAX + 1).chain([to_ms]).collect();
         let query = TurnoverQuery { edges_ms, of, by_site: self.by == TurnoverBy::Site, unsettled: self.unsettled };
         query.mistake().map_or(Ok(query), |mistake| Err(Problem::usage(mistake)))

@@ -1,4 +1,6 @@
 //! Checks that the amounts of a request are meant in the units of their accounts (L11, U5).
+//!
+//! A *unit* is what an account counts, such as EUR or points. Amounts are whole numbers of its smallest part.
 
 use std::time::Duration;
 

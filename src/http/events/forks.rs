@@ -1,4 +1,7 @@
 //! Continues the stream of a lost bank in the restored one, if the client has nothing above the fork (B6).
+//!
+//! The *fork* is the last block that both banks have. A *position* is the number of an event together with the *mark*
+//! of its bank (`place.rs`).
 
 use actix_web::http::StatusCode;
 
