@@ -42,16 +42,16 @@ pub(super) fn naming_expired(local: &LocalBank, part: AccountId) -> Grounds {
 ///
 /// A new account gets the end of its rule. A change is a transfer of 0 to the account that is to get the rest, or that
 /// pays the refills. If there is none, the account stays its own payee, and [`grounds_against`] refuses that.
-pub(super) fn complete(local: &LocalBank, order: &AccountOrder, now_ms: u64) -> Option<AccountOrder> {
+pub(super) fn complete(local: &LocalBank, order: &AccountOrder, now_ms: impl Fn() -> u64) -> Option<AccountOrder> {
     let account = local.bank.whole_of(order.account());
     let rule = || local.bank.expiry_rule_for(account);
     let (schedule, payee) = match (order.operation.action, order.schedule()) {
-        (Action::Open { account }, None) if !account.is_remote_part() && now_ms > 0 => {
-            (Some(Schedule::End(rule()?.end_of_new(now_ms)?)), None)
+        (Action::Open { account }, None) if !account.is_remote_part() && local.wall_ms > 0 => {
+            (Some(Schedule::End(rule()?.end_of_new(now_ms())?)), None)
         }
         (Action::Open { .. }, Some(Schedule::End(End::Never))) if rule().is_none() => (None, None),
         (Action::Transfer { .. }, Some(Schedule::Refill(new))) => {
-            (Some(Schedule::Refill(new.following(local.refill_of(account), now_ms))), Some(new.source))
+            (Some(Schedule::Refill(new.following(local.refill_of(account), now_ms()))), Some(new.source))
         }
         (Action::Transfer { .. }, Some(end @ Schedule::End(_))) => (Some(end.clone()), Some(rule()?.rest_to)),
         (Action::Transfer { .. }, Some(stop)) => (Some(stop.clone()), Some(local.refill_of(account)?.source)),
