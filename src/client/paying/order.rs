@@ -244,7 +244,8 @@ impl Order<AccountChange> {
     /// Returns an order that sets the end of an account, which an [`ExpiryRule`](crate::ledger::ExpiryRule) must cover.
     ///
     /// Any site that is not limited can decide the order, and the last end in the chain counts. A later end revives an
-    /// expired account. The receipt then has the money that was `swept`.
+    /// expired account. The receipt then has the money that was `swept`. With [`Order::settled`], it also has the
+    /// sites that were `not_heard`, which still go by the old end.
     pub fn expire(account: AccountId, end: End) -> Self {
         Self::schedule(account, Schedule::End(end))
     }

@@ -8,7 +8,7 @@ use super::sending::Delivery;
 use super::transfers::AccountRequest;
 use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
 use crate::client::{Client, ClientError, Outcome, Receipt};
-use crate::ledger::{Action, DueMark, Schedule};
+use crate::ledger::{Action, DueMark, Schedule, Wait};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
 use crate::wire::client::{CallBody, ListedPayment, PaymentsQuery, ReplyBody};
 
@@ -57,11 +57,14 @@ impl Client {
                 self.decide_at_one_site(request, delivery.left(), send).await?
             }
         };
-        let swept = match receipt.outcome {
-            Outcome::Approved(approval) => self.sweeps_at(approval.origin, account.whole()).await,
-            _ => Vec::new(),
-        };
-        Ok(Receipt { swept, payer: None, ..receipt })
+        let mut receipt = Receipt { payer: None, ..receipt };
+        if let Outcome::Approved(approval) = receipt.outcome {
+            receipt.swept = self.sweeps_at(approval.origin, account.whole()).await;
+            if delivery.wait == Wait::Settled {
+                receipt.not_heard = self.unaware_sites(account.whole(), approval, Wait::Settled).await;
+            }
+        }
+        Ok(receipt)
     }
 
     /// Returns the sweeps among the last payments of an account, as a site knows them.

@@ -281,8 +281,8 @@ impl Client {
         }
     }
 
-    /// Returns the sites that do not respond, or that lack the block of a freeze for which the client has waited.
-    async fn unaware_sites(&self, account: AccountId, approval: Approval, wait: Wait) -> BTreeSet<NodeId> {
+    /// Returns the sites that do not respond, or that lack the block of a change for which the client has waited.
+    pub(super) async fn unaware_sites(&self, account: AccountId, approval: Approval, wait: Wait) -> BTreeSet<NodeId> {
         let mut sites = self.deciders(Payer::Account(account)).unwrap_or_default();
         sites.remove(&approval.origin);
         if approval.height.is_none() && (wait == Wait::Settled || self.has_backlog(approval.origin).await) {
