@@ -65,6 +65,9 @@ impl Distances {
 /// answers then mean that it is busy or has a slow disk, which the fixed timeouts of the roles allow for.
 const NEAR: Duration = Duration::from_millis(20);
 
+/// An answer time that a near peer has only if its disk is slow. The roles do not wait that long for a near peer.
+const SLOW: Duration = Duration::from_millis(200);
+
 /// The longest answer time that is used, whatever was measured: the peer's disk may have hung.
 pub(super) const ROUND_TRIP_MAX: Duration = Duration::from_secs(4);
 
@@ -86,6 +89,8 @@ pub(super) struct RoundTripTimer {
     smoothed: Option<(Duration, Duration)>,
     /// The answer time that the roles were told last.
     reported: Option<Duration>,
+    /// The time of the last answer.
+    last: Duration,
     /// A RECONCILE_REQUEST was given up. Its answer may still come.
     overdue: bool,
 }
@@ -171,6 +176,11 @@ impl RoundTripTimer {
         self.shortest.is_some_and(|shortest| shortest < NEAR)
     }
 
+    /// Returns true if the peer has been near, and its last answer was slow.
+    pub(super) fn may_have_moved(&self) -> bool {
+        self.is_near() && self.last > SLOW
+    }
+
     /// Returns true if the peer is known to be far away.
     pub(super) fn is_far(&self) -> bool {
         self.reported.is_some_and(|within| !within.is_zero())
@@ -188,6 +198,7 @@ impl RoundTripTimer {
         if question == PeerRequest::Reconcile {
             self.shortest = Some(self.shortest.map_or(took, |shortest| shortest.min(took)));
         }
+        self.last = took;
         let within = self.add_sample(took);
         // Nothing is reported before an answer without a write has shown whether the peer is near.
         self.shortest?;

@@ -31,12 +31,13 @@ use crate::wire::connect::dial_out_address;
 /// what matters.
 const HELD_MAX: usize = 256;
 
-/// A link with a shop is measured this many times, and then once in as many heartbeats. Most shops are far, and probes
-/// would be two thirds of their messages.
+/// A link with a shop is measured this many times, and then once in [`SHOP_PROBE_INTERVAL`] heartbeats. Most shops are
+/// far, and probes would be most of their traffic (D8).
 const SHOP_PROBES: u64 = 16;
+const SHOP_PROBE_INTERVAL: u64 = 240;
 
 /// The longest time for which collections wait for a limited site, which may be slow on purpose (T2).
-const LIMITED_WAIT_MAX: Duration = Duration::from_secs(1);
+const LIMITED_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// The link to one peer.
 pub struct PeerLinkActor {
@@ -162,12 +163,18 @@ impl PeerLinkActor {
     /// Sends the smallest request, for which no node writes anything, to measure the peer. A single slow response, as
     /// after a cold start, does not make the peer far for good: requests are sent until it turns out to be near.
     fn probe(&mut self) -> Vec<Effect<LinkAction>> {
+        // A shop's router may change to a slower line, and keep its connections.
+        if self.core.has_shop() && self.round_trips.may_have_moved() {
+            self.round_trips.forget();
+            self.probes_due = 0;
+        }
         let is_probing = self.probe_sent_at.is_some_and(|since| since.elapsed() < ROUND_TRIP_MAX);
         if is_probing || self.round_trips.is_near() || !self.core.is_up() {
             return Vec::new();
         }
         self.probes_due += 1;
-        if self.core.has_shop() && self.probes_due > SHOP_PROBES && !self.probes_due.is_multiple_of(SHOP_PROBES) {
+        if self.core.has_shop() && self.probes_due > SHOP_PROBES && !self.probes_due.is_multiple_of(SHOP_PROBE_INTERVAL)
+        {
             return Vec::new();
         }
         self.probe_sent_at = Some(Instant::now());

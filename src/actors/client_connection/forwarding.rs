@@ -27,6 +27,9 @@ use crate::wire::socket::{ReadHalf, WriteHalf};
 /// Time limit to resolve the address of a peer, and to connect.
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 
+/// Time limit for the connection of a shop that was called. It takes two round trips of the shop's line (D8).
+const CALL_BACK_WITHIN: Duration = Duration::from_secs(4);
+
 /// Time for the last answers of a shop whose link has ended.
 const LINGER: Duration = Duration::from_millis(200);
 
@@ -62,7 +65,7 @@ impl Forwarder {
         let place = self.places.clone().try_acquire_owned().ok()?;
         let ((forwarded, peer), line) = match self.call(forward_to).await {
             Some(PlacedCall { stream, line }) => {
-                ((forward_to, timeout(CONNECT_WITHIN, stream).await.ok()?.ok()?), Some(line))
+                ((forward_to, timeout(CALL_BACK_WITHIN, stream).await.ok()?.ok()?), Some(line))
             }
             None => (self.dial(forward_to).await?, None),
         };

@@ -30,7 +30,7 @@ use crate::wire::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, Reply, ReplyBody, ReplyFrame,
     common_version,
 };
-use crate::wire::connect::connect_any;
+use crate::wire::connect::{connect_any, is_dial_out};
 use crate::wire::frame::{FrameError, FrameLimits, frame_of, read_frame};
 use crate::wire::shortcut::{Shortcut, SocketEnds};
 use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
@@ -42,6 +42,13 @@ pub(super) const REPLY_LIMITS: FrameLimits =
 /// Time limit for the greeting, as a multiple of the time that connecting took. It allows for one lost packet, which
 /// arrives after three round trips.
 const GREETING_TIME_FACTOR: u32 = 5;
+
+/// Time limit for the greeting of a shop that dials out. The voter calls it, and it dials, opens TLS and answers. That
+/// takes four round trips of its line (D8).
+pub(super) const SHOP_GREETING_WITHIN: Duration = Duration::from_secs(8);
+
+/// The longest round trip for which a call waits beyond its time limit.
+const LINE_DELAY_MAX: Duration = Duration::from_secs(2);
 
 /// Maximum number of frames that wait for the writer. Each has less than two megabytes.
 const QUEUE_FRAMES: usize = 16;
@@ -66,6 +73,8 @@ pub(in crate::client) struct NodeConnection {
     address: String,
     /// Version of the protocol on this connection.
     protocol_version: u32,
+    /// The round trip of a slow line, or else zero. An answer that left the node in time needs that long to arrive.
+    line_delay: Duration,
     /// The last reading of the node's monotonic clock. Deadlines are times on that clock.
     steady: Mutex<SteadyReading>,
     /// Held while the clock is read again.
@@ -104,7 +113,9 @@ impl NodeConnection {
             _ => None,
         };
         // A node that is far away, or behind a link that loses packets, also needs longer for its answer.
-        let within = within.max(began.elapsed() * GREETING_TIME_FACTOR);
+        let connecting = began.elapsed();
+        let is_called = hop.forward_to.is_some() && is_dial_out(address);
+        let within = within.max(if is_called { SHOP_GREETING_WITHIN } else { connecting * GREETING_TIME_FACTOR });
         let greeted_at = Instant::now();
         let greeted = timeout(within, greeter.greet(address, stream, hop)).await;
         let (reader, writer, greeting) =
@@ -125,12 +136,16 @@ impl NodeConnection {
         let permits = Semaphore::new(CALLS_MAX);
         let protocol_version = common_version(welcome.version, welcome.newest).unwrap_or(CLIENT_PROTOCOL_VERSION);
         let steady = Mutex::new(SteadyReading::new(welcome.steady_ms, greeted_at));
+        // Rounded up, because a proxy on the way may save one of the four round trips.
+        let round_trip = if is_called { greeted_at.elapsed() / 3 } else { connecting };
+        let line_delay = if round_trip > ROUND_TRIP_MAX { round_trip.min(LINE_DELAY_MAX) } else { Duration::ZERO };
         let address = address.to_owned();
         let tasks = [read, write];
         let shortcut = OnceCell::new();
         let connection = Self {
             address,
             protocol_version,
+            line_delay,
             steady,
             clock_refresh: Default::default(),
             calls,
@@ -239,7 +254,7 @@ impl NodeConnection {
         let Some((_permit, queue_slot)) = self.reserve_call(until, None).await else { return Err(self.last_error()) };
         let (tag, answer) = self.calls.wait_for_one()?;
         self.send(queue_slot, CallFrame::new(tag.number(), ask(within(until)), parsed_with));
-        match timeout_at(until, answer).await {
+        match timeout_at(until + self.line_delay, answer).await {
             Ok(Ok(result)) => result.map(|reply| self.believed(reply)),
             Ok(Err(_)) => Err(self.last_error()),
             Err(_) => Err(self.give_up(began)),
@@ -264,7 +279,7 @@ impl NodeConnection {
         };
         let call = CallFrame::new(tag.number(), ask(within(until)), client.parsed_with());
         self.send(queue_slot, CallFrame { repeated_ms: client.repeated_ms, ..call });
-        match timeout_at(until, ended).await {
+        match timeout_at(until + self.line_delay, ended).await {
             Ok(Ok(FinishedBatch(batch))) => batch,
             Ok(Err(_)) => BatchResult::lost(count, self.last_error()),
             Err(_) => {

@@ -386,11 +386,12 @@ impl Directory {
             let why = "this client asks only its own node".to_owned();
             return Err(NodeError::Unreachable { address: address.to_owned(), why });
         }
-        let within = self.connect_within.min(until.saturating_duration_since(Instant::now()));
+        let left = until.saturating_duration_since(Instant::now());
+        let within = self.connect_within.min(left);
         let opened = timeout_at(until, NodeConnection::open(address, route, within, &self.greeter, &self.units)).await;
         let (connection, Greeting { welcome, further, earlier, voters, bound_to, till, is_limited, is_distrusted }) =
             opened.unwrap_or_else(|_| {
-                let why = format!("no answer within {within:.1?}");
+                let why = format!("no answer within {left:.1?}");
                 Err(NodeError::Unreachable { address: address.to_owned(), why })
             })?;
         let Welcome { node, cluster: found, homes, heirs, unit, .. } = welcome;

@@ -289,7 +289,8 @@ impl Client {
             return sites;
         }
         let height = approval.height.unwrap_or_default();
-        let until = Instant::now() + SITE_WITHIN;
+        let sites = Vec::from_iter(sites);
+        let until = self.directory.reach_shops(&sites, Instant::now() + SITE_WITHIN).await;
         let check = |site| self.check_height(site, height, until);
         self.ask_each(sites.into_iter(), until, check, |_, ()| Ok(MoreAnswers::Needed)).await.into_keys().collect()
     }

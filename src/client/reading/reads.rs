@@ -297,6 +297,7 @@ impl Client {
         until: Instant,
         ask: CallBody,
     ) -> Result<ReplyBody, Missed> {
+        let until = self.directory.reach_shops(&[node], until).await;
         self.try_for(node, until, Instant::now() + self.options.try_within, ask).await
     }
 

@@ -57,12 +57,21 @@ pub(in crate::client) struct Questions {
     pub(in crate::client) named: Option<BTreeSet<NodeId>>,
     /// The remote parts that the requests name. A limited site is not believed about the ids of others (T4).
     pub(super) named_parts: BTreeSet<AccountId>,
+    /// The sites that get the time to connect over a slow line (D8). `None` stands for all.
+    pub(super) needed: Option<Vec<NodeId>>,
 }
 
 impl Questions {
     /// Creates questions without ids.
     pub(in crate::client) fn new(preferred: BTreeSet<NodeId>, patience: Duration) -> Self {
-        Self { preferred, ids: Vec::new(), patience, named: None, named_parts: BTreeSet::new() }
+        Self {
+            preferred,
+            ids: Vec::new(),
+            patience,
+            named: None,
+            named_parts: BTreeSet::new(),
+            needed: Some(Vec::new()),
+        }
     }
 
     /// Returns true if the survey neither asks this site nor waits for it.
@@ -196,7 +205,7 @@ impl Client {
 
     /// Asks all sites whether they can decide.
     pub(in crate::client) async fn survey_all(&self, deadline: Duration) -> Survey {
-        let questions = Questions::new(BTreeSet::new(), self.patience(deadline));
+        let questions = Questions { needed: None, ..Questions::new(BTreeSet::new(), self.patience(deadline)) };
         self.survey(&questions, |_| false).await
     }
 
@@ -228,12 +237,16 @@ impl Client {
     /// always first, because their answers show which sites are off.
     pub(in crate::client) async fn survey(&self, questions: &Questions, is_enough: impl Fn(&Survey) -> bool) -> Survey {
         let Questions { preferred, ids, patience, .. } = questions;
-        let began = Instant::now();
+        let mut began = Instant::now();
         let mut survey = Survey::default();
         // The first connection tells the client which sites there are.
         if self.directory.homes().is_empty() {
             drop(self.directory.connection(None, began + *patience).await);
         }
+        let calling = Instant::now();
+        let needed = questions.needed.clone().unwrap_or_else(|| self.directory.homes().into_keys().collect());
+        self.directory.reach_shops(&needed, calling + *patience).await;
+        began += calling.elapsed();
         let ask = |site| async move { (site, self.ask_site(site, questions).await) };
         let mut asking: FuturesUnordered<_> = preferred.iter().copied().map(ask).collect();
         let mut asked = preferred.clone();

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use futures_util::future::{BoxFuture, Either, select};
+use futures_util::future::{BoxFuture, Either, join_all, select};
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Directory;
-use crate::client::connections::connection::{NodeConnection, locked};
+use crate::client::connections::connection::{NodeConnection, SHOP_GREETING_WITHIN, locked};
 use crate::client::connections::greeting::Hop;
 use crate::client::error::NodeError;
 use crate::types::NodeId;
@@ -26,11 +26,17 @@ const HEAD_START: Duration = Duration::from_millis(500);
 /// Time for which the client relies on what a gateway has said about its links to shops.
 const LINKS_VALID_FOR: Duration = Duration::from_millis(100);
 
+/// The time for the question of a step, after it has waited for a slow shop.
+const QUESTION_WITHIN: Duration = Duration::from_secs(2);
+
+/// Steps with a shorter time limit are in a hurry, and do without a slow shop.
+const PATIENT_STEP_MIN: Duration = Duration::from_millis(1_500);
+
 type Opened = Result<Arc<NodeConnection>, NodeError>;
 
 impl Directory {
     /// Returns the connection that `direct` makes with the node at `address`, or else one that a gateway forwards. The
-    /// error is that of `direct`, unless the node itself rejects the client.
+    /// error is that of `direct`, unless the node itself rejects the client, or only dials out.
     pub(in crate::client) async fn or_forwarded(
         &self,
         direct: impl Future<Output = Opened>,
@@ -52,6 +58,32 @@ impl Directory {
                 Either::Right((_, direct)) => direct.await,
             },
         }
+    }
+
+    /// Connects with those of these sites that only dial out, for a step with the time limit `until`. Over a slow line
+    /// that takes longer than most steps may (D8). Returns the new time limit of the step.
+    ///
+    /// A shop that is off costs no time, because no voter has a link to it. The client of a till never waits.
+    pub(in crate::client) async fn reach_shops(&self, sites: &[NodeId], until: Instant) -> Instant {
+        let began = Instant::now();
+        let shops: Vec<_> = sites.iter().copied().filter(|site| self.needs_call(*site)).collect();
+        if shops.is_empty() || until < began + PATIENT_STEP_MIN || self.is_at_shop() {
+            return until;
+        }
+        let connect = |shop| self.connect(Some(shop), began + SHOP_GREETING_WITHIN);
+        let has_connected = join_all(shops.into_iter().map(connect)).await.iter().any(Result::is_ok);
+        let needed = if has_connected { QUESTION_WITHIN } else { HEAD_START };
+        until.max(Instant::now() + needed)
+    }
+
+    /// Returns true if only a voter's call leads to a site, and the client has no connection with it.
+    fn needs_call(&self, site: NodeId) -> bool {
+        let dials_out = locked(&self.known).homes.get(&site).and_then(Option::as_deref).is_some_and(is_dial_out);
+        dials_out && self.serving_node(site) == site && self.live(Some(site)).is_none()
+    }
+
+    fn is_at_shop(&self) -> bool {
+        self.first_given_node().is_some_and(|node| self.is_shop(node))
     }
 
     fn is_outside(&self) -> bool {
@@ -77,6 +109,7 @@ impl Directory {
         Box::pin(async move {
             let mut gateways = self.gateways(node).into_iter();
             let mut attempts = FuturesUnordered::new();
+            let mut failure = None;
             loop {
                 attempts.extend(gateways.next().map(|gateway| self.through(gateway, node, address, until)));
                 match timeout(HEAD_START, attempts.next()).await {
@@ -84,7 +117,8 @@ impl Directory {
                     Ok(Some(Some(Err(error @ NodeError::Version { .. })))) if is_dial_out(address) => {
                         return Some(Err(error));
                     }
-                    Ok(None) => return None,
+                    Ok(Some(Some(Err(error)))) if is_dial_out(address) => failure = failure.or(Some(Err(error))),
+                    Ok(None) => return failure,
                     Ok(Some(_)) | Err(_) => {}
                 }
             }
@@ -109,7 +143,8 @@ impl Directory {
         }
         let found = self.look_up(&at, until).await.ok()?;
         let hop = Hop { forward_to: Some(node), is_given: self.is_given(&at) };
-        Some(self.open_by(address, Some(node), (&found, hop), until).await)
+        let opened = self.open_by(address, Some(node), (&found, hop), until).await;
+        Some(opened.map_err(|error| naming_gateway(error, gateway)))
     }
 
     /// Returns whether a gateway has a link to `node`, or `None` if it does not say. So a node that is down costs no
@@ -135,4 +170,15 @@ impl Directory {
         self.learn(status.node, status.homes);
         Some(status.peers_up.contains(&node))
     }
+}
+
+/// Returns the error of a connection that a gateway with a link to the node was asked to forward.
+fn naming_gateway(error: NodeError, gateway: NodeId) -> NodeError {
+    let (address, why) = match error {
+        // A gateway that cannot forward a connection answers the greeting itself.
+        NodeError::WrongNode { address, .. } => (address, "the site has not called back in time".to_owned()),
+        NodeError::Unreachable { address, why } => (address, why),
+        error => return error,
+    };
+    NodeError::Unreachable { address, why: format!("{gateway} has a line to this site, but a call failed: {why}") }
 }

@@ -25,6 +25,11 @@ impl Client {
                 questions.preferred.insert(request.account().home());
             }
         }
+        // A freeze is urgent, and any other site can make it.
+        let patient = requests.iter().filter(|request| request.kind != SiteRequestKind::Freeze);
+        let needed: BTreeSet<_> =
+            patient.flat_map(|request| [request.named.home(), request.account().home()]).collect();
+        questions.needed = Some(needed.into_iter().collect());
         let is_clear = |survey: &Survey, request: &SiteRequest| match (request.sent_id, request.kind) {
             (_, SiteRequestKind::Freeze)
                 if survey.may_be_limited(request.account().home()) && survey.able_voter().is_none() =>
