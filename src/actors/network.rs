@@ -73,7 +73,7 @@ use settings::{ToldSettings, VoterAddresses};
 pub struct NetworkTiming {
     /// The timeout for a connection, and for the peer's HELLO on it.
     pub connect: Duration,
-    /// The timeout after which a silent connection is closed. Links send a HELLO several times within it.
+    /// The timeout after which a silent connection is closed. Links send at least two frames within it.
     pub silence: Duration,
     /// The timeout for the peer to accept the next part of a frame.
     pub frame: Duration,
@@ -106,6 +106,12 @@ const HELLO_BYTES_MAX: usize = 4 << 10;
 const QUEUE_MAX: usize = 64;
 
 impl NetworkTiming {
+    /// Returns the timeout for the TLS handshake. The modem of a satellite line may accept a connection at once, so that
+    /// the time for connecting is spent here, too.
+    fn handshake(&self) -> Duration {
+        2 * self.connect
+    }
+
     fn hello_limits(&self) -> FrameLimits {
         FrameLimits { bytes_max: HELLO_BYTES_MAX, idle: self.connect, finish: self.connect }
     }
@@ -311,10 +317,9 @@ impl Actor for TcpNetwork {
 #[rtype(result = "()")]
 pub struct Attach(pub BTreeMap<NodeId, LinkPort>);
 
-/// Gives an open connection to the link of its peer, and closes the previous one. Returns the connection's number, and
-/// the link's receiver of messages between shops and voters.
+/// Gives an open connection to the link of its peer, and closes the previous one.
 #[derive(ActixMessage)]
-#[rtype(result = "(u64, Option<Recipient<IncomingShop>>)")]
+#[rtype(result = "OpenLink")]
 struct Opened {
     peer: NodeId,
     port: LinkPort,
@@ -323,6 +328,16 @@ struct Opened {
     secured: bool,
     dialled: Option<String>,
     queue: mpsc::Sender<Queued>,
+}
+
+/// The answer to [`Opened`].
+struct OpenLink {
+    /// The number of the connection.
+    number: u64,
+    /// The link's receiver of messages between shops and voters.
+    shop_port: Option<Recipient<IncomingShop>>,
+    /// True if the link joins a shop with a voter, and the peer reads empty frames (D8).
+    saves_traffic: bool,
 }
 
 impl Handler<Opened> for TcpNetwork {
@@ -335,6 +350,7 @@ impl Handler<Opened> for TcpNetwork {
     ) -> Self::Result {
         self.opened += 1;
         let number = self.opened;
+        let saves_traffic = hello.newest >= connection::EMPTY_FRAMES && self.is_voter(self.me) != self.is_voter(peer);
         let connection = LinkConnection {
             number,
             secured,
@@ -358,7 +374,7 @@ impl Handler<Opened> for TcpNetwork {
         port.incoming.do_send(Incoming(Message::Hello(hello)));
         self.pass_on_settings();
         self.begin_float_exchange(peer);
-        MessageResult((number, self.shop_ports.get(&peer).cloned()))
+        MessageResult(OpenLink { number, shop_port: self.shop_ports.get(&peer).cloned(), saves_traffic })
     }
 }
 

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use crate::types::codec::{self, DecodeError};
 
 /// Size of a frame's length prefix, in bytes.
-const LENGTH_BYTES: usize = 4;
+pub(crate) const LENGTH_BYTES: usize = 4;
 
 /// Initial size of the buffer for a frame.
 const READ_BUFFER_INITIAL_BYTES: usize = 1 << 13;

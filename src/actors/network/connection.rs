@@ -4,6 +4,7 @@
 //! other's. Then [`Connection::exchange_messages`] carries the messages of the link until it returns why the connection
 //! has [`Ended`]. A *limited* site is a shop whose certificate says that the voters do not trust it.
 
+mod repeats;
 mod traffic;
 
 use std::io;
@@ -18,9 +19,10 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
+pub(super) use self::repeats::EMPTY_FRAMES;
 use self::traffic::{receive, transmit, write_frame};
 use super::newcomers::{Application, address_in};
-use super::{Closed, ConnectionReport, NetworkTiming, Opened, PEER_FRAME_BYTES_MAX, QUEUE_MAX, TcpNetwork};
+use super::{Closed, ConnectionReport, NetworkTiming, OpenLink, Opened, PEER_FRAME_BYTES_MAX, QUEUE_MAX, TcpNetwork};
 use crate::actors::board::{SiteClosed, StoreShown};
 use crate::actors::links::LinkPort;
 use crate::paxos::handshake::LinkRefusal;
@@ -136,7 +138,7 @@ impl Connection {
                 let unsecured = |error: io::Error| Ended::Unsecured(tls::trouble(&error, access.now().identity()));
                 // A timeout does not mean that the peer lacks TLS.
                 let late = |_| Ended::Unreachable(io::ErrorKind::TimedOut.into());
-                let secured = timeout(timing.connect, access.dial(stream)).await.map_err(late)?;
+                let secured = timeout(timing.handshake(), access.dial(stream)).await.map_err(late)?;
                 let (socket, shown) = secured.map_err(unsecured)?;
                 Self::new(socket, Some(shown), Some(access), timing)
             }
@@ -157,7 +159,7 @@ impl Connection {
         // Each frame is a whole message that the peer waits for.
         stream.set_nodelay(true).map_err(FrameError::Io)?;
         let Some(access) = access else { return Ok(Self::new(stream.into(), None, None, timing)) };
-        let accepted = timeout(timing.connect, access.accept(stream, Whose::Peer)).await;
+        let accepted = timeout(timing.handshake(), access.accept(stream, Whose::Peer)).await;
         let late = |_| Err(io::Error::from(io::ErrorKind::TimedOut));
         let unsecured = |error: io::Error| Ended::Unsecured(tls::trouble(&error, access.now().identity()));
         let (socket, shown) = accepted.unwrap_or_else(late).map_err(unsecured)?;
@@ -268,12 +270,14 @@ impl Connection {
         let (queue, waiting) = mpsc::channel(QUEUE_MAX);
         let opened =
             Opened { peer, port: port.clone(), hello: Box::new(hello), secured: shown.is_some(), dialled, queue };
-        let Ok((number, shop_port)) = network.send(opened).await else { return Ended::Stopping };
+        let Ok(OpenLink { number, shop_port, saves_traffic }) = network.send(opened).await else {
+            return Ended::Stopping;
+        };
         network.do_send(ConnectionReport { who: peer.to_string(), what: None, serious: false, dialled: false });
         let ended = tokio::select! {
             biased;
             ended = receive(from, peer, port, shop_port, network, &timing) => ended.or_farewell(),
-            ended = transmit(to, waiting, &timing) => ended,
+            ended = transmit(to, waiting, saves_traffic, &timing) => ended,
             () = wait_until_revoked(access, shown) => Ended::Unwelcome,
         };
         if let Ended::Farewell(height) = ended {

@@ -9,6 +9,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 use tracing::error;
 
+use super::repeats::{Repeats, Sending};
 use super::{Ended, REASON_MAX};
 use crate::actors::distance::Arriving;
 use crate::actors::liaison::IncomingShop;
@@ -20,7 +21,7 @@ use crate::paxos::{Message, Refused};
 use crate::types::NodeId;
 use crate::types::text::brief;
 use crate::wire::FrameError;
-use crate::wire::frame::{frame_of, read_frame_in_parts};
+use crate::wire::frame::{LENGTH_BYTES, frame_of, read_frame_in_parts};
 use crate::wire::socket::{ReadHalf, WriteHalf};
 
 /// The interval at which the link is informed that a long message is still arriving.
@@ -43,32 +44,45 @@ pub(super) async fn receive(
             drop(port.arriving.try_send(Arriving(peer)));
         }
     };
+    let mut repeats = Repeats::default();
     loop {
-        let message = match read_frame_in_parts(&mut from, &timing.message_limits(), &mut part).await {
-            Ok(frame) => Frame::decode(&frame),
+        let received = read_frame_in_parts(&mut from, &timing.message_limits(), &mut part).await;
+        let frames = match received.and_then(|bytes| Ok(repeats.expand(&bytes)?)) {
+            Ok(frames) => frames,
             Err(error) => return error.into(),
         };
-        // If the receiver is busy, this waits, and so the peer is slowed down.
-        let delivered = match (message, &shop_port) {
-            (Ok(Frame::Paxos(Message::Refused(Refused { reason }))), _) => {
-                return Ended::RefusedByPeer(brief(&reason, REASON_MAX));
+        for frame in frames.into_iter().flatten() {
+            // If the receiver is busy, this waits, and so the peer is slowed down.
+            let delivered = match (frame, &shop_port) {
+                (Frame::Paxos(Message::Refused(Refused { reason })), _) => {
+                    return Ended::RefusedByPeer(brief(&reason, REASON_MAX));
+                }
+                (Frame::Paxos(message), _) => port.incoming.send(Incoming(message)).await,
+                (Frame::Shop(message), Some(port)) => port.send(IncomingShop::Message(message)).await,
+                (Frame::Shop(_), None) => Ok(()),
+                (Frame::Notice(notice), _) => network.send(Noticed(peer, notice)).await,
+            };
+            if delivered.is_err() {
+                return Ended::Stopping;
             }
-            (Ok(Frame::Paxos(message)), _) => port.incoming.send(Incoming(message)).await,
-            (Ok(Frame::Shop(message)), Some(port)) => port.send(IncomingShop::Message(message)).await,
-            (Ok(Frame::Shop(_)), None) => Ok(()),
-            (Ok(Frame::Notice(notice)), _) => network.send(Noticed(peer, notice)).await,
-            (Err(error), _) => return FrameError::Malformed(error).into(),
-        };
-        if delivered.is_err() {
-            return Ended::Stopping;
         }
     }
 }
 
 /// Writes the queued messages until a write fails, or until the network drops the queue for a newer connection.
-pub(super) async fn transmit(mut to: WriteHalf, mut waiting: mpsc::Receiver<Queued>, timing: &NetworkTiming) -> Ended {
+pub(super) async fn transmit(
+    mut to: WriteHalf,
+    mut waiting: mpsc::Receiver<Queued>,
+    saves_traffic: bool,
+    timing: &NetworkTiming,
+) -> Ended {
+    let mut repeats = saves_traffic.then(Repeats::default);
     while let Some(queued) = waiting.recv().await {
-        let mut bytes = encode(&queued.frame);
+        let mut bytes = match repeats.as_mut().map_or(Sending::Whole, |repeats| repeats.shorten(&queued.frame)) {
+            Sending::Whole => encode(&queued.frame),
+            Sending::EmptyFrame => vec![0; LENGTH_BYTES],
+            Sending::Nothing => Vec::new(),
+        };
         bytes.splice(..0, queued.earlier.iter().flat_map(encode));
         if let Err(ended) = write_frame(&mut to, &bytes, timing.frame).await {
             return ended;

@@ -112,6 +112,8 @@ impl Thief {
                 due = Instant::now() + PAUSE;
                 bytes.extend(liar.messages(voter, bank).iter().flat_map(frame_of));
                 bytes.extend(liar.shop_messages(bank).iter().flat_map(frame_of));
+                // Empty frames, each of which repeats his last HELLO.
+                bytes.extend([0; 40]);
             }
         }
     }
