@@ -14,6 +14,7 @@ use super::answer::{Problem, Problems};
 use super::body::{Body, Object};
 use super::clients::HttpCaller;
 use super::key::{AnyKey, Key, checked_reference};
+use super::key_readings::{KeyReadings, KeyUse};
 use super::new_payment::{NewPayment, Sendable, key_conflict, sendable};
 use super::payments::{asked, json_response, outcome_of_receipt, status_of};
 use super::pool::Borrowed;
@@ -83,7 +84,7 @@ pub(super) async fn make_transfers(
     let mut transfers: Vec<_> = transfers.into_iter().map(|Object(new)| new).collect();
     transfers.iter_mut().for_each(|new| new.alone = alone.then_some(true).or(new.alone));
     let reference = checked_reference(reference.as_deref())?.map(|text| Key::Reference(text.into()));
-    let keys: Vec<_> = Key::of_any_age(&request)?.into_iter().chain(reference).collect();
+    let readings = KeyReadings::new(&request, Key::of_any_age(&request)?)?;
     check_unambiguous(&caller, transfers.iter().filter_map(NewPayment::units)).await?;
     let is_described = |new: &NewPayment| {
         new.reference.is_some() || new.note.is_some() || new.refund_of.or(new.from_hold).is_some() || new.of.is_some()
@@ -104,8 +105,13 @@ pub(super) async fn make_transfers(
             format!("a reference has up to {REFERENCE_BYTES_MAX} characters, and a note up to {NOTE_BYTES_MAX}");
         return Err(Problem::usage(format!("transfers[{index}]: {limit}; nothing is paid")));
     }
-    let terms = (wait.into(), within_ms.left(&request));
-    let outcomes = match caller.run_to_completion(move |client| pay(client, transfers, keys, together, terms)).await?? {
+    let within = within_ms.left(&request);
+    let pay_all = move |client: Borrowed| async move {
+        let key = readings.choose(&client, &transfers, KeyUse::Batch, within).await;
+        let keys = key.into_iter().chain(reference).collect();
+        pay(client, transfers, keys, together, (wait.into(), within)).await
+    };
+    let outcomes = match caller.run_to_completion(pay_all).await?? {
         ListResult::Done(outcomes) => outcomes,
         ListResult::KeyUsed(outcomes) => return Ok(HttpResponse::Conflict().json(BatchOutcomes { outcomes })),
     };

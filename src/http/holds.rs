@@ -12,6 +12,7 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::HttpCaller;
 use super::key::{AnyKey, Key, id_at};
+use super::key_readings::{KeyReadings, KeyUse};
 use super::new_payment::{NewPayment, complete, sendable, unsent};
 use super::payments::{send, send_checked, status_of};
 use super::pool::Borrowed;
@@ -138,7 +139,9 @@ pub(super) async fn make_hold(
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
     check_unambiguous(&caller, payment.units().into_iter()).await?;
     let has_reference = payment.reference.as_deref().is_some_and(|text| !text.trim().is_empty());
+    let readings = KeyReadings::new(request, key)?;
     let hold = move |client: Borrowed| async move {
+        let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Hold, within_ms.0).await;
         let unit = payment.unit.take();
         let mut hold = match payment.into_leg(key.as_ref(), &client) {
             Ok(leg) => OneLeg { is_hold: true, instead_of, ..leg },

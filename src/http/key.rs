@@ -16,7 +16,7 @@ const NAME: &str = "Idempotency-Key";
 
 /// The earliest time of an id: the year 2020, before any bank existed. A number with an earlier time, or with one that
 /// is more than [`DAY_MS`] ahead, is not an id but has as many digits.
-const FIRST_MS: u64 = 1_577_836_800_000;
+pub(super) const FIRST_MS: u64 = 1_577_836_800_000;
 pub(super) const DAY_MS: u64 = 24 * 3_600 * 1_000;
 
 /// The key of a request.

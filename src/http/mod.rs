@@ -23,6 +23,7 @@ mod half_closed;
 mod hold_ends;
 mod holds;
 mod key;
+mod key_readings;
 mod lists;
 mod metrics;
 mod new_payment;

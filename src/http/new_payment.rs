@@ -17,7 +17,7 @@ use crate::ledger::{Manner, NOTE_BYTES_MAX, Price, REFERENCE_BYTES_MAX};
 use crate::types::{Amount, NodeId, ShortList, TransferId};
 
 /// A payment to make. One with `of` or `from_hold` may leave out `from`, `to` and `amount`.
-#[derive(Debug, Default, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, remote = "Self")]
 pub(super) struct NewPayment {
     /// The account that pays. Up to 8 accounts of one unit, with one home or one site `at`, pay in their order: each

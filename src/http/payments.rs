@@ -17,6 +17,7 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::HttpCaller;
 use super::key::{AnyKey, DAY_MS, Key};
+use super::key_readings::{KeyReadings, KeyUse};
 use super::new_payment::{NewPayment, complete, sendable};
 use super::pool::{Borrowed, Sharing};
 use super::units::check_unambiguous;
@@ -70,7 +71,9 @@ pub(super) async fn pay(
     check_unambiguous(&caller, payment.units().into_iter()).await?;
     // Other payments may search the chain, which would delay the questions of a shared client.
     let is_sale = id.or(refund_of).or(from_hold).is_none() && payment.of.is_none() && !matches!(key, Some(Key::Id(_)));
+    let readings = KeyReadings::new(request, key)?;
     let pay = move |client: Borrowed| async move {
+        let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Payment, within).await;
         let unit = payment.unit.take();
         let outcome = match payment.into_leg(key.as_ref(), &client) {
             Ok(ref mut leg) => match complete(&client, leg, key.as_ref(), unit.as_deref(), within).await? {

@@ -1,5 +1,8 @@
 //! The key of a whole order. It names the legs of a batch, and is valid for no other legs (K4).
 
+#[cfg(feature = "http")]
+mod known;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -13,7 +16,7 @@ use crate::types::{AccountId, Amount, Hasher, TransferId};
 use crate::wire::client::{CallBody, ReplyBody};
 
 /// Number of legs at the beginning of an order that record its key. One approval among them is enough.
-const RECORDING_LEGS: usize = 16;
+pub(crate) const RECORDING_LEGS: usize = 16;
 
 /// Time limit for a site that was silent at the last request.
 const SILENT_WITHIN: Duration = Duration::from_millis(250);
@@ -65,14 +68,7 @@ impl Client {
         let hash = hash_of(std::slice::from_ref(leg));
         leg.details.order_key = Some(order_key(kind, key, hash));
         let beside = [Details { order_key: leg.details.order_key, ..Details::default() }];
-        let reference = |text: &str| Details { reference: Some(text.into()), ..Details::default() };
-        let instead = match leg.is_hold {
-            // Below format level 6, a payment of 0 has the key of a hold (K5).
-            true => {
-                vec![reference(key).naming(crate::ledger::ReferenceKind::Hold), reference(&reference_for(key, "hold"))]
-            }
-            false => vec![reference(key)],
-        };
+        let instead = leg.uses_of_reference(key);
         let parts = leg.possible_parts().collect();
         let uses = futures_util::future::join(
             self.find_uses(&parts, &beside, within),
