@@ -18,6 +18,7 @@ pub(crate) use status::Remark;
 pub(crate) use stores::ReturnShown;
 pub use stores::StoreShown;
 use stores::Stores;
+pub(crate) use time::{TimeKeeper, TimeKnown};
 
 use super::index::IndexHealth;
 use super::message::{Applied, Happened, HelloHeard, LinkChanged, NodeEvent};
@@ -35,6 +36,7 @@ mod room;
 mod shops;
 mod status;
 mod stores;
+mod time;
 
 /// Asks for the node's status as the Board knows it, without log and ballot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ActixMessage)]
@@ -148,6 +150,7 @@ pub struct Board {
     dials: BTreeSet<NodeId>,
     stores: Stores,
     absences: Option<Absences>,
+    time: TimeKeeper,
     /// The sites whose entries wait for their limits (T7).
     waiting_sites: BTreeSet<NodeId>,
     halted: Option<HaltReason>,
@@ -224,6 +227,7 @@ impl Board {
             dials,
             stores: Stores::default(),
             absences: None,
+            time: TimeKeeper::default(),
             waiting_sites: BTreeSet::new(),
             halted: None,
             remark: None,

@@ -224,6 +224,7 @@ async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, O
         kept_names: flags.kept_names.into_iter().collect(),
         voter_addresses,
         voter_aliases: kept.as_ref().map(KeptSettings::aliases).unwrap_or_default(),
+        sets_process_time: true,
         own_client: repeater.as_ref().map(Repeater::own_client),
         keeper: kept.map(KeptSettings::start_keeper).transpose()?,
     };

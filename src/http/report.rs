@@ -77,6 +77,10 @@ pub(super) struct ReportResponse {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false)]
     sites_off: BTreeMap<String, SiteOffJson>,
+    /// The sites that had to guess the time of some sales, which may be missing, or belong to another period.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    guessed_time: Vec<NodeId>,
     /// Present if that node lacks blocks, or a link to a site that has not stopped with everything settled since the
     /// period began.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -108,6 +112,7 @@ pub(super) async fn get_report(
         height: report.height,
         node,
         sites_off: SiteOffJson::of_report(&report),
+        guessed_time: report.guessed_time.iter().copied().collect(),
         incomplete: GapsJson::of(node, report.gaps.as_ref()),
         lines: report.lines.iter().map(|line| ReportLineJson::new(&report, line)).collect(),
         totals: ReportLineJson::totals(&report),

@@ -14,11 +14,13 @@ use tracing::{info, warn};
 use super::floats::follow_floats;
 use super::monitor::Monitor;
 use super::{Node, NodeConfig, NotRunning, Others, Seams};
-use crate::actors::board::{Absences, BankSummary, HadLink, ReadStatus, Remark, Serve, WhenGrown, WhenHalted};
+use crate::actors::board::{
+    Absences, BankSummary, HadLink, ReadStatus, Remark, Serve, TimeKeeper, WhenGrown, WhenHalted,
+};
 use crate::actors::client_connection::{OwnClient, Service};
 use crate::actors::counts::{CountWith, Counts};
 use crate::actors::index::{Feed, IndexActor, IndexHealth, IndexPort};
-use crate::actors::ledger::{KeepOrdinary, OpenShop, ReadUndrained};
+use crate::actors::ledger::{KeepOrdinary, OpenShop, ReadUndrained, ShareTime};
 use crate::actors::listener::Drain;
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
 use crate::actors::network::{
@@ -35,8 +37,8 @@ use crate::types::{Height, NodeId};
 use crate::wire::access::settings::FloatSources;
 use crate::wire::access::{Access, OrdinaryAccounts};
 use crate::wire::client::{CallBody, ReplyBody, State, Status};
+use crate::wire::clock::machine_clock_ms;
 use crate::wire::connect::dial_out_address;
-use crate::wire::wall_clock_ms;
 
 /// Time for clients to receive their answers when the node stops.
 const FAREWELL: Duration = Duration::from_secs(5);
@@ -88,6 +90,8 @@ pub struct MoreListeners {
     /// The receiver of the settings that they tell this one.
     pub(crate) keeper: Option<std::sync::mpsc::Sender<ToldSettings>>,
     pub(crate) own_client: Option<Arc<OwnClient>>,
+    /// The process has no other node, so a shop sets its time (D7).
+    pub(crate) sets_process_time: bool,
 }
 
 impl MoreListeners {
@@ -144,7 +148,10 @@ impl Server {
         let absences =
             store.index_place().map(|index| Absences::in_file(index.with_extension("sites"), genesis.cluster()));
         let backlogs = absences.as_ref().map(Absences::backlogs).unwrap_or_default();
-        let board = board.with_absences(absences.unwrap_or_default());
+        let time_file = store.index_place().ok().map(|index| index.with_extension("time"));
+        let time_keeper = TimeKeeper::new(time_file, more.sets_process_time);
+        let saved_time = time_keeper.saved.clone();
+        let board = board.with_absences(absences.unwrap_or_default()).with_time_keeper(time_keeper);
         let board =
             board.indexed_by(index.as_ref().ok().map(|index| index.clone().recipient()), index_health.clone()).start();
         let network = TcpNetwork::new(id, peer_listener, peers, network, entropy.split(), board.clone().recipient());
@@ -163,6 +170,7 @@ impl Server {
         let mut node = Node::start_with_shops(node, seams, more.others, Some(network.clone().recipient())).await?;
         let ordinary = more.access.as_ref().map(Access::ordinary).cloned().unwrap_or_default();
         prepare_for_clients(&mut node, &ordinary, more.kept_names).await;
+        node.ledger.do_send(ShareTime { saved: saved_time, board: board.clone().recipient() });
         let following_limits = more.access.clone().map(|access| follow_site_limits(node.clone(), access));
         board.do_send(node.summary().clone());
         node.share_backlogs(&board, backlogs);
@@ -431,7 +439,7 @@ fn new_board(node: &NodeConfig, store: String, addresses: &LocalAddresses, more:
 async fn prepare_for_clients(node: &mut Node, ordinary: &OrdinaryAccounts, kept_names: BTreeSet<String>) {
     // The steady clock must be first, because it detects jumps of the wall clock.
     node.use_steady_clock(SteadyClock::of_this_machine());
-    node.use_clock(wall_clock_ms);
+    node.use_clock(machine_clock_ms);
     let voters = &node.summary().voters;
     if !voters.is_empty() && !voters.contains(&node.id()) {
         node.ledger.do_send(OpenShop(kept_names));

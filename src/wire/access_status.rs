@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::ledger::SiteAllowance;
+use crate::ledger::{Guesses, SiteAllowance};
 use crate::types::{NodeId, text};
 
 /// Certificates, TLS and access file of a node.
@@ -44,6 +44,9 @@ pub struct AccessStatus {
     /// The limited sites whose entries wait for their limits, this node included.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub waiting: BTreeSet<NodeId>,
+    /// At a shop: the periods for which it had to guess the time. Version 9.
+    #[serde(default, skip_serializing_if = "Guesses::is_empty")]
+    pub guesses: Guesses,
     /// Advice about what has to be fixed.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub trouble: Option<String>,

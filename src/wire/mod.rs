@@ -15,6 +15,7 @@ mod access_status;
 mod account;
 pub(crate) mod calls;
 pub mod client;
+pub(crate) mod clock;
 #[doc(hidden)]
 pub mod connect;
 mod envelope;
@@ -44,15 +45,5 @@ pub(crate) mod turnover;
 pub(crate) mod version;
 mod welcome;
 
+pub use clock::wall_clock_ms;
 pub use frame::{FrameError, FrameLimits, read_frame, write_frame};
-
-/// Returns the wall clock of this machine, in milliseconds since 1970. It labels ids and statuses, and limits how far
-/// new ids may be ahead. It never determines an order.
-#[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a label at the edge")]
-pub fn wall_clock_ms() -> u64 {
-    if let Some(now_ms) = simulated::SimulatedMachine::with(|machine| (machine.wall_clock_ms)()) {
-        return now_ms;
-    }
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
-}

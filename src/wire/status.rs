@@ -1,6 +1,7 @@
 //! The status of a node.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -133,6 +134,13 @@ impl Status {
     /// Returns the limited sites whose entries wait for their limits. They are not heard, even with a link.
     pub fn waiting_sites(&self) -> BTreeSet<NodeId> {
         self.access.as_ref().map(|access| access.waiting.clone()).unwrap_or_default()
+    }
+
+    /// Returns the sites whose guesses of the time affect a report of this period (D7).
+    pub(crate) fn sites_that_guessed(&self, period_ms: &Range<u64>) -> BTreeSet<NodeId> {
+        let Some(access) = &self.access else { return BTreeSet::new() };
+        let all = [(self.node, &access.guesses)].into_iter();
+        all.filter(|(_, guesses)| guesses.affect(period_ms)).map(|(site, _)| site).collect()
     }
 
     /// Returns true if the node's own entries wait for its limits.

@@ -72,6 +72,7 @@ impl Board {
         }
         status.peers_at = self.peers_at.clone().filter(|_| !self.is_founder || self.voters.contains(&self.status.node));
         status.waiting.clone_from(&self.waiting_sites);
+        status.guesses.clone_from(&self.time.saved.guesses);
         status.may_begin_anew = self.founds_alone && !self.no_new_bank;
         let troubles = status.trouble.into_iter().chain(self.room.low_space_warning());
         status.trouble = troubles.reduce(|one, other| format!("{one}; {other}"));

@@ -35,16 +35,16 @@ async fn an_id_that_is_ahead_of_the_clock_is_not_taken_and_the_status_says_why()
 
 #[tokio::test(start_paused = true)]
 async fn after_an_expired_id_the_reported_clock_is_briefly_later_than_forgotten_ids() {
-    let mut clock = WallClock { wall_ms: Some(|| NOW_MS), ..WallClock::default() };
+    let mut clock = WallClock::default();
     let hour = TransferId::from(id(3_600_000));
     clock.record(Untimely::Forgotten(hour), NOW_MS, Instant::now());
-    assert_eq!(clock.now_ms(), Some(NOW_MS + 3_600_001));
+    assert_eq!(clock.time_for_ids(NOW_MS), NOW_MS + 3_600_001);
     // A client used that time for an id of another account. From now on it gets the real time.
     clock.record(Untimely::Ahead(hour), NOW_MS, Instant::now());
-    assert_eq!(clock.now_ms(), Some(NOW_MS));
+    assert_eq!(clock.time_for_ids(NOW_MS), NOW_MS);
     clock.record(Untimely::Forgotten(hour), NOW_MS, Instant::now());
     tokio::time::advance(ADVANCED_CLOCK_DURATION).await;
-    assert_eq!(clock.now_ms(), Some(NOW_MS));
+    assert_eq!(clock.time_for_ids(NOW_MS), NOW_MS);
     clock.record(Untimely::Forgotten(id(0).into()), NOW_MS + 9, Instant::now());
-    assert_eq!(clock.now_ms(), Some(NOW_MS + 1));
+    assert_eq!(clock.time_for_ids(NOW_MS), NOW_MS + 1);
 }

@@ -128,6 +128,7 @@ impl LedgerActor {
     fn on_witness(&mut self, peer: NodeId, known: &KnownOfYou, ctx: &mut Context<Self>) {
         self.keep_time();
         self.core.hear_clocks(peer, &known.clocks);
+        self.clocks.share_time(&self.core);
         let effects = self.core.witness(peer, known.height, known.seq);
         self.give(peer, &known.lacks, effects, ctx);
     }

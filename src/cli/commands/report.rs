@@ -31,9 +31,12 @@ came in that way, minus what went out.
 With --unsettled, two more columns have the parts of the credits and debits that no block has yet.
 If entries may be missing, stderr says why and names their sites; JSON has that as incomplete. A site
 that has stopped with everything settled since the period began is not missing. Stderr and sites_off say when each site
-was last heard.
+was last heard. Stderr and guessed_time name the sites that had to guess the time of sales.
 
 Exit status: 0 answered, 2 wrong use, 3 no node could answer.";
+
+const GUESSED: &str =
+    "has sold without the voters' clocks, by a guess of the time; those sales may be dated into another period";
 
 /// Narrowest column of names, and of figures.
 const NAME_WIDTH_MIN: usize = 24;
@@ -105,6 +108,11 @@ impl MakeReport {
                 .sites_off
                 .iter()
                 .for_each(|(site, last)| remark(format_args!("{site}: {}", LastHeard::text(*last)))),
+        }
+        match output {
+            Output::Json if report.guessed_time.is_empty() => {}
+            Output::Json => head.push(("guessed_time", json!(report.guessed_time))),
+            Output::Human => report.guessed_time.iter().for_each(|site| remark(format_args!("{site}: {GUESSED}"))),
         }
         let mut listing = Listing::begin(output.into(), &head, "lines");
         let log = if query.unsettled { format!(" and the log of {node}") } else { String::new() };

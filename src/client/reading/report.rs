@@ -3,7 +3,7 @@
 
 mod tally;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -57,6 +57,8 @@ pub struct PeriodReport {
     pub gaps: Option<Gaps>,
     /// The sites to which the node has no link, each with the last contact that it remembers.
     pub sites_off: BTreeMap<NodeId, Option<LastHeard>>,
+    /// The sites that had to guess the time of some entries. These may be missing, or belong to another period.
+    pub guessed_time: BTreeSet<NodeId>,
 }
 
 /// The sums of an account at all its sites, or of all accounts of a home.
@@ -111,7 +113,9 @@ impl Client {
         let query = query.clone();
         let height = tally.height;
         let has_advances = tally.has_advances;
-        Ok(FromNode { node, told: PeriodReport { query, height, units, lines, has_advances, gaps, sites_off } })
+        let guessed_time = status.sites_that_guessed(&query.period_ms);
+        let report = PeriodReport { query, height, units, lines, has_advances, gaps, sites_off, guessed_time };
+        Ok(FromNode { node, told: report })
     }
 
     async fn tally_pages(

@@ -106,6 +106,7 @@ interface PeriodReport {
     totals: ReportLine[];
     incomplete?: { message: string };
     sites_off?: Record<string, { last_heard_ms: number | null; settled: boolean }>;
+    guessed_time?: string[];
 }
 
 interface ReportLine {

@@ -46,16 +46,17 @@ async function picturesOf({ first, last }, account) {
 }
 
 /**
- * Returns sentences about the sites that are off.
+ * Returns sentences about the sites that are off, or had to guess the time.
  * @param {PeriodReport} report
  */
-function sitesOff({ sites_off: off = {} }) {
+function sitesOff({ sites_off: off = {}, guessed_time: guessed = [] }) {
     /** @type {(title: string, isSettled: boolean) => string | false} */
     const sentence = (title, isSettled) => {
         const sites = Object.entries(off).filter(([, { settled }]) => settled === isSettled);
         return sites.length > 0 && `${title}: ${list(sites.map(([name, { last_heard_ms: ms }]) => `${name} (${ms ? when(ms) : 'unknown'})`))}. `;
     };
-    return [sentence('Last heard', false), sentence('Closed with everything settled', true)];
+    const guesses = guessed.length > 0 && `Sales of ${list(guessed)} may be dated into another period, because the time had to be guessed. `;
+    return [sentence('Last heard', false), sentence('Closed with everything settled', true), guesses];
 }
 
 /**

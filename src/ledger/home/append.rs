@@ -157,7 +157,7 @@ impl Home {
         if !self.local.has_extras() {
             return;
         }
-        let time_ms = step.repeated_ms.unwrap_or(self.clock.wall_ms());
+        let time_ms = step.repeated_ms.unwrap_or_else(|| self.clock.date_entry());
         self.local.book.append_extras(seq, time_ms, details);
         step.extras.push(step.appended.len(), 1, time_ms);
         if let Some(details) = details {

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::clock::SavedTime;
 use super::{Home, Lack, Untimely};
 use crate::ledger::{AllowanceNotice, Backlogs, Block, Deadline, Float, SiteLimits};
 use crate::types::NodeId;
@@ -18,15 +19,23 @@ impl Home {
 
     /// Sets the time of the wall clock, which entries get as their time. The home then accepts new ids up to
     /// [`IDS_AHEAD_MAX`](super::IDS_AHEAD_MAX) after that time. Without a call of this function it accepts all.
+    ///
+    /// A site without a vote takes the time from the voters instead, once it has heard their clocks.
     pub fn keep_time(&mut self, wall_ms: u64) {
-        self.clock.set_wall_ms(wall_ms);
+        self.clock.set_machine_ms(wall_ms);
         self.local.wall_ms = self.clock.wall_ms();
         self.holds.start_quiet_period(self.clock.now());
+    }
+
+    /// Gives a shop the facts about the time that its earlier process has saved (D7).
+    pub(crate) fn resume_time(&mut self, saved: SavedTime) {
+        self.clock.resume_time(saved);
     }
 
     /// Takes over the clocks that another node knows.
     pub fn hear_clocks(&mut self, sender: NodeId, reported: &BTreeMap<NodeId, u64>) {
         self.clock.hear(&self.local, sender, reported);
+        self.local.wall_ms = self.clock.wall_ms();
     }
 
     /// Returns and removes the reason why the last id was rejected because of its time.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::advances::FloatFault;
+use super::clock::SavedTime;
 use super::{Home, Tracing, holds, successors};
 use crate::ledger::{
     AccountState, AllowanceNotice, Answer, Backlogs, Bank, DebtsPage, Details, Entry, Extras, Found, Held, HoldId,
@@ -108,6 +109,21 @@ impl Home {
     /// Returns the clocks of all nodes, as this home knows them.
     pub fn clocks(&self) -> BTreeMap<NodeId, u64> {
         self.clock.clocks(&self.local)
+    }
+
+    /// Returns the time that entries get now, in milliseconds since 1970.
+    pub(crate) fn wall_ms(&self) -> u64 {
+        self.clock.wall_ms()
+    }
+
+    /// Returns true if this shop has not heard a majority of the voters since its start (D7).
+    pub(crate) fn is_guessing_time(&self) -> bool {
+        self.clock.is_guess()
+    }
+
+    /// Returns the facts about the time that a shop needs after its next start. `None` at a node with a vote.
+    pub(crate) fn saved_time(&self) -> Option<SavedTime> {
+        self.clock.saved_time()
     }
 
     /// Returns the time that a majority of the voters' clocks has reached, or `None` if too few of them are known.

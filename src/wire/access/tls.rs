@@ -257,8 +257,10 @@ impl ClientCertVerifier for Verifier {
         &self,
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
-        now: UnixTime,
+        _: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
+        // The machine of a shop may believe that it is 1970 (D7).
+        let now = UnixTime::since_unix_epoch(Duration::from_millis(wall_clock_ms()));
         Self::verify(certificate, now, |now| self.clients.verify_client_cert(certificate, intermediates, now))
     }
 
