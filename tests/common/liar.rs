@@ -40,7 +40,9 @@ impl Liar {
 
     /// Returns a HELLO with one claim that would stop a node which believes it.
     pub fn hello(&mut self, to: NodeId) -> Message {
-        let mut known = KnownOfYou { clocks: [(self.site, u64::MAX / 2)].into(), ..KnownOfYou::default() };
+        let nodes = ["A", "B", "C", "hq"].map(|voter| voter.parse().unwrap()).into_iter().chain([self.site]);
+        let mut known =
+            KnownOfYou { clocks: nodes.map(|node| (node, u64::MAX / 2)).collect(), ..KnownOfYou::default() };
         match self.entropy.below(5) {
             0 => known.incarnation = Some(Incarnation(7)),
             1 => known.epoch = Some(EPOCH),

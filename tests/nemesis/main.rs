@@ -30,6 +30,7 @@ mod judge;
 mod machine;
 mod namespaces;
 mod network;
+#[path = "../common/preload.rs"]
 mod preload;
 mod tills;
 

@@ -10,6 +10,8 @@ mod certificates;
 mod disk;
 mod load;
 mod postgres;
+#[path = "../common/preload.rs"]
+mod preload;
 #[path = "../common/process.rs"]
 mod process;
 #[path = "../common/proxy.rs"]

@@ -25,6 +25,7 @@ mod backlogs;
 mod cards;
 mod chaos;
 mod clients;
+mod clocks;
 mod credits;
 mod customers;
 mod deadlines;

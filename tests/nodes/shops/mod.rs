@@ -8,6 +8,8 @@ mod alone;
 pub mod cards;
 mod counter;
 #[cfg(all(feature = "http", target_os = "linux"))]
+mod lines;
+#[cfg(all(feature = "http", target_os = "linux"))]
 mod nat;
 #[cfg(feature = "http")]
 mod needs;

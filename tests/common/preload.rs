@@ -1,5 +1,6 @@
 //! A library that is preloaded into nodes. It shifts their clocks and makes their writes fail as if the disk were full.
 //! The tests need no root privileges for this.
+#![allow(dead_code, reason = "each test program uses a part of it")]
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,7 +15,7 @@ impl PreloadedLibrary {
     /// Compiles the library, and checks that it works.
     pub fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nemesis/preload.c");
+        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/common/preload.c");
         let compiled = Command::new("cc")
             .args(["-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o"])
             .arg(directory.path().join("preload.so"))
