@@ -175,6 +175,12 @@ impl NodeConnection {
         self.protocol_version
     }
 
+    /// Returns the time for one attempt, which is `usual` unless the line is slow. The node may need two round trips of
+    /// the same line for a settlement.
+    pub(in crate::client) fn attempt_limit(&self, usual: Duration) -> Duration {
+        usual.saturating_add(2 * self.line_delay)
+    }
+
     /// Converts `until` to a time on the node's monotonic clock. The result may be early, but is never late.
     pub(in crate::client) async fn deadline(self: &Arc<Self>, until: Instant) -> u64 {
         let reading = *locked(&self.steady);

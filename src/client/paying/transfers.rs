@@ -263,7 +263,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         chunk: Vec<usize>,
     ) -> impl Future<Output = (Vec<usize>, BatchResult)> + use<'a, T> {
         let orders: Vec<T> = chunk.iter().map(|index| self.orders[*index]).collect();
-        let soon = self.end().min(Instant::now() + self.client.options.try_within);
+        let soon = self.end().min(Instant::now() + connection.attempt_limit(self.client.options.try_within));
         let wait = self.wait;
         let until = self.until;
         let is_enforced = self.is_enforced;

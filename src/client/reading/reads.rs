@@ -360,7 +360,7 @@ impl Client {
                     continue;
                 }
                 Ok(connection) => {
-                    let soon = until.min(Instant::now() + try_within);
+                    let soon = until.min(Instant::now() + connection.attempt_limit(try_within));
                     match connection.ask_with_amounts(soon, self.parsed_with(), &ask).await {
                         Ok(response) => return Ok((connection.node(), response)),
                         Err(error) => {
