@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The long tests. Run tests/all.sh first, which installs most of what they need.
 #
-#   tests/campaigns.sh [simulation] [planted] [page] [languages] [kubernetes]     all five without a name
+#   tests/campaigns.sh [simulation] [planted] [page] [languages] [kubernetes] [package]     all six without a name
 #   tests/campaigns.sh released     a chain of shops with a box of 0.6.0, which it builds from the history; needs root
 #
 # SIM_SEEDS, PLANTED_SEEDS, ASLEEP_SEEDS, CASES: sizes.
@@ -9,7 +9,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source tests/scripts/build-settings.sh
 
-[ $# -gt 0 ] || set -- simulation planted page languages kubernetes
+[ $# -gt 0 ] || set -- simulation planted page languages kubernetes package
 for part; do
     began=$SECONDS
     case $part in
@@ -45,7 +45,13 @@ for part; do
             (cd "$release" && cargo build --locked --features http --target-dir target)
             PAXBANK_RELEASED=$release/target/debug/paxbank cargo test "${packages[@]}" --test nodes nat::remote
             ;;
-        *) echo "campaigns: there is no part $part; there are simulation, planted, page, languages, kubernetes and released" >&2 && exit 2 ;;
+        package)
+            tests/scripts/need mmdebstrap mmdebstrap
+            tests/scripts/need systemd-nspawn systemd-container
+            cargo test "${packages[@]}" --test nodes --no-run
+            tests/campaigns/package/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
+            ;;
+        *) echo "campaigns: there is no part $part; there are simulation, planted, page, languages, kubernetes, package and released" >&2 && exit 2 ;;
     esac
     echo "campaigns: $part passed, $((SECONDS - began)) s"
 done
