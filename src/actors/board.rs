@@ -11,7 +11,7 @@ use actix::{Actor, Context, Handler, Message as ActixMessage, Recipient};
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-pub(crate) use absences::{Absences, BacklogsKnown, FloatsHeard, ReadPeerFloats, SiteClosed};
+pub(crate) use absences::{Absences, BacklogsKnown, FloatsHeard, ReadPeerFloats, ReadSiteNews, SiteClosed, SiteEvent};
 use room::Room;
 pub(crate) use shops::{BankGrown, Relayed, WhenGrown};
 pub(crate) use status::Remark;

@@ -3,6 +3,7 @@
 //! - [`TcpNetwork`] accepts and dials peers, after [`Attach`] has given it the links of its node.
 //! - It sends each [`Outgoing`] message, and passes what arrives to the peer's [`LinkPort`].
 //! - For shops, it forwards clients (`calls.rs`), and passes on settings (`settings.rs`) and the genesis (`genesis.rs`).
+//! - It carries the reports of shops to the voters (`reports.rs`).
 //! - [`NetworkTiming`] has its timeouts. [`ReadSent`] returns the last messages, for people who watch.
 //!
 //! The node that joined the bank later dials. If both joined together, the node with the smaller name does. The other
@@ -26,7 +27,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tracing::{debug, info, warn};
 
 use super::accept::{AcceptedStream, ForwardedClient, LogLimiter};
-use super::board::{PeerTrouble, Relayed, SiteClosed, StoreShown};
+use super::board::{PeerTrouble, Relayed, SiteClosed, SiteEvent, StoreShown};
 use super::liaison::{IncomingShop, ToShopNetwork};
 use super::message::{Connected, Incoming, Outgoing};
 use super::task::Task;
@@ -35,7 +36,7 @@ use crate::ledger::voters::NODES_MAX;
 use crate::paxos::liaison::SHOP_PROTOCOL;
 use crate::paxos::{Hello, Message};
 use crate::types::entropy::Entropy;
-use crate::types::{Incarnation, NodeId};
+use crate::types::{Epoch, Incarnation, NodeId};
 use crate::wire::FrameLimits;
 use crate::wire::access::Access;
 use crate::wire::connect::is_dial_out;
@@ -52,6 +53,7 @@ mod newcomers;
 mod openings;
 mod peers;
 mod queue;
+mod reports;
 mod restored;
 mod sent;
 pub(crate) mod settings;
@@ -59,11 +61,13 @@ pub(crate) mod settings;
 pub(crate) use calls::{CallShop, PlacedCall, ServeCalls};
 pub(crate) use farewell::SayFarewell;
 pub(crate) use floats::AnnounceFloats;
+pub(crate) use frames::StopReport;
 use frames::{CallTicket, Frame, Notice, VoterSettings};
 pub(crate) use genesis::fetch_genesis;
 pub(crate) use newcomers::ReadNewcomer;
 pub(crate) use peers::{Acquainted, AttachTo, OwnBank};
 use queue::{HELD_FOR, Queued, SendQueue};
+pub(crate) use reports::SendReport;
 pub(crate) use restored::{AdmittedStore, AfterRestore, WhenReturned};
 pub use sent::ReadSent;
 use settings::{ToldSettings, VoterAddresses};
@@ -149,6 +153,8 @@ pub struct TcpNetwork {
     floats: Option<floats::FloatExchange>,
     /// The sender of [`WhenReturned`].
     returned: Option<oneshot::Sender<AdmittedStore>>,
+    /// The task that tells the voters why this shop has stopped.
+    stop_report: Option<Task>,
     /// Limits the log lines about incoming connections. The field `unsaid` of a line counts those left out before it.
     lines: LogLimiter,
     /// The tasks that dial and accept peers. They end when this actor is dropped.
@@ -179,6 +185,11 @@ pub struct TcpNetwork {
 struct LinkConnection {
     /// Identifies the connection, so that the late `Closed` of a replaced one does not remove its successor.
     number: u64,
+    /// The store and the process of the peer.
+    store: Incarnation,
+    epoch: Epoch,
+    /// The peer has the last report of this shop.
+    has_report: bool,
     /// The connection is encrypted.
     secured: bool,
     queue: SendQueue,
@@ -224,6 +235,7 @@ impl TcpNetwork {
             farewells: None,
             floats: None,
             returned: None,
+            stop_report: None,
             lines: LogLimiter::default(),
             tasks: Vec::new(),
             access: None,
@@ -353,6 +365,9 @@ impl Handler<Opened> for TcpNetwork {
         let saves_traffic = hello.newest >= connection::EMPTY_FRAMES && self.is_voter(self.me) != self.is_voter(peer);
         let connection = LinkConnection {
             number,
+            store: hello.incarnation,
+            epoch: hello.epoch,
+            has_report: false,
             secured,
             queue: SendQueue::new(peer, queue),
             dialled,
@@ -504,6 +519,7 @@ impl Handler<Noticed> for TcpNetwork {
             }
             Notice::Settings(settings) => self.on_settings(peer, settings),
             Notice::Floats(floats) => self.on_floats(peer, floats),
+            Notice::Report(report) => self.tell_board(SiteEvent::Reported(peer, report)),
         }
     }
 }

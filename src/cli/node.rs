@@ -2,6 +2,7 @@
 
 mod access;
 mod comeback;
+mod failed_start;
 pub(super) mod flags;
 pub(super) mod http;
 pub(super) mod kept;
@@ -144,7 +145,7 @@ async fn serve(
     let mut signals = Signals::new()?;
     let id = flags.id;
     let can_return = matches!(flags.store(), Ok(StoreAddress::Redb(_)));
-    let mut start = Box::pin(start(flags, previous));
+    let mut start = Box::pin(start(flags.clone(), previous));
     let (server, http) = tokio::select! {
         biased;
         signal = signals.next() => {
@@ -154,7 +155,13 @@ async fn serve(
             std::mem::forget(start);
             return Ok(NodeEnd::Stopped(Report { human: String::new(), json: json!({ "node": id, "state": null }) }));
         }
-        started = &mut start => started?,
+        started = &mut start => match started {
+            Ok(started) => started,
+            Err(failure) => {
+                flags.report_failed_start(&failure.message).await;
+                return Err(failure);
+            }
+        },
     };
     drop(keep_alive);
     until_signal(server, http, can_return, signals, exit_at_once).await

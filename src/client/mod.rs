@@ -63,6 +63,7 @@ use backon::{BackoffBuilder as _, ExponentialBuilder};
 use tokio::time::Instant;
 
 pub(crate) use administration::members;
+pub(crate) use administration::shops::Concern;
 pub use administration::status::{ClockLead, STATUS_WITHIN, StatusReport};
 pub(crate) use connections::connection::{OwnNode, locked};
 use connections::directory::Directory;
@@ -106,9 +107,10 @@ pub use crate::ledger::{
     PayerBalance, PaymentPart, Period, Refill, Term, WholeBalance, ZoneName,
 };
 pub use crate::wire::client::{
-    AccountsPage, AccountsQuery, Balance, CursorError, Gaps, Hold, HoldPage, LastHeard, ListedAccount, ListedPayment,
-    MemberStatus, PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, PeriodSums, ReadLevel, Referred, Sellers,
-    State, StatementEntry, StatementPage, Status, Transfer, Turnover, TurnoverLine, TurnoverPage, TurnoverQuery,
+    AccountsPage, AccountsQuery, Balance, CursorError, FloatReport, Gaps, Hold, HoldPage, LastHeard, ListedAccount,
+    ListedPayment, MemberStatus, PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, PeriodSums, ReadLevel,
+    Referred, Sellers, SiteReport, State, StatementEntry, StatementPage, Status, Transfer, Turnover, TurnoverLine,
+    TurnoverPage, TurnoverQuery,
 };
 
 use crate::types::entropy::Entropy;

@@ -1,5 +1,7 @@
 //! The metrics of a node for Prometheus.
 
+mod shops;
+
 use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -41,8 +43,9 @@ pub(super) async fn get_metrics(
     let mut numbers = server_state.metrics.read().await.map_err(|error| Problem::busy(error.to_string()))?;
     if !caller.can_read_all() {
         // If a single payment is unsettled, or one more than before, this is its amount.
-        let is_public =
-            |line: &&str| ![UNSETTLED_AMOUNT, SUPPLY, FLOATS, SITE_DAILY].iter().any(|name| line.contains(name));
+        let is_public = |line: &&str| {
+            ![UNSETTLED_AMOUNT, SUPPLY, FLOATS, SITE_FLOATS, SITE_DAILY].iter().any(|name| line.contains(name))
+        };
         numbers = numbers.split_inclusive('\n').filter(is_public).collect();
     }
     let kind = ContentType("application/openmetrics-text; version=1.0.0; charset=utf-8".parse().expect("a media type"));
@@ -55,8 +58,9 @@ const UNSETTLED_AMOUNT: &str = "unsettled_amount";
 /// The metric that reveals the totals of the bank.
 const SUPPLY: &str = "supply_amount";
 
-/// The beginning of the metrics that reveal the balances of floats.
+/// The beginnings of the metrics that reveal the balances of floats.
 const FLOATS: &str = "paxbank_float_";
+const SITE_FLOATS: &str = "paxbank_site_float_";
 
 /// The beginning of the metrics that reveal the turnover of limited sites.
 const SITE_DAILY: &str = "paxbank_site_daily_";
@@ -236,6 +240,7 @@ impl Numbers {
         }
         links(encoder, status)?;
         allowances(encoder, status)?;
+        shops::encode(encoder, status)?;
         let height = Some(to_f64(status.height.0));
         gauge(encoder, "height", "The height of this node's chain", height)?;
         gauge(encoder, "blocks_behind", "Blocks that this node is known to be missing", Some(to_f64(status.behind)))?;

@@ -13,7 +13,7 @@ use super::clients::HttpCaller;
 use super::units::check_unambiguous;
 use super::waiting::{TimeoutParams, Within};
 use crate::client::json::{Digits, MemberJson, SettledJson, StatusJson, UnitJson, Units};
-use crate::client::{ClientError, NodeError};
+use crate::client::{ClientError, Concern, NodeError};
 use crate::types::{AccountId, Amount, Height, NodeId};
 use crate::wire::client::FailureCode;
 
@@ -38,6 +38,10 @@ pub(super) struct Nodes {
     /// The voters, if a block has named them. All other nodes may be off for any time.
     #[serde(skip_serializing_if = "Option::is_none")]
     voters: Option<BTreeSet<NodeId>>,
+    /// The facts about shops that need a person.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    concerns: Vec<Concern>,
 }
 
 /// Returns the status of all nodes.
@@ -48,7 +52,7 @@ pub(super) async fn get_status(caller: HttpCaller) -> Result<web::Json<Nodes>, P
     let nodes = report.nodes.keys().map(|node| (node.to_string(), StatusJson::new(&report, *node)));
     let voters = report.voters().cloned();
     let failed = report.failed.iter().map(|(address, error)| (address.clone(), error.to_string()));
-    Ok(web::Json(Nodes { nodes: nodes.collect(), failed: failed.collect(), voters }))
+    Ok(web::Json(Nodes { nodes: nodes.collect(), failed: failed.collect(), voters, concerns: report.concerns() }))
 }
 
 /// Settles all unsettled entries now. If there are none, no block is created.

@@ -15,6 +15,7 @@ mod floats;
 mod links;
 #[doc(hidden)]
 pub mod monitor;
+mod reporter;
 mod root;
 pub mod server;
 #[doc(hidden)]
@@ -493,6 +494,7 @@ impl Node {
             left_behind: self.ledger.clone().recipient(),
             floats: Default::default(),
             peer_floats: None,
+            site_news: None,
             earlier: self.earlier.clone(),
             blocks: self.persistence.clone().recipient(),
             head: self.persistence.clone().recipient(),

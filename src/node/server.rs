@@ -13,6 +13,7 @@ use tracing::{info, warn};
 
 use super::floats::follow_floats;
 use super::monitor::Monitor;
+use super::reporter::Reporter;
 use super::{Node, NodeConfig, NotRunning, Others, Seams};
 use crate::actors::board::{
     Absences, BankSummary, HadLink, ReadStatus, Remark, Serve, TimeKeeper, WhenGrown, WhenHalted,
@@ -116,6 +117,8 @@ pub struct Server {
     service: Service,
     _following_floats: Task,
     _following_limits: Option<Task>,
+    /// Reports to the voters, if the node is a shop.
+    reporting: Option<Task>,
 }
 
 impl Server {
@@ -183,6 +186,7 @@ impl Server {
             ports.ordinary = ordinary;
             ports.own_client = more.own_client;
             ports.calls = Some(network.clone().recipient());
+            ports.site_news = Some(board.clone().recipient());
             ports.peer_floats = Some(board.clone().recipient());
             ports.floats = floats;
         }
@@ -203,7 +207,7 @@ impl Server {
         let index = index.ok();
         let peer_address = addresses.peer;
         let client_address = addresses.client;
-        Ok(Self {
+        let mut server = Self {
             node,
             board,
             network,
@@ -215,7 +219,20 @@ impl Server {
             service,
             _following_floats: following_floats,
             _following_limits: following_limits,
-        })
+            reporting: None,
+        };
+        server.start_reporting(more.room);
+        Ok(server)
+    }
+
+    fn start_reporting(&mut self, room: Option<watch::Receiver<Option<u64>>>) {
+        let voters = &self.node.summary().voters;
+        if !voters.is_empty() && !voters.contains(&self.node.id()) {
+            let monitor = self.monitor_with(Arc::default());
+            let reporter =
+                Reporter { monitor, epoch: self.node.epoch(), room, network: self.network.clone().recipient() };
+            self.reporting = Some(Task::spawn(reporter.run()));
+        }
     }
 
     /// Returns the node.
@@ -247,6 +264,10 @@ impl Server {
         self.listener.do_send(CountWith(counts.clone()));
         self.node.proposer.do_send(CountWith(counts.clone()));
         self.index.iter().for_each(|index| index.do_send(CountWith(counts.clone())));
+        self.monitor_with(counts)
+    }
+
+    fn monitor_with(&self, counts: Arc<Counts>) -> Monitor {
         Monitor {
             service: self.service.clone(),
             counts,
@@ -464,8 +485,21 @@ fn attachment(node: &Node, genesis: Arc<Genesis>, peers_at: String, board: &Addr
     let restore = AfterRestore { earlier, root: node.root.clone().recipient(), board: board.clone().recipient() };
     let incarnation = node.incarnation();
     let root = node.acquainted();
+    let site_events = board.clone().recipient();
     let board = board.clone().recipient();
-    let bank =
-        OwnBank { genesis, nodes, voters, addresses, peers_at, has_joined, incarnation, changed, root, board, restore };
+    let bank = OwnBank {
+        genesis,
+        nodes,
+        voters,
+        addresses,
+        peers_at,
+        has_joined,
+        incarnation,
+        changed,
+        root,
+        board,
+        site_events,
+        restore,
+    };
     AttachTo { ports: node.links().clone(), shop_ports: node.shop_links().clone(), dials, bank }
 }

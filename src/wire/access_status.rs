@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::site_report::SiteNews;
 use crate::ledger::{Guesses, SiteAllowance};
 use crate::types::{NodeId, text};
 
@@ -41,6 +42,9 @@ pub struct AccessStatus {
     /// At a voter: the allowances of the limited sites. Version 8.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub allowances: BTreeMap<NodeId, SiteAllowance>,
+    /// At a voter: its news of the shops. Version 9.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub site_news: BTreeMap<NodeId, SiteNews>,
     /// The limited sites whose entries wait for their limits, this node included.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub waiting: BTreeSet<NodeId>,

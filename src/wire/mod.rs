@@ -37,6 +37,7 @@ mod sent;
 pub(crate) mod shortcut;
 #[doc(hidden)]
 pub mod simulated;
+mod site_report;
 #[doc(hidden)]
 pub mod socket;
 mod statement;

@@ -143,6 +143,12 @@ impl Status {
         all.filter(|(_, guesses)| guesses.affect(period_ms)).map(|(site, _)| site).collect()
     }
 
+    /// Returns the sites without a vote whose new stores wait to be let in.
+    pub(crate) fn waiting_boxes(&self) -> impl Iterator<Item = NodeId> {
+        let newcomers = self.peers.iter().filter(|(_, peer)| peer.newcomer.is_some()).map(|(site, _)| *site);
+        newcomers.filter(|site| self.is_site(*site) && !self.heirs.contains_key(site))
+    }
+
     /// Returns true if the node's own entries wait for its limits.
     pub(crate) fn has_backlog(&self) -> bool {
         self.access.as_ref().is_some_and(|access| access.waiting.contains(&self.node))

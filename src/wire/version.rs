@@ -74,6 +74,9 @@ pub(crate) const SUMS_UP: u32 = 8;
 /// Lowest version with which accounts expire and are refilled.
 pub(crate) const SCHEDULES: u32 = 9;
 
+/// Lowest version with which the status of a voter has the reports of the shops.
+pub(crate) const SEES_SHOPS: u32 = 9;
+
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {
     versions_of(level).protocol

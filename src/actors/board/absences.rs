@@ -1,8 +1,10 @@
 //! Remembers when each peer was last heard, whether it stopped with everything settled (V10), its floats (A9), and
-//! whether its entries wait (T7).
+//! whether its entries wait (T7). `reports.rs` adds the last report of each shop (D6).
 //!
 //! A bank with named voters keeps this in a small file, because voters may restart while shops are off. The file is
 //! synced only while entries wait. Without it, a site counts as not heard.
+
+mod reports;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -13,12 +15,13 @@ use actix::{Context, Handler, Message as ActixMessage};
 use serde::{Deserialize, Serialize};
 use tracing::debug;
 
+pub(crate) use self::reports::{ReadSiteNews, SiteEvent};
 use super::Board;
 use crate::actors::message::{Happened, HelloHeard, LinkChanged};
-use crate::ledger::{Backlog, Backlogs, Float};
+use crate::ledger::{Backlog, Backlogs, Change, Float};
 use crate::store::durable;
 use crate::types::{Hash, Height, NodeId, codec};
-use crate::wire::client::LastHeard;
+use crate::wire::client::{LastHeard, SiteNews, State};
 use crate::wire::wall_clock_ms;
 
 /// The interval at which the times of connected peers are saved. Other changes are saved at once.
@@ -53,6 +56,8 @@ struct Contact {
     floats: Option<Vec<String>>,
     #[serde(default)]
     backlog: Option<Backlog>,
+    #[serde(default)]
+    news: SiteNews,
 }
 
 type Contacts = BTreeMap<NodeId, Contact>;
@@ -126,10 +131,18 @@ impl Absences {
             Happened::Heard(HelloHeard { peer, .. }) => {
                 self.contacts.entry(*peer).or_default().heard_ms = wall_clock_ms()
             }
-            Happened::Link(LinkChanged { peer, up: true, .. }) => self.set(*peer, None),
+            Happened::Link(LinkChanged { peer, up: true, .. }) => {
+                self.set(*peer, None);
+                // The shop runs again, perhaps with a release that sends no reports.
+                self.contacts.entry(*peer).or_default().news.report.take_if(|report| report.state == State::Stopped);
+            }
             Happened::Link(_) => self.saved_ms = None,
-            // The site has run again while this node was away.
             Happened::Applied(block) => {
+                // An operator has chosen between the two boxes.
+                if let Some(Change::Replace(replacement)) = block.change() {
+                    self.contacts.entry(replacement.node).or_default().news.second_box_ms = None;
+                }
+                // The site has run again while this node was away.
                 for run in block.runs() {
                     if let Some(contact) = self.contacts.get_mut(&run.origin)
                         && contact.closed_at.take_if(|closed_at| *closed_at < block.height()).is_some()

@@ -156,6 +156,10 @@ impl Reads {
                         allowance.unforwarded.clear();
                     }
                 }
+                let news = access.iter_mut().flat_map(|access| access.site_news.values_mut());
+                for report in news.filter_map(|news| news.report.as_mut()) {
+                    report.floats.retain(|float, _| self.may_read(*float));
+                }
                 levels.floats.retain(|float| self.may_read(*float));
                 for overdue in [&mut levels.due.sweeps, &mut levels.due.refills] {
                     overdue.example.take_if(|(account, _)| !self.may_read(*account));

@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use super::members::{refusal, removal_response};
 use super::{Service, failure, stopped};
+use crate::actors::board::ReadSiteNews;
 use crate::actors::ledger::{ReadAllowances, ReadLeftBehind};
 use crate::actors::message::AdminCommand;
 use crate::ledger::SiteAllowance;
 use crate::types::{NodeId, nodes_text};
 use crate::wire::calls::Right;
 use crate::wire::client::{CallBody, Failure, FailureCode, ORDERS, ReplyBody, Status};
+use crate::wire::version::SEES_SHOPS;
 
 impl Service {
     /// Rejects a change of the bank at a limited site, which proposes no block.
@@ -36,13 +38,17 @@ impl Service {
         self.ports.allowances.send(ReadAllowances).await.unwrap_or_default()
     }
 
-    pub(super) async fn status_with_allowances(&self, client_version: u32) -> Result<Status, Failure> {
+    /// Returns the status. That of a voter has the allowances and the reports of the shops.
+    pub(super) async fn status_with_shops(&self, client_version: u32) -> Result<Status, Failure> {
         let mut status = self.status().await?;
         let is_voter = status.named_voters().is_some_and(|voters| voters.contains(&self.node));
         if let Some(access) = status.access.as_mut().filter(|access| is_voter && access.ends_s.is_some())
             && client_version >= ORDERS
         {
             access.allowances = self.allowances().await;
+        }
+        if let Some(board) = self.ports.site_news.as_ref().filter(|_| is_voter && client_version >= SEES_SHOPS) {
+            status.access.get_or_insert_default().site_news = board.send(ReadSiteNews).await.unwrap_or_default();
         }
         Ok(status)
     }

@@ -202,7 +202,7 @@ impl Service {
         match ask {
             CallBody::Hello { .. } | CallBody::Greet { .. } => self.welcome().await,
             CallBody::Status => {
-                let status = self.status_with_allowances(client_version).await?;
+                let status = self.status_with_shops(client_version).await?;
                 Ok(ReplyBody::Status(self.with_schedules(status).await))
             }
             CallBody::Genesis { .. } | CallBody::Chain { .. } if self.ports.earlier.is_none() => {

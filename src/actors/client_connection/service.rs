@@ -6,7 +6,7 @@ use std::sync::Arc;
 use actix::Recipient;
 
 use super::{ChainSearches, OwnClient};
-use crate::actors::board::{ReadPeerFloats, ReadStatus};
+use crate::actors::board::{ReadPeerFloats, ReadSiteNews, ReadStatus};
 use crate::actors::ledger::{
     AddUnit, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, ReadSchedules, SetExpiryRule, SubmitChecked,
     UseLevel,
@@ -61,6 +61,7 @@ pub struct ClientPorts {
     pub rises_to: u8,
     pub(crate) floats: FloatSources,
     pub(crate) peer_floats: Option<Recipient<ReadPeerFloats>>,
+    pub(crate) site_news: Option<Recipient<ReadSiteNews>>,
     /// The earlier cluster ids of the bank (B5). `None` until the node has the block that restored it.
     pub(crate) earlier: Option<Arc<[Fork]>>,
     pub blocks: Recipient<ReadBlocks>,

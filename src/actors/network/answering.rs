@@ -107,6 +107,7 @@ async fn answer(
                 return send_genesis(connection, network, node, cluster).await;
             }
             Ok(Errand::Return(request)) => return request.answer(connection, network).await,
+            Ok(Errand::Stopped(report)) => return report.accept(connection, network).await,
             Ok(Errand::CallBack { ticket }) => {
                 let stream = connection.into_tcp().map_err(FrameError::Io)?;
                 return network.send(CalledBack(ticket, stream)).await.map_err(|_| Ended::Stopping);

@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use crate::paxos::Message;
 use crate::paxos::liaison::ShopMessage;
 use crate::types::codec::{self, DecodeError};
-use crate::types::{Hash, Incarnation, NodeId};
+use crate::types::{Epoch, Hash, Incarnation, NodeId};
+use crate::wire::client::SiteReport;
 
 /// A frame on the connection of a link.
 #[derive(Serialize)]
@@ -45,6 +46,8 @@ pub(super) enum Notice {
     Settings(Arc<VoterSettings>),
     /// The floats of the sender, as its settings have them (A9).
     Floats(Vec<String>),
+    /// The state of a shop, for a voter (D6).
+    Report(Box<SiteReport>),
 }
 
 /// SETTINGS: the settings of one voter.
@@ -75,6 +78,17 @@ pub(super) enum Errand {
         cluster: Hash,
     },
     Return(ReturnRequest),
+    Stopped(StopReport),
+}
+
+/// STOPPED: the report of a shop that has stopped, and so has no link (D6).
+#[derive(Serialize, Deserialize, ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct StopReport {
+    pub(crate) node: NodeId,
+    /// `None` if the process has not opened its store.
+    pub(crate) epoch: Option<Epoch>,
+    pub(crate) report: Box<SiteReport>,
 }
 
 /// RETURN: a shop of the lost bank `cluster` has stopped, and would go on with this new store.

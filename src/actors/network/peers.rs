@@ -9,7 +9,7 @@ use super::answering::{FindLink, NoLink, serve};
 use super::dialler::{Dialler, ReadAddresses, Turn};
 use super::settings::SETTINGS_INTERVAL;
 use super::{AfterRestore, Attach, TcpNetwork};
-use crate::actors::board::{Relayed, StoreShown};
+use crate::actors::board::{Relayed, SiteEvent, StoreShown};
 use crate::actors::liaison::{AddedLink, IncomingShop};
 use crate::actors::links::LinkPort;
 use crate::actors::task::Task;
@@ -47,6 +47,7 @@ pub(crate) struct OwnBank {
     pub(crate) changed: Height,
     pub(crate) root: Recipient<Acquainted>,
     pub(crate) board: Recipient<Relayed>,
+    pub(crate) site_events: Recipient<SiteEvent>,
     pub(crate) restore: AfterRestore,
 }
 
@@ -189,6 +190,7 @@ impl Handler<FindLink> for TcpNetwork {
             return Err(NoLink::WouldVote);
         }
         if let Some(port) = self.ports.get(&peer) {
+            self.look_for_second_box(&hello);
             if is_limited {
                 self.shop_ports.get(&peer).ok_or(NoLink::WouldVote)?.do_send(IncomingShop::Limited);
             }

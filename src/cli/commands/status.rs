@@ -6,6 +6,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::NodesArgs;
+use crate::actors::advice::join_reasons;
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::json;
 use crate::client::{Client, LastHeard, State, Status, StatusReport};
@@ -19,7 +20,8 @@ const NOTES: &str = "\
 Each address is asked once, all at the same time, for two seconds, or longer if a node is far away. A node is a baby
 until every peer has confirmed that it knows it, a zombie while it catches up, ready when it serves clients, stopped
 when it stopped for good. If the voters are named, they come first. Each site that is off has a line below the table:
-when it was last heard, and whether it stopped with everything settled. Each limited site has a line with its allowances.
+when it was last heard, and whether it stopped with everything settled. Each shop has a line with its last report, each
+limited site one with its allowances, and so has each thing about a shop that needs a person.
 
 Exit status: 0 if any node answers, 3 if none does, 5 if a node that --nodes or PAXBANK_NODES names has stopped for
 good. A peer that such a node only lists does not count, so that a health check of one node fails for that node alone.";
@@ -63,10 +65,11 @@ fn report(report: &StatusReport) -> Report {
     }
     // Below the table: when each absent node was last heard, the allowances, and the remarks of the nodes.
     let off = report.sites_off();
-    let absent =
-        report.nodes.iter().filter(|(_, status)| status.is_none()).map(|(node, _)| (node, report.last_heard(*node)));
-    let absent = absent.filter(|(node, last)| last.is_some() || off.contains(node));
-    lines.extend(absent.map(|(node, last)| format!("{node}: {}", LastHeard::text(last))));
+    for (node, status) in &report.nodes {
+        let last = report.last_heard(*node);
+        let absence = (status.is_none() && (last.is_some() || off.contains(node))).then(|| LastHeard::text(last));
+        lines.extend(join_reasons([absence, report.report_text(*node)]).map(|news| format!("{node}: {news}")));
+    }
     lines.extend(report.nodes.keys().filter_map(|site| Some(format!("{site} {}", report.allowance_of(*site)?))));
     let statuses = || report.nodes.values().flatten();
     let reasons = statuses()
@@ -85,6 +88,11 @@ fn report(report: &StatusReport) -> Report {
         }
     }
     lines.extend(remarks.iter().map(|(nodes, text)| format!("{}{text}", nodes_text(nodes))));
+    let concerns = report.concerns();
+    lines.extend(concerns.iter().map(|concern| format!("{}: {}", concern.site, concern.text)));
+    if !concerns.is_empty() {
+        json["concerns"] = json!(concerns);
+    }
     lines.extend(report.unexpected_failures().values().map(ToString::to_string));
     Report { human: lines.join("\n"), json }
 }

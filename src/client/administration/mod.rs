@@ -3,6 +3,7 @@
 mod upgrade;
 mod voters;
 
+pub(super) mod shops;
 pub(super) mod status;
 
 pub(crate) mod members;

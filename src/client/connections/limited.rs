@@ -24,6 +24,7 @@ pub(super) fn about_itself(site: NodeId, mut reply: ReplyBody) -> ReplyBody {
             status.node = site;
             access.limited = true;
             access.allowances.clear();
+            access.site_news.clear();
             access.waiting.retain(|waiting| *waiting == site);
         }
         ReplyBody::Traces { traces, .. } => traces.retain(|found| found.from.home() == site),

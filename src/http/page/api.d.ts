@@ -34,6 +34,14 @@ interface NodeStatus {
     reason?: string;
     off?: { last_heard_ms: number; settled: boolean };
     allowance?: { used_percent: number; waiting: number; text: string };
+    access?: { trouble?: string };
+    report?: { state: string; program: string; free_bytes: number | null; certificate_end_s: number | null; clock_ms: number; received_ms: number };
+}
+
+interface Concern {
+    site: string;
+    is_problem: boolean;
+    text: string;
 }
 
 interface Reason {

@@ -5,7 +5,7 @@ import { debtsTo, findFloats } from './advances.js';
 import { ask, Failed } from './ask.js';
 import { shop, shopForm } from './counter.js';
 import { dayOf, startOf, when } from './days.js';
-import { count, el, put, released, sleep, sum } from './dom.js';
+import { count, el, isolated, put, released, sleep, sum } from './dom.js';
 import { field } from './forms.js';
 import { badge, table, tile } from './list.js';
 import { nameAndHome, readsAll } from './rights.js';
@@ -24,41 +24,48 @@ const NEARLY_USED = 80;
 const KINDS = ['bad', 'waits', 'good', 'closed'];
 
 /** @typedef {{ text: string, kind: string, why?: string }} Condition */
-/** @typedef {Condition & { name: string, votes: boolean, heard: string, turnover: TurnoverLine[], floats: Debts[], allowance: NodeStatus['allowance'] }} Shop */
+/** @typedef {Condition & { name: string, votes: boolean, heard: string, turnover: TurnoverLine[], floats: Debts[], allowance: NodeStatus['allowance'], report: NodeStatus['report'], concerns: Concern[] }} Shop */
 
-/** @type {(name: string, nodes: Record<string, NodeStatus>, isLinked: boolean, floats: Debts[]) => Condition} */
-function condition(name, nodes, isLinked, floats) {
-    const { state, reason, off, log, allowance } = nodes[name];
+/** @type {(name: string, nodes: Record<string, NodeStatus>, isLinked: boolean, floats: Debts[], concerns: Concern[]) => Condition} */
+function condition(name, nodes, isLinked, floats, concerns) {
+    const { state, reason, off, log, allowance, access, report } = nodes[name];
+    if (state === 'outside' || concerns.some((one) => one.is_problem)) {
+        const text = state === 'outside' ? STATES.baby : report?.state === 'stopped' ? STATES.stopped : 'cannot sell';
+        return { text, kind: state === 'outside' ? 'waits' : 'bad' };
+    }
     if (allowance?.waiting) return { text: 'at its limit', kind: 'bad', why: `${count(allowance.waiting, 'entry', 'entries')} waiting` };
     if (state === 'unreachable' && !isLinked) {
         if (!off?.settled) return { text: 'cut off', kind: 'bad', why: 'or switched off; sales may be missing' };
         // A site that starts without its line cannot say so.
         const isOverdue = off.last_heard_ms < startOf(dayOf(Date.now()), -1);
-        return { text: 'closed', kind: isOverdue ? 'waits' : 'closed', why: `everything settled${isOverdue ? ', but not heard since' : ''}` };
+        return { text: 'closed', kind: isOverdue || concerns.length ? 'waits' : 'closed', why: `everything settled${isOverdue ? ', but not heard since' : ''}` };
     }
     if (state === 'stopped') return { text: STATES[state], kind: 'bad', why: reason };
     if (isCutOff(name, nodes)) return { text: 'cut off', kind: 'bad', why: `${count(log ?? 0, 'entry', 'entries')} unsettled` };
     if (state === 'baby' || state === 'zombie') return { text: STATES[state], kind: 'waits', why: reason };
     const nearLimit = allowance && allowance.used_percent >= NEARLY_USED ? 'near its limit' : undefined;
-    const why = reason ?? nearLimit ?? (floats.some((one) => BigInt(one.balance_text) < BigInt(one.limit_text ?? 0)) ? 'its float is low' : undefined);
-    return { text: 'on', kind: why ? 'waits' : 'good', why };
+    const why = reason ?? access?.trouble ?? nearLimit ?? (!report && floats.some((one) => BigInt(one.balance_text) < BigInt(one.limit_text ?? 0)) ? 'its float is low' : undefined);
+    return { text: 'on', kind: why || concerns.length ? 'waits' : 'good', why };
 }
 
-/** @type {(nodes: Record<string, NodeStatus>, lines: TurnoverLine[], debts: Debts[]) => Shop[]} */
-function shopsOf(nodes, lines, debts) {
+/** @type {(nodes: Record<string, NodeStatus>, lines: TurnoverLine[], debts: Debts[], allConcerns: Concern[]) => Shop[]} */
+function shopsOf(nodes, lines, debts, allConcerns) {
     const [voters, linked] = [votersOf(nodes), new Set(Object.values(nodes).flatMap((node) => node.peers_up ?? []))];
-    return Object.entries(nodes).map(([name, { state, off, allowance }], _, all) => {
+    /** @type {Record<string, NodeStatus>} */
+    const withNewcomers = { ...Object.fromEntries(allConcerns.map(({ site }) => [site, { state: 'outside' }])), ...nodes };
+    return Object.entries(withNewcomers).map(([name, { state, off, allowance, report }], _, all) => {
+        const concerns = allConcerns.filter(({ site }) => site === name);
         const floats = debts.filter(({ float }) => nameAndHome(float)[1] === name);
         const heard = state !== 'unreachable' || linked.has(name) ? 'now' : off ? when(off.last_heard_ms) : 'unknown';
         const votes = voters.length < all.length && voters.includes(name);
-        return { name, votes, heard, floats, allowance, turnover: lines.filter(({ site }) => site === name), ...condition(name, nodes, linked.has(name), floats) };
+        return { name, votes, heard, floats, allowance, report, concerns, turnover: lines.filter(({ site }) => site === name), ...condition(name, withNewcomers, linked.has(name), floats, concerns) };
     }).sort((one, other) => KINDS.indexOf(one.kind) - KINDS.indexOf(other.kind) || byNumber(one.name, other.name));
 }
 
 /** @type {Column<Shop>[]} */
 const COLUMNS = [
     { head: 'Site', role: 'title', cell: ({ name, votes }) => [el('a', { id: `site-${name}`, href: `#/report?${new URLSearchParams({ site: name })}` }, name), votes && el('small', {}, ' voter')] },
-    { head: 'State', cell: ({ text, kind, why }) => [badge(text, kind), why && el('small', {}, why)] },
+    { head: 'State', cell: ({ text, kind, why, concerns }) => [badge(text, kind), why && el('small', {}, why), ...concerns.map((one) => el('div', {}, el('small', {}, isolated(one.text))))] },
     { head: 'Last heard', role: 'figure', cell: ({ heard }) => heard },
     { head: 'Today', role: 'sum', cell: ({ turnover }) => turnover.map((line) => el('div', {}, sum(line.amount_text, line))) },
     { head: 'Open advances', role: 'figure', cell: ({ floats }) => floats.filter(({ debtors }) => debtors > 0)
@@ -69,30 +76,45 @@ const COLUMNS = [
 /** @type {Column<Shop>} */
 const ALLOWANCE = { head: 'Allowance used', role: 'figure', cell: ({ allowance }) => allowance && el('span', { title: allowance.text }, `${allowance.used_percent} %`) };
 
+/** @type {(report: NonNullable<NodeStatus['report']>) => HTMLElement} */
+function box({ program, free_bytes: free, certificate_end_s: end, clock_ms: clock, received_ms: received }) {
+    const minutes = Math.trunc((clock - received) / 60_000);
+    const facts = [
+        free != null && `${(free / 2 ** 30).toFixed(1)} GiB free`,
+        end != null && `certificate until ${dayOf(end * 1000)}`,
+        minutes !== 0 && `clock ${count(Math.abs(minutes), 'minute', 'minutes')} ${minutes > 0 ? 'ahead' : 'behind'}`,
+    ];
+    return el('small', { title: `Reported ${when(received)}` }, isolated(program), ...facts.map((fact) => fact && `, ${fact}`));
+}
+
+/** @type {Column<Shop>} */
+const BOX = { head: 'Box', cell: ({ report }) => report && box(report) };
+
 /**
  * @param {HTMLElement} root
  * @param {Visit} visit
  */
 export function shops(root, { rights, site }) {
     const [notice, tiles, rows, hint] = [el('p', { class: 'notice', role: 'status', hidden: true }), el('div', { class: 'tiles' }), el('div', { class: 'rows shops' }), el('p', { class: 'hint' })];
-    /** @type {{ nodes: Record<string, NodeStatus>, turnover?: Turnover, debts: Map<string, Debts>, search: string }} */
-    const known = { nodes: {}, debts: new Map(), search: '' };
+    /** @type {{ nodes: Record<string, NodeStatus>, concerns: Concern[], turnover?: Turnover, debts: Map<string, Debts>, search: string }} */
+    const known = { nodes: {}, concerns: [], debts: new Map(), search: '' };
     const draw = async () => {
         await released();
-        const all = shopsOf(known.nodes, known.turnover?.lines ?? [], [...known.debts.values()]);
+        const all = shopsOf(known.nodes, known.turnover?.lines ?? [], [...known.debts.values()], known.concerns);
         if (!all.length) return;
         const number = (/** @type {string} */ wanted) => all.filter(({ kind }) => kind === wanted).length;
         put(tiles, tile('Need attention', `${number('bad') + number('waits')} of ${all.length}`, `${number('good')} on, ${number('closed')} closed`),
             known.turnover && turnoverTiles(known.turnover.totals, shop.get('sales')));
         const found = all.filter(({ name }) => name.toLowerCase().includes(known.search));
-        const columns = all.some(({ allowance }) => allowance) ? [...COLUMNS, ALLOWANCE] : COLUMNS;
+        const columns = [...COLUMNS, ...(all.some(({ allowance }) => allowance) ? [ALLOWANCE] : []), ...(all.some(({ report }) => report) ? [BOX] : [])];
         put(rows, found.length ? table(columns, found) : el('p', { class: 'empty' }, 'No site was found.'));
     };
     const readSites = async () => {
         const [today, [name]] = [dayOf(Date.now()), nameAndHome(shop.get('sales'))];
         put(hint, name ? `Today counts the payments to the account “${name}” of each site.` : 'Name the account of one shop to count the sales of that name at each site.');
         try {
-            known.nodes = (await ask('/v1/status')).nodes;
+            const { nodes, concerns = [] } = await ask('/v1/status');
+            Object.assign(known, { nodes, concerns });
             known.turnover = name || readsAll(rights) ? await readTurnover(today, today, 'site', { name }) : undefined;
             notice.hidden = true;
         } catch (error) {

@@ -1,5 +1,6 @@
 //! A shop that `paxbank invite` has made, its till, and the thief of both, with TLS on loopback (T1 to T6).
 
+mod boxes;
 mod files;
 #[path = "../../common/liar.rs"]
 mod liar;
@@ -283,6 +284,9 @@ async fn t5_a_thief_who_lies_to_voters_and_clients_is_held_to_the_limit_and_shut
     }
     let report = client.status().await.unwrap();
     assert!(report.nodes[&site].as_ref().unwrap().is_limited() && report.voters() == before.voters());
+    let forged = report.report_of(site).unwrap();
+    assert_eq!((forged.floats.len(), forged.reason.as_ref().unwrap().chars().count()), (16, 600));
+    assert!(forged.floats.keys().all(|float| float.home() == site) && forged.received_ms < u64::MAX);
     client.find(client.new_id(), PATIENCE).await.unwrap();
     assert_eq!(client.balance("B".parse().unwrap(), ReadLevel::Local, PATIENCE).await.unwrap().node.as_str(), "B");
     assert_eq!(starts(), starts_before);

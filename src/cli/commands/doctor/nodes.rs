@@ -4,10 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{CheckResults, access};
+use super::{CheckResults, Level, access};
 use crate::actors::advice::RESTORED;
 use crate::cli::commands::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
-use crate::client::{Client, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
+use crate::client::{Client, Concern, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
 use crate::ledger::members::ENDED_STORE;
 use crate::ledger::{LEVEL_FIFTH, LEVEL_NEWEST, LEVEL_WITH_UNIT};
 use crate::types::shell::paxbank;
@@ -21,7 +21,7 @@ pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
         Ok(report) => {
             check_bank(&report, findings);
             let of_lost_bank = check_sites_of_lost_bank(client, &report, findings).await;
-            report.sites_off().difference(&of_lost_bank).for_each(|site| check_site_off(*site, &report, findings));
+            check_shops(&report, &of_lost_bank, findings);
         }
         Err(error) => match error.node_error().as_deref() {
             Some(NodeError::Nobody { failed }) => {
@@ -79,10 +79,25 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     }
 }
 
+/// Reports what the voters know of the shops (D6), except for those that are `named` already.
+fn check_shops(report: &StatusReport, named: &BTreeSet<NodeId>, findings: &mut CheckResults) {
+    let mut off = &report.sites_off() - named;
+    for Concern { site, is_problem, text } in report.concerns().into_iter().filter(|one| !named.contains(&one.site)) {
+        let level = if is_problem { Level::Problem } else { Level::Warning };
+        findings.add(level, &format!("site {site}"), text, None);
+        // The problem explains why the shop has no link.
+        if is_problem {
+            off.remove(&site);
+        }
+    }
+    off.into_iter().for_each(|site| check_site_off(site, report, findings));
+}
+
 /// Names a site without a vote that is off (V8).
 fn check_site_off(site: NodeId, report: &StatusReport, findings: &mut CheckResults) {
     let last = report.last_heard(site);
-    let message = format!("site {site} is off: {}", LastHeard::text(last));
+    let last_report = report.report_text(site).map(|text| format!("; {text}")).unwrap_or_default();
+    let message = format!("site {site} is off: {}{last_report}", LastHeard::text(last));
     match last.is_some_and(|last| last.is_closed) {
         true => findings.ok("bank", message),
         false => findings.warning(

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::{FurtherUnitJson, UnitJson};
-use crate::client::{self, LastHeard, MemberStatus, StatusReport};
+use crate::client::{self, LastHeard, MemberStatus, SiteReport, StatusReport};
 use crate::types::{AccountId, Hash, Height, NodeId};
 use crate::wire::client::AccessStatus;
 
@@ -77,6 +77,10 @@ pub(crate) struct StatusJson {
     /// The allowances of a limited site, as the voters count them.
     #[serde(skip_serializing_if = "Option::is_none")]
     allowance: Option<AllowanceJson>,
+    /// The last report of a shop to the voters, also while the shop is off. It is the shop's own claim.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "http", schema(value_type = Option<Object>))]
+    report: Option<SiteReport>,
 }
 
 /// The use of the daily limits of a site.
@@ -135,6 +139,7 @@ impl StatusJson {
                 waiting: allowance.waiting,
                 text: allowance.to_string(),
             }),
+            report: report.report_of(node).cloned(),
             floats: floats.map(|float| NodeFloatJson { float: *float }).collect(),
             state: status.map_or("unreachable", |status| status.state.name()),
             height: status.map(|status| status.height),
@@ -151,10 +156,11 @@ impl StatusJson {
             voters: status.and_then(|status| status.named_voters().cloned()),
             program: known.as_ref().and_then(|status| status.program.clone()),
             reason: known.as_ref().and_then(|status| status.reason.clone()),
-            access: known
-                .as_ref()
-                .and_then(|status| status.access.clone())
-                .map(|access| AccessStatus { allowances: BTreeMap::new(), ..access }),
+            access: known.as_ref().and_then(|status| status.access.clone()).map(|access| AccessStatus {
+                allowances: BTreeMap::new(),
+                site_news: BTreeMap::new(),
+                ..access
+            }),
             store: known.map(|status| status.store),
         }
     }

@@ -17,6 +17,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
@@ -57,6 +58,19 @@ pub fn connector(identity: &Path) -> TlsConnector {
     roots.add(chain.pop().unwrap()).unwrap();
     let client = ClientConfig::builder().with_root_certificates(roots);
     Arc::new(client.with_client_auth_cert(chain, PrivateKeyDer::from_pem_file(identity).unwrap()).unwrap()).into()
+}
+
+/// Returns a report of the north with extreme figures, and with floats of another site. `size` multiplies its floats and
+/// its texts, which attack a terminal, the metrics and the page.
+pub fn forged_report(state: &str, size: usize) -> Value {
+    let text = format!("<script>\"}} 1\npaxbank_forged 1\x1b[2J\u{202e}{}\\", "x".repeat(40 * size));
+    let figures = json!({ "balance": u64::MAX, "limit": u64::MAX, "owed": u64::MAX });
+    let names = (0..size).flat_map(|number| [format!("float-{number}@A"), format!("float-{number}@north")]);
+    let floats: Map<_, _> = names.map(|name| (name, figures.clone())).collect();
+    json!({
+        "state": state, "reason": text, "trouble": text, "program": text, "floats": floats, "free_bytes": u64::MAX,
+        "certificate_end_s": u64::MAX, "clock_ms": u64::MAX, "received_ms": u64::MAX,
+    })
 }
 
 impl Thief {
@@ -112,6 +126,7 @@ impl Thief {
                 due = Instant::now() + PAUSE;
                 bytes.extend(liar.messages(voter, bank).iter().flat_map(frame_of));
                 bytes.extend(liar.shop_messages(bank).iter().flat_map(frame_of));
+                bytes.extend(frame_of(&json!({ "REPORT": forged_report("ready", 20) })));
                 // Empty frames, each of which repeats his last HELLO.
                 bytes.extend([0; 40]);
             }

@@ -1,0 +1,30 @@
+//! Tells head office why a shop cannot start, because nobody in the shop reads its log (D6).
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use super::flags::NodeFlags;
+use crate::actors::network::{NetworkTiming, StopReport};
+use crate::wire::client::{SiteReport, State};
+
+/// The time for which the report may delay the end of the process.
+const REPORTED_WITHIN: Duration = Duration::from_secs(6);
+
+impl NodeFlags {
+    /// Sends the reason to the voters that the settings name, if this node only dials out.
+    pub(super) async fn report_failed_start(&self, reason: &str) {
+        if self.dial_out
+            && let Ok(voters) = self.peers()
+            && let Ok(access) = self.load_access()
+        {
+            let report = SiteReport {
+                certificate_end_s: access.as_ref().and_then(|access| access.now().identity().ends_s()),
+                ..SiteReport::new(State::Stopped, Some(format!("it cannot start: {reason}")))
+            };
+            let stop = StopReport { node: self.id, epoch: None, report: report.bounded(self.id).into() };
+            let sent = stop.send(voters.into_iter().collect(), access, NetworkTiming::default());
+            let _ = timeout(REPORTED_WITHIN, sent).await;
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! Head office's view of the shops: their last reports, and what needs a person (D6).
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::Serialize;
+
+use super::status::StatusReport;
+use crate::types::shell::paxbank;
+use crate::types::{NodeId, UnitTable};
+use crate::wire::client::{Levels, SiteNews, SiteReport, State, Status};
+use crate::wire::wall_clock_ms;
+
+/// A difference between two clocks that the way of a report can explain.
+const CLOCK_TOLERANCE_MS: u64 = 5_000;
+
+/// Something about a shop that needs a person.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema))]
+pub(crate) struct Concern {
+    /// The shop. It may still wait to be added to the bank.
+    pub(crate) site: NodeId,
+    /// True if the shop cannot sell. False for a warning.
+    pub(crate) is_problem: bool,
+    /// The cause and the advice, for people. Words in quotes are the shop's own.
+    pub(crate) text: String,
+}
+
+impl StatusReport {
+    fn of_voters(&self) -> impl Iterator<Item = &Status> {
+        self.nodes.values().flatten().filter(|status| !status.is_limited() && !status.is_site(status.node))
+    }
+
+    fn news_of(&self, site: NodeId) -> impl Iterator<Item = &SiteNews> {
+        self.of_voters().filter_map(move |status| status.access.as_ref()?.site_news.get(&site))
+    }
+
+    /// Returns the newest report that any voter has of a shop.
+    pub fn report_of(&self, site: NodeId) -> Option<&SiteReport> {
+        self.news_of(site).filter_map(|news| news.report.as_ref()).max_by_key(|report| report.received_ms)
+    }
+
+    /// Describes the newest report of a shop in one line.
+    pub(crate) fn report_text(&self, site: NodeId) -> Option<String> {
+        let report = self.report_of(site)?;
+        let mut facts = vec![format!("reported {} ago: version {}", age(report.received_ms), report.program)];
+        facts.extend(report.free_bytes.map(|bytes| format!("{} MiB free", bytes >> 20)));
+        facts.push(match report.clock_ms.abs_diff(report.received_ms) {
+            ..=CLOCK_TOLERANCE_MS => "clock right".to_owned(),
+            apart_ms if report.clock_ms > report.received_ms => format!("clock {} ahead", span(apart_ms)),
+            apart_ms => format!("clock {} behind", span(apart_ms)),
+        });
+        let days_left = |end_s: u64| end_s.saturating_sub(wall_clock_ms() / 1_000) / 86_400;
+        facts.extend(report.certificate_end_s.map(|end_s| format!("certificate for {} more days", days_left(end_s))));
+        let units = self.of_voters().filter_map(|status| status.levels.as_ref()).map(Levels::units).next();
+        let units: UnitTable = units.unwrap_or_default();
+        for (float, figures) in &report.floats {
+            let unit = units.of(*float);
+            facts.push(format!("{float} has {} and is owed {}", unit.show(figures.balance), unit.show(figures.owed)));
+        }
+        Some(facts.join(", "))
+    }
+
+    /// Returns all that needs a person, without what shops that answer say in their own status.
+    pub(crate) fn concerns(&self) -> Vec<Concern> {
+        let waiting: BTreeMap<_, _> = self.of_voters().flat_map(waiting_boxes).map(|one| (one.site, one)).collect();
+        waiting.into_values().chain(self.nodes.keys().flat_map(|site| self.concerns_of(*site))).collect()
+    }
+
+    fn concerns_of(&self, site: NodeId) -> Vec<Concern> {
+        let mut concerns = Vec::new();
+        let mut add = |is_problem, text| concerns.push(Concern { site, is_problem, text });
+        if let Some(seen_ms) = self.news_of(site).filter_map(|news| news.second_box_ms).max() {
+            let text = format!(
+                "a second box used its key {} ago, with a copy of its store or of its invitation; switch that box off, \
+                 and restart the right one if it has stopped; if the second box is not yours, treat the shop as stolen",
+                age(seen_ms)
+            );
+            add(self.last_heard(site).is_some_and(|last| !last.is_closed), text);
+        }
+        let Some(report) = self.report_of(site) else { return concerns };
+        if self.nodes.get(&site).is_none_or(Option::is_none) {
+            let verb = if report.state == State::Stopped { "has stopped, and reports" } else { "reports" };
+            if report.state == State::Stopped || report.reason.is_some() {
+                add(true, format!("{verb}: {:?}", report.reason.as_deref().unwrap_or_default()));
+            }
+            if let Some(trouble) = &report.trouble {
+                add(false, format!("has reported: {trouble:?}"));
+            }
+            if report.certificate_end_s.is_some_and(|end_s| end_s < wall_clock_ms() / 1_000) {
+                add(true, "its certificate has ended; paxbank certs renew makes a new one".to_owned());
+            }
+        }
+        for (float, _) in report.floats.iter().filter(|(_, float)| float.limit > Some(float.balance)) {
+            add(false, format!("{float} has less than one customer may borrow; pay money into it"));
+        }
+        concerns
+    }
+}
+
+/// Returns the boxes that ask this voter to be let in.
+fn waiting_boxes(voter: &Status) -> impl Iterator<Item = Concern> {
+    voter.waiting_boxes().map(|site| {
+        let is_member = voter.homes.contains_key(&site);
+        let command = paxbank(if is_member { "members replace" } else { "members add" }).arg(site);
+        let text = match (voter.peers[&site].returns, is_member) {
+            (true, _) => format!("has stopped, because the bank was restored: {command} brings it back"),
+            (false, true) => format!("a new box waits to be let in; if the old store is gone for good, run {command}"),
+            (false, false) => format!("a new box waits to be let in: {command}"),
+        };
+        Concern { site, is_problem: is_member, text }
+    })
+}
+
+fn age(at_ms: u64) -> String {
+    span(wall_clock_ms().saturating_sub(at_ms))
+}
+
+/// Returns a duration in its two largest units, such as `3h 20m`.
+fn span(ms: u64) -> String {
+    let exact = humantime::format_duration(Duration::from_secs(ms / 1_000)).to_string();
+    exact.split(' ').take(2).collect::<Vec<_>>().join(" ")
+}

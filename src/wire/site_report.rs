@@ -1,0 +1,102 @@
+//! The report of a shop about its own machine, which voters keep and pass on to clients (D6).
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::status::State;
+use crate::types::{AccountId, Amount, text};
+
+/// The facts that a voter has about one shop.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SiteNews {
+    /// The last report of the shop. Releases before 0.7.0 send none.
+    pub report: Option<SiteReport>,
+    /// The time at which the voter last saw a second process with the shop's key, in milliseconds since 1970.
+    pub second_box_ms: Option<u64>,
+}
+
+/// The state of a shop in its own words. The shop may be stolen, so no decision rests on them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SiteReport {
+    /// State of the node.
+    pub state: State,
+    /// Reason why the node has stopped, or cannot work as its state promises.
+    #[serde(default, deserialize_with = "text::deserialize_option")]
+    pub reason: Option<String>,
+    /// Advice about its disk, its certificate or its access file.
+    #[serde(default, deserialize_with = "text::deserialize_option")]
+    pub trouble: Option<String>,
+    /// Version of its program.
+    #[serde(deserialize_with = "text::deserialize")]
+    pub program: String,
+    /// Free space on the disk of its store.
+    pub free_bytes: Option<u64>,
+    /// Last second in which its certificate is valid, since 1970.
+    pub certificate_end_s: Option<u64>,
+    /// Its floats, as far as the client may read them.
+    pub floats: BTreeMap<AccountId, FloatReport>,
+    /// The wall clock of its machine, in milliseconds since 1970.
+    pub clock_ms: u64,
+    /// The wall clock of the voter when the report arrived. The voter sets it.
+    #[serde(default)]
+    pub received_ms: u64,
+}
+
+/// A float of a shop, with the advances that are not settled yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FloatReport {
+    /// The money that is left for advances.
+    pub balance: Amount,
+    /// The most that one customer may owe, if the shop advances out of the float.
+    pub limit: Option<Amount>,
+    /// The sum of the open advances.
+    pub owed: Amount,
+}
+
+#[cfg(feature = "node")]
+impl SiteReport {
+    const TEXT_MAX: usize = 600;
+    const PROGRAM_MAX: usize = 32;
+    const FLOATS_MAX: usize = 16;
+
+    /// Returns the report of a node of this program, without figures.
+    pub(crate) fn new(state: State, reason: Option<String>) -> Self {
+        Self {
+            state,
+            reason,
+            trouble: None,
+            program: env!("CARGO_PKG_VERSION").to_owned(),
+            free_bytes: None,
+            certificate_end_s: None,
+            floats: BTreeMap::new(),
+            clock_ms: super::wall_clock_ms(),
+            received_ms: 0,
+        }
+    }
+
+    /// Cuts the report to a bounded size, and removes the floats of other sites.
+    pub(crate) fn bounded(self, site: crate::types::NodeId) -> Self {
+        let own_floats = self.floats.into_iter().filter(|(float, _)| float.home() == site);
+        Self {
+            reason: self.reason.map(|reason| text::brief(&reason, Self::TEXT_MAX)),
+            trouble: self.trouble.map(|trouble| text::brief(&trouble, Self::TEXT_MAX)),
+            program: text::brief(&self.program, Self::PROGRAM_MAX),
+            floats: own_floats.take(Self::FLOATS_MAX).collect(),
+            ..self
+        }
+    }
+
+    /// Returns true if more has changed than what changes all the time: clocks, free space, and the figures in texts.
+    pub(crate) fn differs_from(&self, earlier: &Self) -> bool {
+        let words = |text: &Option<String>| text.as_ref().map(|text| text.replace(char::is_numeric, ""));
+        self.state != earlier.state
+            || self.floats != earlier.floats
+            || self.certificate_end_s != earlier.certificate_end_s
+            || words(&self.reason) != words(&earlier.reason)
+            || words(&self.trouble) != words(&earlier.trouble)
+    }
+}
