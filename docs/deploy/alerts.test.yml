@@ -163,3 +163,48 @@ tests:
         exp_samples:
           - { labels: '{alertname="PaxbankSiteNearLimit"}', value: 1 }
           - { labels: '{alertname="PaxbankSiteAtLimit"}', value: 1 }
+  - interval: 1m
+    input_series:
+      # B has missed the end of an earlier stop. A hears of trouble after ten minutes.
+      - series: 'paxbank_site_report_age_seconds{site="north", instance="B"}'
+        values: "9000+60x80"
+      - series: 'paxbank_site_stopped{site="north", instance="B"}'
+        values: "1x80"
+      - series: 'paxbank_site_report_age_seconds{site="north", instance="A"}'
+        values: "5x80"
+      - series: 'paxbank_site_stopped{site="north", instance="A"}'
+        values: "0x19 1x60"
+      - series: 'paxbank_site_reason{site="north", reason="cannot write", instance="A"}'
+        values: "_x10 1x70"
+      - series: 'paxbank_site_disk_free_bytes{site="north", instance="A"}'
+        values: "2e9x9 1e6x70"
+      - series: 'paxbank_site_certificate_end_seconds{site="north", instance="A"}'
+        values: "1e9x9 86400x70"
+      - series: 'paxbank_site_float_limit_amount{site="north", float="float@north", instance="A"}'
+        values: "20x80"
+      - series: 'paxbank_site_float_balance_amount{site="north", float="float@north", instance="A"}'
+        values: "500x9 50x70"
+      - series: 'paxbank_site_float_owed_amount{site="north", float="float@north", instance="A"}'
+        values: "0x9 450x70"
+      - series: 'paxbank_site_second_box{site="north", instance="B"}'
+        values: "_x10 1x70"
+      - series: 'paxbank_site_box_waits{site="north", instance="A"}'
+        values: "_x10 1x70"
+    promql_expr_test:
+      - eval_time: 9m
+        expr: count by (alertname) (ALERTS{site="north"})
+        exp_samples: []
+      - eval_time: 16m
+        expr: count by (alertname) (ALERTS{alertname=~".*(Hindered|Stopped)", alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankShopHindered"}', value: 1 }
+      - eval_time: 75m
+        expr: count by (alertname) (ALERTS{site="north", alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankShopStopped"}', value: 1 }
+          - { labels: '{alertname="PaxbankShopDiskFillsUp"}', value: 1 }
+          - { labels: '{alertname="PaxbankShopCertificateEnds"}', value: 1 }
+          - { labels: '{alertname="PaxbankShopFloatRunsLow"}', value: 1 }
+          - { labels: '{alertname="PaxbankShopAdvancesOpen"}', value: 1 }
+          - { labels: '{alertname="PaxbankSecondBox"}', value: 1 }
+          - { labels: '{alertname="PaxbankBoxWaits"}', value: 1 }

@@ -137,3 +137,72 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
           advice: paxbank certs renew makes a new one.
+  # Voters export the last report of each shop, also while it is off. These rules use the voter with the newest one.
+  - name: paxbank-shops
+    rules:
+      - alert: PaxbankShopStopped
+        expr: >-
+          max by (site) (paxbank_site_stopped == 1
+          and on (site, instance) bottomk by (site) (1, paxbank_site_report_age_seconds))
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.site }} has stopped, and sells nothing"
+          advice: paxbank doctor shows the reason that the shop has given.
+      - alert: PaxbankShopHindered
+        expr: >-
+          max by (site) (paxbank_site_reason unless on (site, instance) paxbank_site_stopped == 1
+          and on (site, instance) bottomk by (site) (1, paxbank_site_report_age_seconds))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.site }} runs, and cannot do all of its work"
+          advice: paxbank doctor shows the reason that the shop has given.
+      - alert: PaxbankShopDiskFillsUp
+        expr: >-
+          max by (site) (paxbank_site_disk_free_bytes < 1073741824
+          and on (site, instance) bottomk by (site) (1, paxbank_site_report_age_seconds))
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value | humanize1024 }}B are left on the disk of {{ $labels.site }}"
+          advice: Make room, or replace the box. A shop with a full disk sells nothing.
+      - alert: PaxbankShopCertificateEnds
+        expr: >-
+          max by (site) (paxbank_site_certificate_end_seconds - time() < 30 * 86400
+          and on (site, instance) bottomk by (site) (1, paxbank_site_report_age_seconds))
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate of {{ $labels.site }} ends in {{ $value | humanizeDuration }}"
+          advice: Run paxbank certs renew --same-key, and copy the access file to the voters.
+      - alert: PaxbankShopFloatRunsLow
+        expr: >-
+          max by (site, float) (paxbank_site_float_balance_amount < 5 * paxbank_site_float_limit_amount
+          and on (site, instance) bottomk by (site) (1, paxbank_site_report_age_seconds))
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.float }} covers fewer than five customers at their limit"
+          advice: Pay money into the float while the shop has its line.
+      - alert: PaxbankShopAdvancesOpen
+        expr: >-
+          max by (site, float) (paxbank_site_float_owed_amount > 0
+          and on (site, instance) bottomk by (site) (1, paxbank_site_report_age_seconds))
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.float }} has had open advances for an hour"
+          advice: paxbank debts lists who owes what. A shop collects only while it is on.
+      - alert: PaxbankSecondBox
+        expr: max by (site) (paxbank_site_second_box)
+        labels: { severity: critical }
+        annotations:
+          summary: "A second box has used the key of {{ $labels.site }}"
+          advice: Switch the copy off. If it is not yours, run paxbank members remove --stolen.
+      - alert: PaxbankBoxWaits
+        expr: max by (site) (paxbank_site_box_waits)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A box waits to be let in as {{ $labels.site }}"
+          advice: paxbank doctor names the command. Check first that the box is yours.
