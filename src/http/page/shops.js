@@ -79,10 +79,12 @@ const ALLOWANCE = { head: 'Allowance used', role: 'figure', cell: ({ allowance }
 /** @type {(report: NonNullable<NodeStatus['report']>) => HTMLElement} */
 function box({ program, free_bytes: free, certificate_end_s: end, clock_ms: clock, received_ms: received }) {
     const minutes = Math.trunc((clock - received) / 60_000);
+    const days = Math.trunc(Math.abs(minutes) / (24 * 60));
+    const apart = days > 1 ? count(days, 'day', 'days') : count(Math.abs(minutes), 'minute', 'minutes');
     const facts = [
         free != null && `${(free / 2 ** 30).toFixed(1)} GiB free`,
         end != null && `certificate until ${dayOf(end * 1000)}`,
-        minutes !== 0 && `clock ${count(Math.abs(minutes), 'minute', 'minutes')} ${minutes > 0 ? 'ahead' : 'behind'}`,
+        minutes !== 0 && `clock ${apart} ${minutes > 0 ? 'ahead' : 'behind'}`,
     ];
     return el('small', { title: `Reported ${when(received)}` }, isolated(program), ...facts.map((fact) => fact && `, ${fact}`));
 }

@@ -98,10 +98,10 @@ test('head office of a chain', async (test) => {
     await test.test('the report of a shop is shown as text, and a box that waits is named', async () => {
         const { nodes } = await get(at, '/v1/status');
         Object.assign(nodes.south.report, { state: 'stopped', program: '<img src=x>', certificate_end_s: 2 ** 64, clock_ms: 0 });
-        const concerns = [{ site: 'south', is_problem: true, text: 'reports: "<b>full</b>"' }, { site: 'east', is_problem: false, text: 'a new box waits' }];
+        const concerns = [{ site: 'south', is_problem: true, text: `reports: "<b>full</b>"${'x'.repeat(600)}` }, { site: 'east', is_problem: false, text: 'a new box waits' }];
         await page.route('**/v1/status', (route) => route.fulfill({ json: { nodes, concerns } }));
         await visit(page, 'Shops');
-        await says(rows(page).first(), /^southstoppedreports: "<b>full<\/b>".*<img src=x>, .* minutes behind/);
+        await says(rows(page).first(), /^southstoppedreports: "<b>full<\/b>".*<img src=x>, .* days behind/);
         await says(rows(page).nth(1), /^eastnewa new box waits/);
         await says(rows(page).last(), /^northclosed.*\d\.\d\.\d, [\d.]+ GiB free$/);
         await look(page, 'boxes');
