@@ -1,5 +1,7 @@
 //! Tells head office why a shop cannot start, because nobody in the shop reads its log (D6).
 
+use std::collections::BTreeSet;
+use std::iter::repeat;
 use std::time::Duration;
 
 use tokio::time::timeout;
@@ -12,10 +14,11 @@ use crate::wire::client::{SiteReport, State};
 const REPORTED_WITHIN: Duration = Duration::from_secs(6);
 
 impl NodeFlags {
-    /// Sends the reason to the voters that the settings name, if this node only dials out.
+    /// Sends the reason to the voters, if this node only dials out.
     pub(super) async fn report_failed_start(&self, reason: &str) {
         if self.dial_out
-            && let Ok(voters) = self.peers()
+            && let Ok(configured) = self.peers()
+            && let Ok(Some(kept)) = self.kept_settings()
             && let Ok(access) = self.load_access()
         {
             let report = SiteReport {
@@ -23,6 +26,8 @@ impl NodeFlags {
                 ..SiteReport::new(State::Stopped, Some(format!("it cannot start: {reason}")))
             };
             let stop = StopReport { node: self.id, epoch: None, report: report.bounded(self.id).into() };
+            let learnt = kept.addresses().into_iter().flat_map(|(voter, all)| repeat(voter).zip(all));
+            let voters: BTreeSet<_> = configured.into_iter().chain(learnt).collect();
             let sent = stop.send(voters.into_iter().collect(), access, NetworkTiming::default());
             let _ = timeout(REPORTED_WITHIN, sent).await;
         }

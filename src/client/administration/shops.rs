@@ -88,7 +88,7 @@ impl StatusReport {
                 add(false, format!("has reported: {trouble:?}"));
             }
             if report.certificate_end_s.is_some_and(|end_s| end_s < wall_clock_ms() / 1_000) {
-                add(true, "its certificate has ended; paxbank certs renew makes a new one".to_owned());
+                add(true, "its certificate has ended; paxbank certs renew --same-key makes a new one".to_owned());
             }
         }
         for (float, _) in report.floats.iter().filter(|(_, float)| float.limit > Some(float.balance)) {
