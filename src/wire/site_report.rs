@@ -73,7 +73,7 @@ impl SiteReport {
             free_bytes: None,
             certificate_end_s: None,
             floats: BTreeMap::new(),
-            clock_ms: super::wall_clock_ms(),
+            clock_ms: super::clock::machine_clock_ms(),
             received_ms: 0,
         }
     }
