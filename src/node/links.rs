@@ -14,7 +14,6 @@ use crate::actors::PeerLinkActor;
 use crate::actors::liaison::{AddedLink, ToShopNetwork};
 use crate::actors::message::Outgoing;
 use crate::actors::neighbours::Neighbours;
-
 use crate::ledger::Change;
 use crate::paxos::handshake::Link;
 use crate::paxos::roles::ToLink;
@@ -26,9 +25,16 @@ pub(super) struct Links(Arc<Mutex<LinkTable>>);
 
 struct LinkTable {
     by_peer: BTreeMap<NodeId, Addr<PeerLinkActor>>,
-    /// Set while the node starts a link to each site that is added. The `Link` is the template for new ones: it is
-    /// never connected, but gets each block that the others get, so that a copy of it is up to date.
-    growth: Option<(LinkStarter, Link)>,
+    /// Set while the node starts a link to each site that is added.
+    growth: Option<Growth>,
+}
+
+/// The means to start a link to a new site.
+struct Growth {
+    starter: LinkStarter,
+    /// The link of which new ones are copies. It is never connected, but gets each block that the others get, so that
+    /// a copy of it is up to date.
+    template: Link,
 }
 
 /// Starts the actors of links.
@@ -57,6 +63,7 @@ impl LinkStarter {
 
 impl Links {
     pub(super) fn new(by_peer: BTreeMap<NodeId, Addr<PeerLinkActor>>, growth: Option<(LinkStarter, Link)>) -> Self {
+        let growth = growth.map(|(starter, template)| Growth { starter, template });
         Self(Arc::new(Mutex::new(LinkTable { by_peer, growth })))
     }
 
@@ -88,7 +95,7 @@ impl Links {
     pub(super) fn broadcast(&self, message: &ToLink, neighbours: impl FnOnce() -> Arc<dyn Neighbours>) {
         let LinkTable { by_peer, growth } = &mut *self.table();
         by_peer.values().for_each(|link| link.do_send(message.clone()));
-        let Some((starter, template)) = growth else { return };
+        let Some(Growth { starter, template }) = growth else { return };
         // Without a connection, the template returns no effects.
         let block = match message {
             ToLink::Applied(block) => block,

@@ -39,7 +39,7 @@ const FURTHER_SITES_WAIT: Duration = Duration::from_millis(50);
 /// Knows all roles of a node, so that all of them stop if one does.
 pub(super) struct Root {
     id: NodeId,
-    /// The connected peers that vote.
+    /// The connected peers that are admitted.
     voters: BTreeSet<NodeId>,
     roles: Vec<Recipient<Stop>>,
     links: Links,
@@ -137,12 +137,14 @@ impl Root {
     fn on_applied(&mut self, block: Arc<Block>, ctx: &mut Context<Self>) {
         self.emit(Happened::Applied(block.clone()));
         match block.change() {
+            // The links take in the new site without a restart; see `links.rs`.
             Some(change) if change.adds_site() && self.grows => {}
             Some(change) if change.adds_site() => {
                 let timer = ctx.run_later(FURTHER_SITES_WAIT, |root, _| root.request_restart());
                 self.restart_timer.replace(timer).map(|earlier| ctx.cancel_future(earlier));
             }
             Some(change) if change.has_other_nodes() => self.request_restart(),
+            // An ordinary block. The links get only the last one of each period; see `LINKS_TOLD_AFTER`.
             None if self.tells_links => {
                 if self.unannounced_block.replace(block).is_none() {
                     ctx.run_later(LINKS_TOLD_AFTER, |root, _| root.announce_block());

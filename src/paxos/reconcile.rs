@@ -264,7 +264,8 @@ impl Reconcile {
         self.on_hello_after(from, knows, height, Height(0))
     }
 
-    /// Like [`Reconcile::on_hello`], with the height of the last change of nodes in the peer's chain.
+    /// Like [`Reconcile::on_hello`], with `members`: the height of the last change of nodes in the peer's chain, or
+    /// 0 if there was none.
     pub fn on_hello_after(
         &mut self,
         from: NodeId,
@@ -360,6 +361,7 @@ impl Reconcile {
         let was_requested = std::mem::take(&mut peer.has_open_request);
         let ack = peer.ack;
         let awaited = self.fetch.as_ref().is_some_and(|fetch| fetch.from == from && fetch.awaited);
+        // A requested frame counts while this node is catching up, even if it no longer waits for that peer.
         let late = was_requested && self.needs_answers();
         if !awaited && !late {
             return Vec::new();
@@ -369,6 +371,7 @@ impl Reconcile {
         let known = last.unwrap_or(self.height).max(self.height);
         let blocks = response.blocks.iter().filter(|block| block.height() > known).map(SentBlock::block);
         let blocks: Vec<Arc<Block>> = blocks.collect::<Result<_, _>>().unwrap_or_default();
+        // The new blocks must follow `known` without a gap.
         let heights = (known.0 + 1..).map(Height);
         let in_order = blocks.iter().zip(heights).all(|(block, height)| block.height() == height);
         match blocks.last() {
@@ -387,6 +390,7 @@ impl Reconcile {
                 effects.extend(self.fetch_more());
                 effects
             }
+            // The awaited frame is invalid, has a gap, or has nothing new.
             _ if awaited => self.mark_failed(from),
             _ => Vec::new(),
         }
@@ -570,10 +574,13 @@ impl Reconcile {
     /// do without the silent ones.
     fn is_cleared(&self) -> bool {
         let mut silent = self.not_cleared();
+        // The founders of a restored bank do not wait for the nodes whose stores the restore has ended.
         silent.retain(|peer| self.named.is_some() || !self.ended.contains(peer));
         // A lost store of this node could have settled blocks with the silent peers, if together they are a majority.
         let are_few = self.force && silent.len() + 1 < self.voters.majority();
-        silent.is_empty() || self.waited && self.named.is_none() && (are_few || silent.is_subset(&self.never_came))
+        let may_be_ignored = are_few || silent.is_subset(&self.never_came);
+        // A store that a block names waits for that block instead.
+        silent.is_empty() || self.waited && self.named.is_none() && may_be_ignored
     }
 
     fn admit(&mut self) -> Effects {

@@ -68,7 +68,9 @@ impl Service {
         if client_version < SCHEDULES {
             hide_schedules(&mut response);
         }
-        if let (ReplyBody::Lenders(lenders), ..READS_UNKNOWN_LIMITS) = (&mut response, client_version) {
+        if client_version < READS_UNKNOWN_LIMITS
+            && let ReplyBody::Lenders(lenders) = &mut response
+        {
             lenders.retain(|(_, limit)| *limit != UNKNOWN_LIMIT);
         }
         if client_version >= READS_EXTENDED {
@@ -119,6 +121,7 @@ impl Service {
         self.check_ready().await?;
         // A site that lends money pays before the chain has the remote part.
         let has_heard_all = self.collect(SETTLED_WITHIN).await.is_ok_and(|collected| collected.not_heard.is_empty());
+        // The refusal is safe only if all nodes were heard, and the account has no part that the client cannot name.
         match self.has_extended_part(account).await {
             Err(failure) if failure.code != FailureCode::UnknownAccount => Err(failure),
             Ok(false) | Err(_) if has_heard_all => Ok(()),

@@ -50,7 +50,8 @@ pub(super) struct AwaitedSettlement {
 }
 
 impl Service {
-    /// Returns false if every format level has room for an order, and the index has nothing about it.
+    /// Returns true if an order may need a higher format level, the index or a settlement. Other orders go straight to
+    /// the Ledger.
     pub(super) fn needs_preparation(&self, order: &Order) -> bool {
         let is_plain = match order {
             Order::Legs { legs, together } => !together && legs.iter().all(|leg| leg.level() == LEVEL_FIRST),

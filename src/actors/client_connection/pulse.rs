@@ -18,6 +18,7 @@ pub(crate) struct Pulse {
     /// Limits the size of the client's open calls.
     pub(super) window: Arc<Semaphore>,
     greeted: Cell<bool>,
+    /// True if this node does not serve the client, and only copies its bytes to and from another node (D3).
     forwarded: Cell<bool>,
     /// Newest version of the protocol that the client speaks.
     newest: Cell<u32>,
@@ -47,6 +48,7 @@ impl Pulse {
     /// Records that a call has arrived, and returns its share of the window.
     pub(super) async fn wait_for_room(&self, call: &CallFrame) -> OwnedSemaphorePermit {
         self.record_activity();
+        // Each request for the Ledger counts as 1. Any other call, such as a read, has the fixed size `QUESTION`.
         let size = call.ask.row().route.requests_len().map_or(QUESTION, |count| count.clamp(1, TRANSFERS_MAX));
         let room = self.window.clone().acquire_many_owned(u32::try_from(size).unwrap_or(u32::MAX));
         room.await.expect("nobody closes the window")

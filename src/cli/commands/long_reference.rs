@@ -6,6 +6,9 @@ use crate::types::Hasher;
 /// Number of hexadecimal digits that replace the end of a long reference.
 const HASH_DIGITS: usize = 16;
 
+/// The text that keeps these hashes apart from all others of the program. It must never change.
+const HASH_DOMAIN: &str = "paxos-banking load 1";
+
 /// Returns the reference itself if it fits into a payment. Otherwise returns its beginning, `~`, and its hash.
 ///
 /// The result must stay the same in all releases: to the bank, another reference is another payment.
@@ -15,7 +18,7 @@ pub(super) fn fit_reference(reference: &str) -> String {
         return reference.to_owned();
     }
     let reference = canonical(reference);
-    let hash = Hasher::new("paxos-banking load 1").text(&reference).finish().to_string();
+    let hash = Hasher::new(HASH_DOMAIN).text(&reference).finish().to_string();
     // The rest leaves room for the `~` and the hash, and ends between two characters.
     let kept = (0..REFERENCE_BYTES_MAX - HASH_DIGITS).rfind(|end| reference.is_char_boundary(*end)).unwrap_or(0);
     format!("{}~{hash:.HASH_DIGITS$}", &reference[..kept])

@@ -72,6 +72,7 @@ impl FromArgMatches for ShowConfig {
                 Some(ValueSource::EnvVariable) => {
                     SettingSource::Environment(flag.get_env().unwrap_or_default().to_string_lossy().into_owned())
                 }
+                // A node that dials out ignores `peer_listen`, so the setting is not missing.
                 _ if id == "peer_listen" && matches.get_one("dial_out") == Some(&true) => SettingSource::Default,
                 _ if values.is_empty() && flag.is_required_set() => SettingSource::Missing,
                 _ => SettingSource::Default,
@@ -159,10 +160,14 @@ impl ShowConfig {
 
 /// Does the checks that a node does before it listens and opens its store.
 fn check_startup(node: &NodeFlags) -> Result<(), String> {
-    let checked =
-        node.check_addresses().and_then(|()| node.peers()).and_then(|_| node.origin()).and_then(|_| node.store());
-    let checked = checked.and_then(|store| node.check_access().and_then(|()| node.check_http()).map(|()| store));
-    node.redis.log_in(checked.map_err(|failure| failure.message)?).map(drop)
+    let message = |failure: CommandFailure| failure.message;
+    node.check_addresses().map_err(message)?;
+    node.peers().map_err(message)?;
+    node.origin().map_err(message)?;
+    let store = node.store().map_err(message)?;
+    node.check_access().map_err(message)?;
+    node.check_http().map_err(message)?;
+    node.redis.log_in(store).map(drop)
 }
 
 impl SettingRow {

@@ -84,6 +84,7 @@ impl Client {
     async fn describe(&self, leg: &CheckedLeg, result: &mut Result<Receipt, ClientError>, is_in_group: bool) {
         let payment = &leg.payment;
         let kind = RequestKind { may_pay_less: leg.may_pay_less(), is_in_group };
+        // Complete the receipt. If two sites have paid the order, the result may be replaced altogether.
         let corrected = match result {
             Ok(receipt) if !payment.details.reference_kind.is_payment() => {
                 return self.describe_hold(leg, receipt).await;
@@ -125,12 +126,14 @@ impl Client {
         let is_part =
             |paid: &&Referred| Some(paid.id) == receipt.id && receipt.parts.iter().any(|part| part.from == paid.from);
         let paid = all.iter().find(is_part)?;
+        // A payment with several payers has an entry for each. `total` adds up one figure over these entries.
         let total = |payment: &Referred, of: fn(&Referred) -> Amount| {
             sum(all.iter().filter(|entry| entry.is_same_payment(payment)).map(of))
         };
         let whole = |entry: &Referred| entry.amount;
         let refunded = |entry: &Referred| entry.refunded.unwrap_or_default();
         receipt.refunded = Some(total(paid, refunded));
+        // Look for a payment of the same order by another site, of which more is kept.
         let fits = |other: &&Referred| {
             let has_amount = total(other, whole) == *amount || kind.may_pay_less && total(other, whole) < *amount;
             has_amount && other.to == paid.to && paid.is_paid_again_by(other)
@@ -160,6 +163,8 @@ impl Client {
             approval.origin = self.directory.serving_node(paid.from.home());
             receipt.payer = Some(paid.from);
         }
+        // Among the payments of other sites, prefer one of which more is kept than of `paid`, and then one that fits
+        // the request.
         let others = all.iter().filter(|other| paid.is_paid_again_by(other) && other.to == paid.to);
         let other =
             others.max_by_key(|other| (other.kept() > paid.kept(), kind.is_paid_by(payment, other), other.kept()))?;

@@ -114,6 +114,8 @@ impl Client {
                 deadline,
                 until,
                 wants_enforcement,
+                // Normally set when a call is sent. With a deadline of zero, `end` would then leave no time for that
+                // call.
                 is_enforced: wants_enforcement && deadline.is_zero(),
                 waiting,
                 open,
@@ -176,6 +178,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     /// Sends the requests until all are decided, or until the deadline.
     async fn run(&mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
         let mut in_flight = FuturesUnordered::new();
+        // The protocol version that the home needs for these requests, and the message for a home that lacks it.
         let needs = self.waiting.iter().map(|index| self.orders[*index].required_version()).max();
         let (needed, too_old) = needs.unwrap_or((T::VERSION, T::TOO_OLD));
         let needed = if self.is_too_late() { needed.max(KEEPS_DEADLINES) } else { needed };
@@ -183,6 +186,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             if Instant::now() >= self.until {
                 self.drop_late();
             }
+            // Send as many calls as may be in flight.
             while in_flight.len() < self.client.options.calls_in_flight && self.may_send() {
                 let Some(connection) = self.connection().await else { break };
                 if connection.protocol_version() < needed {
@@ -191,6 +195,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                     );
                     break;
                 }
+                // A group must stay in one call.
                 let per_call = if self.is_group() { usize::MAX } else { self.client.options.transfers_per_call };
                 let most = self.waiting.len().min(per_call).min(self.per_call);
                 let next = self.waiting.iter().take(most).map(|index| self.orders[*index]);
@@ -203,6 +208,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             if in_flight.is_empty() && (is_over || self.waiting.is_empty()) {
                 break;
             }
+            // Wait for the result of a call, or for the end of the pause before a retry.
             let has_room = in_flight.len() < self.client.options.calls_in_flight;
             let resume = self.resume.min(self.end());
             tokio::select! {
@@ -304,8 +310,9 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                     Ok(()) => continue,
                     Err(why) => retry_reason = Some(why),
                 },
-                // The node rejected this call, but it may have accepted an earlier one with the same request.
+                // The request is retried in a smaller call.
                 (None, Some(_)) if must_split => {}
+                // The rejection of this call is final only if no earlier call may have delivered the request.
                 (None, Some(error)) if !self.open[&index].sent => {
                     self.set_result(index, Err(ClientError::of(error.clone())));
                     continue;
@@ -395,6 +402,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             None => Receipt { paid, ..Receipt::with_facts(outcome, cause, split) },
         });
         match result {
+            // The caller waits for the block. Keep the approval in case the deadline comes first, and ask again.
             Ok(receipt @ Receipt { outcome: Outcome::Approved(Approval { height: None, .. }), .. }) if awaits_block => {
                 self.open.insert(index, OpenRequest { sent: true, undecided: true, turned_away: false });
                 self.unsettled.insert(index, receipt);

@@ -33,6 +33,7 @@ impl CheckedLeg {
         match (self.instead_of, details.from_hold) {
             _ if self.manner.is_alone || self.is_pinned => None,
             (Some(hold), _) => Some(SiteRequestKind::EndOfHold(hold)),
+            // A charge or release that names a remote part has named the site of its hold.
             (None, Some(hold)) => (!from.is_remote_part()).then_some(SiteRequestKind::EndOfHold(hold)),
             _ if details.until_ms.is_some() => Some(SiteRequestKind::Hold),
             _ => self.is_order_at_site().then_some(SiteRequestKind::Order),
@@ -53,6 +54,7 @@ impl Client {
     ) -> BoxFuture<'a, Vec<Result<Receipt, ClientError>>> {
         Box::pin(async move {
             let patience = self.patience(delivery.left());
+            // 1. Ask the sites what they know of the legs that have a choice of site.
             let requests_of = |leg: &CheckedLeg| self.site_requests(leg, leg.site_request_kind(), delivery);
             let by_payer: Vec<_> = legs.iter().map(requests_of).collect();
             if by_payer.iter().all(Vec::is_empty) {
@@ -60,7 +62,8 @@ impl Client {
             }
             let survey = &self.survey_for(&by_payer.concat(), patience).await;
             let requests: &Vec<_> = &by_payer.iter().map(|requests| self.best_known(requests, survey)).collect();
-            // Thousands of legs may need further questions. Those that come late do without.
+            // 2. Choose the site of each leg. Thousands may need further questions, and those that come late do
+            // without.
             let patience_until = |end: Instant| patience.min(end.saturating_duration_since(Instant::now()));
             let routed_by = Instant::now() + patience.max(delivery.left() / 2);
             let route = |index: usize| async move {
@@ -70,6 +73,7 @@ impl Client {
                 }
             };
             let routes: Vec<_> = iter(0..legs.len()).map(route).buffered(INQUIRIES_MAX).collect().await;
+            // 3. Send the legs, except those whose result is known already (`Route::Ended`).
             let mut routed = Vec::new();
             for ((leg, request), route) in legs.iter().zip(requests).zip(&routes) {
                 if let Route::To(part) = route {
@@ -77,6 +81,7 @@ impl Client {
                 }
             }
             let mut results = self.deliver(&routed, delivery).await.into_iter();
+            // 4. Check each result against what other sites may have done with an earlier try.
             let concluded_by = Instant::now() + patience;
             let conclude = move |(index, route): (usize, Route)| {
                 let leg = &legs[index];
@@ -91,7 +96,7 @@ impl Client {
                         result = self.or_as_named(leg, part, result, delivery).await;
                         result = self.conclude(request, survey, part, result, patience_until(concluded_by)).await;
                     }
-                    // A hold names its site at each try.
+                    // The receipt of a hold names its payer only if that is not the part which the leg names.
                     let is_news =
                         |payer: &AccountId| request.kind != SiteRequestKind::Hold || *payer != leg.payment.from;
                     result.map(|receipt| Receipt { payer: receipt.payer.filter(is_news), ..receipt })
@@ -124,6 +129,7 @@ impl Client {
                     let results = self.deliver(&routed, delivery).await.into_iter().zip(&routed);
                     let results: Vec<_> = results.map(|(result, leg)| Ok(result?.or_by(leg.payment.from))).collect();
                     let first = self.conclude(request, &survey, part, results[lead].clone(), patience).await;
+                    // If the check has changed the result of the leading leg, the other legs must follow it.
                     if first == results[lead] {
                         return results;
                     }

@@ -2,7 +2,8 @@
 //! S9, V8). The folder `parts` decides on the amounts.
 //!
 //! A *part* is the money of an account at one site. A *collection* gets the unsettled logs of all nodes for the next
-//! block.
+//! block. A [`Lack`] is a request to another part of the same account, and a *gift* is the move that answers it. An
+//! account is *shared* if it has several parts. A `Step` gathers the effects of one input of the home.
 
 use std::collections::BTreeSet;
 
@@ -121,6 +122,7 @@ impl Home {
                 }
                 match self.local.bank.balance(lack.to) {
                     Some(_) => self.decide_lack(&mut step, by, *lack),
+                    // The asking part may be in a block that this home has not applied yet.
                     None => self.early_lacks.keep(by, *lack),
                 }
             }

@@ -5,6 +5,9 @@
 //! - If an order lacks money, the shop asks other sites for it (PULL). Its SETTLE then names these *givers*, and the
 //!   voter collects only their logs.
 //! - Before an order is refused, SETTLE asks for the logs of all nodes.
+//!
+//! The voter answers SETTLE with SETTLED, which has a height. The shop's ledger gets the outcome once it has the blocks
+//! up to that height. A *roster* is a voter's report of the sites to which it has links.
 
 use std::collections::BTreeSet;
 
@@ -142,12 +145,14 @@ impl ShopSide {
         if self.phase != ShopPhase::Quiet {
             return Vec::new();
         }
+        // Voters of earlier releases do not know SETTLE, so this shop's own proposer settles.
         if self.view.has_only_old_voters() {
             return vec![RoleStep::Send(RoleMessage::Settle(demand.last()))];
         }
         match demand {
             Demand::OwnLog => self.offer().unwrap_or_else(|| self.ask(None)),
             Demand::Money { oldest, last } => {
+                // If asking only the givers has not helped the oldest order, it needs all logs, to be refused.
                 let earlier = if self.oldest == oldest { self.settlements_for_oldest } else { 0 };
                 self.oldest = oldest;
                 self.settlements_for_oldest = earlier.saturating_add(1);
@@ -175,7 +180,8 @@ impl ShopSide {
         if self.phase == ShopPhase::Offered { self.ask(None) } else { Vec::new() }
     }
 
-    /// Sends a new SETTLE. It asks for all logs if requests up to `began` may have to be refused.
+    /// Sends a new SETTLE. With `began`, it asks for all logs, so that requests up to that number can be refused.
+    /// Without, it asks only for the logs of this shop and its givers.
     fn ask(&mut self, began: Option<ArrivalNumber>) -> Steps {
         self.last_number.count += 1;
         let givers = std::mem::take(&mut self.givers);
@@ -239,16 +245,16 @@ impl ShopSide {
         vec![result]
     }
 
-    /// Handles the end of [`LiaisonTimer::Repeat`].
+    /// Handles the end of [`LiaisonTimer::Repeat`]: repeats what has got no answer.
     pub(super) fn on_silence(&mut self) -> Steps {
         match &mut self.phase {
             ShopPhase::Quiet => Vec::new(),
             ShopPhase::Offered => self.ask(None),
-
             ShopPhase::Applying(height, _) => vec![RoleStep::Send(RoleMessage::Gap(*height))],
             ShopPhase::Asking(open) => {
                 open.silences += 1;
                 open.is_overdue = true;
+                // After too many repetitions, turn to the next voter that can serve.
                 let silent = open.voter.filter(|_| open.silences >= open.silences_max);
                 if let Some(next) = silent.and_then(|silent| self.view.serving_voters(silent).nth(1)) {
                     self.preferred = next;

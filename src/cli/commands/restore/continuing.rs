@@ -20,13 +20,17 @@ use crate::types::entropy::Entropy;
 use crate::types::{Height, NodeId, nodes_text};
 use crate::wire::wall_clock_ms;
 
+/// The exit status of [`CommandFailure::damage`].
+const DAMAGE_STATUS: u8 = 5;
+
 impl Restore {
     pub(super) async fn continue_chain(&self) -> Result<Report, CommandFailure> {
         let voters = self.voters()?;
         if self.out.symlink_metadata().is_ok() {
             return Err(CommandFailure::usage(format!("{} already exists; give another name", self.out.display())));
         }
-        let mut file = PartialFile::new(&self.out, false)?;
+        let may_overwrite = false;
+        let mut file = PartialFile::new(&self.out, may_overwrite)?;
         let mut sources = self.open_sources()?;
         let genesis = sources.genesis().clone();
         // The first line has the number of blocks, which is only known at the end.
@@ -42,6 +46,7 @@ impl Restore {
             }
         }
         check_voters(&voters, chain.bank())?;
+        // A thief may have written the log of a shop that dials out, so `--trust` has to name it (T1).
         self.check_trust(sources.stores().map(|store| &store.log), chain.bank())?;
 
         let votes: Vec<_> = sources.stores().filter_map(|store| store.vote.clone()).collect();
@@ -86,9 +91,10 @@ impl Restore {
     }
 }
 
-/// Adds advice to the failure for a damaged source, which has the exit status 5.
+/// Adds advice to the failure for a damaged source.
 fn with_advice(failure: CommandFailure) -> CommandFailure {
-    let advice = if failure.status == 5 { ". Nothing was written; give another copy, or leave it out" } else { "" };
+    let is_damage = failure.status == DAMAGE_STATUS;
+    let advice = if is_damage { ". Nothing was written; give another copy, or leave it out" } else { "" };
     CommandFailure { message: format!("{}{advice}", failure.message), ..failure }
 }
 

@@ -2,17 +2,22 @@
 //!
 //! A home remembers only its latest ids, and answers an older one with "expired".
 //! An expired id is never executed again, but may have been executed before: for an earlier process with the same run
-//! id, or for a request of this process whose answer was lost. A line gets its next id only after these steps:
+//! id, or for a request of this process whose answer was lost. A line gets its next id only when all of this is true:
 //!
 //! 1. The home has answered that the id has expired. All smaller ids of that account have expired with it.
 //! 2. A settlement that began after that answer is complete at the home. All requests that waited there with such an id
 //!    are decided.
 //! 3. The chain and the log of the home, read after that, have no entry for the line under any id.
 //!
-//! Each line has a fixed sequence of growing ids. A *step* is a position in it, and a line is first sent at step 0.
+//! Each line has a fixed sequence of growing ids. A *step* is a position in it, and a line is first sent at step 0. Ids
+//! contain a time, which grows by a second with each step. So a home accepts no step that is far ahead of its clock.
+//!
 //! The next id is the smallest of the line's sequence that has not expired. Expired ids never become valid again, so a
 //! later process finds the same id, or finds that it has expired too. Therefore no two ids of a line are ever executed,
 //! even if requests are still in transit.
+//!
+//! A *triplet* is the payer, payee and amount of a line. A *probe* asks whether an id has expired, without moving
+//! money: it is a payment to an account that cannot exist.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +51,7 @@ pub(super) struct ForgottenPayments {
     learning: Mutex<()>,
 }
 
-/// Next step for a line.
+/// The next action for a line.
 pub(super) enum Next {
     /// Send the line with this id.
     Ask(TransferId),
@@ -83,22 +88,24 @@ impl ForgottenPayments {
         self.at(step, line)
     }
 
-    /// Returns the next step of lines that are paid together. They share one step: the smallest at which none of their
+    /// Like [`Self::next`], for lines that are paid together. They share one step: the smallest at which none of their
     /// ids has expired. A home executes no group that has an expired id, so two groups of one run are never both
     /// executed.
     pub(super) fn next_together(&self, lines: &[TransferLine]) -> Result<Vec<Next>, SearchError> {
         let expired = self.expired.borrow();
-        let step =
+        let step_of =
             |line: &TransferLine| expired.get(&line.triplet.from).map_or(0, |id| self.ids.step_above(line.key, *id));
-        let step = lines.iter().map(step).max().unwrap_or_default();
+        let step = lines.iter().map(step_of).max().unwrap_or_default();
         lines.iter().map(|line| self.at(step, line)).collect()
     }
 
     /// Returns the approval of a line that was already paid, or else the id of the line at this step.
     fn at(&self, step: u64, line: &TransferLine) -> Result<Next, SearchError> {
+        // At step 0 no id of the line is known to have expired, so the home itself recognizes a repetition.
         if step > 0
             && let Some(PaidLine { id, seq, height }) = self.past.find(line.key)?
         {
+            // The height 0 stands for an entry that is not settled yet.
             let height = Some(height).filter(|height| *height > Height(0));
             return Ok(Next::Paid(id, Approval { origin: line.triplet.from.home(), seq, height }));
         }
@@ -111,7 +118,7 @@ impl ForgottenPayments {
     }
 
     /// Like [`Self::learn`], for the ids of lines. If a line has several payers, it first finds out for which of them
-    /// the id has expired, with payments that cannot succeed (see [`Self::search`]).
+    /// the id has expired, with a probe for each.
     pub(super) async fn learn_of_lines(
         &self,
         lines: impl Iterator<Item = (&TransferLine, TransferId)>,
@@ -141,7 +148,7 @@ impl ForgottenPayments {
     }
 
     /// Finds out how to go on after homes have answered that these ids have expired. [`Self::next`] then returns the
-    /// next step.
+    /// next action.
     ///
     /// Returns the accounts for which there is no valid id, because their ids have expired beyond the clock of their
     /// home.
@@ -149,19 +156,22 @@ impl ForgottenPayments {
         &self,
         ids: impl Iterator<Item = (AccountId, TransferId)>,
     ) -> Result<BTreeSet<AccountId>, SearchError> {
+        // Announce the ids of this call, so that the call that gets the lock next searches for them, too. Each search
+        // settles the logs and reads the log of a home, so thousands of lines in progress have to share one.
         let mut asked = BTreeMap::new();
         ids.for_each(|(account, id)| raise(&mut asked, account, id));
         asked.iter().for_each(|(account, id)| raise(&mut self.waiting.borrow_mut(), *account, *id));
         let _guard = self.learning.lock().await;
-        // Each search settles the logs and reads the log of a home. Thousands of lines in progress share one search.
+        // Another call may have done the work while this one waited for the lock.
         asked.retain(|account, id| self.expired.borrow().get(account).is_none_or(|known| known < &*id));
         if asked.is_empty() {
             return Ok(BTreeSet::new());
         }
-        let mut expired = self.waiting.take();
-        asked.into_iter().for_each(|(account, id)| raise(&mut expired, account, id));
-        let homes: BTreeSet<NodeId> = expired.keys().map(AccountId::home).collect();
-        let without_valid_id = self.search(&mut expired).await?;
+        // This call now works for all that wait. It establishes the three conditions at the top of this file.
+        let mut learned = self.waiting.take();
+        asked.into_iter().for_each(|(account, id)| raise(&mut learned, account, id));
+        let homes: BTreeSet<NodeId> = learned.keys().map(AccountId::home).collect();
+        let without_valid_id = self.raise_to_last_expired(&mut learned).await?;
         for home in homes {
             // Settles twice: a home with a full log keeps requests pending that it could approve, until the next
             // settlement makes room.
@@ -170,24 +180,25 @@ impl ForgottenPayments {
             }
             self.past.read_new_entries(&self.client, home, self.within).await?;
         }
-        // These accounts stay unknown, so that other callers get the same answer.
-        expired.retain(|account, _| !without_valid_id.contains(account));
+        // Accounts without a valid id are not recorded, so that other calls search again and get the same answer.
+        learned.retain(|account, _| !without_valid_id.contains(account));
         let mut known = self.expired.borrow_mut();
-        if known.len() + expired.len() > ACCOUNTS_MAX {
+        if known.len() + learned.len() > ACCOUNTS_MAX {
             known.clear();
         }
-        expired.into_iter().for_each(|(account, id)| raise(&mut known, account, id));
+        learned.into_iter().for_each(|(account, id)| raise(&mut known, account, id));
         Ok(without_valid_id)
     }
 
-    /// Finds the last expired step of each account by binary search, if more than the first step has expired. There may
-    /// be years of steps.
-    ///
-    /// The search asks the home for payments to a node that no bank has. The home refuses them, or answers that their
-    /// ids have expired, and moves no money.
+    /// Raises the id of each account in `expired` to its last expired step, if more than step 0 has expired. There may
+    /// be years of steps, so this is a binary search with probes. The home refuses a probe, or answers that its id has
+    /// expired.
     ///
     /// Returns the accounts for which there is no valid id.
-    async fn search(&self, expired: &mut BTreeMap<AccountId, TransferId>) -> Result<BTreeSet<AccountId>, SearchError> {
+    async fn raise_to_last_expired(
+        &self,
+        expired: &mut BTreeMap<AccountId, TransferId>,
+    ) -> Result<BTreeSet<AccountId>, SearchError> {
         let mut without_valid_id = BTreeSet::new();
         if expired.values().all(|id| self.ids.step_of(*id) == 0) {
             return Ok(without_valid_id);
@@ -240,6 +251,7 @@ impl ForgottenPayments {
     /// Returns an account that this bank never has, at a node that does not belong to it.
     async fn unknown_payee(&self) -> Result<AccountId, SearchError> {
         let nodes = self.client.nodes(self.within).await?;
+        // `-`, `--` and so on are valid names of nodes. Take the first that the bank does not use.
         let name =
             (1..=16).map(|length| "-".repeat(length)).find(|name| nodes.keys().all(|node| node.as_str() != name));
         Ok(format!("nobody@{}", name.unwrap_or_default()).parse()?)

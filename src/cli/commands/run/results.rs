@@ -12,7 +12,7 @@ use super::book::{CallTimes, HistoryWriter};
 use super::end::{End, HeldBackReason};
 use super::kept_id::KeptId;
 use super::sender::ResultSink;
-use crate::cli::{Finished, Output, Printed, Report, conclude, print};
+use crate::cli::{Finished, Output, Printed, Report, conclude as print_line, print};
 use crate::client::{CheckedLeg, Transfer};
 use crate::ledger::Cause;
 use crate::types::TransferId;
@@ -26,6 +26,7 @@ pub(super) struct Results {
     output: Output,
     bar: ProgressBar,
     history: Option<HistoryWriter>,
+    /// The result of the last write. After a failure or a closed pipe, no further line is written.
     printed: Printed,
     /// JSON that is not written yet.
     buffer: String,
@@ -52,13 +53,12 @@ impl Results {
         id_file: Option<KeptId>,
     ) -> Self {
         let buffer = format!("{{\"run_id\":\"{run}\",\"transfers\":[");
-        let printed = Printed::Yes;
         Self {
             run,
             output,
             bar,
             history,
-            printed,
+            printed: Printed::Yes,
             buffer,
             approved: 0,
             paid_before: 0,
@@ -95,6 +95,7 @@ impl Results {
             self.out_of_reach += 1;
         }
     }
+
     fn result_count(&self) -> u64 {
         self.approved + self.refused + self.unknown + self.not_sent
     }
@@ -112,6 +113,7 @@ impl Results {
         self.history.take().into_iter().for_each(HistoryWriter::finish);
         self.not_sent += total.saturating_sub(self.result_count());
         let Self { run, approved, paid_before, refused, unknown, not_sent, conflicts, .. } = self;
+        // Running the file again would change nothing if each line is decided or has a conflict.
         let is_over = unknown == 0 && not_sent == conflicts;
         if let Some(id_file) = self.id_file.take().filter(|_| is_over) {
             id_file.end();
@@ -157,7 +159,7 @@ pub(super) fn exit_status(unknown: u64, not_sent: u64) -> u8 {
 }
 
 impl ResultSink for Results {
-    fn record(&mut self, transfer: Transfer, order: Option<&CheckedLeg>, end: &End, times: CallTimes) {
+    fn record(&mut self, transfer: Transfer, leg: Option<&CheckedLeg>, end: &End, times: CallTimes) {
         if let Some(history) = &mut self.history {
             history.write(transfer, end, times);
         }
@@ -165,7 +167,7 @@ impl ResultSink for Results {
             Output::Json => {
                 let comma = if self.result_count() == 0 { "" } else { "," };
                 self.buffer.push_str(comma);
-                self.buffer.push_str(&end.json(transfer, order).to_string());
+                self.buffer.push_str(&end.json(transfer, leg).to_string());
                 if self.buffer.len() >= BUFFER_BYTES {
                     self.flush_buffer();
                 }
@@ -173,7 +175,7 @@ impl ResultSink for Results {
             // People only see the number of these lines.
             Output::Human if *end == End::HeldBack(HeldBackReason::Interrupt) => {}
             Output::Human if self.printed == Printed::Yes => {
-                self.printed = self.bar.suspend(|| conclude(&end.text(transfer, order)));
+                self.printed = self.bar.suspend(|| print_line(&end.text(transfer, leg)));
             }
             Output::Human => {}
         }

@@ -14,6 +14,31 @@ use crate::wire::remarks::MAY_BE_LOST;
 /// Message for an id that is refused for one account, which may be only one payer of a paid list.
 const NAME_ALL_PAYERS: &str = "another account has paid with this id; if the payment had several payers, name them all";
 
+/// How much the answer of one site says about an id, the most telling first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Approved,
+    Pending,
+    Refused,
+    /// The site lacks the hold. The site of the hold knows more.
+    NotHeld,
+    /// The site has cancelled or forgotten the id, and knows no request with it.
+    NeverSeen,
+    /// The site had no freeze to end.
+    NotFrozen,
+}
+
+fn rank(found: &Found) -> Rank {
+    match found.verdict {
+        Verdict::Approved(_) => Rank::Approved,
+        Verdict::Pending => Rank::Pending,
+        Verdict::Refused(_) if found.cause == Some(Cause::NotHeld) => Rank::NotHeld,
+        Verdict::Refused(_) if found.was_never_seen() => Rank::NeverSeen,
+        Verdict::Refused(_) if found.cause == Some(Cause::NotFrozen) => Rank::NotFrozen,
+        Verdict::Refused(_) => Rank::Refused,
+    }
+}
+
 impl OutcomeJson {
     /// Finds out the outcome of an id for the payers of one payment. There is at least one.
     ///
@@ -77,26 +102,20 @@ impl OutcomeJson {
     ///
     /// Two clients may use the same id for different accounts. Such payments have separate outcomes.
     pub(crate) fn of_findings(id: TransferId, payer: Payer, findings: &Findings) -> Self {
-        let rank = |found: &Found| match found.verdict {
-            Verdict::Approved(_) => 0,
-            Verdict::Pending => 1,
-            // The site of a hold knows more than one that lacks it.
-            Verdict::Refused(_) if found.cause == Some(Cause::NotHeld) => 3,
-            Verdict::Refused(_) if found.was_never_seen() => 4,
-            Verdict::Refused(_) if found.cause == Some(Cause::NotFrozen) => 5,
-            Verdict::Refused(_) => 2,
+        let is_final = |found: &Found| {
+            rank(found) < Rank::NeverSeen || !found.from.is_remote_part() || matches!(payer, Payer::Part(_))
         };
-        let is_final =
-            |found: &Found| rank(found) < 4 || !found.from.is_remote_part() || matches!(payer, Payer::Part(_));
+        // Keep the most telling answer for each account, and all its approvals. A payment with several entries counts
+        // once.
         let mut found: Vec<_> = findings.found.iter().collect();
         found.sort_by_key(|found| (found.from.whole(), rank(found), found.from.is_remote_part()));
-        found.dedup_by(|other, first| other.from.whole() == first.from.whole() && rank(other) > 0);
+        found.dedup_by(|other, first| other.from.whole() == first.from.whole() && rank(other) != Rank::Approved);
         found.retain(|found| findings.first_entry_with(found) == *found);
         // An id that was cancelled before it was used may belong to another account.
         let (unseen, seen): (Vec<_>, Vec<_>) = found.into_iter().partition(|found| found.was_never_seen());
         // Another site can have made a payment that this one refused. Only the home opens an account or sets its state.
         let may_be_paid_elsewhere = |found: &&Found| {
-            rank(found) >= 2 && matches!(found.action(), Action::Transfer { .. } | Action::Hold { .. })
+            rank(found) >= Rank::Refused && matches!(found.action(), Action::Transfer { .. } | Action::Hold { .. })
         };
         let is_sure = seen.iter().chain(&unseen).all(|found| is_final(found))
             && (findings.not_heard.is_empty() || !seen.is_empty() && !seen.iter().any(may_be_paid_elsewhere));

@@ -52,7 +52,7 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
             "there is an account named NAME..NODE that would become a part of this one; choose another name".to_owned()
         }
         Cause::OtherUnit => "the two accounts count in different units; an exchange is two payments that are made together".to_owned(),
-Cause::SiteLimit => "the limits of this site do not allow it ([site.NAME] in the access file)".to_owned(),
+        Cause::SiteLimit => "the limits of this site do not allow it ([site.NAME] in the access file)".to_owned(),
         Cause::OverLimit => "it is more than this client may transfer at a time (`most` in the access file)".to_owned(),
         Cause::Withheld => "only those who may read the payer's account are told why".to_owned(),
         Cause::Replaced => {
@@ -82,7 +82,9 @@ Cause::SiteLimit => "the limits of this site do not allow it ([site.NAME] in the
     }
 }
 
-/// Returns the account or the sites that a reason carries for its cause.
+/// Returns the account or the sites that a cause is about.
+///
+/// Such causes have no fields, and use those of their reason: `not_heard` then names the site that can refund.
 fn named_in(reason: &Reason) -> String {
     match reason {
         Reason::UnknownAccount { account, .. } => account.to_string(),
@@ -126,11 +128,11 @@ pub fn reason_text(reason: &Reason) -> String {
 pub(crate) fn reason_text_in(reason: &Reason, unit: Unit) -> String {
     match reason {
         Reason::InsufficientFunds { height, spendable, not_heard } => {
-            let not_heard = match not_heard.is_empty() {
+            let silent_nodes = match not_heard.is_empty() {
                 true => String::new(),
                 false => format!(", not heard: {}", nodes_text(not_heard)),
             };
-            format!("{} can be spent after block {height}{not_heard}", unit.show(*spendable))
+            format!("{} can be spent after block {height}{silent_nodes}", unit.show(*spendable))
         }
         Reason::UnknownAccount { height, account } => format!("there is no account {account} after block {height}"),
         Reason::AccountExists { height, account } => {

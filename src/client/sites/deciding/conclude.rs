@@ -1,5 +1,7 @@
 //! The step after the answer: a refusal counts only if no other site may have approved the request.
 //!
+//! The client has sent a request to one site. If it is a retry, an earlier try may have gone to another site.
+//!
 //! A *part* is the money of an account at one site. The *survey* has what the sites remember of the id. A *suspect* is
 //! a part whose site may have made the request without saying so. *Patience* is the time limit for one question.
 
@@ -22,11 +24,14 @@ impl Client {
         result: Result<Receipt, ClientError>,
         patience: Duration,
     ) -> Result<Receipt, ClientError> {
-        // A hold goes to the site that it names, at each try.
+        // No other site can have the request if its id is new, or if it is a hold: each try of a hold goes to the site
+        // that it names.
         let Some(id) = request.sent_id.filter(|_| request.kind != SiteRequestKind::Hold) else { return result };
         let is_doubtful = match &result {
             Ok(receipt) => may_be_contradicted(receipt, part),
             Err(error) => {
+                // If this try was not sent and the site of the hold is silent, an earlier try may have ended the hold
+                // there. The error would then wrongly say that nothing has happened.
                 let is_unreached = !error.may_have_been_sent() && survey.known(id, part).is_none();
                 is_unreached && matches!(request.kind, SiteRequestKind::EndOfHold(_))
             }
@@ -35,10 +40,12 @@ impl Client {
             return result;
         }
         let mut suspects = self.suspects(request, survey, patience).await;
-        if let Some(first) = self.settled_outcome(request, &suspects, survey, patience).await {
-            return first;
+        // A block with an earlier try ends the doubt.
+        if let Some(settled) = self.settled_outcome(request, &suspects, survey, patience).await {
+            return settled;
         }
-        // After an answer the other silent sites count, and without one the site of the hold.
+        // Otherwise the outcome is unknown while a relevant suspect is silent. After an answer of `part`, the other
+        // parts are relevant. After an error only `part` is, because it has the hold.
         let is_relevant = |suspect: AccountId| if result.is_err() { suspect == part } else { suspect != part };
         suspects.retain(|suspect| survey.known(id, *suspect).is_none() && is_relevant(*suspect));
         if suspects.is_empty() { result } else { Ok(self.unknown_at(id, &suspects, survey, patience)) }
@@ -52,21 +59,24 @@ impl Client {
         survey: &Survey,
         within: Duration,
     ) -> Receipt {
-        let last = parts.first().and_then(|part| survey.error(part.home()).node_error());
+        let last_error = parts.first().and_then(|part| survey.error(part.home()).node_error());
         let not_heard = parts.iter().map(|part| self.directory.serving_node(part.home())).collect();
-        Receipt { not_heard, ..Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last } }).into() }
+        let why = Why::Deadline { within, last: last_error };
+        Receipt { not_heard, ..Outcome::Unknown(Unknown { id, why }).into() }
     }
 }
 
 /// Returns true if the site of `part` says "never" to a request that another site may have approved.
 fn may_be_contradicted(receipt: &Receipt, part: AccountId) -> bool {
     match (&receipt.outcome, &receipt.cause) {
-        // The hold is at this site.
+        // This site has the hold, so no other site can have charged it.
         (_, Some(Cause::MoreThanHeld)) => false,
+        // A cancellation and a missing hold are facts about this site alone.
         (_, Some(Cause::Cancelled | Cause::NotHeld)) => true,
-        // A site other than the home only gets a request that no further site can have.
+        // Only the home's refusal is in doubt. Another site gets a request only if no further site can have it.
         (Outcome::Refused(Reason::InsufficientFunds { .. }), _) => !part.is_remote_part(),
-        // All sites refuse a malformed request, and one for an account that does not exist.
+        // Of the other outcomes, only a forgotten id is in doubt. A malformed request, for example, or one for an
+        // account that does not exist, is refused by all sites alike.
         _ => has_expired(receipt),
     }
 }

@@ -35,6 +35,8 @@ pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) 
     let first = bank.watermark(site).next();
     let nothing = LogOffer { first, ..LogOffer::default() };
     let count = log.operations.len();
+    // The log may begin with entries that are settled already. It gives nothing if it has only such entries, or begins
+    // after a gap.
     let settled = first.0.checked_sub(log.first.0).and_then(|settled| usize::try_from(settled).ok());
     let Some(settled) = settled.filter(|settled| *settled < count) else { return (nothing, None) };
     if !log.extras.fits(log.first, count) || log.extras.level() > bank.level() {
@@ -57,6 +59,7 @@ pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) 
     let checked = entries.try_for_each(|(index, (operation, time_ms))| {
         let details = log.extras.details(log.first.plus(index as u64));
         let together = details.map_or(0, |details| details.together as usize);
+        // `together` is the size of the group that begins with this entry. No group may begin inside another.
         require(together == 0 || index == group_end, WaitReason::Invalid)?;
         require(time_ms.max(details.and_then(|details| details.until_ms)) < Some(TIME_MAX_MS), WaitReason::Invalid)?;
         state.check(operation, details)?;
@@ -88,8 +91,9 @@ struct Screening<'a> {
     /// The money that is not held.
     free: BTreeMap<AccountId, Amount>,
     opened: BTreeSet<AccountId>,
+    /// The held amounts. `None` for a hold that has ended, or never existed.
     holds: BTreeMap<HoldId, Option<Amount>>,
-    /// By debtor and float.
+    /// The amounts that are owed, by debtor and float.
     debts: BTreeMap<(AccountId, AccountId), Amount>,
 }
 

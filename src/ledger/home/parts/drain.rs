@@ -89,18 +89,23 @@ impl Drain {
         tries: usize,
         not_heard: &BTreeSet<NodeId>,
     ) -> DrainRound {
+        // 1. List each part that has money, with the part that could take it, if there is one.
         let with_funds = |part| Some((part, local.spendable(part).filter(|amount| *amount > Amount::ZERO)?));
         let funds = self.parts_to_drain(local, floats).filter_map(with_funds);
         let mut gifts: Vec<_> =
             funds.map(|(from, amount)| (from, taker_of(local, from, tries, not_heard), amount)).collect();
+        // A limited site may make only so many entries, and uses them for the largest amounts.
         if let Some(last) = self.last_seq {
             gifts.sort_by_key(|(.., amount)| Reverse(*amount));
             gifts.truncate(last.0.saturating_sub(local.last_seq().0).try_into().unwrap_or(usize::MAX));
         }
+        // 2. Choose the voter that opens parts for the accounts that have no taker at a voter.
         let missing = gifts.iter().filter(|(_, to, _)| !to.is_some_and(|to| is_at_voter(local, to))).count();
         let named = local.bank.members().voters().into_iter().flatten().copied();
         let voters: Vec<_> = named.filter(|voter| *voter != local.me && !not_heard.contains(voter)).collect();
         let opener = self.openings.next_voter(&voters, missing);
+        // 3. Such accounts wait for that voter, if one is left to ask. Any other account gives its money to its taker
+        // now.
         let mut round = DrainRound::default();
         let mut asked = 0;
         for (from, to, amount) in gifts {

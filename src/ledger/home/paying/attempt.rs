@@ -8,7 +8,7 @@
 //! A *leg* is one payment of an order, and its *bill* lists the accounts that may pay it. A *site* is a node at which
 //! an account or one of its remote parts can be spent. A *collection* gets the unsettled logs of all nodes for the next
 //! block, and a site that it misses is *silent*. The *patience* of an order is the short time for which it waits for
-//! money that it can do without.
+//! money that it can do without. An order is *admitted* once only money and the states of accounts can still refuse it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -95,6 +95,7 @@ impl Divided<'_> {
 impl Judge<'_> {
     /// Tries to decide an order.
     pub(super) fn attempt(&self, order: &AdmittedOrder<'_>, waited: Waited<'_>) -> Attempt {
+        // A refund may have to wait for a *claim*, which keeps other sites from refunding the same payment.
         let is_clear = match self.claims.check(self.local, self.links, &self.refunds, order, waited) {
             ClaimVerdict::Clear => true,
             ClaimVerdict::Waits => false,
@@ -164,20 +165,23 @@ impl Judge<'_> {
     /// Decides an order for which this site has too little, or for which money at other sites would count.
     fn attempt_without_all_money(&self, divided: &Divided<'_>, is_alone: bool, waited: Waited<'_>) -> Attempt {
         let Divided { bills, here, anywhere, missing, .. } = divided;
+        // The division by the money here and at the sites that were heard, if a collection has just ended.
         let reached = waited
             .not_heard
             .map(|not_heard| divide(self.local, bills, |payer| self.reachable(bills, payer, not_heard)));
         let brings_no_more = |reached: &Division| {
             missing.is_some() || reached.short.is_some() || divided.can_pay() && reached.amounts == here.amounts
         };
-        // Set if the sites that were heard have nothing more that counts.
+        // The silent sites, but only if those that were heard have nothing more that counts. So `Some` means that
+        // waiting for the heard sites is useless.
         let silent = waited.not_heard.filter(|_| reached.as_ref().is_some_and(brings_no_more));
         let gives_up = waited.is_impatient || waited.has_asked_enough;
         let is_heard = |account| silent.is_some_and(|silent| !silent.contains(&self.local.bank.home_of(account)));
-        // The request to open the payee's part may have come too late for this collection (A4).
+        // 1. Wait for the payee's part: the request to open it may have come too late for this collection (A4).
         if !gives_up && missing.is_some_and(|(_, part)| self.local.is_missing_elsewhere(part) && is_heard(part)) {
             return Attempt::Waits(Vec::new());
         }
+        // 2. Pay with advances, if the order may be decided alone and other sites do not answer (A2, A5).
         let is_cut_off = is_alone && silent.map_or(gives_up, |silent| !silent.is_empty());
         if is_cut_off
             && missing.is_none()
@@ -185,14 +189,17 @@ impl Judge<'_> {
         {
             return self.plan(divided, &division, advances, silent);
         }
+        // 3. Pay with the money that is here, if no more is expected.
         if divided.can_pay() && (silent.is_some() || gives_up) {
             return self.plan(divided, here, Vec::new(), silent);
         }
+        // 4. Wait for the money of other sites, while it may still come.
         if !is_cut_off && silent.is_none() && !waited.has_asked_enough {
             let wanted = [Some(anywhere), reached.as_ref()].into_iter().flatten();
             let wanted = wanted.filter(|division| division.short.is_none() && missing.is_none());
             return Attempt::Waits(largest_needs(wanted));
         }
+        // 5. Refuse, for a missing account or for lack of money.
         let short = reached.as_ref().filter(|_| silent.is_some() && !is_cut_off).unwrap_or(here);
         let leg = missing.map(|(leg, _)| leg).or(short.short).unwrap_or_default();
         let grounds = match missing {

@@ -54,6 +54,8 @@ impl Home {
         if known.iter().all(Option::is_none) {
             return false;
         }
+        // Some legs of the group are known. If these are all cancelled, the new ones are refused with them. If the
+        // fates do not fit one group, all legs get a common answer. Otherwise each leg gets its earlier answer.
         if known.iter().flatten().all(|known| known.earlier.is_cancelled()) && !self.is_paused() {
             self.refuse_new_legs(step, legs, waiters.iter().filter(|waiter| known[waiter.leg].is_none()));
         } else if let Some(answer) = self.disagreement(&known) {
@@ -103,7 +105,8 @@ impl Home {
         }
     }
 
-    /// Returns the answer to all legs of a group, unless they are pending as this group, or all decided (L7).
+    /// Returns the common answer to the legs of a group whose fates do not fit together (L7). Returns `None` if they
+    /// are pending as this very group, or all decided.
     fn disagreement(&self, known: &[Option<Recognized>]) -> Option<Answer> {
         let fates = || known.iter().map(|known| known.as_ref().map(|known| &known.earlier));
         let undecided = || fates().flatten().filter_map(Earlier::undecided);
@@ -127,6 +130,8 @@ impl Home {
         let facts = match earlier {
             Earlier::Pending(number, position) => return self.join(step, number, position, leg, waiter),
             Earlier::Approved(_) | Earlier::PaidBefore(_) => {
+                // If less than the price was paid, tell the client of the payers' money at sites that are not heard
+                // now.
                 let is_short = sum(entries.iter().map(|entry| entry.amount)) < leg.payment.request.amount;
                 let payers = leg.parts().map(|part| part.request.from).filter(|_| is_short && leg.may_pay_less());
                 let payers = payers.filter(|_| leg.price != Price::FillTo);
@@ -231,11 +236,13 @@ impl Home {
         }
     }
 
-    /// Returns the fate of a leg whose id has one. The id comes first, unless its answer would be untrue of the order.
+    /// Chooses between the fate of a leg's id and that of its reference. The id wins, unless its answer would be untrue
+    /// of the order.
     fn choose_fate(&self, leg: &Leg, by_id: Recognized, by_reference: Option<Recognized>) -> Recognized {
         let Described { request, details, .. } = &leg.payment;
         let conflict = Earlier::Undecided(Answer::Conflict);
         let of_reference = by_reference.as_ref().map(|known| &known.earlier);
+        // True if the reference was paid under this very id.
         let has_same_id = matches!(of_reference, Some(Earlier::PaidBefore(used)) if used.id == request.id);
         match &by_id.earlier {
             Earlier::Approved(_) => {
