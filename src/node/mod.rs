@@ -7,6 +7,11 @@
 //! - `demo` is a bank whose nodes can be killed and cut off.
 //!
 //! `start.rs` creates the roles, `wiring.rs` connects them, and `root.rs` stops them together.
+//!
+//! A node with a new store is a *baby*: it neither votes nor approves until the bank has *admitted* that store. The
+//! reason is that a new store may replace a lost one, whose promises it lacks. An admitted node starts as a *zombie*,
+//! which fetches missed blocks before it serves clients. A *limited site* is a shop whose entries the voters settle
+//! only within its limits.
 
 pub mod cluster;
 #[cfg(feature = "cli")]
@@ -137,20 +142,21 @@ impl Default for Timing {
     }
 }
 
-/// Facts about the bank that are neither in the genesis nor in the node's chain.
+/// The facts that a node needs at its start, and finds neither in the genesis nor in its chain. Most are about *other*
+/// nodes.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Others {
-    /// Nodes that may have been added to the bank. If they know another store of this node, its new store is not the
-    /// first one.
+    /// Nodes that may have been added to the bank. A new store asks them too, because they may know an earlier store
+    /// of this node.
     pub names: BTreeSet<NodeId>,
     /// Nodes that have connected, and know this node with another store.
     pub met: BTreeSet<NodeId>,
-    /// Time that a bank of one node with a new store waits for such nodes.
+    /// Time that a bank of one node with a new store waits for nodes that know an earlier store.
     pub listen_first: Duration,
-    /// Nodes that have never taken part in the bank. A new store need not be confirmed by them (R11).
+    /// Nodes that have never taken part in the bank. A new store can be admitted without their answers (R11).
     pub never_came: BTreeSet<NodeId>,
-    /// True if the bank has begun. Only a block admits a new store then (V7).
+    /// True if the bank exists already, so that this node must not found it. Only a block admits a new store then (V7).
     pub no_new_bank: bool,
     /// True for a site without a vote that accepts no peers. It has links only to the voters and to `names` (D2).
     pub dials_out: bool,
@@ -161,7 +167,7 @@ pub struct Others {
 }
 
 impl Others {
-    /// Creates a value with these fields, and no nodes that never came.
+    /// Creates a value with these fields. All further fields are empty or false.
     pub fn new(names: BTreeSet<NodeId>, met: BTreeSet<NodeId>, listen_first: Duration) -> Self {
         Self { names, met, listen_first, ..Self::default() }
     }
@@ -264,6 +270,7 @@ impl Node {
         let options = RecoverOptions {
             me: config.id,
             genesis: config.genesis.clone(),
+            // The token becomes part of this process's epoch. The incarnation is used only if the store is new.
             token: entropy.number(),
             incarnation: Incarnation(entropy.number()),
             ids_remembered_max: config.limits.ids_remembered_max,
@@ -292,7 +299,7 @@ impl Node {
         self.incarnation
     }
 
-    /// Returns the epoch of this process.
+    /// Returns the epoch of this process, which tells it from earlier processes with the same store.
     pub fn epoch(&self) -> Epoch {
         self.epoch
     }
@@ -367,7 +374,8 @@ impl Node {
         }
     }
 
-    /// Returns the receiver of reports about unknown nodes that know more about the bank. A report asks for a restart.
+    /// Returns the receiver to which the network reports a node without a link that knows another store of this node,
+    /// or a later change of the bank's nodes. This node then asks for a restart, which creates the link.
     pub(crate) fn acquainted(&self) -> Recipient<Acquainted> {
         self.root.clone().recipient()
     }
@@ -429,7 +437,8 @@ impl Node {
         self.ledger.do_send(UseSiteLimits(limits));
     }
 
-    /// Lets a Board show whose entries wait (T7). `saved` is what an earlier process has known.
+    /// Has the ledger tell the Board, which keeps the node's status, of limited sites whose entries wait for their
+    /// allowance (T7). `saved` is what an earlier process has known of them.
     #[doc(hidden)]
     pub fn share_backlogs(&self, board: &Addr<Board>, saved: Backlogs) {
         self.ledger.do_send(ShareBacklogs { saved, board: board.clone().recipient() });
@@ -458,7 +467,9 @@ impl Node {
         self.ledger.clone().recipient()
     }
 
-    /// Returns the receivers of client requests. `status` is the node's board.
+    /// Returns the receivers of client requests. `status` is the node's Board.
+    ///
+    /// The ports that lead outside the node's roles, such as `network`, are `None`. A [`server::Server`] sets them.
     pub fn client_ports(&self, status: Recipient<ReadStatus>) -> Arc<ClientPorts> {
         Arc::new(ClientPorts {
             orders: self.ledger.clone().recipient(),
@@ -506,7 +517,7 @@ impl Node {
         })
     }
 
-    /// Starts a settlement of all logs. [`Node::collect`] also waits for its end.
+    /// Starts a settlement of all logs, and returns at once. Use [`Node::collect`] to wait for its end.
     ///
     /// # Errors
     /// [`NotRunning`] if the node has stopped.
@@ -552,7 +563,7 @@ impl Node {
         collected.await.map_err(|_| NotRunning(self.id))
     }
 
-    /// Waits until the node has to be started again, for one of these reasons:
+    /// Waits until the node has to be started again, for one of these reasons. In the first case it has been *let in*.
     ///
     /// - A block has admitted the store of this node, which the bank had known with another one.
     /// - The bank has other nodes or other voters than before.

@@ -207,6 +207,7 @@ impl Service {
         let units = self.levels_at(height).await?.units();
         match units.own() {
             named if named == unit => Ok(ReplyBody::Settled { height, not_heard }),
+            // The unit is not in the chain: either it is impossible, or the time was too short.
             Unit::NONE => {
                 units.with_own(unit).map_err(|error| impossible_unit(&error))?;
                 Err(self.settlement_timeout().await?)

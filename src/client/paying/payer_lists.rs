@@ -57,6 +57,7 @@ impl Client {
             (Outcome::Approved(_), Some(part)) if receipt.amount.is_none() => {
                 Ok(self.find_approval(id, Payer::Part(part)).await.unwrap_or(receipt))
             }
+            // Below format level 5, this payer may be in a list that the others have paid alone.
             (Outcome::Refused(_), Some(part)) if payers.len() == 1 && self.leaves_payers_out(part).await => {
                 let all = self.search_id(id, payers[0], LOOKUP_WITHIN).await;
                 let is_doubtful = all.is_ok_and(|all| could_have_named(&all, payers).is_some());
@@ -74,6 +75,7 @@ impl Client {
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
         let results = join_all(payers.iter().map(|payer| self.cancel_of(id, *payer, deadline))).await;
+        // The result with the lowest rank wins, so a refusal counts only if all results are refusals.
         let rank = |result: &Result<Receipt, ClientError>| match result.as_ref().map(|receipt| &receipt.outcome) {
             Ok(Outcome::Approved(_)) => 0,
             Ok(Outcome::Unknown(_)) => 1,

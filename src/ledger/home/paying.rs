@@ -126,6 +126,7 @@ impl Home {
         } else {
             let mut places = Vec::new();
             for (position, (leg, ticket)) in legs_with_tickets.enumerate() {
+                // Only for speed: load the accounts of the next legs into the processor's cache.
                 if legs.len() > 1 && position.is_multiple_of(LOOKUP_BATCH) {
                     let next = legs[position..].iter().take(LOOKUP_BATCH).map(|leg| &leg.payment.request);
                     self.local.bank.balances().find_all(next.map(|request| [&request.from, &request.to]), &mut places);
@@ -235,6 +236,7 @@ impl Home {
     /// Returns why a leg is refused, whatever the state of the bank is.
     fn fault_of(leg: &Leg) -> Option<Reason> {
         leg.parts().find_map(|Described { request, details, .. }| {
+            // If the leg may pay 0, check it with another amount, because `form_fault` would object to 0.
             let amount = if leg.may_pay_nothing() { Amount::new(1) } else { request.amount };
             form_fault(&Request { amount, ..*request }, Some(details))
         })
