@@ -62,6 +62,7 @@ impl Reporter {
             free_bytes: self.room.as_ref().and_then(|room| *room.borrow()),
             certificate_end_s: access.ends_s,
             floats,
+            guesses: access.guesses,
             ..SiteReport::new(status.state, status.reason)
         };
         Some(report.bounded(status.node))

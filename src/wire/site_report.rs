@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::status::State;
+use crate::ledger::Guesses;
 use crate::types::{AccountId, Amount, text};
 
 /// The facts that a voter has about one shop.
@@ -40,6 +41,9 @@ pub struct SiteReport {
     pub floats: BTreeMap<AccountId, FloatReport>,
     /// The wall clock of its machine, in milliseconds since 1970.
     pub clock_ms: u64,
+    /// The periods for which it had to guess the time (D7).
+    #[serde(default, skip_serializing_if = "Guesses::is_empty")]
+    pub guesses: Guesses,
     /// The wall clock of the voter when the report arrived. The voter sets it.
     #[serde(default)]
     pub received_ms: u64,
@@ -74,6 +78,7 @@ impl SiteReport {
             certificate_end_s: None,
             floats: BTreeMap::new(),
             clock_ms: super::clock::machine_clock_ms(),
+            guesses: Guesses::default(),
             received_ms: 0,
         }
     }
@@ -86,6 +91,7 @@ impl SiteReport {
             trouble: self.trouble.map(|trouble| text::brief(&trouble, Self::TEXT_MAX)),
             program: text::brief(&self.program, Self::PROGRAM_MAX),
             floats: own_floats.take(Self::FLOATS_MAX).collect(),
+            guesses: self.guesses.bounded(),
             ..self
         }
     }
@@ -95,6 +101,7 @@ impl SiteReport {
         let words = |text: &Option<String>| text.as_ref().map(|text| text.replace(char::is_numeric, ""));
         self.state != earlier.state
             || self.floats != earlier.floats
+            || self.guesses != earlier.guesses
             || self.certificate_end_s != earlier.certificate_end_s
             || words(&self.reason) != words(&earlier.reason)
             || words(&self.trouble) != words(&earlier.trouble)

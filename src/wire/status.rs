@@ -139,7 +139,8 @@ impl Status {
     /// Returns the sites whose guesses of the time affect a report of this period (D7).
     pub(crate) fn sites_that_guessed(&self, period_ms: &Range<u64>) -> BTreeSet<NodeId> {
         let Some(access) = &self.access else { return BTreeSet::new() };
-        let all = [(self.node, &access.guesses)].into_iter();
+        let reported = access.site_news.iter().filter_map(|(site, news)| Some((*site, &news.report.as_ref()?.guesses)));
+        let all = reported.chain([(self.node, &access.guesses)]);
         all.filter(|(_, guesses)| guesses.affect(period_ms)).map(|(site, _)| site).collect()
     }
 

@@ -50,6 +50,10 @@ impl Contact {
                 if let Some(earlier) = earlier.as_ref().filter(|_| report.state == State::Stopped) {
                     report.floats.clone_from(&earlier.floats);
                 }
+                // A shop that cannot start, or has a new disk, does not know its earlier guesses (D7).
+                if let Some(earlier) = earlier.as_ref().filter(|_| report.guesses.is_empty()) {
+                    report.guesses.clone_from(&earlier.guesses);
+                }
                 let report = self.news.report.insert(report);
                 earlier.is_none_or(|earlier| report.differs_from(&earlier))
             }

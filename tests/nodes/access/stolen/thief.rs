@@ -70,6 +70,7 @@ pub fn forged_report(state: &str, size: usize) -> Value {
     json!({
         "state": state, "reason": text, "trouble": text, "program": text, "floats": floats, "free_bytes": u64::MAX,
         "certificate_end_s": u64::MAX, "clock_ms": u64::MAX, "received_ms": u64::MAX,
+        "guesses": { "open_since_ms": u64::MAX, "periods_ms": vec![[u64::MAX, 0]; size] },
     })
 }
 
