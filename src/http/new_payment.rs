@@ -174,10 +174,15 @@ pub(super) async fn complete(
     unit: Option<&str>,
     within: Duration,
 ) -> Result<Sendable<()>, Problem> {
+    let sent_amount = leg.amount;
     client.expand(leg, within).await;
     check_units(client, unit.map(|unit| (unit, &*leg)).as_slice()).await?;
     let Some(Key::Reference(key)) = key else { return Ok(Ok(())) };
-    Ok(if client.claim_key(key, leg, within).await { Ok(()) } else { Err(key_conflict(leg, client)) })
+    // The key counts for the amount as it was sent, because the retry of a refund may find another one.
+    let amount = std::mem::replace(&mut leg.amount, sent_amount);
+    let is_key_valid = client.claim_key(key, leg, within).await;
+    leg.amount = amount;
+    Ok(if is_key_valid { Ok(()) } else { Err(key_conflict(leg, client)) })
 }
 
 /// Returns the outcome of a leg whose key was used for other legs.
@@ -200,6 +205,7 @@ pub(super) fn sendable(
         Err(error @ (OrderError::Client(_) | OrderError::NotAllHeard(_))) => return Err(error.into()),
         Err(error @ (OrderError::Name(_) | OrderError::NoReference)) => return Err(error.into()),
         Err(error @ OrderError::UnknownPayment(_)) => ((OutcomeCode::Refused, "unknown_payment"), error),
+        Err(error @ OrderError::RefundedElsewhere(..)) => ((OutcomeCode::Refused, "conflict"), error),
         Err(error @ OrderError::UnknownHold) => ((OutcomeCode::Refused, "not_held"), error),
         Err(error @ (OrderError::SeveralPayments(_) | OrderError::SeveralHolds)) => {
             ((OutcomeCode::NotSent, "several"), error)

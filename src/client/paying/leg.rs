@@ -78,6 +78,9 @@ pub enum OrderError {
     /// The name that a refund has fits the payments with these ids.
     #[error("several payments fit; refund one by its id, or name its accounts too: {}", ids_text(.0))]
     SeveralPayments(Vec<TransferId>),
+    /// This site, at which the client may only read, has made the refund under this id.
+    #[error("{0} has made this refund already, with the id {1}; nothing is paid now")]
+    RefundedElsewhere(NodeId, TransferId),
     /// The client can read no hold with the id.
     #[error("no hold with this id is known")]
     UnknownHold,

@@ -1,6 +1,6 @@
 //! A charge, a replacement or a release that names only its hold (Q4).
 
-use super::search_time;
+use super::{Till, search_time};
 use crate::client::paying::holds::holders;
 use crate::client::{Client, Delivery, OneLeg, OrderError, Payer};
 use crate::ledger::Found;
@@ -13,9 +13,15 @@ impl Client {
         leg: &mut OneLeg,
         id: TransferId,
         lacks_amount: bool,
+        till: Option<&Till>,
         delivery: Delivery,
     ) -> Result<(), OrderError> {
-        let findings = self.search_id_at(leg.site, id, Payer::Any, search_time(leg.site, delivery)).await?;
+        let mut findings = self.search_id_at(leg.site, id, Payer::Any, search_time(leg.site, delivery)).await?;
+        // A till that may order at other sites also ends their unsettled holds.
+        let may_go_on = till.is_some_and(|till| leg.site == Some(till.site)) && self.directory.bound_to().is_none();
+        if may_go_on && findings.holds().next().is_none() {
+            findings = self.search_id(id, Payer::Any, search_time(None, delivery)).await?;
+        }
         let is_at_site = |hold: &&Found| Some(hold.from.home()) == leg.site;
         let mut holds: Vec<_> = findings.holds().collect();
         if holds.iter().any(is_at_site) {

@@ -169,7 +169,7 @@ impl Client {
         Box::pin(async move {
             let Some(lookup) = leg.lookup.take() else { return };
             let result = match leg.instead_of.or(leg.details.from_hold).filter(|_| lookup.payment.is_none()) {
-                Some(hold) => self.complete_end_of_hold(leg, hold, lookup.lacks_amount, delivery).await,
+                Some(hold) => self.complete_end_of_hold(leg, hold, lookup.lacks_amount, till, delivery).await,
                 None => self.complete_refund(leg, &lookup, till, delivery).await,
             };
             leg.record_fault(result);

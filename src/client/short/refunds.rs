@@ -77,6 +77,18 @@ impl Sale {
     }
 }
 
+/// Gives a refund the parts that its first try has used, whichever the client would choose now.
+fn follow_first_try(leg: &mut OneLeg, payer: AccountId, entries: &[Referred]) {
+    if leg.site.is_some() || leg.from.first() != payer {
+        leg.from = payer.whole().into();
+        leg.site = Some(payer.home());
+    }
+    let is_elsewhere = |payee: &AccountId| payee.home() != leg.payee_site.unwrap_or(payee.whole().home());
+    if let Some(payee) = entries.iter().map(|entry| entry.to).find(is_elsewhere) {
+        leg.payee_site = payee.is_remote_part().then(|| payee.home());
+    }
+}
+
 impl Client {
     /// Gives a refund the accounts of its payment. A retry gets those of the first try, and its amount.
     pub(super) async fn complete_refund(
@@ -95,30 +107,46 @@ impl Client {
             return Err(OrderError::NotAllHeard(not_heard));
         }
         // This comes after the search for the sale, so it finds a first try that `sale.refunded` includes.
-        let site = Some(leg.site.unwrap_or(from.home()));
-        let mut earlier = self.find_referred_at(site, &reference, search_time(site, delivery)).await?.found;
-        earlier.retain(|entry| sale.is_refunded_by(entry));
-        let first_payer = earlier.iter().map(|entry| entry.from).min_by_key(|payer| Some(payer.home()) != site);
-        earlier.retain(|entry| Some(entry.from) == first_payer);
+        let earlier = self.find_first_try(&sale, &reference, leg.site.unwrap_or(from.home()), delivery).await?;
 
         leg.details.refund_of = Some(sale.id);
-        leg.to = AccountList::new(sale.payers.iter().map(|payer| payer.whole()))?;
         leg.from = from.into();
-        if let Some(part) = first_payer.filter(|part| Some(part.home()) != site) {
-            leg.from = part.whole().into();
-            leg.site = Some(part.home());
+        leg.to = AccountList::new(sale.payers.iter().map(|payer| payer.whole()))?;
+        till.into_iter().for_each(|till| till.pay_customers_here(leg));
+        if let Some(first) = earlier.first() {
+            if self.directory.bound_to().is_some_and(|site| site != self.directory.serving_node(first.from.home())) {
+                return Err(OrderError::RefundedElsewhere(first.from.home(), first.id));
+            }
+            follow_first_try(leg, first.from, &earlier);
         }
         leg.manner.is_alone |= leg.site.is_some() && !leg.declines_alone;
-        match first_payer {
-            Some(_) => leg.payee_site = earlier.iter().find(|one| one.to.is_remote_part()).map(|one| one.to.home()),
-            None => till.into_iter().for_each(|till| till.pay_customers_here(leg)),
-        }
         if lookup.lacks_amount {
             // If nothing is left, the site gets the whole amount to refuse.
             let amounts = [sum(earlier.iter().map(|entry| entry.amount)), sale.amount.saturating_sub(sale.refunded)];
             leg.amount = amounts.into_iter().find(|amount| *amount > Amount::ZERO).unwrap_or(sale.amount);
         }
         Ok(())
+    }
+
+    /// Returns the entries of a refund of this sale that has the reference. Prefers one of `site`, which must answer.
+    async fn find_first_try(
+        &self,
+        sale: &Sale,
+        reference: &str,
+        site: NodeId,
+        delivery: Delivery,
+    ) -> Result<Vec<Referred>, ClientError> {
+        let mut entries = self.find_referred_at(Some(site), reference, search_time(Some(site), delivery)).await?.found;
+        // A limited site is believed only about itself (T4), and the seller may have an unsettled refund.
+        let others = self.directory.believes(site).then(|| sale.payee.home());
+        if others != Some(site) && !entries.iter().any(|entry| sale.is_refunded_by(entry)) {
+            let findings = self.find_referred_at(others, reference, search_time(None, delivery)).await;
+            entries = findings.map(|findings| findings.found).unwrap_or_default();
+        }
+        entries.retain(|entry| sale.is_refunded_by(entry));
+        let payer = entries.iter().map(|entry| entry.from).min_by_key(|payer| payer.home() != site);
+        entries.retain(|entry| Some(entry.from) == payer);
+        Ok(entries)
     }
 
     /// Returns the payments with a name, and the nodes that were not heard. Asks the site of the refund first, which may be cut off.

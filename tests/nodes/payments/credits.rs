@@ -81,11 +81,11 @@ async fn l15_l16_several_payers_pay_in_order_once_and_are_refunded_from_the_last
     assert_eq!(http.post("/v1/transfers", &json!({ "from": [], "to": "B", "amount": 1 })).await.0, 400);
 
     ends(&bank, 0, "transfer A promo@A 70").await;
-    assert_eq!(http.post_with("/v1/transfers", &body, &key).await.1["parts"], some["parts"]);
+    assert_eq!(parts(&http.post_with("/v1/transfers", &body, &key).await.1, "from"), "line@A 5");
     restart(&mut bank, "A").await;
     for retry in [order.to_owned(), format!("{order} --id {}", id(&paid)), format!("{order} --at C")] {
         let again = ends(&bank, 0, &retry).await;
-        assert_eq!((id(&again), &again["parts"]), (id(&paid), &paid["parts"]), "{retry}");
+        assert_eq!((id(&again), parts(&again, "from")), (id(&paid), parts(&paid, "from")), "{retry}");
     }
     ends(&bank, 1, &format!("transfer promo@A,ann@A,line@A shop@B 86 --id {}", id(&short))).await;
     assert_ne!(run_json(&bank, "transfer promo@A,ann@A shop@B 51 --reference R-1").await.0, 0);

@@ -48,7 +48,13 @@ fn id(answer: &Value) -> TransferId {
 
 /// Returns the fields that all answers about one payment share.
 fn story(answer: &Value) -> Value {
-    json!(["outcome", "id", "origin", "seq", "amount", "parts", "refunded"].map(|field| &answer[field]))
+    json!([["outcome", "id", "origin", "seq", "amount", "refunded"].map(|field| &answer[field]), parts(answer)])
+}
+
+/// Returns the parts of an answer without the balances, which only its site reports, and which change.
+fn parts(answer: &Value) -> Vec<[&Value; 3]> {
+    let parts = answer["parts"].as_array().into_iter().flatten();
+    parts.map(|part| ["from", "to", "amount"].map(|field| &part[field])).collect()
 }
 
 /// Returns some fields of each row, sorted.
@@ -182,7 +188,7 @@ async fn s11_a_list_that_two_sites_paid_out_of_different_payers_is_one_duplicate
 
     ends(&bank, 0, &format!("transfer shop@C {LIST} 5 --for {} --wait settled", id(&first))).await;
     let again = ends(&bank, 0, &order).await;
-    assert_eq!((&again["id"], &again["parts"], &again["refunded"]), (&second["id"], &second["parts"], &Value::Null));
+    assert_eq!((&again["id"], parts(&again), &again["refunded"]), (&second["id"], parts(&second), &Value::Null));
 }
 
 #[tokio::test]

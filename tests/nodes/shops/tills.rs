@@ -65,12 +65,25 @@ async fn a_till_sells_cards_and_refunds_by_order_number_while_it_is_cut_off() {
     let some = refund(json!({ "of": "C-5", "amount": 4, "reference": "C-6" })).await;
     assert_has(&some, 200, &json!({ "parts/0/to": format!("{CARD}@C"), "parts/0/balance": 34 }));
     for of in [&sale.1["id"], &json!("C-5")] {
-        assert_has(&refund(json!({ "of": of, "reference": "C-7" })).await, 200, &json!({ "amount": 26 }));
+        assert_has(
+            &refund(json!({ "of": of, "reference": "C-7" })).await,
+            200,
+            &json!({ "amount": 26, "to_balance": 60 }),
+        );
     }
     for (of, code) in [("C-5", "refund_too_large"), ("C-6", "unknown_payment"), ("C-9", "unknown_payment")] {
         assert_has(&refund(json!({ "of": of, "reference": "C-8" })).await, 409, &json!({ "reason/code": code }));
     }
     assert_eq!(refund(json!({ "of": "C-1" })).await.0, 400);
+
+    assert_has(&pay(payment(json!(["card-1", CARD]), "C", 15, "C-10")).await, 200, &json!({ "balance": 45 }));
+    let frozen = till.post("/v1/accounts/card-1/state?wait=local", &json!({ "state": "frozen" })).await.1;
+    assert_eq!(frozen["outcome"], "approved", "{frozen}");
+    for _ in 0..2 {
+        let body = json!({ "of": "C-10", "reference": "C-11" });
+        let keyed = till.post_with("/v1/refunds", &body, &["Idempotency-Key: beside"]).await;
+        assert_has(&keyed, 200, &json!({ "amount": 15, "to_balance": null }));
+    }
 
     // The clients of the HTTP server are shared, and other callers must not become tills.
     let other = Http::of(&bank, "C").await;
@@ -98,6 +111,11 @@ async fn a_reference_of_several_payments_is_refunded_at_the_site_of_one_or_by_id
     assert_has(&first, 200, &json!({ "outcomes/0/amount": 10, "outcomes/1/reason/code": "unknown_payment" }));
     let again = http.post("/v1/batches", &batch).await;
     assert_has(&again, 200, &json!({ "outcomes/0/paid_before": first.1["outcomes"][0]["id"] }));
+
+    // Another site is asked for a refund that the seller has not settled yet.
+    ends(&bank, 0, "transfer A B 10 --reference 12 --wait settled").await;
+    let first = ends(&bank, 0, "refund 12 3 --reference 13 --till B").await;
+    assert_eq!(ends(&bank, 0, "refund 12 3 --reference 13 --till C").await["paid_before"], first["id"]);
 
     bank.kill("C").await;
     assert_eq!(ends(&bank, 3, "refund 10 --reference 11").await["error"]["code"], "not_all_heard");
@@ -138,6 +156,9 @@ async fn the_id_and_the_key_of_a_hold_serve_all_its_ends_for_all_its_payers() {
     let repeated = ends(&bank, 0, &format!("adjust {lowered} 20 --reference r")).await;
     assert_eq!((&repeated["hold_state"], &repeated["charged"]), (&json!("charged"), &json!(7)));
 
+    let unsettled = id_of("hold C A 5 --till C").await;
+    assert_eq!(ends(&bank, 0, &format!("charge {unsettled} 2 --till B")).await["origin"], "C");
+
     let shared = id_of("hold ann@A B 1").await;
     ends(&bank, 0, &format!("hold C B 1 --id {shared}")).await;
     assert_eq!(ends(&bank, 2, &format!("release {shared}")).await["error"]["code"], "several");
@@ -153,7 +174,11 @@ async fn a_token_names_the_site_and_short_forms_have_the_rights_of_long_ones() {
              debit = ['card-*@*', 'sales@{site}']\n"
         )
     };
-    secured.write_access(&format!("[client.admin]\ndebit = ['*@*']\nopen = ['*@*']\n{}{}", till("B"), till("C")));
+    secured.write_access(&format!(
+        "[client.admin]\ndebit = ['*@*']\nopen = ['*@*']\nmay = ['settle']\n{}{}",
+        till("B"),
+        till("C")
+    ));
     for name in NAMES {
         secured.run_with(name, &["--http-listen=127.0.0.1:0".to_owned()]).await;
     }
@@ -174,6 +199,14 @@ async fn a_token_names_the_site_and_short_forms_have_the_rights_of_long_ones() {
     assert_has(&sale, 200, &json!({ "origin": "B", "to": "sales@B", "balance": 91 }));
     let elsewhere = c.post("/v1/refunds", &json!({ "of": "B-1", "reference": "C-1" })).await;
     assert_has(&elsewhere, 200, &json!({ "from": "sales@C", "to": "card-1..A@C", "amount": 9, "to_balance": 100 }));
+
+    // The reference is new for the account that was paid, which these two would choose.
+    let repeated =
+        secured.paxbank("admin", &["refund", "B-1", "--reference", "C-1", "--at", "C", "--wait=settled"]).await;
+    assert!(String::from_utf8_lossy(&repeated.stdout).contains("paid before"), "{repeated:?}");
+    assert!(secured.paxbank("admin", &["settle"]).await.status.success());
+    let at_seller = b.post("/v1/refunds", &json!({ "of": "B-1", "reference": "C-1" })).await;
+    assert_has(&at_seller, 409, &json!({ "reason/code": "conflict" }));
 
     let unread = c.post("/v1/refunds", &json!({ "of": "secret@C", "reference": "C-2" })).await;
     assert_has(&unread, 409, &json!({ "reason/code": "unknown_payment", "from": null }));

@@ -282,8 +282,9 @@ impl Home {
         let payers = || leg.payers().map(|part| part.request.from);
         let payees = || leg.parts().map(|part| part.request.to);
         let balance = waiter.gets_balance.then(|| self.balance_of(payers()));
-        // A credit at another site counts only with its block.
-        let knows_payees = waiter.gets_payee_balance && payees().all(|payee| self.local.is_home_of(payee));
+        // A credit at another site counts only with its block, and a frozen account may pass its money on (C2).
+        let is_known = |payee| self.local.is_home_of(payee) && self.local.state_of(payee).is_open();
+        let knows_payees = waiter.gets_payee_balance && payees().all(is_known);
         // A refund may have several entries for one payee (C5).
         let payee_balance = knows_payees.then(|| self.balance_of(payees().collect::<BTreeSet<_>>()));
         let with_balance = |account: AccountId| (account.whole(), self.balance_of([account]).amount);
