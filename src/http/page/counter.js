@@ -65,7 +65,7 @@ const money = (text, account) => ({ amount: smallest(text, account), unit: unitN
 
 /** @param {Visit} visit */
 export const saleForm = ({ site }) => taskForm('Charge the card',
-    [accountField('Card', 'card', { placeholder: 'one, or several with commas' }), moneyFields('Paid to', 'sales'), field('Order number (optional)', 'order', { maxlength: 64 }),
+    [accountField('Card', 'card', { placeholder: 'card-1, card-2' }), moneyFields('Paid to', 'sales'), field('Order number (optional)', 'order', { maxlength: 64 }),
         el('label', { class: 'check' }, el('input', { name: 'available', type: 'checkbox', 'data-keep': true }), 'Take what is available')],
     async ({ card, amount, shop: payee, order, available }, step) => {
         const [to, ...from] = await Promise.all([payee, ...card.split(/[\s,]+/).filter(Boolean)].map((name) => accountOf(name, site)));
@@ -84,16 +84,17 @@ export const saleForm = ({ site }) => taskForm('Charge the card',
  * @param {Visit} visit
  */
 export function orderRefundForm({ site }) {
-    // It stays the same until the refund is made, so that a second click gives nothing back.
-    let reference = newId();
+    /** The references of refunds that may have been made, by order. A second click repeats such a refund. */
+    const references = new Map();
     const account = shop.get('sales');
     const amount = amountField('', account);
     Object.assign(amount.control ?? {}, { required: false, placeholder: 'all that is left' });
     return taskForm('Give it back', [field('Order number or id', 'of', { required: true, maxlength: 64 }), amount, reasonField()],
         async ({ of, amount: text, reason }, step) => {
-            const refund = { of, reference: `refund ${reference}`, note: reason, at: site, to_at: site, ...(text && money(text, account)) };
+            if (!references.has(of)) references.set(of, `refund ${newId()}`);
+            const refund = { of, reference: references.get(of), note: reason, at: site, to_at: site, ...(text && money(text, account)) };
             const made = await step('/v1/refunds?within_ms=8000', refund);
-            reference = newId();
+            references.delete(of);
             return `${sum(made.amount_text, made.to ?? made.from)} is given back to ${list((made.parts ?? [made]).map((part) => wholeOf(part.to ?? '')))}.`;
         });
 }

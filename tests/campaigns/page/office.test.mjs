@@ -232,16 +232,6 @@ test('a clerk with a phone serves customers', async (test) => {
         await press(page, 'Take a payment');
         await sell('gift-3', '4', 'order 3');
         await says(said, /gift-3@C has paid 4\.00\sEUR, and has 6\.00\sEUR left/);
-        await page.getByLabel('Take what is available').check();
-        await sell('gift-3, card-0001', '500', 'order 4');
-        await says(said, /gift-3@C has paid 6\.00.*card-0001@A has paid.*is left to pay/);
-        await look(page, 'several-cards');
-        await page.getByLabel('Take what is available').uncheck();
-        await press(page, 'Refund an order');
-        await fill(page, { 'Order number or id': 'order 4' });
-        await press(page, 'Give it back');
-        await says(said, /is given back to card-0001@A and gift-3@C/);
-        await press(page, 'Take a payment');
         await sell('card-0001', '21', 'order 2');
         await rows(page).getByRole('link', { name: '21.00' }).click();
         await page.getByText('Give money back').click();
@@ -262,6 +252,19 @@ test('a clerk with a phone serves customers', async (test) => {
         await says(tile(page, 'Sales'), /37\.00\sEUR3 payments$/);
         await says(tile(page, 'Refunds'), /6\.00\sEUR1 refund$/);
         assert.deepEqual(await Promise.all([card(0), card(1), 'gift-3@C', 'shop@C', 'float@C'].map(total)), [3800, 5000, 600, 3100, 20_000]);
+    });
+
+    await test.test('several cards pay what they have, and the order is refunded by its number', async () => {
+        await press(page, 'Take a payment');
+        await page.getByLabel('Take what is available').check();
+        await sell('gift-3, card-0001', '500', 'order 4');
+        await says(said, /gift-3@C has paid 6\.00.*card-0001@B has paid.*is left to pay/);
+        await look(page, 'several-cards');
+        await press(page, 'Refund an order');
+        await fill(page, { 'Order number or id': 'order 4' });
+        await press(page, 'Give it back');
+        await says(said, /is given back to card-0001@B and gift-3@C/);
+        assert.equal(await total('gift-3@C'), 600);
     });
 });
 
