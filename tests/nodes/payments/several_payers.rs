@@ -48,7 +48,8 @@ fn id(answer: &Value) -> TransferId {
 
 /// Returns the fields that all answers about one payment share.
 fn story(answer: &Value) -> Value {
-    json!([["outcome", "id", "origin", "seq", "amount", "refunded"].map(|field| &answer[field]), parts(answer)])
+    let fields = ["outcome", "id", "origin", "seq", "amount", "refunded"].map(|field| &answer[field]);
+    json!([fields, parts(answer)])
 }
 
 /// Returns the parts of an answer without the balances, which only its site reports, and which change.
