@@ -55,7 +55,7 @@ pub(super) struct ReportParams {
     /// Only the lines whose name contains this text. Case does not matter.
     #[param(required = false)]
     contains: Option<String>,
-    /// Only the lines with credits, debits or advances.
+    /// Only the lines with money that came in or went out.
     #[serde(default)]
     #[param(default = false)]
     moved: bool,

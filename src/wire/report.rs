@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+use crate::ledger::{Details, DueMark};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq};
 
 /// Number of lines from which on a page ends.
@@ -25,12 +26,20 @@ pub struct ReportCall {
     pub unsettled: bool,
     /// [`ReportPage::next`] of the previous page.
     pub after: Option<ReportCursor>,
+    /// Counts sweeps and refills in sums of their own, which older clients would lose. Version 9.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub separates_due: bool,
 }
 
 #[cfg(feature = "node")]
 impl ReportCall {
     pub(crate) fn covers(&self, account: AccountId) -> bool {
         self.site.is_none_or(|site| site == account.home())
+    }
+
+    /// Returns the columns of a transfer for this client. `usual` has those of a payment.
+    pub(crate) fn booking(&self, special: Option<Booking>, usual: Booking) -> Booking {
+        special.filter(|booking| self.separates_due || *booking == Booking::Debt).unwrap_or(usual)
     }
 }
 
@@ -86,6 +95,12 @@ pub struct PeriodSums {
     /// Advances and repayments that came in, minus those that went out. They are no turnover (A6).
     #[serde(skip_serializing_if = "is_zero")]
     pub advances: i128,
+    /// Refills that came in, minus those that went out. Version 9.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub refills: i128,
+    /// The money of expired accounts that came in, minus that which went out. Version 9.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub breakage: i128,
     /// The part of `credits` that no block has yet.
     #[serde(skip_serializing_if = "is_zero")]
     pub unsettled_credits: i128,
@@ -97,7 +112,7 @@ pub struct PeriodSums {
 impl PeriodSums {
     /// Returns the balance after the period.
     pub fn after(&self) -> i128 {
-        self.before + self.credits - self.debits + self.advances
+        self.before + self.credits - self.debits + self.advances + self.refills + self.breakage
     }
 
     pub(crate) fn add(&mut self, other: &Self) {
@@ -105,6 +120,8 @@ impl PeriodSums {
         self.credits += other.credits;
         self.debits += other.debits;
         self.advances += other.advances;
+        self.refills += other.refills;
+        self.breakage += other.breakage;
         self.unsettled_credits += other.unsettled_credits;
         self.unsettled_debits += other.unsettled_debits;
     }
@@ -118,6 +135,8 @@ impl PeriodSums {
             _ if time_ms < period_ms.start => Self { before: amount, ..none },
             _ if time_ms >= period_ms.end => return,
             Booking::Debt => Self { advances: amount, ..none },
+            Booking::Due(DueMark::Refill) => Self { refills: amount, ..none },
+            Booking::Due(DueMark::Expired) => Self { breakage: amount, ..none },
             Booking::Settled => Self { credits, debits, ..none },
             Booking::Unsettled => {
                 Self { credits, debits, unsettled_credits: credits, unsettled_debits: debits, ..none }
@@ -128,8 +147,8 @@ impl PeriodSums {
 
     /// Returns true if the entries of one page can have these sums. Larger ones could overflow a total.
     pub(crate) fn is_plausible(&self) -> bool {
-        let Self { before, credits, debits, advances, unsettled_credits, unsettled_debits } = *self;
-        [before, credits, debits, advances, unsettled_credits, unsettled_debits]
+        let Self { before, credits, debits, advances, refills, breakage, unsettled_credits, unsettled_debits } = *self;
+        [before, credits, debits, advances, refills, breakage, unsettled_credits, unsettled_debits]
             .iter()
             .all(|sum| sum.unsigned_abs() < 1 << 88)
     }
@@ -142,6 +161,15 @@ pub(crate) enum Booking {
     Unsettled,
     /// An advance or a repayment.
     Debt,
+    /// A sweep or a refill.
+    Due(DueMark),
+}
+
+impl Booking {
+    /// Returns the columns of a transfer that is no turnover, and `None` for a payment.
+    pub(crate) fn special(details: Option<&Details>) -> Option<Self> {
+        details?.debt.map(|_| Self::Debt).or(details?.due.map(Self::Due))
+    }
 }
 
 fn is_zero(sum: &i128) -> bool {

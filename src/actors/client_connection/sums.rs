@@ -91,8 +91,8 @@ impl Service {
         let mut entries = BTreeMap::new();
         let count = REPORT_PAGE_MAX / 2;
         let visit = |seq, operation: Operation, time_ms, details: Option<&Details>| {
-            let is_debt = details.is_some_and(|details| details.debt.is_some());
-            entries.insert(seq, (operation.action, time_ms, is_debt));
+            let booking = call.booking(Booking::special(details), Booking::Unsettled);
+            entries.insert(seq, (operation.action, time_ms, booking));
             if entries.len() > count {
                 // The page is full. The next one begins with the lowest seq that does not fit.
                 if let Some((seq, _)) = entries.pop_last() {
@@ -101,12 +101,11 @@ impl Service {
             }
         };
         self.visit_own_entries(height, first..Seq(u64::MAX), visit).await?;
-        for (action, time_ms, is_debt) in entries.into_values() {
+        for (action, time_ms, booking) in entries.into_values() {
             let Action::Transfer { from, to, amount } = action else { continue };
             let [payer, payee] = [from, to].map(|part| self.ports.ordinary.whole_of(part));
             let amount = i128::from(amount.units());
-            let booking = if is_debt { Booking::Debt } else { Booking::Unsettled };
-            has_advances |= is_debt;
+            has_advances |= booking == Booking::Debt;
             for (whole, part, amount) in [(payer, from, -amount), (payee, to, amount)] {
                 if payer != payee && call.covers(whole) && reads.may_read(whole) && reads.may_read(part) {
                     lines.entry(whole).or_default().book(&(call.from_ms..call.to_ms), time_ms, amount, booking);
@@ -137,8 +136,7 @@ impl Service {
             };
             let [payer, payee] = [from, to].map(|part| ordinary.whole_of(part));
             let is_refund = details.is_some_and(|details| details.refund_of.is_some());
-            let is_payment =
-                payer != payee && amount > Amount::ZERO && details.is_none_or(|details| details.debt.is_none());
+            let is_payment = payer != payee && amount > Amount::ZERO && Booking::special(details).is_none();
             let seller = if is_refund { payer } else { payee };
             if is_payment && query.of.include(seller) && reads.may_read(seller) {
                 let sums = Turnover::from(counter.count(id, seller, amount, is_refund));

@@ -26,7 +26,8 @@ in the period comes out of the line (new money).
 Each unit of the bank has its own lines and sums, and they name it.
 
 In a bank that makes advances, they and their repayments are neither credits nor debits: the column advances has what
-came in that way, minus what went out.
+came in that way, minus what went out. So have the columns refills and breakage, for refills and for the money of expired
+accounts, if the period has any.
 
 With --unsettled, two more columns have the parts of the credits and debits that no block has yet.
 If entries may be missing, stderr says why and names their sites; JSON has that as incomplete. A site
@@ -61,7 +62,7 @@ pub(in crate::cli) struct MakeReport {
     /// Only the lines whose name contains this text.
     #[arg(long, value_name = "TEXT")]
     contains: Option<String>,
-    /// Only the lines with credits, debits or advances.
+    /// Only the lines with money that came in or went out.
     #[arg(long)]
     moved: bool,
     #[command(flatten)]

@@ -28,7 +28,7 @@ pub struct ReportQuery {
     pub site: Option<NodeId>,
     /// Only the lines whose name contains this text. Case does not matter.
     pub contains: Option<Box<str>>,
-    /// Only the lines with credits, debits or advances.
+    /// Only the lines with money that came in or went out.
     pub moved: bool,
 }
 
@@ -53,6 +53,10 @@ pub struct PeriodReport {
     pub lines: Vec<ReportLine>,
     /// True if the bank has ever made an advance.
     pub has_advances: bool,
+    /// True if the period has refills.
+    pub has_refills: bool,
+    /// True if the period has sweeps of expired accounts.
+    pub has_breakage: bool,
     /// The reasons why entries may be missing.
     pub gaps: Option<Gaps>,
     /// The sites to which the node has no link, each with the last contact that it remembers.
@@ -110,11 +114,18 @@ impl Client {
         let sites_off = status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect();
         let units = self.directory.units.table();
         let lines = units.iter().flat_map(|unit| tally.lines(query, &units, unit)).collect();
-        let query = query.clone();
-        let height = tally.height;
-        let has_advances = tally.has_advances;
-        let guessed_time = status.sites_that_guessed(&query.period_ms);
-        let report = PeriodReport { query, height, units, lines, has_advances, gaps, sites_off, guessed_time };
+        let report = PeriodReport {
+            query: query.clone(),
+            height: tally.height,
+            units,
+            lines,
+            has_advances: tally.has_advances,
+            has_refills: tally.has_any(|sums| sums.refills),
+            has_breakage: tally.has_any(|sums| sums.breakage),
+            gaps,
+            sites_off,
+            guessed_time: status.sites_that_guessed(&query.period_ms),
+        };
         Ok(FromNode { node, told: report })
     }
 
@@ -125,7 +136,14 @@ impl Client {
         page_within: Duration,
     ) -> Result<PeriodTally, ClientError> {
         let Range { start: from_ms, end: to_ms } = query.period_ms;
-        let mut call = ReportCall { from_ms, to_ms, site: query.site, unsettled: query.unsettled, after: None };
+        let mut call = ReportCall {
+            from_ms,
+            to_ms,
+            site: query.site,
+            unsettled: query.unsettled,
+            after: None,
+            separates_due: true,
+        };
         let mut tally = PeriodTally::default();
         loop {
             let until = moment_after(Instant::now(), page_within);

@@ -41,7 +41,21 @@ pub(crate) struct ReportLineJson {
     /// `advances` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     advances_text: Option<String>,
-    /// The balance after the period: `before + credits - debits + advances`.
+    /// If the period has refills: those that came in, minus those that went out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "http", schema(value_type = Option<i64>))]
+    refills: Option<Value>,
+    /// `refills` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refills_text: Option<String>,
+    /// If the period has sweeps: the expired money that came in, minus that which went out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "http", schema(value_type = Option<i64>))]
+    breakage: Option<Value>,
+    /// `breakage` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    breakage_text: Option<String>,
+    /// The balance after the period: `before + credits - debits + advances + refills + breakage`.
     #[cfg_attr(feature = "http", schema(value_type = i64))]
     after: Value,
     /// `after` as a text.
@@ -82,6 +96,10 @@ impl ReportLineJson {
             debits_text: sums.debits.to_string(),
             advances: report.has_advances.then(|| number(sums.advances)),
             advances_text: report.has_advances.then(|| sums.advances.to_string()),
+            refills: report.has_refills.then(|| number(sums.refills)),
+            refills_text: report.has_refills.then(|| sums.refills.to_string()),
+            breakage: report.has_breakage.then(|| number(sums.breakage)),
+            breakage_text: report.has_breakage.then(|| sums.breakage.to_string()),
             after: number(sums.after()),
             after_text: sums.after().to_string(),
             unsettled_credits: unsettled_credits.map(number),

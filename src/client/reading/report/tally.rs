@@ -43,6 +43,11 @@ impl PeriodTally {
         }
     }
 
+    /// Returns true if any account has such a sum.
+    pub(super) fn has_any(&self, sum: impl Fn(&PeriodSums) -> i128) -> bool {
+        self.by_account.values().any(|sums| sum(sums) != 0)
+    }
+
     pub(super) fn add_block(&mut self, block: &Block) {
         self.height = block.height();
         if let Some(Change::Supply(more)) = block.change() {
@@ -61,7 +66,7 @@ impl PeriodTally {
     }
 
     fn add_entry(&mut self, entry: &Entry, time_ms: Option<u64>, details: Option<&Details>, booking: Booking) {
-        let booking = details.and_then(|details| details.debt).map_or(booking, |_| Booking::Debt);
+        let booking = Booking::special(details).unwrap_or(booking);
         self.has_advances |= booking == Booking::Debt;
         let time_ms = time_ms.unwrap_or(entry.operation.id.unix_ms());
         match entry.operation.action {

@@ -12,6 +12,7 @@ use crate::store::index::book::ChainIndex;
 use crate::store::index::past::{Cursor, EntryLocation};
 use crate::store::index::row::{ROW_BYTES, Row, SPAN, Span};
 use crate::types::{Amount, TransferId};
+use crate::wire::report::Booking;
 
 /// Number of consecutive rows that are read at once, and in one turn.
 pub(super) const WINDOW_ROWS: u64 = 2_048;
@@ -25,19 +26,26 @@ pub(super) struct BareTransfer {
     pub(super) amount: Amount,
     pub(super) time_ms: u64,
     pub(super) is_refund: bool,
-    /// True for an advance or a repayment.
-    pub(super) is_debt: bool,
+    /// The columns of a transfer that is no turnover.
+    pub(super) special: Option<Booking>,
 }
 
 impl BareTransfer {
     /// Returns the transfer in `row`, if it is one. `following` is the next row, which may have its details.
     fn new(row: &Row, following: &Row) -> Option<Self> {
         let Row::Transfer { id, amount, sides: [debit, credit], time_ms, .. } = *row else { return None };
-        let (is_refund, is_debt) = match following {
-            Row::Details(details) => (details.refund_of.is_some(), details.debt.is_some()),
-            _ => (false, false),
+        let (is_refund, special) = match following {
+            Row::Details(details) => {
+                (details.refund_of.is_some(), details.debt.map(|_| Booking::Debt).or(details.due.map(Booking::Due)))
+            }
+            _ => (false, None),
         };
-        Some(Self { id, accounts: [debit.account, credit.account], amount, time_ms, is_refund, is_debt })
+        Some(Self { id, accounts: [debit.account, credit.account], amount, time_ms, is_refund, special })
+    }
+
+    /// Returns true for an advance or a repayment.
+    pub(super) fn is_debt(&self) -> bool {
+        self.special == Some(Booking::Debt)
     }
 }
 

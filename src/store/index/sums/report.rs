@@ -62,7 +62,7 @@ impl ReportScan {
     /// Works for one turn. Returns the page once it has ended.
     pub(super) fn advance(&mut self, index: &mut ChainIndex) -> io::Result<Option<ReportPage>> {
         if !self.page.has_advances && !self.tail.is_empty() {
-            self.page.has_advances = index.transfers_in(take_window(&mut self.tail))?.iter().any(|one| one.is_debt);
+            self.page.has_advances = index.transfers_in(take_window(&mut self.tail))?.iter().any(|one| one.is_debt());
             return Ok(None);
         }
         let mut steps = 0;
@@ -133,7 +133,7 @@ impl ReportScan {
             Movement::Transfer(transfer) => {
                 let [from, to] = index.owners(&transfer)?;
                 let sign = if transfer.accounts[0] == cursor.account { -1 } else { 1 };
-                let booking = if transfer.is_debt { Booking::Debt } else { Booking::Settled };
+                let booking = self.call.booking(transfer.special, Booking::Settled);
                 // A move between parts is no turnover. An earlier one counts, because the other part may skip it.
                 if from.account != to.account || transfer.time_ms < period_ms.start {
                     walk.sums.book(&period_ms, transfer.time_ms, sign * i128::from(transfer.amount.units()), booking);

@@ -42,10 +42,10 @@ pub(super) struct Owner {
 }
 
 impl BareTransfer {
-    /// Returns the account whose turnover the transfer is: the payee, or the payer of a refund. Moves, advances and
-    /// repayments are no turnover (A6). It keeps its word only if the other side has the same.
+    /// Returns the account whose turnover the transfer is: the payee, or the payer of a refund. Moves, advances,
+    /// repayments, sweeps and refills are no turnover (A6). It keeps its word only if the other side has the same.
     pub(super) fn seller(&self, [from, to]: [Owner; 2]) -> Option<Owner> {
-        let is_payment = from.account != to.account && !self.is_debt && self.amount > Amount::ZERO;
+        let is_payment = from.account != to.account && self.special.is_none() && self.amount > Amount::ZERO;
         let seller = if self.is_refund { from } else { to };
         is_payment.then_some(Owner { word: seller.word.filter(|_| from.word == to.word), ..seller })
     }
@@ -94,7 +94,7 @@ impl ChainIndex {
             for transfer in self.transfers_in(take_window(&mut stretch))? {
                 summary.earliest_ms = summary.earliest_ms.min(transfer.time_ms);
                 summary.latest_ms = summary.latest_ms.max(transfer.time_ms);
-                summary.has_advances |= transfer.is_debt;
+                summary.has_advances |= transfer.is_debt();
                 let owners = self.owners(&transfer)?;
                 for Owner { account, .. } in owners {
                     let count = &mut entries[account as usize];
