@@ -208,3 +208,21 @@ tests:
           - { labels: '{alertname="PaxbankShopAdvancesOpen"}', value: 1 }
           - { labels: '{alertname="PaxbankSecondBox"}', value: 1 }
           - { labels: '{alertname="PaxbankBoxWaits"}', value: 1 }
+  - interval: 4m
+    input_series:
+      - series: 'paxbank_due_wait_seconds{instance="hq"}'
+        values: "0+240x1100"
+      - series: 'paxbank_overdue_accounts{work="refill", instance="hq"}'
+        values: "2x1100"
+      - series: 'paxbank_overdue_accounts{work="sweep", instance="hq"}'
+        values: "1x1100"
+    promql_expr_test:
+      - eval_time: 20m
+        expr: count by (alertname) (ALERTS{instance="hq", alertstate="firing"})
+        exp_samples: []
+      - eval_time: 73h
+        expr: count by (alertname) (ALERTS{instance="hq", alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankDueWorkWaits"}', value: 1 }
+          - { labels: '{alertname="PaxbankRefillsUnpaid"}', value: 1 }
+          - { labels: '{alertname="PaxbankExpiredMoneyStays"}', value: 1 }

@@ -110,6 +110,27 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a float that can make no advances"
           advice: paxbank status names the reason.
+      - alert: PaxbankDueWorkWaits
+        expr: paxbank_due_wait_seconds > 1800 unless on (instance) paxbank_may_be_off == 1
+        labels: { severity: warning }
+        annotations:
+          summary: "Sweeps or refills at {{ $labels.instance }} have waited for {{ $value | humanizeDuration }}"
+          advice: They need a majority of the voters, with the right time. paxbank doctor checks both.
+      - alert: PaxbankRefillsUnpaid
+        expr: paxbank_overdue_accounts{work="refill"} > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} refills at {{ $labels.instance }} cannot be paid"
+          advice: paxbank doctor names one, and its cause. Usually its payer has too little.
+      # Money at a shop that is closed for a weekend is swept afterwards.
+      - alert: PaxbankExpiredMoneyStays
+        expr: paxbank_overdue_accounts{work="sweep"} > 0
+        for: 3d
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} expired accounts at {{ $labels.instance }} cannot be emptied"
+          advice: paxbank doctor names one, and its cause.
       - alert: PaxbankDiskFillsUp
         expr: paxbank_disk_free_bytes < 1073741824
         for: 1m

@@ -11,7 +11,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
             "unit", "settle", "drain",
         ],
     ),
-    ("Accounts", &["open", "freeze", "replace", "close", "reopen"]),
+    ("Accounts", &["open", "freeze", "replace", "close", "reopen", "expiry", "expire", "refill"]),
     (
         "Reading",
         &[

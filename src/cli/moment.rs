@@ -10,6 +10,7 @@ use jiff::{Timestamp, ToSpan as _};
 
 use super::CommandFailure;
 use crate::client::csv::time_in;
+use crate::ledger::ZoneName;
 
 /// A day or a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,6 +79,22 @@ pub(super) struct Zone {
     zone: TimeZone,
 }
 
+/// The time zone of a command whose default the bank has.
+#[derive(Args, Clone, Debug, Default)]
+pub(super) struct OtherZone {
+    /// The time zone of days and times, such as Europe/Berlin, or local [default: that of the account's rule or refill,
+    /// or UTC].
+    #[arg(long = "zone", value_name = "ZONE", env = "PAXBANK_ZONE", value_parser = time_zone)]
+    zone: Option<TimeZone>,
+}
+
+impl OtherZone {
+    /// Returns the zone that the user gave, or else the usual one.
+    pub(super) fn or(&self, usual: &ZoneName) -> Zone {
+        Zone { zone: self.zone.clone().or_else(|| time_zone(usual.as_str()).ok()).unwrap_or(TimeZone::UTC) }
+    }
+}
+
 /// The optional period of a list.
 #[derive(Args)]
 pub(super) struct PeriodArgs {
@@ -139,6 +156,12 @@ impl Zone {
         self.zone.iana_name().unwrap_or("local")
     }
 
+    /// Returns the name by which the nodes know the zone.
+    pub(super) fn bank_name(&self) -> Result<ZoneName, CommandFailure> {
+        let unknown = "the nodes do not know this time zone; give --zone one such as Europe/Berlin";
+        ZoneName::new(self.name()).ok_or_else(|| CommandFailure::usage(unknown))
+    }
+
     /// Returns the first millisecond of a day or time since 1970, and the first one after it.
     ///
     /// Periods that are adjacent by the clock are also adjacent in time, even when daylight saving time begins or ends:
@@ -172,6 +195,14 @@ impl Zone {
     pub(super) fn end(&self, moment: &Moment) -> u64 {
         let (begins, ends) = self.of(moment);
         if matches!(moment.when, When::Day(_)) { ends } else { begins }
+    }
+
+    /// Formats the end of an account, as its last day if it is at midnight: `at the end of 2026-11-30 (UTC)`.
+    pub(super) fn end_text(&self, end_ms: u64) -> String {
+        match self.text(end_ms.saturating_sub(1)).strip_suffix(" 23:59:59") {
+            Some(day) => format!("at the end of {day} ({})", self.name()),
+            None => format!("at {} ({})", self.text(end_ms), self.name()),
+        }
     }
 
     /// Formats a time for people and spreadsheets: `2026-11-30 17:00:00`.

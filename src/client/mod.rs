@@ -359,7 +359,7 @@ impl Client {
 }
 
 /// Returns a duration in milliseconds, the unit of the protocol.
-fn millis(duration: Duration) -> u64 {
+pub(crate) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 

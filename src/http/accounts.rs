@@ -10,11 +10,12 @@ use super::clients::HttpCaller;
 use super::key::{AnyKey, names_of};
 use super::payments::{status_of, too_early};
 use super::pool::Borrowed;
+use super::schedules::end_of;
 use super::till::PathAccount;
 use super::waiting::{SettleParams, Within};
 use crate::client::json::{self, BalanceJson, GapsJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
-use crate::client::{Client, ClientError, ReadLevel};
-use crate::ledger::{Opening, Wait};
+use crate::client::{Client, ClientError, Order, ReadLevel};
+use crate::ledger::Wait;
 use crate::types::{AccountId, Amount, Height, NodeId, ShortName, TransferId};
 use crate::wire::client::{STATEMENT_PAGE_MAX, StatementEntry, StatementQuery};
 
@@ -31,6 +32,11 @@ pub(super) struct NewAccount {
     #[serde(default)]
     #[schema(max_length = 64)]
     reference: Option<String>,
+    /// The first moment at which the account has expired, in milliseconds since 1970 [default: as the bank's rule says].
+    expires_ms: Option<u64>,
+    /// Gives the account no end, whatever the bank's rule says.
+    #[serde(default)]
+    never_expires: bool,
 }
 
 /// Opens an account with the balance 0.
@@ -56,14 +62,15 @@ pub(super) async fn open_account(
     request: HttpRequest,
     account: Body<NewAccount>,
 ) -> Result<HttpResponse, Problem> {
-    let NewAccount { account, id, reference } = account.0;
+    let NewAccount { account, id, reference, expires_ms, never_expires } = account.0;
     let wait = settling.wait.map_or(Wait::Settled, Wait::from);
     let within = settling.within_ms.0;
     let (id, reference) = names_of(&request, id, reference.as_deref())?;
     let account = caller.full_name(account).await?;
+    let order = end_of(expires_ms, never_expires)?.into_iter().fold(Order::open(account), Order::expires);
     let open = move |client: Borrowed| async move {
         let id = id.unwrap_or_else(|| client.new_id_for(account));
-        match client.open_account(Opening { id, account, wait }, reference.as_deref(), within).await {
+        match client.try_change(&order.reference(reference.as_deref().unwrap_or_default()), id, wait, within).await {
             Ok(receipt) => Ok(OutcomeJson::of(id, &receipt, account)),
             Err(error @ ClientError::Conflict(_)) => Ok(OutcomeJson::without_entry(
                 id,

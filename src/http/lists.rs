@@ -31,13 +31,17 @@ pub(super) struct AccountConditions {
     /// Only accounts in this state.
     #[param(required = false)]
     state: Option<AccountState>,
+    /// Only accounts that have not expired yet, and will have at this time, in milliseconds since 1970.
+    #[param(value_type = u64, required = false)]
+    expires_before_ms: Option<NumberParam>,
 }
 
 impl AccountConditions {
     pub(super) fn query(self) -> Result<AccountsQuery, Problem> {
         let all = AccountsQuery::with_prefix(&self.prefix.unwrap_or_default());
         let all = all.map_err(|error| Problem::usage(format!("prefix: {error}")))?;
-        Ok(AccountsQuery { contains: self.contains.map(Into::into), state: self.state, ..all })
+        let expires_before_ms = self.expires_before_ms.map(|time_ms| time_ms.0);
+        Ok(AccountsQuery { contains: self.contains.map(Into::into), state: self.state, expires_before_ms, ..all })
     }
 }
 
@@ -74,8 +78,8 @@ pub(super) struct AccountListJson {
     /// Present if that node lacks links or blocks, or entries of a site wait for its limits.
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<GapsJson>,
-    /// The accounts, ordered by home, and then by name. With `contains` or `state`, a page may be short or empty, and
-    /// still have `next`.
+    /// The accounts, ordered by home, and then by name. With other conditions than `prefix`, a page may be short or
+    /// empty, and still have `next`.
     accounts: Vec<ListedAccountJson>,
     /// The value of `after` for the next page; `null` on the last.
     #[schema(required)]

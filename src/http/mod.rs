@@ -38,6 +38,7 @@ mod probes;
 mod queries;
 mod refunds;
 mod report;
+mod schedules;
 mod states;
 mod tables;
 mod till;
@@ -220,6 +221,10 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(turnover::get_turnover)
                 .service(states::set_state)
                 .service(states::replace_account)
+                .service(schedules::get_rules)
+                .service(schedules::set_rule)
+                .service(schedules::set_end)
+                .service(schedules::set_refill)
                 .service(accounts::get_balance)
                 .service(debts::get_debts)
                 .service(accounts::get_whole_statement)

@@ -23,7 +23,7 @@ use crate::wire::client::FailureCode;
 #[expect(dead_code, reason = "for the OpenAPI document")]
 pub(super) struct NotPossible(Failed);
 
-fn not_possible(error: ClientError) -> Problem {
+pub(super) fn not_possible(error: ClientError) -> Problem {
     let code = error.node_error().as_deref().map(NodeError::code);
     if code == Some(FailureCode::NotReady.name()) { Problem::conflict(&error) } else { error.into() }
 }

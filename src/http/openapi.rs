@@ -17,8 +17,9 @@ struct Rest;
 
 /// Parameters that a route got after its first release, by its path. Generated clients take parameters by their
 /// position, so these follow all others, in this order.
-const LATER_PARAMETERS: [(&str, &[&str]); 7] = [
-    ("/v1/accounts", &["wait", "contains", "state", "seen"]),
+const LATER_PARAMETERS: [(&str, &[&str]); 8] = [
+    ("/v1/accounts", &["wait", "contains", "state", "seen", "expires_before_ms"]),
+    ("/v1/accounts.csv", &["expires_before_ms"]),
     ("/v1/accounts/{account}/entries", &["unsettled"]),
     ("/v1/accounts/{account}/statement", &["unsettled"]),
     ("/v1/payments", &["unsettled", "accounts"]),
@@ -51,10 +52,11 @@ pub(super) fn document() -> OpenApi {
         body.required = Some(Required::False);
     }
     let schemas = &mut api.components.get_or_insert_default().schemas;
-    for name in ["Entry", "Hold", "ListedPayment", "Outcome", "Payment"] {
+    for name in ["Balance", "Entry", "Hold", "ListedAccount", "ListedPayment", "Outcome", "Payment"] {
         let whole = schemas.get(name).and_then(|schema| as_one_object(schema, schemas));
         schemas.extend(whole.map(|whole| (name.to_owned(), whole)));
     }
+    schemas.remove("AccountSchedule");
     schemas.remove("Details");
     schemas.remove("Parties");
     let bearer = SecurityScheme::Http(Http::builder().scheme(HttpAuthScheme::Bearer).build());

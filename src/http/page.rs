@@ -29,6 +29,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("accounts.js", SCRIPT, include_str!("page/accounts.js")),
     ("account.js", SCRIPT, include_str!("page/account.js")),
     ("holds.js", SCRIPT, include_str!("page/holds.js")),
+    ("schedule.js", SCRIPT, include_str!("page/schedule.js")),
     ("payments.js", SCRIPT, include_str!("page/payments.js")),
     ("payment.js", SCRIPT, include_str!("page/payment.js")),
     ("refund.js", SCRIPT, include_str!("page/refund.js")),

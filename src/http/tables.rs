@@ -84,19 +84,20 @@ pub(super) async fn download_accounts(
 ) -> Result<HttpResponse, Problem> {
     let Queries(conditions, table) = params;
     let caller = Rc::new(caller);
-    let (dialect, _) = table.form()?;
+    let (dialect, zone) = table.form()?;
     let within = table.within_ms.0;
     let fetch = move |query: AccountsQuery| {
         let caller = caller.clone();
+        let ends_in = query.expires_before_ms.map(|_| zone.clone());
         async move {
             let FromNode { node, told: page } = caller.client().await?.list_accounts(&query, within).await?;
-            let rows = lines(page.accounts.iter().map(|listed| dialect.account_row(listed)));
+            let rows = lines(page.accounts.iter().map(|listed| dialect.account_row(listed, ends_in.as_ref())));
             let next = page.next.map(|after| AccountsQuery { after: Some(after), seen: page.height, ..query });
             Ok(TablePart { node, gaps: page.gaps, rows, next })
         }
     };
     let query = AccountsQuery { count: LIST_PAGE_MAX as u64, ..conditions.query()? };
-    download("accounts", dialect.accounts_header(), query, fetch).await
+    download("accounts", dialect.accounts_header(query.expires_before_ms.is_some()), query, fetch).await
 }
 
 /// Returns all payments that the caller may read and that meet the conditions, as CSV, the newest first.

@@ -137,6 +137,8 @@ pub(super) struct CallerRights {
     freeze: bool,
     /// Accounts that the caller may freeze, close and reopen, if `freeze` is false.
     freeze_accounts: Vec<String>,
+    /// Accounts whose ends and refills the caller may set.
+    schedule: Vec<String>,
     /// The bank's own unit; `null` if it has none, or if no node is ready to report it.
     #[schema(required)]
     unit: Option<UnitJson>,
@@ -177,6 +179,7 @@ pub(super) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRig
         supply: *supply,
         freeze: *freeze,
         freeze_accounts: names(&grants.may_freeze()),
+        schedule: names(&grants.may_schedule()),
         unit: UnitJson::new(units.own()),
         further_units: FurtherUnitJson::all(&units),
         most_in_further_units: units.iter().skip(1).filter_map(limit).collect(),

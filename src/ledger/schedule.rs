@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::calendar::{DAY_MS, Period, TIME_MAX_MS, Term, ZoneName};
-use crate::types::{AccountId, Amount, Hasher};
+use crate::types::{AccountId, Amount, Hasher, UnitTable};
 
 /// The bank's rule for accounts that can expire, chosen by the beginning of their names.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -29,6 +29,14 @@ impl ExpiryRule {
     /// Creates a rule that gives no account an end by itself, with a grace of one day.
     pub fn new(prefix: &str, rest_to: AccountId) -> Self {
         Self { prefix: prefix.into(), rest_to, after: None, zone: ZoneName::default(), grace_ms: DAY_MS }
+    }
+
+    /// Returns the rule that covers an account. `rules` are ordered by their beginnings.
+    pub(crate) fn covering<'a>(rules: &'a [Self], units: &UnitTable, account: AccountId) -> Option<&'a Self> {
+        let covers =
+            |rule: &&Self| account.name().starts_with(&*rule.prefix) && units.is_one_unit(account, rule.rest_to);
+        let is_rest = rules.iter().any(|rule| rule.rest_to == account);
+        rules.iter().rfind(covers).filter(|_| !is_rest)
     }
 
     /// Returns the end of an account that is opened at `now_ms`, if the rule gives it one.

@@ -40,11 +40,22 @@ pub struct AccountsQuery {
     /// The state of the accounts. The client applies this condition, too.
     #[serde(skip)]
     pub state: Option<AccountState>,
+    /// Only accounts that have not expired yet, and will have at this time. The client applies this condition, too.
+    #[serde(skip)]
+    pub expires_before_ms: Option<u64>,
 }
 
 impl Default for AccountsQuery {
     fn default() -> Self {
-        Self { prefix: "".into(), after: None, count: LIST_PAGE_DEFAULT, seen: Height(0), contains: None, state: None }
+        Self {
+            prefix: "".into(),
+            after: None,
+            count: LIST_PAGE_DEFAULT,
+            seen: Height(0),
+            contains: None,
+            state: None,
+            expires_before_ms: None,
+        }
     }
 }
 

@@ -117,3 +117,12 @@ async fn invalid_benchmark_arguments_are_usage_errors() {
         assert!(output.status.code() == Some(2) && stderr.contains(expected), "{arguments:?}: {stderr}");
     }
 }
+
+#[tokio::test]
+async fn sales_are_measured_before_and_while_many_accounts_are_swept() {
+    let expiry = &bench(&["expiry", "--due", "300", "--batch", "1", "--connections", "2"]).await[0];
+    assert_eq!(expiry["accounts"], 300);
+    for figure in ["seconds", "p99_before_us", "p99_during_us", "sales_during"] {
+        assert!(expiry[figure].as_f64() > Some(0.0), "{expiry}");
+    }
+}

@@ -5,22 +5,32 @@ use crate::types::{AccountId, Hasher, NodeId};
 /// Opening balance of each account. No run moves that much.
 const OPENING: u64 = 1_000_000_000_000;
 
+/// Beginning of the names, and opening balance, of the accounts that expire.
+pub(super) const GIFT_PREFIX: &str = "gift-";
+pub(super) const GIFT_BALANCE: u64 = 25;
+
 /// The funded accounts at each home.
 #[derive(Clone, Copy)]
 pub(super) struct LoadAccounts {
     pub(super) count: usize,
     /// True for names such as `card:` and a UUID, instead of `u` and a number.
     pub(super) have_uuids: bool,
+    /// Number of further accounts at the first home, which no load uses.
+    pub(super) gifts: usize,
 }
 
 impl LoadAccounts {
     /// The accounts of workloads that open their own.
-    pub(super) const FEW: Self = Self { count: 2, have_uuids: false };
+    pub(super) const FEW: Self = Self { count: 2, have_uuids: false, gifts: 0 };
 
     /// Iterates over the accounts at a home.
     pub(super) fn at(self, home: NodeId) -> impl Iterator<Item = AccountId> {
         let name = move |number| if self.have_uuids { card_name(number) } else { format!("u{number}") };
         (0..self.count as u64).filter_map(move |number| AccountId::new(&name(number), home).ok())
+    }
+
+    pub(super) fn gifts_at(self, home: NodeId) -> impl Iterator<Item = AccountId> {
+        (0..self.gifts).filter_map(move |number| AccountId::new(&format!("{GIFT_PREFIX}{number}"), home).ok())
     }
 
     /// Returns the genesis file. Each home also has its own account, and one without money.
@@ -31,6 +41,7 @@ impl LoadAccounts {
             text.push_str(&format!("{node} = {OPENING}\n\"empty@{node}\" = 0\n"));
             text.extend(self.at(*node).map(|account| format!("\"{account}\" = {OPENING}\n")));
         }
+        text.extend(self.gifts_at(nodes[0]).map(|gift| format!("\"{gift}\" = {GIFT_BALANCE}\n")));
         text
     }
 }

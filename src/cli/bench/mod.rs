@@ -5,6 +5,7 @@
 mod accounts;
 mod bank;
 mod coin;
+mod expiry;
 mod floors;
 mod frames;
 #[cfg(feature = "http")]
@@ -44,6 +45,7 @@ const EXAMPLES: &str = "Examples:
   paxbank bench shortage takeover                        each transfer needs a Paxos run
   paxbank bench shared --processes 5 --seconds 20        how often does a payment need another site?
   paxbank bench outage --seconds 20                      does a site that is cut off serve every customer?
+  paxbank bench expiry --due 100000                      how do sales fare while many accounts expire at once?
   paxbank bench restart catch-up growth --transfers 10000000
   paxbank bench growth --store archive                   a Redis whose settled blocks move to an archive
   paxbank bench local --nodes 127.0.0.1:8001             running nodes; moves real money, one unit per transfer
@@ -121,6 +123,9 @@ pub(super) struct RunBench {
     /// and the result shows the real number.
     #[arg(long, value_name = "COUNT", default_value = "1000000", value_parser = count::<NonZeroUsize>)]
     transfers: NonZeroUsize,
+    /// Number of accounts that are due in expiry.
+    #[arg(long, value_name = "COUNT", default_value = "1000000", value_parser = count::<NonZeroUsize>)]
+    due: NonZeroUsize,
     /// Afterwards, recompute all chains, and check that every acknowledged id is there.
     #[arg(long)]
     verify: bool,
@@ -154,6 +159,8 @@ enum Workload {
     CatchUp,
     /// One node that makes --transfers transfers, in ten parts. Shows if the last part is slower than the first.
     Growth,
+    /// --due accounts that expire at one moment. Shows how long their home takes, and the p99 of 16 callers meanwhile.
+    Expiry,
     /// Single transfers by 50 callers over HTTP and over the client port, in turns.
     #[cfg(feature = "http")]
     Http,
@@ -171,6 +178,7 @@ impl Workload {
             Self::Restart => "restart",
             Self::CatchUp => "catch-up",
             Self::Growth => "growth",
+            Self::Expiry => "expiry",
             #[cfg(feature = "http")]
             Self::Http => "http",
         }
@@ -254,6 +262,7 @@ impl RunBench {
                 Workload::Restart => workloads::restart(&self, &mut report).await?,
                 Workload::CatchUp => workloads::catch_up(&self, &mut report).await?,
                 Workload::Growth => workloads::growth(&self, &mut report).await?,
+                Workload::Expiry => expiry::sweep(&self, &mut report).await?,
                 #[cfg(feature = "http")]
                 Workload::Http => http::compare(&self, &mut report).await?,
             }
@@ -287,6 +296,7 @@ impl RunBench {
     fn sizes(&self, workload: Workload) -> Vec<(usize, usize)> {
         match (self.batch, self.connections) {
             (Some(batch), Some(connections)) => vec![(batch.get(), connections.get())],
+            _ if workload == Workload::Expiry => vec![(1, 16)],
             _ if self.http || self.references => vec![(1, 1), (1, 16), (1, 64), (100, 8)],
             _ if workload == Workload::Local => vec![(1, 1), (1, 64), (100, 16), (8_190, 4)],
             _ => vec![(1, 1), (1, 1_000), (100, 16), (8_190, 4)],

@@ -64,7 +64,7 @@ impl RunBench {
     pub(super) fn bank_settings(&self, processes: usize) -> BankSettings<'_> {
         BankSettings {
             processes,
-            accounts: LoadAccounts { count: self.accounts.get().max(2), have_uuids: self.uuids },
+            accounts: LoadAccounts { count: self.accounts.get().max(2), have_uuids: self.uuids, gifts: 0 },
             store: self.store,
             parent: self.directory.as_deref(),
             is_secured: self.tls,
@@ -118,7 +118,7 @@ pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut Benc
         let bytes = batch * callers * homes * ENTRY_BYTES;
         let floors = Floors::measure(&target.directory(), bytes, bytes).await?;
         let running = Callers::start(bench, &target, wait, (batch, callers));
-        let (nodes, own_cpu, during) = running.measure(&target, bench.seconds()).await;
+        let (nodes, own_cpu, during) = running.measure(&target, async { sleep(bench.seconds()).await }).await;
         if let Some(bank) = target.bank.as_mut().filter(|_| bench.kill) {
             (0..bank.len()).for_each(|index| bank.kill(index));
         }
@@ -153,7 +153,7 @@ pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut Benc
 }
 
 /// The running callers of a load.
-struct Callers {
+pub(super) struct Callers {
     phase: Rc<Cell<LoadPhase>>,
     of_homes: Vec<JoinHandle<Result<Tally, CommandFailure>>>,
     /// The single caller of `--beside`.
@@ -162,7 +162,7 @@ struct Callers {
 
 impl Callers {
     /// Starts the callers of each home. `size` is the number of transfers in a call, and the number of callers.
-    fn start(bench: &RunBench, target: &Target, wait: Wait, size: (usize, usize)) -> Self {
+    pub(super) fn start(bench: &RunBench, target: &Target, wait: Wait, size: (usize, usize)) -> Self {
         let (batch, callers) = size;
         let mut entropy = Entropy::from_os();
         let phase = Rc::new(Cell::new(LoadPhase::WarmUp));
@@ -180,15 +180,16 @@ impl Callers {
         Self { phase, of_homes, beside }
     }
 
-    /// Warms up and measures. Returns the usage of the nodes, the CPU time of the callers, and the measured time.
-    async fn measure(&self, target: &Target, time: Duration) -> (Usage, Duration, Duration) {
+    /// Warms up, and measures while `work` runs. Returns the usage of the nodes, the CPU time of the callers, and the
+    /// measured time.
+    pub(super) async fn measure(&self, target: &Target, work: impl Future<Output = ()>) -> (Usage, Duration, Duration) {
         sleep(WARM_UP).await;
         let processes = target.processes();
         let before = Usage::of(&processes).with_writes(&target.client).await;
         let own = own_cpu();
         let began = Instant::now();
         self.phase.set(LoadPhase::Measured);
-        sleep(time).await;
+        work.await;
         let nodes = Usage::of(&processes);
         let own = own_cpu() - own;
         let during = began.elapsed();
@@ -196,7 +197,7 @@ impl Callers {
     }
 
     /// Ends the calls. Returns the results of all homes, and those of the caller beside them.
-    async fn stop(self) -> Result<(Tally, Option<Tally>), CommandFailure> {
+    pub(super) async fn stop(self) -> Result<(Tally, Option<Tally>), CommandFailure> {
         self.phase.set(LoadPhase::Over);
         let mut tally = Tally::new();
         for calls in self.of_homes {

@@ -3,9 +3,11 @@
 use clap::{Args, ValueEnum};
 use serde_json::Value;
 
+use super::balance::schedule_text;
 use super::listing::{ListLimit, ListPage, PagedList, RowForm};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{CsvArgs, Dialect};
+use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::json;
 use crate::client::{AccountsQuery, FromNode, ListedAccount};
@@ -16,7 +18,8 @@ const EXAMPLES: &str = "Examples:
   paxbank accounts
   paxbank accounts card-                 all accounts whose name begins with card-
   paxbank accounts card- --limit 100 --after card-1100@A
-  paxbank accounts --state frozen --csv=excel > frozen.csv";
+  paxbank accounts --state frozen --csv=excel > frozen.csv
+  paxbank accounts gift- --expires-before 2027-04-01     the customers to remind";
 
 const NOTES: &str = "\
 The accounts are ordered by home, and then by name. The list has the settled state: each total is the money at all
@@ -43,6 +46,11 @@ pub(in crate::cli) struct ListAccounts {
     /// Only accounts in this state.
     #[arg(long, value_enum)]
     state: Option<StateArg>,
+    /// Only accounts that have not expired yet, and will before this day or time.
+    #[arg(long, value_name = "DAY", value_parser = moment)]
+    expires_before: Option<Moment>,
+    #[command(flatten)]
+    zone: Zone,
     /// Begin after this account.
     #[arg(long, value_name = "ACCOUNT")]
     after: Option<AccountId>,
@@ -82,6 +90,7 @@ impl ListAccounts {
         let all = AccountsQuery {
             contains: self.contains.as_deref().map(Into::into),
             state: self.state.map(Into::into),
+            expires_before_ms: self.expires_before.as_ref().map(|moment| self.zone.of(moment).0),
             ..all
         };
         let client = self.nodes.client()?;
@@ -98,23 +107,27 @@ impl ListAccounts {
             empty_text: csv.is_none().then_some("No account was found."),
             unsettled: None,
         };
-        list.print(output.into(), self.limit, fetch, AccountRows { csv, width: WIDTH_MAX }).await
+        let rows = AccountRows { csv, width: WIDTH_MAX, zone: &self.zone, has_ends: self.expires_before.is_some() };
+        list.print(output.into(), self.limit, fetch, rows).await
     }
 }
 
-struct AccountRows {
+struct AccountRows<'a> {
     csv: Option<Dialect>,
     /// Width of the column of accounts.
     width: usize,
+    zone: &'a Zone,
+    /// True if a table has a column for the ends.
+    has_ends: bool,
 }
 
-impl AccountRows {
+impl AccountRows<'_> {
     fn columns(&self, [account, state, total, held]: [&str; 4]) -> String {
         format!("{account:<width$}  {state:<6}  {total:>14}  {held:>14}", width = self.width)
     }
 }
 
-impl RowForm for AccountRows {
+impl RowForm for AccountRows<'_> {
     type Row = ListedAccount;
 
     fn header(&mut self, first: &[ListedAccount], is_all: bool) -> Option<String> {
@@ -122,20 +135,20 @@ impl RowForm for AccountRows {
         if is_all {
             self.width = first.iter().map(|listed| listed.account.to_string().len()).fold(WIDTH_MIN, usize::max);
         }
-        Some(self.csv.map_or_else(|| self.columns(["account", "state", "total", "held"]), Dialect::accounts_header))
+        let table = self.csv.map(|dialect| dialect.accounts_header(self.has_ends));
+        Some(table.unwrap_or_else(|| self.columns(["account", "state", "total", "held"])))
     }
 
     fn line(&self, listed: &ListedAccount) -> String {
         if let Some(dialect) = self.csv {
-            return dialect.account_row(listed);
+            return dialect.account_row(listed, self.has_ends.then(|| self.zone.rules()));
         }
         let ListedAccount { account, state, total, held, .. } = *listed;
         let [total, held] = [total, held].map(|amount| Unit::of(account).digits(amount).to_string());
         let row = self.columns([&account.to_string(), state.name(), &total, &held]);
-        match UnitTable::spoken(|units| units.further_of(account)) {
-            Some(unit) => format!("{row}  {}", unit.name()),
-            None => row,
-        }
+        let unit = UnitTable::spoken(|units| units.further_of(account)).map(|unit| format!("  {}", unit.name()));
+        let schedule = schedule_text(listed.expires_ms, listed.is_expired, listed.refill.as_ref(), self.zone);
+        row + &unit.unwrap_or_default() + &schedule.replacen(';', " ", 1)
     }
 
     fn json(listed: &ListedAccount) -> Value {

@@ -9,8 +9,9 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{CommandFailure, Finished, Report, remark};
 use crate::client::json;
-use crate::client::render::balance_text;
+use crate::client::render::{balance_text, refill_text};
 use crate::client::{Client, ClientError, FromNode, PastBalance, ReadLevel, WholeBalance};
+use crate::ledger::Refill;
 use crate::types::{AccountId, Amount, ShortName, Unit, nodes_text};
 
 const EXAMPLES: &str = "Examples:
@@ -72,7 +73,7 @@ impl ShowBalance {
             ReadLevelArg::Settled => ReadLevel::Settled,
             ReadLevelArg::Fresh => ReadLevel::Fresh,
         };
-        ask(&client, account, read, self.deadline.deadline).await
+        ask(&client, account, read, &self.zone, self.deadline.deadline).await
     }
 }
 
@@ -81,11 +82,25 @@ pub(super) async fn ask(
     client: &Client,
     account: AccountId,
     read: ReadLevel,
+    zone: &Zone,
     within: Duration,
 ) -> Result<Finished, CommandFailure> {
     let heard = client.whole_balance(account, read, within).await?;
     let form = json::BalanceJson::whole(&heard, read);
-    Ok(Report { human: text(&heard, read) + &total_text(&heard.told, read, &form), json: json::value(&form) }.into())
+    let told = &heard.told;
+    let schedule = schedule_text(told.expires_ms, told.is_expired, told.refill.as_ref(), zone);
+    Ok(Report { human: text(&heard, read) + &total_text(told, read, &form) + &schedule, json: json::value(&form) }
+        .into())
+}
+
+/// Returns the end and the refill of an account, each after a semicolon.
+pub(super) fn schedule_text(end_ms: Option<u64>, is_expired: bool, refill: Option<&Refill>, zone: &Zone) -> String {
+    let verb = if is_expired { "expired" } else { "expires" };
+    let end = end_ms.map(|end_ms| format!("; {verb} {}", zone.end_text(end_ms)));
+    let refill = refill.map(|refill| {
+        format!("; refilled {}, next at {} ({})", refill_text(refill), zone.text(refill.next_ms), zone.name())
+    });
+    end.into_iter().chain(refill).collect()
 }
 
 /// Warns about accounts that the bank lacks. A filter with a mistyped account would find nothing, without an error.

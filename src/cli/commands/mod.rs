@@ -18,6 +18,7 @@ mod confirm;
 mod debts;
 mod doctor;
 mod drain;
+mod expiry;
 mod export;
 mod feed;
 mod find;
@@ -36,6 +37,7 @@ mod payments;
 mod report;
 mod restore;
 mod run;
+mod schedule;
 mod sending;
 mod settle;
 mod shell;
@@ -89,6 +91,9 @@ pub(super) enum BankCommand {
     /// Opens a frozen or closed account again.
     #[command(alias = "unfreeze")]
     Reopen(state::SetState),
+    Expiry(expiry::SetRule),
+    Expire(schedule::SetEnd),
+    Refill(schedule::SetRefill),
     Outcome(outcome::ShowOutcome),
     Cancel(cancel::CancelTransfer),
     Balance(balance::ShowBalance),
@@ -133,6 +138,7 @@ impl BankCommand {
             Hold(_) | Release(_) | Freeze(_) | Self::Replace(_) | Close(_) | Reopen(_) | Self::Invite(_) => false,
             Transfer(_) | Cancel(_) | Open(_) | Settle(_) | Drain(_) | Upgrade(_) | Unit(_) | Supply(_) | Run(_)
             | Shell(_) | Export(_) | Restore(_) => false,
+            Self::Expiry(_) | Self::Expire(_) | Self::Refill(_) => false,
             Members(members) => members.is_read_only(),
             _ => true,
         }
@@ -164,6 +170,9 @@ impl BankCommand {
             Self::Freeze(command) => Box::pin(command.run(AccountState::Frozen)),
             Self::Close(command) => Box::pin(command.run(AccountState::Closed)),
             Self::Reopen(command) => Box::pin(command.run(AccountState::Open)),
+            Self::Expiry(command) => Box::pin(command.run()),
+            Self::Expire(command) => Box::pin(command.run()),
+            Self::Refill(command) => Box::pin(command.run()),
             Self::Outcome(command) => Box::pin(command.run()),
             Self::Cancel(command) => Box::pin(command.run()),
             Self::Balance(command) => Box::pin(command.run()),

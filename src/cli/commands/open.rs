@@ -2,6 +2,7 @@
 
 mod customers;
 mod plan;
+mod schedules;
 mod spelling;
 mod table;
 
@@ -12,16 +13,19 @@ use std::time::Duration;
 use clap::Args;
 use tokio::sync::Semaphore;
 
+use self::schedules::Schedules;
 use self::table::{SEARCHES_IN_FLIGHT, TableOpener};
+use super::schedule::end_of;
 use super::sending::{Sending, Typed};
 use super::transfer::{checked_reference, finished, parse_text};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
-use crate::cli::files::table::TableOptions;
+use crate::cli::files::table::{DateOrder, TableOptions};
+use crate::cli::moment::{Moment, OtherZone, moment};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished};
-use crate::client::Client;
 use crate::client::render::opening_text;
-use crate::ledger::{Action, Opening, Wait};
+use crate::client::{AccountChange, Client, Order};
+use crate::ledger::Wait;
 use crate::types::{AccountId, NameError, NodeId, ShortName, TransferId};
 
 const EXAMPLES: &str = "Examples:
@@ -30,6 +34,7 @@ const EXAMPLES: &str = "Examples:
   paxbank open alice@A --id ID         retry with the printed id: it is opened once
   paxbank transfer A alice@A 250       from then on
   paxbank open card@B --wait local     B can use it at once, even while it is cut off
+  paxbank open promo-7@A --expires 2027-03-31      it can pay until the end of that day
   paxbank open cards.csv --from A      rows such as card-1@A,50: opens each card, and A loads it
   paxbank open export.csv --from A --home A --column account=Id --amounts-in EUR --dry-run
                                        shows how a shop's export is read, and sends nothing";
@@ -41,7 +46,8 @@ shows the outcome.
 A FILE is a table of accounts and balances, as for paxbank genesis. All rows are checked before the first is sent.
 Repeat the command after any failure: each account is loaded once, with the reference `load ACCOUNT`. An account that
 exists without such a payment is loaded, too, unless it may belong to another customer whose name is the same in ASCII.
-The column note becomes the note of the payment. The exit status is the highest of all rows.
+The column note becomes the note of the payment, and expires the end of a new account. The columns refill to, refill
+every, refill from and refill start are as the flags of paxbank refill. The exit status is the highest of all rows.
 
 Exit status: 0 opened, 1 refused (it exists), 2 wrong use, 3 no node reachable and nothing sent, 4 outcome unknown,
 also after Ctrl-C once a node was reached, or not settled in time: retry with the same id, or use paxbank outcome.";
@@ -53,6 +59,17 @@ pub(in crate::cli) struct OpenAccount {
     /// The new account, NAME@NODE; or a table of accounts and balances, as CSV, TSV or text. - reads stdin.
     #[arg(value_name = "ACCOUNT|FILE", value_parser = account_or_table)]
     target: AccountOrTable,
+    /// The last day on which the account can pay, or the time at which it expires [default: as the bank's rule says].
+    #[arg(long, value_name = "DAY", value_parser = moment)]
+    expires: Option<Moment>,
+    /// Give the account no end, whatever the bank's rule says.
+    #[arg(long, conflicts_with = "expires")]
+    never_expires: bool,
+    #[command(flatten)]
+    zone: OtherZone,
+    /// With a FILE: the order in dates such as 03/04/2027 [default: the one that another row proves].
+    #[arg(long, value_enum, value_name = "ORDER")]
+    date_order: Option<DateOrder>,
     /// With a FILE: the account that pays the balances.
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<AccountId>,
@@ -101,7 +118,9 @@ fn account_or_table(text: &str) -> Result<AccountOrTable, NameError> {
 
 impl OpenAccount {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
-        let Self { target, from, home, dry_run, same_customers, table, id, reference, wait, deadline, nodes } = self;
+        let Self { target, from, home, dry_run, same_customers, table, id, reference, wait, deadline, nodes, .. } =
+            self;
+        let has_end = self.expires.is_some() || self.never_expires;
         let reference = checked_reference(&reference)?;
         let within = deadline.deadline;
         match target {
@@ -116,16 +135,18 @@ impl OpenAccount {
             AccountOrTable::Account(account) => {
                 let client = nodes.client()?;
                 let account = client.full_name(account, within).await?;
+                let mut order = Order::open(account).reference(reference.as_deref().unwrap_or_default());
+                let mut terms = String::new();
+                if has_end {
+                    let (end, text) = end_of(&client, account, self.expires.as_ref(), &self.zone, within).await?;
+                    order = order.expires(end);
+                    terms = format!(", which {text}");
+                }
                 let mut signals = Signals::new()?;
-                ask(
-                    &client,
-                    (id, account, wait.into()),
-                    reference.as_deref(),
-                    within,
-                    signals.next(),
-                    Typed::CommandLine,
-                )
-                .await
+                ask(&client, (id, &order, wait.into()), &terms, within, signals.next(), Typed::CommandLine).await
+            }
+            AccountOrTable::Table(_) if has_end => {
+                Err(CommandFailure::usage("a FILE has the ends of its accounts in a column expires"))
             }
             AccountOrTable::Table(_) if id.is_some() => {
                 Err(CommandFailure::usage("--id is for one account; a FILE can be repeated without it"))
@@ -138,7 +159,7 @@ impl OpenAccount {
                 let searches = Semaphore::new(SEARCHES_IN_FLIGHT);
                 let wait = wait.into();
                 let are_same_customers = same_customers;
-                let opener = TableOpener {
+                let mut opener = TableOpener {
                     client,
                     from,
                     home,
@@ -147,26 +168,36 @@ impl OpenAccount {
                     are_same_customers,
                     silent_homes: RefCell::default(),
                     searches,
+                    zone: self.zone,
+                    date_order: self.date_order,
+                    schedules: Schedules::new(),
                 };
-                let table = opener.read(&file, &table, dry_run).await?;
-                if dry_run { Ok(plan::preview(&table, from).into()) } else { Ok(opener.run(&table).await) }
+                let table = opener.read(&file, &TableOptions { allows_schedules: true, ..table }, dry_run).await?;
+                if dry_run {
+                    Ok(plan::preview(&table, &opener.schedules, from).into())
+                } else {
+                    Ok(opener.run(&table).await)
+                }
             }
         }
     }
 }
 
-/// Opens an account at its home, and stops waiting after `stop`. Generates an id if none is given.
+/// Opens an account at its home, and stops waiting after `stop`. Generates an id if none is given. `terms` follows the
+/// account in the messages.
 pub(super) async fn ask<T>(
     client: &Client,
-    (id, account, wait): (Option<TransferId>, AccountId, Wait),
-    reference: Option<&str>,
+    (id, order, wait): (Option<TransferId>, &Order<AccountChange>, Wait),
+    terms: &str,
     within: Duration,
     stop: impl Future<Output = T>,
     typed: Typed,
 ) -> Result<Finished, CommandFailure> {
-    let what = opening_text(account);
-    let sending = Sending { client, what: &what, action: Action::Open { account }, id, within, typed };
-    let send = |id, within| client.open_account(Opening { id, account, wait }, reference, within);
+    let action = order.action();
+    let account = action.account();
+    let what = opening_text(account) + terms;
+    let sending = Sending { client, what: &what, action, id, within, typed };
+    let send = |id, within| client.try_change(order, id, wait, within);
     let (id, result) = sending.run(send, stop).await?;
     let mut finished = finished(&what, id, account, None, wait, result, typed)?;
     if let Some(report) = finished.report.as_mut().filter(|report| report.json["outcome"] == "approved")

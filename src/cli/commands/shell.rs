@@ -12,10 +12,11 @@ use super::listing::ListFormat;
 use super::sending::{Typed, nothing_sent};
 use super::{DeadlineArgs, NodesArgs, balance, log, open, outcome, settle, status, transfer, verify};
 use crate::cli::demo;
+use crate::cli::moment::Zone;
 use crate::cli::session::{Executor, KnownNames, Session, SessionArgs, interrupted};
 use crate::cli::shell::{Command, Grammar, Names};
 use crate::cli::{CommandFailure, Finished, Output};
-use crate::client::{Client, OneLeg, Payer, ReadLevel};
+use crate::client::{Client, OneLeg, Order, Payer, ReadLevel};
 use crate::ledger::Wait;
 use crate::node::demo::Orders;
 use crate::types::ShortName;
@@ -102,8 +103,8 @@ impl Executor for BankExecutor {
             }
             Command::Open(account) => {
                 let account = self.client.full_name(ShortName(account), self.within).await?;
-                let opening = (None, account, Wait::Settled);
-                open::ask(&self.client, opening, None, self.within, stop.notified(), self.typed).await
+                let opening = (None, &Order::open(account), Wait::Settled);
+                open::ask(&self.client, opening, "", self.within, stop.notified(), self.typed).await
             }
             // All other commands change nothing that a user would have to look up after an interruption.
             command => tokio::select! {
@@ -151,8 +152,14 @@ impl BankExecutor {
         let layout = self.layout;
         match command {
             Command::Balance(account) => {
-                balance::ask(client, client.full_name(ShortName(account), within).await?, ReadLevel::Local, within)
-                    .await
+                balance::ask(
+                    client,
+                    client.full_name(ShortName(account), within).await?,
+                    ReadLevel::Local,
+                    &Zone::UTC,
+                    within,
+                )
+                .await
             }
             Command::Log(node) => log::show(client, node, within, layout).await,
             Command::Chain { from, to } => BlocksToPrint { node: None, from, to, within }.show(client, layout).await,

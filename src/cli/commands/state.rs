@@ -74,20 +74,27 @@ struct StateArgs {
     /// The only site to ask [default: the account's home, or another site; all sites to reopen].
     #[arg(long, value_name = "NODE")]
     at: Option<NodeId>,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+/// The flags of any change of an account.
+#[derive(Args)]
+pub(super) struct ChangeArgs {
     /// The id of the change, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long, value_name = "ULID")]
-    id: Option<TransferId>,
+    pub(super) id: Option<TransferId>,
     /// A name for the change, up to 64 bytes. A retry with the same one gets the first answer.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     #[arg(allow_hyphen_values = true, value_parser = parse_text)]
-    reference: String,
+    pub(super) reference: String,
     /// The event to wait for.
     #[arg(long, value_enum, default_value_t = WaitArg::Settled)]
-    wait: WaitArg,
+    pub(super) wait: WaitArg,
     #[command(flatten)]
-    deadline: DeadlineArgs,
+    pub(super) deadline: DeadlineArgs,
     #[command(flatten)]
-    nodes: NodesArgs,
+    pub(super) nodes: NodesArgs,
 }
 
 impl SetState {
@@ -109,8 +116,9 @@ impl StateArgs {
         state: AccountState,
         successor: Option<ShortName>,
     ) -> Result<Finished, CommandFailure> {
-        let client = &self.nodes.client()?;
-        let within = self.deadline.deadline;
+        let change = &self.change;
+        let client = &change.nodes.client()?;
+        let within = change.deadline.deadline;
         let account = client.full_name(account, within).await?;
         let successor = match successor {
             Some(new) => Some(client.full_name(new, within).await?),
@@ -121,13 +129,13 @@ impl StateArgs {
             .map(|site| account.at(site))
             .transpose()
             .map_err(|error| CommandFailure::usage(error.to_string()))?;
-        let reference = checked_reference(&self.reference)?;
+        let reference = checked_reference(&change.reference)?;
         let mut signals = Signals::new()?;
         let action = Action::Set { account, state };
         let details = Details { successor: successor.map(Box::new), ..Details::default() };
         let what = action_text_of(&action) + &details_text(Some(&details));
-        let wait = self.wait.into();
-        let sending = Sending { client, what: &what, action, id: self.id, within, typed: Typed::CommandLine };
+        let wait = change.wait.into();
+        let sending = Sending { client, what: &what, action, id: change.id, within, typed: Typed::CommandLine };
         let name = reference.as_deref();
         let send = |id, within| async move {
             match successor {
@@ -137,7 +145,7 @@ impl StateArgs {
         };
         let (id, result) = sending.run(send, signals.next()).await?;
         let reach = result.as_ref().map(|receipt| OutcomeJson::of(id, receipt, account).reach).unwrap_or_default();
-        if let (Err(error @ ClientError::Conflict(_)), Some(reference), None) = (&result, &reference, self.id) {
+        if let (Err(error @ ClientError::Conflict(_)), Some(reference), None) = (&result, &reference, change.id) {
             let message = format!("{account} has used the reference {} for another state", printable(reference));
             return Err(CommandFailure { message, ..error.clone().into() });
         }

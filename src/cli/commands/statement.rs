@@ -196,9 +196,10 @@ const CSV_COLUMNS: [&str; 10] =
 
 fn csv_row(entry: &StatementEntry, balance: RunningBalance, unit: Unit, zone: &Zone, dialect: Dialect) -> String {
     let StatementEntry { height, time_ms, id, other, credit, debit, details, .. } = entry;
-    let Details { reference, note, refund_of, debt, .. } = details.clone().unwrap_or_default();
-    // Advances and repayments have no notes, so their label needs no column of its own.
-    let note = debt.map(|mark| format!("[{}]", mark.name()).into_boxed_str()).or(note);
+    let Details { reference, note, refund_of, debt, due, .. } = details.clone().unwrap_or_default();
+    // Entries that the bank makes by itself have no notes, so their label needs no column of its own.
+    let label = debt.map(|mark| mark.name()).or(due.map(|mark| mark.name()));
+    let note = label.map(|label| format!("[{label}]").into_boxed_str()).or(note);
     let [reference, note] = [reference, note].map(Option::unwrap_or_default);
     let refund_of = refund_of.map(|id| id.to_string()).unwrap_or_default();
     // The account is written in full, because spreadsheets take some names of nodes for dates.

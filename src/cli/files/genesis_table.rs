@@ -45,6 +45,19 @@ pub struct Renamed {
     name: String,
 }
 
+/// The cells of a row about the end and the refill of its account. The bank's rules determine how they are read.
+#[derive(Debug)]
+pub(crate) struct ScheduleCells {
+    pub(crate) line: u64,
+    pub(crate) account: AccountId,
+    /// `None` if the table has no such column.
+    pub(crate) expires: Option<String>,
+    pub(crate) refill_to: Option<Amount>,
+    pub(crate) refill_every: Option<String>,
+    pub(crate) refill_from: Option<String>,
+    pub(crate) refill_start: Option<String>,
+}
+
 /// The accounts of a table.
 #[derive(Debug, Default)]
 pub struct GenesisTable {
@@ -53,6 +66,7 @@ pub struct GenesisTable {
     renamed: BTreeMap<AccountId, Renamed>,
     /// The texts in the column note, which may be too long for a payment.
     pub(crate) notes: BTreeMap<AccountId, String>,
+    pub(crate) schedules: Vec<ScheduleCells>,
     /// The sums of the balances, by the name of their unit.
     pub(crate) totals: BTreeMap<String, (Unit, Amount)>,
     pub(crate) columns: ColumnUses,
@@ -103,6 +117,21 @@ impl GenesisTable {
     /// Returns the accounts with their balances, in the order of the table.
     pub(crate) fn accounts(&self) -> &[(AccountId, Amount)] {
         &self.accounts
+    }
+
+    /// Sets the balances of some accounts to 0. Returns those that had money, with their former balances.
+    pub(crate) fn take_balances(&mut self, is_wanted: impl Fn(AccountId) -> bool) -> Vec<(AccountId, Amount)> {
+        let mut taken = Vec::new();
+        for (account, balance) in &mut self.accounts {
+            if let Some((_, total)) = self.totals.get_mut(Unit::of(*account).name())
+                && *balance > Amount::ZERO
+                && is_wanted(*account)
+            {
+                *total = Amount::new(total.units() - balance.units());
+                taken.push((*account, std::mem::take(balance)));
+            }
+        }
+        taken
     }
 
     /// Returns the accounts whose names differ from those in the table, in the order of the table.

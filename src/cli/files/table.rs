@@ -6,6 +6,7 @@
 //!   [`TableOptions`] are the flags that name further ones.
 //! - [`Amounts`] reads a column of amounts, in the [`Denomination`] that its title or a flag names.
 //!   [`RivalColumns`] notices if another column may have the right amounts.
+//! - [`Dates`] reads a column of dates.
 //! - [`Identifiers`] notices values that a spreadsheet has changed.
 
 use std::borrow::Cow;
@@ -17,6 +18,7 @@ use crate::types::currency::is_currency;
 mod amounts;
 mod column_uses;
 mod columns;
+mod dates;
 mod denomination;
 mod header;
 mod identifiers;
@@ -29,6 +31,7 @@ mod row_reader;
 pub(crate) use amounts::Amounts;
 pub(crate) use column_uses::ColumnUses;
 pub(crate) use columns::{CellContent, Column, ColumnCount, Fallback, Layout};
+pub(in crate::cli) use dates::{DateOrder, Dates};
 pub(crate) use denomination::Denomination;
 pub(crate) use header::{Header, heading};
 pub(crate) use identifiers::Identifiers;

@@ -4,12 +4,15 @@
 //! verified from the genesis on.
 
 mod reasons;
+mod schedules;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use reasons::{cause_text, obstacle_text, reason_text_in};
 pub use reasons::{reason_text, refusal_text};
+#[cfg(feature = "cli")]
+pub(crate) use schedules::{refill_text, rule_text};
 pub use values::{
     balance_json, balances_json, block_json, entry_json, genesis_json, reason_json, refusal_json, replays_json,
     set_amount, set_balances, settled_json,
@@ -37,7 +40,10 @@ pub fn details_text(details: Option<&Details>) -> String {
     let replaces = details.replaces.as_ref().map(|old| format!(" [replaces {old}]"));
     let successor = details.successor.as_ref().map(|new| format!(" [replaced by {new}]"));
     let paid_to = details.paid_to.as_ref().map(|payee| format!(" [paid to {payee}]"));
-    [reference, refund, until, hold, debt, replaces, successor, paid_to, note].into_iter().flatten().collect()
+    let due = details.due.map(|mark| format!(" [{}]", mark.name()));
+    let schedule = details.schedule.as_ref().map(|schedule| format!(" [{}]", schedules::schedule_text(schedule)));
+    let marks = [debt, due, schedule, replaces, successor, paid_to];
+    [reference, refund, until, hold].into_iter().chain(marks).chain([note]).flatten().collect()
 }
 
 /// Returns the genesis as one line of text.
@@ -69,9 +75,7 @@ pub fn block_text(block: &Block) -> String {
         }
         Some(Change::Unit(unit)) => shown.push(format!("the unit is {unit} from here on")),
         Some(Change::FurtherUnit(further)) => shown.push(format!("the unit is {further} from here on")),
-        Some(Change::Expiry(rule)) => {
-            shown.push(format!("the rest of expired accounts {}* goes to {} from here on", rule.prefix, rule.rest_to));
-        }
+        Some(Change::Expiry(rule)) => shown.push(format!("from here on, {}", schedules::rule_text(rule))),
         Some(Change::Supply(more)) => {
             let [added, after] = [more.added(), more.after].map(|amount| Unit::of(more.to).show(amount));
             shown.push(format!("{added} more on {}: {after} in all from here on", more.to));

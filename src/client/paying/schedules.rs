@@ -67,6 +67,17 @@ impl Client {
         Ok(receipt)
     }
 
+    /// Returns the zone of an account's refill, or UTC. A refill that is changed in another zone loses its periods.
+    #[cfg(feature = "cli")]
+    pub(crate) async fn refill_zone(
+        &self,
+        account: AccountId,
+        within: Duration,
+    ) -> Result<crate::ledger::ZoneName, ClientError> {
+        let balance = self.whole_balance(account, crate::client::ReadLevel::Local, within).await?;
+        Ok(balance.told.refill.map(|refill| refill.zone).unwrap_or_default())
+    }
+
     /// Returns the sweeps among the last payments of an account, as a site knows them.
     async fn sweeps_at(&self, site: NodeId, account: AccountId) -> Vec<Sweep> {
         let query = PaymentsQuery { payer: Some(account), unsettled: true, ..PaymentsQuery::default() };

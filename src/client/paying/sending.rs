@@ -118,41 +118,66 @@ impl Legs for AccountChange {
     type Receipts = Receipt;
 
     async fn send(order: &Order<Self>, client: &Client) -> Result<Receipt, OrderError> {
-        let Self { id: given, account, opens, state, schedule, successor, site, .. } = order.legs.clone();
-        let wait = order.wait;
-        let texts = order.legs.texts.clone()?;
-        let delivery = Delivery::new(wait, order.deadline);
-        let reference = texts.reference.as_deref();
-        let account = client.full_name(ShortName(account), delivery.left()).await?;
-        let successor = match successor {
-            Some(new) => Some(client.full_name(ShortName(new), delivery.left()).await?),
-            None => None,
-        };
-        let mut id = given.unwrap_or_else(|| client.new_id_for(account));
-        let named = (account, site.map(|site| account.at(site)).transpose().map_err(SiteError::from)?);
-        let mut ids_left = if given.is_some() { 1 } else { IDS_MAX };
+        let delivery = Delivery::new(order.wait, order.deadline);
+        let order = &mut order.clone();
+        order.legs.account = client.full_name(ShortName(order.legs.account), delivery.left()).await?;
+        if let Some(new) = &mut order.legs.successor {
+            *new = client.full_name(ShortName(*new), delivery.left()).await?;
+        }
+        order.check()?;
+        let mut id = order.legs.id.unwrap_or_else(|| client.new_id_for(order.legs.account));
+        let mut ids_left = if order.legs.id.is_some() { 1 } else { IDS_MAX };
         loop {
-            let result = match (state, successor) {
-                _ if schedule.is_some() => {
-                    let schedule = schedule.as_ref();
-                    let request = AccountRequest { schedule, opens, ..AccountRequest::opening(id, account, reference) };
-                    Box::pin(client.send_schedule(request, named.1, delivery)).await
-                }
-                (_, Some(new)) => client.replace_account(id, reference, named, new, wait, delivery.left()).await,
-                (Some(state), _) => client.set_state_of(id, reference, named, state, wait, delivery.left()).await,
-                (None, _) => client.open_account(Opening { id, account, wait }, reference, delivery.left()).await,
-            };
+            let result = client.try_change(order, id, order.wait, delivery.left()).await;
             ids_left -= 1;
             if ids_left == 0 || !is_time_rejected(&result, delivery.left()) {
-                let action = match state {
-                    Some(state) => Action::Set { account, state },
-                    None if opens => Action::Open { account },
-                    None => change_of_schedule(account),
-                };
-                let receipt = client.resolve_request(result?, id, action, delivery.left()).await?;
+                let receipt = client.resolve_request(result?, id, order.action(), delivery.left()).await?;
                 return Ok(Receipt { amount: None, ..receipt });
             }
             (id, _) = client.renew_id(id).await;
+        }
+    }
+}
+
+impl Order<AccountChange> {
+    /// Fails if the reference or the site is invalid.
+    pub(crate) fn check(&self) -> Result<(), OrderError> {
+        self.legs.texts.clone()?;
+        self.legs.site.map(|site| self.legs.account.at(site)).transpose().map_err(SiteError::from)?;
+        Ok(())
+    }
+
+    pub(crate) fn action(&self) -> Action {
+        let account = self.legs.account;
+        match self.legs.state {
+            Some(state) => Action::Set { account, state },
+            None if self.legs.opens => Action::Open { account },
+            None => change_of_schedule(account),
+        }
+    }
+}
+
+impl Client {
+    /// Sends a change with this id, which is not renewed. The order has passed its [check](Order::check).
+    pub(crate) async fn try_change(
+        &self,
+        order: &Order<AccountChange>,
+        id: TransferId,
+        wait: Wait,
+        within: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let AccountChange { account, opens, state, ref schedule, successor, site, ref texts, .. } = order.legs;
+        let reference = texts.as_ref().ok().and_then(|texts| texts.reference.as_deref());
+        let part = site.and_then(|site| account.at(site).ok());
+        match (state, successor) {
+            _ if schedule.is_some() => {
+                let schedule = schedule.as_ref();
+                let request = AccountRequest { schedule, opens, ..AccountRequest::opening(id, account, reference) };
+                Box::pin(self.send_schedule(request, part, Delivery::new(wait, within))).await
+            }
+            (_, Some(new)) => self.replace_account(id, reference, (account, part), new, wait, within).await,
+            (Some(state), _) => self.set_state_of(id, reference, (account, part), state, wait, within).await,
+            (None, _) => self.open_account(Opening { id, account, wait }, reference, within).await,
         }
     }
 }

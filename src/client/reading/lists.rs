@@ -28,8 +28,8 @@ impl Client {
     /// With `after` and without `seen`, the client first asks all nodes for their heights, and the page comes from the
     /// longest chain that it can reach.
     ///
-    /// With `contains` or `state`, the client reads a limited number of accounts for one page, so it may be short, or
-    /// empty, and still have `next`.
+    /// With `contains`, `state` or `expires_before_ms`, the client reads a limited number of accounts for one page, so
+    /// it may be short, or empty, and still have `next`.
     ///
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if no node has an index, if all run 0.3.0 or older, or if the query
@@ -39,7 +39,7 @@ impl Client {
         query: &AccountsQuery,
         deadline: Duration,
     ) -> Result<FromNode<AccountsPage>, ClientError> {
-        if query.contains.is_none() && query.state.is_none() {
+        if query.contains.is_none() && query.state.is_none() && query.expires_before_ms.is_none() {
             return self.accounts_page(query, deadline).await;
         }
         let count = page_len(query.count);
@@ -194,8 +194,10 @@ impl Client {
 /// Applies the conditions of a query that nodes do not know.
 fn retain_wanted(accounts: &mut Vec<ListedAccount>, query: &AccountsQuery) {
     let part = query.contains.as_deref().map(SearchText::new);
-    accounts.retain(|ListedAccount { account, state, .. }| {
+    accounts.retain(|ListedAccount { account, state, expires_ms, is_expired, .. }| {
+        let coming_end_ms = expires_ms.filter(|_| !is_expired);
         query.state.is_none_or(|wanted| wanted == *state)
+            && query.expires_before_ms.is_none_or(|limit_ms| coming_end_ms.is_some_and(|end_ms| end_ms <= limit_ms))
             && part.as_ref().is_none_or(|part| part.is_in(&format!("{}@{}", account.name(), account.home())))
     });
 }

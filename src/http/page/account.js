@@ -7,7 +7,8 @@ import { drawer } from './forms.js';
 import { holdsOf } from './holds.js';
 import { badge } from './list.js';
 import { addressOf } from './payments.js';
-import { mayDebit, mayFreeze } from './rights.js';
+import { mayDebit, mayFreeze, maySchedule } from './rights.js';
+import { endForm, refillForm, scheduleText } from './schedule.js';
 import { uuidIn } from './uuid.js';
 
 /** How often the newest entries are read again. */
@@ -30,6 +31,8 @@ export function account(root, visit) {
         'Pay out': mayDebit(rights, name) && (() => payOutForm(name, visit)),
         'Replace a lost card': mayDebit(rights, name) && mayFreeze(rights, name) && rights.open.length > 0 && (() => replaceForm(name, visit)),
         'Hold money for somebody': holds.form && (() => holds.form),
+        'Expiry': maySchedule(rights, name) && (() => endForm(name)),
+        'Refill': maySchedule(rights, name) && rights.debit.length > 0 && (() => refillForm(name, visit)),
     });
     const rest = el('div', { hidden: true }, state, said, actions, holds.element, warning, el('div', { class: 'wide' }, table), older);
     root.append(el('h1', {}, `Account ${name}`), balance, rest);
@@ -104,7 +107,7 @@ export function account(root, visit) {
 }
 
 /** The total of an account, what of it is held, owed and free to spend, and the money at each site. */
-function summary({ account: name, total_text: total, held_text: held, owed_text: owed = '0', can_spend_text: free, state, sites }) {
+function summary({ account: name, total_text: total, held_text: held, owed_text: owed = '0', can_spend_text: free, state, sites, ...schedule }) {
     const site = (one) => `${sum(one.amount_text, name)} at ${one.site}${'as_of' in one ? ` as of block ${one.as_of}` : ''}`;
     const silent = sites.filter((one) => 'as_of' in one).map((one) => one.site);
     return el('p', { class: 'balance' }, el('strong', {}, sum(total, name)), ' in all.',
@@ -113,7 +116,8 @@ function summary({ account: name, total_text: total, held_text: held, owed_text:
         // While a site is silent, the amount that can be spent says nothing about what the customer has.
         !state && !silent.length && ` ${sum(free, name)} can be spent now.`,
         (sites.length > 1 || silent.length > 0) && ` It has ${list(sites.map(site))}.`,
-        silent.length > 0 && ` ${list(silent)} did not answer.`);
+        silent.length > 0 && ` ${list(silent)} did not answer.`,
+        scheduleText(name, schedule));
 }
 
 function row(entry, name, site) {
@@ -128,5 +132,5 @@ function row(entry, name, site) {
         el('td', {}, entry.other && accountLink(entry.other)),
         el('td', { class: 'sum' }, some(entry.debit_text)), el('td', { class: 'sum' }, some(entry.credit_text)),
         el('td', { class: 'sum' }, entry.balance_text && digitsOf(entry.balance_text, name)),
-        el('td', {}, said, entry.kind && badge(entry.kind), entry.unsettled && badge('unsettled', 'waits')));
+        el('td', {}, said, (entry.debt ?? entry.due) && badge(entry.debt ?? entry.due), entry.unsettled && badge('unsettled', 'waits')));
 }

@@ -2,25 +2,32 @@
 // The list of accounts.
 
 import { newCardForm } from './counter.js';
+import { startOf } from './days.js';
 import { accountLink, el, sum } from './dom.js';
 import { choice, drawer, field, valuesOf } from './forms.js';
 import { badge, pagedList, readPage, table } from './list.js';
 import { nameAndHome } from './rights.js';
+import { endText, rulesPanel } from './schedule.js';
 import { isUuid } from './uuid.js';
 
 /** @type {Column<ListedAccount>[]} */
 const COLUMNS = [
-    { head: 'Account', role: 'title', cell: ({ account, state }) => [accountLink(account), state !== 'open' && badge(state, 'bad')] },
+    { head: 'Account', role: 'title', cell: ({ account, state, expired }) => [accountLink(account), state !== 'open' && badge(state, 'bad'), expired && badge('expired', 'bad')] },
     { head: 'Held', role: 'figure', cell: ({ account, held_text: held }) => held !== '0' && sum(held, account) },
     { head: 'Owes', role: 'figure', cell: ({ account, owed_text: owed }) => owed !== '0' && sum(owed, account) },
     { head: 'Balance', role: 'sum', cell: ({ account, total_text: total }) => sum(total, account) },
 ];
 
+/** @type {Column<ListedAccount>} */
+const END = { head: 'Valid until', role: 'figure', cell: ({ expires_ms: end }) => end !== undefined && endText(end) };
+
 /** @param {ListedAccount[]} rows */
-export const accountTable = (rows) => table(COLUMNS, rows);
+export const accountTable = (rows) => table(rows.some((row) => 'expires_ms' in row) ? [COLUMNS[0], END, ...COLUMNS.slice(1)] : COLUMNS, rows);
 
 /** @type {(values: Record<string, string>) => Record<string, string>} */
-const parameters = ({ search, state }) => ({ ...(search && { contains: search }), ...(state && { state }) });
+const parameters = ({ search, state, before }) => ({
+    ...(search && { contains: search }), ...(state && { state }), ...(before && { expires_before_ms: String(Math.max(0, startOf(before))) }),
+});
 
 /**
  * @param {HTMLElement} root
@@ -32,7 +39,7 @@ export function accounts(root, visit) {
     const { form, element } = pagedList({
         query,
         filters: [field('Search', 'search', { type: 'search', placeholder: 'Part of a name, or a UUID' }),
-            choice('State', 'state', { '': 'all', open: 'open', frozen: 'frozen', closed: 'closed' })],
+            choice('State', 'state', { '': 'all', open: 'open', frozen: 'frozen', closed: 'closed' }), field('Expires before', 'before', { type: 'date' })],
         read: (values, position) => readPage('accounts', parameters(values), position),
         show: accountTable,
         empty: ({ search }) => ['No account was found.',
@@ -51,5 +58,5 @@ export function accounts(root, visit) {
         const exact = rows.filter(({ account }) => account === search || nameAndHome(account)[0] === search);
         if (exact.length === 1 && form.isConnected) location.hash = `#/accounts/${encodeURIComponent(exact[0].account)}`;
     });
-    root.append(el('h1', {}, 'Accounts'), drawer({ 'New card': rights.open.length > 0 && (() => newCardForm(visit)) }), element);
+    root.append(el('h1', {}, 'Accounts'), drawer({ 'New card': rights.open.length > 0 && (() => newCardForm(visit)), 'Rules of expiry': () => rulesPanel(visit) }), element);
 }

@@ -10,6 +10,8 @@ interface Rights {
     except: string[];
     freeze: boolean;
     freeze_accounts: string[];
+    schedule: string[];
+    members: boolean;
 }
 
 /** The arguments of each page. */
@@ -73,9 +75,16 @@ interface Outcome {
     balance_text?: string;
     held_text?: string;
     owed_text?: string;
+    swept?: { id: string; amount_text: string }[];
 }
 
-interface ListedAccount { account: string; state: string; total_text: string; held_text: string; owed_text: string }
+interface AccountSchedule {
+    expires_ms?: number;
+    expired?: boolean;
+    refill?: { total_text: string; from: string; every: string; next_ms: number };
+}
+
+interface ListedAccount extends AccountSchedule { account: string; state: string; total_text: string; held_text: string; owed_text: string }
 
 interface ListedPayment {
     id: string;
@@ -90,6 +99,7 @@ interface ListedPayment {
     reference?: string;
     note?: string;
     refund_of?: string;
+    due?: string;
     refunded_text?: string;
 }
 
@@ -125,6 +135,8 @@ interface ReportLine {
     credits_text: string;
     debits_text: string;
     advances_text?: string;
+    refills_text?: string;
+    breakage_text?: string;
     after_text: string;
 }
 

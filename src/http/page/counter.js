@@ -2,6 +2,7 @@
 // The work at a shop's counter: a sale, its refund, a new card, a top-up, a pay-out, and a card that was lost.
 
 import { Failed, newId } from './ask.js';
+import { startOf } from './days.js';
 import { accountLink, el, list, put, smallest, sum, typed, unitName, wholeOf } from './dom.js';
 import { accountField, accountOf, amountField, field, reasonField, taskForm, valuesOf } from './forms.js';
 import { nameAndHome } from './rights.js';
@@ -130,11 +131,12 @@ const after = (done) => (/** @type {Failed} */ error) => {
 
 /** @param {Visit} visit */
 export const newCardForm = ({ site, rights }) => taskForm('Open the card',
-    [field('Number or name', 'card', { required: true, placeholder: 'card-1001' }), rights.debit.length > 0 && moneyFields('Paid from', 'cash', false)],
+    [field('Number or name', 'card', { required: true, placeholder: 'card-1001' }), rights.debit.length > 0 && moneyFields('Paid from', 'cash', false),
+        field('Last day (optional)', 'day', { type: 'date' })],
     async (values, step) => {
         if (values.amount && !values.shop) throw new Failed(400, 'Please name the account that the money is paid from.');
         const card = newAccount(values.card, site);
-        await step(OPEN, { account: card });
+        await step(OPEN, { account: card, ...(values.day && { expires_ms: startOf(values.day, 1) }) });
         const loaded = values.amount && await load(card, values, site, step).catch(after(`${card} is open.`));
         return [accountLink(card), loaded ? ` is open, and has ${loaded}.` : ' is open.'];
     });

@@ -156,7 +156,7 @@ export function entryText(entry) {
     if (entry.state) return `${accountText(entry.account)} is ${entry.state}`;
     const ends = `${accountText(entry.from)} → ${accountText(entry.to)}`;
     if (entry.hold === 0) return `${ends}: a hold ends`;
-    return entry.hold ? `${ends}: ${sum(entry.hold_text, entry)} held` : `${ends} ${sum(entry.amount_text, entry)}${entry.debt ? ` (${entry.debt})` : ''}`;
+    return entry.hold ? `${ends}: ${sum(entry.hold_text, entry)} held` : `${ends} ${sum(entry.amount_text, entry)}${entry.debt || entry.due ? ` (${entry.debt ?? entry.due})` : ''}`;
 }
 
 /** The account of which `alice..A@B` is a remote part. */

@@ -77,7 +77,7 @@ const COLUMNS = [
     { head: 'From and to', role: 'title', cell: (one) => [...links(one, 'from'), ' → ', ...links(one, 'to')] },
     { head: 'What for', cell: (one) => [
         ...[one.at && `at ${one.at}`, isolated(one.reference), isolated(one.note)].filter(Boolean).flatMap((part) => [' · ', part]).slice(1),
-        one.refund_of && badge('refund'), one.refunded_text && badge(`${sum(one.refunded_text, one)} refunded`), one.unsettled && badge('unsettled', 'waits')] },
+        one.refund_of && badge('refund'), one.due && badge(one.due), one.refunded_text && badge(`${sum(one.refunded_text, one)} refunded`), one.unsettled && badge('unsettled', 'waits')] },
     { head: 'Amount', role: 'sum', cell: (one) => el('a', { href: addressOf(one) }, sum(one.amount_text, one)) },
 ];
 

@@ -24,5 +24,8 @@ export const mayDebit = (rights, account) => covers(rights.debit, account) && !c
 /** @type {(rights: Rights, account: string) => boolean} */
 export const mayFreeze = (rights, account) => rights.freeze || (covers(rights.freeze_accounts, account) && !covers(rights.except, account));
 
+/** @type {(rights: Rights, account: string) => boolean} */
+export const maySchedule = (rights, account) => covers(rights.schedule, account) && !covers(rights.except, account);
+
 /** @param {Rights} rights */
 export const readsAll = (rights) => rights.read.includes('*@*') && !rights.except.length;

@@ -127,11 +127,7 @@ impl Bank {
 
     /// Returns the rule that covers an account. An end counts only while a rule covers its account.
     pub fn expiry_rule_for(&self, account: AccountId) -> Option<&ExpiryRule> {
-        let covers = |rule: &&ExpiryRule| {
-            account.name().starts_with(&*rule.prefix) && self.units().is_one_unit(account, rule.rest_to)
-        };
-        let is_rest = self.expiry_rules().iter().any(|rule| rule.rest_to == account);
-        self.expiry_rules().iter().rfind(covers).filter(|_| !is_rest)
+        ExpiryRule::covering(self.expiry_rules(), self.units(), account)
     }
 
     /// Returns the settled end of an account, in milliseconds since 1970.

@@ -289,3 +289,29 @@ test('three voters are told from 61 other sites, most of which are off', async (
         await look(page, `sites-${name}`);
     }
 });
+
+test('a clerk sets a rule, the end of a card, and a refill', async (test) => {
+    const { at, total } = await shops(test, 3);
+    const page = await open(test, at, { timezoneId });
+    await page.goto(`${page.url().split('#')[0]}#/accounts`);
+    await press(page, 'Rules of expiry');
+    await fill(page, { Accounts: 'card-*', 'The rest goes to': 'cash@A' });
+    await press(page, 'Set the rule');
+    await says(page.locator('.panel'), 'card-* can expire, and the rest goes to cash@A.');
+
+    await page.getByRole('link', { name: card(2) }).click();
+    await press(page, 'Expiry');
+    await page.getByLabel('Last day').fill('2099-03-31');
+    await press(page, 'Set the end');
+    await says(page.locator('.balance'), 'It is valid until Mar 31, 2099.');
+    await press(page, 'Refill');
+    await fill(page, { Amount: '80', 'Paid from': 'cash@C' });
+    await press(page, 'Set the refill');
+    await says(page.locator('.balance'), /Each month it is filled up to 80\.00\sEUR out of cash@C/);
+    assert.equal(await total(card(2)), 8000);
+    await says(page.locator('.statement'), 'refill');
+    await look(page, 'schedule');
+
+    await page.goto(`${page.url().split('#')[0]}#/accounts?before=2099-04-01`);
+    await says(page.locator('.rows'), `${card(2)}Mar 31, 2099`);
+});

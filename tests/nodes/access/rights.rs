@@ -32,13 +32,15 @@ pub enum Needs {
     Freeze,
     /// Freezing a card, and spending from it and from another one.
     Replace,
+    /// Changing the end and the refill of a card.
+    Schedule,
     /// Not tested: the command asks no node, or only in ways that other entries cover.
     Local,
 }
-use Needs::{All, Debit, Freeze, Local, Members, Nothing, Open, Read, Replace, Settle, Supply};
+use Needs::{All, Debit, Freeze, Local, Members, Nothing, Open, Read, Replace, Schedule, Settle, Supply};
 
 /// The clients, with their sections of the access file, and the rights that these include.
-pub const CLIENTS: [(&str, &str, &[Needs]); 11] = [
+pub const CLIENTS: [(&str, &str, &[Needs]); 12] = [
     ("nobody", "", &[]),
     ("reader", "read = ['A']", &[Read]),
     ("payer", "most = 100\ndebit = ['A*@A']", &[Read, Debit]),
@@ -50,6 +52,7 @@ pub const CLIENTS: [(&str, &str, &[Needs]); 11] = [
     ("treasurer", "may = ['supply']", &[Supply]),
     ("support", "may = ['freeze']", &[Freeze]),
     ("desk", "freeze = ['lost-*@A']\ndebit = ['lost-*@A']", &[Replace]),
+    ("planner", "schedule = ['gift-*@A']\nread = ['gift-*@A']", &[Schedule]),
 ];
 
 /// All commands with their arguments. NEW stands for an unused id, and CLIENT for the client's name.
@@ -67,6 +70,9 @@ pub const COMMANDS: &[(&str, Needs, &str)] = &[
     ("replace", Replace, "lost-1@A lost-2@A"),
     ("close", Freeze, "nobody@A"),
     ("reopen", Freeze, "nobody@A"),
+    ("expiry", Members, "--for gift-* --rest-to A"),
+    ("expire", Schedule, "gift-1@A --never"),
+    ("refill", Schedule, "gift-1@A --stop"),
     ("outcome", Nothing, "NEW"),
     ("cancel", Debit, "NEW A"),
     ("balance", Read, "A"),
@@ -144,6 +150,10 @@ pub const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("post /v1/holds/{id}/release", Debit, "/v1/holds/NEW/release", r#"{"from": "B", "to": "A"}"#),
     ("post /v1/accounts/{account}/replace", Replace, "/v1/accounts/lost-1@A/replace", r#"{"to": "lost-2@A"}"#),
     ("post /v1/accounts/{account}/state", Freeze, "/v1/accounts/nobody@A/state", r#"{"state": "frozen"}"#),
+    ("get /v1/expiry", Nothing, "/v1/expiry", ""),
+    ("post /v1/expiry", Members, "/v1/expiry", r#"{"accounts": "gift-*", "rest_to": "A"}"#),
+    ("post /v1/accounts/{account}/expiry", Schedule, "/v1/accounts/gift-1@A/expiry", r#"{"never_expires": true}"#),
+    ("post /v1/accounts/{account}/refill", Schedule, "/v1/accounts/gift-1@A/refill", r#"{"stop": true}"#),
     ("post /v1/accounts", Open, "/v1/accounts", r#"{"account": "card-http-CLIENT@A"}"#),
     ("get /v1/accounts/{account}", Read, "/v1/accounts/A", ""),
     ("get /v1/accounts/{account}/debts", Read, "/v1/accounts/A/debts", ""),

@@ -11,6 +11,7 @@ mod orders;
 mod references;
 #[cfg(feature = "http")]
 mod retries;
+mod schedules;
 #[cfg(feature = "http")]
 mod several_payers;
 mod tables;

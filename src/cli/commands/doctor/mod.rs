@@ -1,8 +1,9 @@
 //! `paxbank doctor`: looks for problems of a bank, its stores and this machine, and gives advice.
 //!
-//! - [`Doctor::run`] is the command. Its checks are in `nodes`, `stores` and `access`
+//! - [`Doctor::run`] is the command. Its checks are in `nodes`, `due`, `stores` and `access`
 
 mod access;
+mod due;
 mod nodes;
 mod stores;
 

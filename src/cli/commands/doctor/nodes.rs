@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{CheckResults, Level, access};
+use super::{CheckResults, Level, access, due};
 use crate::actors::advice::RESTORED;
 use crate::cli::commands::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{Client, Concern, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
@@ -212,6 +212,7 @@ fn check_node(subject: &str, status: &Status, off: &BTreeSet<NodeId>, findings: 
         findings.warning(subject, message, "wait; if that does not change, look at its links");
     }
     check_links(subject, status, off, findings);
+    due::check(subject, status, findings);
     if status.store == "memory" {
         findings.warning(subject, "keeps everything in memory", "give it a --store, or its data is lost when it stops");
     }

@@ -2,11 +2,13 @@
 
 use serde_json::{Value, json};
 
+use super::schedules::Schedules;
 use super::spelling::Spelling;
 use crate::cli::Report;
 use crate::cli::files::genesis_table::GenesisTable;
 use crate::cli::genesis::renamed_json;
-use crate::client::render::{set_amount, set_unit};
+use crate::client::json::{self, AccountScheduleJson};
+use crate::client::render::{refill_text, set_amount, set_unit};
 use crate::ledger::details::NOTE_BYTES_MAX;
 use crate::types::text::printable;
 use crate::types::{AccountId, Amount, Unit};
@@ -74,19 +76,23 @@ pub(super) fn note_warnings(table: &GenesisTable) -> Vec<String> {
 }
 
 /// Returns the use of each column, the first rows, and the sum.
-pub(super) fn preview(table: &GenesisTable, payer: Option<AccountId>) -> Report {
+pub(super) fn preview(table: &GenesisTable, schedules: &Schedules, payer: Option<AccountId>) -> Report {
     let mut lines = vec![match table.columns.is_empty() {
         true => "Without a header, a row is an account, its home if it has three cells, and a balance.\n".to_owned(),
         false => table.columns.to_string(),
     }];
-    lines.extend(first_rows(table));
+    lines.extend(first_rows(table, schedules));
     let totals: Vec<_> = table.totals.values().map(|(unit, total)| unit.show(*total).to_string()).collect();
     let count = table.accounts().len();
     let from = payer.map(|payer| format!(", from {payer}")).unwrap_or_default();
     let accounts = if count == 1 { "account" } else { "accounts" };
     lines.push(format!("\n{count} {accounts} with {} in all{from}. Nothing was sent.", totals.join(" and ")));
     let row = |Card { account, balance, note, .. }: Card<'_>| {
-        let mut json = json!({ "account": account, "note": note });
+        let schedule = schedules.get(&account).cloned().unwrap_or_default();
+        let end_ms = schedule.end.and_then(|end| end.ms());
+        let mut json = json::value(&AccountScheduleJson::new(end_ms, false, schedule.refill.as_ref()));
+        json["account"] = json!(account);
+        json["note"] = json!(note);
         set_amount(&mut json, "balance", balance);
         set_unit(&mut json, account);
         json
@@ -103,9 +109,13 @@ pub(super) fn preview(table: &GenesisTable, payer: Option<AccountId>) -> Report 
     Report { human: lines.join("\n"), json }
 }
 
-fn first_rows(table: &GenesisTable) -> Vec<String> {
+fn first_rows(table: &GenesisTable, schedules: &Schedules) -> Vec<String> {
     let cells = |Card { account, balance, note, .. }: Card<'_>| {
-        [account.to_string(), Unit::of(account).show(balance).to_string(), printable(&note.unwrap_or_default())]
+        let schedule = schedules.get(&account).cloned().unwrap_or_default();
+        let refill = schedule.refill.map(|refill| format!("refilled {}", refill_text(&refill)));
+        let mut texts = vec![schedule.end_text, refill.unwrap_or_default(), printable(&note.unwrap_or_default())];
+        texts.retain(|text| !text.is_empty());
+        [account.to_string(), Unit::of(account).show(balance).to_string(), texts.join("; ")]
     };
     let rows: Vec<_> = cards(table).take(ROWS_SHOWN).map(cells).collect();
     let [account_width, balance_width] =

@@ -17,17 +17,19 @@ use serde_json::json;
 use tokio::sync::Semaphore;
 
 use super::plan::{Card, cards, note_warnings};
+use super::schedules::{ScheduleReader, Schedules};
 use super::spelling::{Customer, Spelling};
 use crate::cli::commands::long_reference::fit_reference;
 use crate::cli::commands::run::{DoubtfulPayment, opened, progress, shown};
 use crate::cli::files::genesis_table::{GenesisTable, former_account};
-use crate::cli::files::table::TableOptions;
+use crate::cli::files::table::{DateOrder, TableOptions};
 use crate::cli::genesis::{renamed_json, report_reading};
+use crate::cli::moment::OtherZone;
 use crate::cli::{CommandFailure, Finished, Report, remark};
 use crate::client::json::OutcomeJson;
 use crate::client::render::{outcome_text, set_amount, set_unit};
-use crate::client::{Client, ClientError, Details, Outcome, Payment, Receipt};
-use crate::ledger::{Action, Cause, Opening, Reason, Wait};
+use crate::client::{Client, ClientError, Details, Order, Outcome, Payment, Receipt};
+use crate::ledger::{Action, Cause, Reason, Wait};
 use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
 use crate::wire::client::Referred;
 
@@ -57,6 +59,10 @@ pub(super) struct TableOpener {
     pub(super) silent_homes: RefCell<BTreeSet<NodeId>>,
     /// Has [`SEARCHES_IN_FLIGHT`] permits.
     pub(super) searches: Semaphore,
+    pub(super) zone: OtherZone,
+    pub(super) date_order: Option<DateOrder>,
+    /// The ends and refills of the table, once it is read.
+    pub(super) schedules: Schedules,
 }
 
 /// Result of opening or of loading an account.
@@ -82,12 +88,16 @@ impl TableOpener {
         let rows = iter(cards(table)).map(|card| self.open_row(card));
         let rows: Vec<RowResult> = rows.buffered(ACCOUNTS_IN_FLIGHT).inspect(|_| bar.inc(1)).collect().await;
         bar.finish_and_clear();
+        let has_end = |row: &RowResult| self.schedules.get(&row.account).is_some_and(|schedule| schedule.end.is_some());
+        if rows.iter().any(|row| row.opened == Some(Done::Before) && has_end(row)) {
+            remark("accounts that existed keep their ends; paxbank expire changes one");
+        }
         summary(&rows, table, self.from)
     }
 
     /// Reads and checks a whole table, and prints the warnings about it. A preview needs no payer.
     pub(super) async fn read(
-        &self,
+        &mut self,
         file: &Path,
         options: &TableOptions,
         is_preview: bool,
@@ -104,7 +114,14 @@ impl TableOpener {
             return Err(CommandFailure::usage(format!("the bank has no node {stranger}; correct --home or --from")));
         }
         let table = GenesisTable::read_with_options(input, &nodes, self.home, options);
-        let table = table.map_err(|error| CommandFailure::usage(format!("{shown}, {error}")))?;
+        let invalid = |error| CommandFailure::usage(format!("{shown}, {error}"));
+        let mut table = table.map_err(invalid)?;
+        if !table.schedules.is_empty() {
+            let rules = self.client.expiry_rules(self.within).await?;
+            let reader =
+                ScheduleReader { rules: &rules, zone: &self.zone, date_order: self.date_order, from: self.from };
+            self.schedules = reader.read(&mut table).map_err(invalid)?;
+        }
         if self.from.is_some() || !is_preview {
             self.check_payer(&table, &shown)?;
         }
@@ -174,7 +191,7 @@ impl TableOpener {
                 None if opened == Done::Before => self.check_opening(card).await?,
                 None => {}
             }
-            Ok::<_, CommandFailure>(())
+            self.set_refill(card).await
         };
         let failure = steps.await.err();
         RowResult { failure, ..row }
@@ -182,13 +199,27 @@ impl TableOpener {
 
     async fn open(&self, card: &Card<'_>) -> Result<Done, CommandFailure> {
         let account = card.account;
+        let end = self.schedules.get(&account).and_then(|schedule| schedule.end);
+        let order = end.into_iter().fold(Order::open(account), Order::expires);
         // Only a settled account can receive money.
-        let send = |id, left| self.client.open_account(Opening { id, account, wait: Wait::Settled }, None, left);
+        let send = |id, left| self.client.try_change(&order, id, Wait::Settled, left);
         let (id, receipt) = self.send(card, Action::Open { account }, send).await?;
         match receipt.outcome {
             Outcome::Refused(Reason::AccountExists { .. }) => Ok(Done::Before),
             _ => check_approved(id, account, &receipt, Wait::Settled).map(|()| Done::Now),
         }
+    }
+
+    /// Sets the refill of a row. Its reference keeps a later run from undoing a change of that refill.
+    async fn set_refill(&self, card: &Card<'_>) -> Result<(), CommandFailure> {
+        let account = card.account;
+        let Some(refill) = self.schedules.get(&account).and_then(|schedule| schedule.refill.clone()) else {
+            return Ok(());
+        };
+        let order = Order::refill(account, refill).reference(&fit_reference(&format!("refill {account}")));
+        let send = |id, left| self.client.try_change(&order, id, self.wait, left);
+        let (id, receipt) = self.send(card, order.action(), send).await?;
+        check_approved(id, account, &receipt, self.wait)
     }
 
     async fn load(&self, from: AccountId, card: &Card<'_>, opened: Done) -> Result<Done, CommandFailure> {

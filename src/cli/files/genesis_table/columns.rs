@@ -14,12 +14,24 @@ pub(super) enum GenesisColumnKind {
     Currency,
     Note,
     Remark,
+    Expires,
+    RefillTo,
+    RefillEvery,
+    RefillFrom,
+    RefillStart,
 }
 
 /// The exports of shop systems have many further columns.
-pub(super) static LAYOUT: Layout<GenesisColumnKind> = Layout { columns: &COLUMNS, allows_others: true };
+pub(super) static LAYOUT: Layout<GenesisColumnKind> = Layout { columns: COLUMNS.split_at(6).0, allows_others: true };
 
-static COLUMNS: [Column<GenesisColumnKind>; 6] = [
+/// Like [`LAYOUT`], with the columns that a genesis file has no place for.
+pub(super) static LAYOUT_WITH_SCHEDULES: Layout<GenesisColumnKind> = Layout { columns: &COLUMNS, allows_others: true };
+
+const fn optional(kind: GenesisColumnKind, names: &'static [&'static str]) -> Column<GenesisColumnKind> {
+    Column { kind, names, fallback: Fallback::NONE, number: ColumnCount::AtMostOne, content: CellContent::Name }
+}
+
+static COLUMNS: [Column<GenesisColumnKind>; 11] = [
     Column {
         kind: GenesisColumnKind::Account,
         names: &[
@@ -45,13 +57,7 @@ static COLUMNS: [Column<GenesisColumnKind>; 6] = [
         // Some customers have a # in their names.
         content: CellContent::Text,
     },
-    Column {
-        kind: GenesisColumnKind::Home,
-        names: &["home", "homenode", "node", "branch"],
-        fallback: Fallback::NONE,
-        number: ColumnCount::AtMostOne,
-        content: CellContent::Name,
-    },
+    optional(GenesisColumnKind::Home, &["home", "homenode", "node", "branch"]),
     Column {
         kind: GenesisColumnKind::Balance,
         names: &[
@@ -100,13 +106,7 @@ static COLUMNS: [Column<GenesisColumnKind>; 6] = [
         number: ColumnCount::One,
         content: CellContent::Amount,
     },
-    Column {
-        kind: GenesisColumnKind::Currency,
-        names: &["currency", "currencycode"],
-        fallback: Fallback::NONE,
-        number: ColumnCount::AtMostOne,
-        content: CellContent::Name,
-    },
+    optional(GenesisColumnKind::Currency, &["currency", "currencycode"]),
     Column {
         kind: GenesisColumnKind::Note,
         names: &["note", "notes"],
@@ -122,4 +122,29 @@ static COLUMNS: [Column<GenesisColumnKind>; 6] = [
         number: ColumnCount::Ignored,
         content: CellContent::Text,
     },
+    Column {
+        kind: GenesisColumnKind::Expires,
+        names: &[
+            "expires",
+            "expireson",
+            "expiresat",
+            "expiry",
+            "expirydate",
+            "expiredate",
+            "expiration",
+            "expirationdate",
+            "dateexpires",
+            "validuntil",
+            "validto",
+            "validthrough",
+            "enddate",
+        ],
+        fallback: Fallback::NONE,
+        number: ColumnCount::First,
+        content: CellContent::Text,
+    },
+    optional(GenesisColumnKind::RefillTo, &["refillto"]),
+    optional(GenesisColumnKind::RefillEvery, &["refillevery"]),
+    optional(GenesisColumnKind::RefillFrom, &["refillfrom"]),
+    optional(GenesisColumnKind::RefillStart, &["refillstart"]),
 ];

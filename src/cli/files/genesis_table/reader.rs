@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
-use super::columns::{GenesisColumnKind, LAYOUT};
+use super::columns::{GenesisColumnKind, LAYOUT, LAYOUT_WITH_SCHEDULES};
 use super::rows::{AccountCells, account, row, without_apostrophe};
 use super::sum_labels::SumLabel;
 use super::sums::{SumRows, sum_message};
-use super::{GenesisTable, Renamed, TableError};
+use super::{GenesisTable, Renamed, ScheduleCells, TableError};
 use crate::cli::files::table::{
     Amounts, Header, Identifiers, ProvenMark, RivalColumns, RowReader, RowText, TableOptions, heading, may_be_rounded,
     note_without_mark,
@@ -98,7 +98,7 @@ impl<'a> TableReader<'a> {
         if self.header.as_ref().is_some_and(|header| header.has_amount(text)) {
             return None;
         }
-        Header::read(text, &LAYOUT, self.options)
+        Header::read(text, if self.options.allows_schedules { &LAYOUT_WITH_SCHEDULES } else { &LAYOUT }, self.options)
     }
 
     fn begin_table(&mut self, line: u64, header: Header<GenesisColumnKind>) -> Result<(), TableError> {
@@ -150,6 +150,27 @@ impl<'a> TableReader<'a> {
         if let Some(note) = &row.note {
             self.table.notes.insert(account, note_without_mark(&note.text).to_owned());
         }
+        self.add_schedule(line, account, row)
+    }
+
+    fn add_schedule(&mut self, line: u64, account: AccountId, row: &AccountCells<'_>) -> Result<(), String> {
+        let Some(header) = &self.header else { return Ok(()) };
+        let cell = |kind| {
+            let text = row.cells.get(header.position(kind)?).map_or("", |cell| without_apostrophe(&cell.text));
+            Some(text.to_owned())
+        };
+        let filled = |kind| cell(kind).filter(|text| !text.is_empty());
+        let total = filled(GenesisColumnKind::RefillTo).map(|text| self.balances.read(line, Unit::of(account), &text));
+        let cells = ScheduleCells {
+            line,
+            account,
+            expires: cell(GenesisColumnKind::Expires),
+            refill_to: total.transpose().map_err(|error| format!("the refill of {account}: {error}"))?,
+            refill_every: filled(GenesisColumnKind::RefillEvery),
+            refill_from: filled(GenesisColumnKind::RefillFrom),
+            refill_start: filled(GenesisColumnKind::RefillStart),
+        };
+        self.table.schedules.extend((cells.expires.is_some() || cells.refill_to.is_some()).then_some(cells));
         Ok(())
     }
 

@@ -25,6 +25,11 @@ impl ColumnUses {
         }
     }
 
+    /// Notes that a known column is not read after all.
+    pub(crate) fn leave_out(&mut self, column: &str) {
+        self.0.iter_mut().for_each(|(_, name)| *name = name.filter(|name| *name != column));
+    }
+
     /// Returns true if the file has no header.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()

@@ -28,6 +28,9 @@ pub(crate) struct TableOptions {
     /// True if transfers have no amounts, because a flag replaces them.
     #[arg(skip)]
     pub lacks_amounts: bool,
+    /// True if a table of accounts may have columns for ends and refills.
+    #[arg(skip)]
+    pub allows_schedules: bool,
 }
 
 /// A column that the user has named.

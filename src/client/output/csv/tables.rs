@@ -29,6 +29,8 @@ impl PeriodReport {
         let mut figures =
             vec![("before", sums.before), ("credits", sums.credits), ("debits", sums.debits), ("after", sums.after())];
         figures.extend(self.has_advances.then_some(("advances", sums.advances)));
+        figures.extend(self.has_refills.then_some(("refills", sums.refills)));
+        figures.extend(self.has_breakage.then_some(("breakage", sums.breakage)));
         if self.query.unsettled {
             figures
                 .extend([("unsettled_credits", sums.unsettled_credits), ("unsettled_debits", sums.unsettled_debits)]);
@@ -47,15 +49,21 @@ impl PeriodReport {
 }
 
 impl Dialect {
-    pub(crate) fn accounts_header(self) -> String {
-        self.header(["account", "state", "total", "held", "unit", "owed"])
+    pub(crate) fn accounts_header(self, has_ends: bool) -> String {
+        self.header(
+            ["account", "state", "total", "held", "unit", "owed"].into_iter().chain(has_ends.then_some("expires")),
+        )
     }
 
-    pub(crate) fn account_row(self, listed: &ListedAccount) -> String {
+    /// Returns the row of an account. With a zone, it ends with the last second in which the account can pay.
+    pub(crate) fn account_row(self, listed: &ListedAccount, ends_in: Option<&TimeZone>) -> String {
         let unit = Unit::of(listed.account);
         let [total, held, owed] =
             [listed.total, listed.held, listed.owed].map(|amount| self.sum(unit, amount.units().into()));
-        self.row([self.account(listed.account), listed.state.name().into(), total, held, self.text(unit.name()), owed])
+        let cells =
+            [self.account(listed.account), listed.state.name().into(), total, held, self.text(unit.name()), owed];
+        let end = ends_in.zip(listed.expires_ms).map(|(zone, end_ms)| time_in(zone, end_ms.saturating_sub(1)).into());
+        self.row(cells.into_iter().chain(end))
     }
 
     pub(crate) fn payments_header(self, zone: &TimeZone) -> String {
@@ -76,7 +84,7 @@ impl Dialect {
             self.sum(unit, amount.units().into()),
             self.text(unit.name()),
             self.text(details.reference.as_deref().unwrap_or_default()),
-            self.text(details.note.as_deref().unwrap_or_default()),
+            text(details.due.map(|mark| format!("[{}]", mark.name())).or(details.note.as_deref().map(Into::into))),
             text(details.refund_of.map(|id| id.to_string())),
             self.sum(unit, refunded.unwrap_or_default().units().into()),
             text(Some(id.to_string())),

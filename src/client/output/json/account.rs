@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::parties::PartiesJson;
-use super::{Digits, UnitJson};
+use super::{AccountScheduleJson, Digits, UnitJson};
 use crate::client::{self, FromNode, PastBalance, ReadLevel, WholeBalance};
 use crate::ledger::AccountState;
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId, sum};
@@ -82,7 +82,8 @@ pub(crate) struct BalanceJson {
     /// `owed` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) owed_text: Option<Digits>,
-    /// The amount that can be spent at the sites that answered, less `owed`; 0 if the account is frozen or closed.
+    /// The amount that can be spent at the sites that answered, less `owed`; 0 if the account is frozen, closed or
+    /// expired.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) can_spend: Option<Amount>,
     /// `can_spend` as a text.
@@ -108,6 +109,8 @@ pub(crate) struct BalanceJson {
     /// `frozen` or `closed`. Absent for open accounts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) state: Option<AccountState>,
+    #[serde(flatten)]
+    pub(crate) schedule: AccountScheduleJson,
     /// Nodes that did not respond to a fresh read. Payments that they have approved may be missing in the balance.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) not_heard: Option<BTreeSet<NodeId>>,
@@ -160,6 +163,7 @@ impl BalanceJson {
             settled_text,
             unit: UnitJson::further_of(account),
             state: None,
+            schedule: AccountScheduleJson::default(),
             not_heard: None,
             elsewhere: BTreeMap::new(),
             elsewhere_text: BTreeMap::new(),
@@ -186,6 +190,7 @@ impl BalanceJson {
             can_spend_text: can_spend.map(Digits),
             sites: SiteJson::all(told),
             state: Some(told.state).filter(|state| !state.is_open()),
+            schedule: AccountScheduleJson::new(told.expires_ms, told.is_expired, told.refill.as_ref()),
             not_heard: (read == ReadLevel::Fresh).then(|| told.not_heard.clone()),
             elsewhere_text: elsewhere.iter().map(|(site, amount)| (*site, Digits(*amount))).collect(),
             elsewhere,

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::fields::{ActionFields, DetailsJson, TermsJson};
 use super::parties::PartiesJson;
-use super::{Digits, FurtherUnitJson, UnitJson};
+use super::{Digits, FurtherUnitJson, RuleJson, UnitJson};
 use crate::ledger::{self, Change, Details, Genesis, Operation};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId};
 
@@ -162,6 +162,9 @@ pub(crate) struct BlockJson {
     /// Money that this block creates.
     #[serde(skip_serializing_if = "Option::is_none")]
     supplied: Option<Supplied>,
+    /// The rule of expiry that this block sets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expiry: Option<RuleJson>,
 }
 
 impl From<&ledger::Block> for BlockJson {
@@ -181,6 +184,7 @@ impl BlockJson {
         let mut unit = None;
         let mut supplied = None;
         let mut further_units = Vec::new();
+        let mut expiry = None;
         let mut voters = None;
         let mut restored = None;
         match block.change() {
@@ -207,7 +211,8 @@ impl BlockJson {
                 let unit = UnitJson::further_of(more.to);
                 supplied = Some(Supplied { id: more.id, to: more.to, amount, amount_text, total, total_text, unit });
             }
-            Some(Change::Expiry(_)) | None => {}
+            Some(Change::Expiry(rule)) => expiry = Some(RuleJson::from(rule)),
+            None => {}
         }
         let height = block.height();
         let hash = block.hash();
@@ -226,6 +231,7 @@ impl BlockJson {
             unit,
             further_units,
             supplied,
+            expiry,
         }
     }
 }
@@ -258,6 +264,7 @@ impl BlockJson {
             unit: None,
             further_units: Vec::new(),
             supplied: None,
+            expiry: None,
         }
     }
 }

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::{Digits, UnitJson};
 use crate::client::Receipt;
-use crate::ledger::{AccountState, Action, DebtMark, Details};
+use crate::ledger::{AccountState, Action, DebtMark, Details, DueMark, Schedule};
 use crate::types::{AccountId, Amount, TransferId};
 
 /// An action as optional fields. Each kind of action has its own combination of them.
@@ -85,6 +85,8 @@ impl DetailsJson {
             replaces: replaces.map(Box::new),
             successor: successor.map(Box::new),
             paid_to: paid_to.map(Box::new),
+            due: terms.due,
+            schedule: terms.schedule.clone(),
             ..Details::default()
         }
     }
@@ -112,6 +114,13 @@ pub(crate) struct TermsJson {
     /// Marks an advance out of a site's float, or its repayment. Neither is a sale.
     #[serde(skip_serializing_if = "Option::is_none")]
     debt: Option<DebtMark>,
+    /// Marks the sweep of an expired account, or a refill. Neither is a sale.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    due: Option<DueMark>,
+    /// The new end or refill of an account, as exports have it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "http", schema(value_type = Option<serde_json::Value>))]
+    schedule: Option<Box<Schedule>>,
     /// The frozen account whose place the payee takes: it is emptied, or one of its payments is refunded.
     #[serde(skip_serializing_if = "Option::is_none")]
     replaces: Option<AccountId>,
@@ -150,6 +159,8 @@ impl TermsJson {
             from_hold,
             together,
             debt,
+            due: details.and_then(|details| details.due),
+            schedule: details.and_then(|details| details.schedule.clone()),
             replaces,
             successor,
             paid_to,

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::fields::DetailsJson;
-use super::{Digits, UnitJson, time};
+use super::{AccountScheduleJson, Digits, UnitJson, time};
 use crate::client::{Gaps, ListedAccount, ListedPayment};
-use crate::ledger::AccountState;
+use crate::ledger::{AccountState, DueMark};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 
 /// The reasons why a list, a statement or a report may lack entries.
@@ -64,6 +64,8 @@ pub(crate) struct ListedAccountJson {
     /// The unit of the amounts. Absent for the bank's own unit.
     #[serde(skip_serializing_if = "Option::is_none")]
     unit: Option<UnitJson>,
+    #[serde(flatten)]
+    schedule: AccountScheduleJson,
 }
 
 impl From<&ListedAccount> for ListedAccountJson {
@@ -79,6 +81,7 @@ impl From<&ListedAccount> for ListedAccountJson {
             owed,
             owed_text: Digits(owed),
             unit: UnitJson::further_of(account),
+            schedule: AccountScheduleJson::new(listed.expires_ms, listed.is_expired, listed.refill.as_ref()),
         }
     }
 }
@@ -111,6 +114,9 @@ pub(crate) struct ListedPaymentJson {
     time_ms: u64,
     #[serde(flatten)]
     details: DetailsJson,
+    /// Present if the payment is no sale, but a sweep or a refill.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    due: Option<DueMark>,
     /// The sum of its refunds. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     refunded: Option<Amount>,
@@ -140,6 +146,7 @@ impl From<&ListedPayment> for ListedPaymentJson {
             time: time(time_ms),
             time_ms,
             details,
+            due: listed.details.due,
             refunded,
             refunded_text: refunded.map(Digits),
             unsettled: listed.is_unsettled,

@@ -27,6 +27,7 @@ mod reach;
 mod reason;
 #[cfg(feature = "cli")]
 mod report;
+mod schedules;
 #[cfg(feature = "http")]
 mod schema;
 mod split;
@@ -49,6 +50,7 @@ pub(crate) use reach::ReachJson;
 pub(crate) use reason::ReasonJson;
 #[cfg(feature = "cli")]
 pub(crate) use report::ReportLineJson;
+pub(crate) use schedules::{AccountScheduleJson, RuleJson, SweepJson};
 pub(crate) use split::PartJson;
 pub(crate) use statement::{PaymentsJson, StatementEntryJson};
 pub(crate) use unit::{FurtherUnitJson, UnitJson};

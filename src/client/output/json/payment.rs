@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::fields::{DetailsJson, TermsJson};
 use super::parties::PartiesJson;
 use super::split::SplitJson;
-use super::{Digits, ReachJson, ReasonJson};
+use super::{Digits, ReachJson, ReasonJson, SweepJson};
 use crate::client::{Outcome, Receipt};
 use crate::ledger::{Action, Approval, Cause, Found, Verdict, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId, Unit, nodes_text};
@@ -126,6 +126,10 @@ pub(crate) struct OutcomeJson {
     /// `charged` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) charged_text: Option<Digits>,
+    /// After a change of an account's end: the payments that took its money when it expired, and are not refunded.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    pub(crate) swept: Vec<SweepJson>,
     /// The unit of the payer, for texts.
     #[serde(skip)]
     pub(crate) payer_unit: Unit,
@@ -171,6 +175,7 @@ impl OutcomeJson {
             charged_by: None,
             charged: None,
             charged_text: None,
+            swept: Vec::new(),
             payer_unit: Unit::NONE,
             others: Vec::new(),
         }
@@ -192,6 +197,7 @@ impl OutcomeJson {
                 },
                 reach: ReachJson::of(receipt),
                 terms: TermsJson::of_repeated(receipt),
+                swept: receipt.swept.iter().map(SweepJson::from).collect(),
                 is_payment: receipt.is_payment,
                 is_chosen: receipt.paid.is_some(),
                 amount: receipt.amount.or(receipt.paid),

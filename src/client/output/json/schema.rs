@@ -7,7 +7,7 @@ use utoipa::openapi::{ArrayBuilder, ObjectBuilder, OneOfBuilder, Ref, RefOr, Sch
 use utoipa::{PartialSchema, ToSchema};
 
 use super::{Digits, Units};
-use crate::ledger::{AccountState, DebtMark};
+use crate::ledger::{AccountState, DebtMark, DueMark};
 use crate::types::{
     AccountId, AccountList, Amount, Hash, Height, NodeId, PAYERS_MAX, Seq, ShortList, ShortName, TransferId,
 };
@@ -28,6 +28,14 @@ fn debt_mark() -> RefOr<Schema> {
     let marks = [DebtMark::Advance, DebtMark::Repayment].map(DebtMark::name);
     let mark = ObjectBuilder::new().schema_type(Type::String).enum_values(Some(marks));
     mark.description(Some("An `advance` raises a debt to a site's float, and a `repayment` lowers it.")).build().into()
+}
+
+fn due_mark() -> RefOr<Schema> {
+    let mark = ObjectBuilder::new().schema_type(Type::String);
+    let mark = mark.enum_values(Some([DueMark::Expired, DueMark::Refill].map(DueMark::name)));
+    mark.description(Some("A payment that the bank made by itself: out of an `expired` account, or a `refill`."))
+        .build()
+        .into()
 }
 
 fn number(description: &str) -> RefOr<Schema> {
@@ -87,6 +95,7 @@ schemas! {
     Units, "Units", units();
     AccountState, "AccountState", state();
     DebtMark, "DebtMark", debt_mark();
+    DueMark, "DueMark", due_mark();
     Height, "Height", number("The position of a block in the chain.");
     Seq, "Seq", number("The number of an entry at its home.");
 }

@@ -8,7 +8,7 @@ use super::fields::DetailsJson;
 use super::parties::{PartiesJson, split_part};
 use super::{Digits, UnitJson, time};
 use crate::client::{self, Findings, Referred};
-use crate::ledger::DebtMark;
+use crate::ledger::{DebtMark, DueMark};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 
 /// An entry in the statement of an account.
@@ -67,6 +67,9 @@ pub(crate) struct StatementEntryJson {
     /// Present if the entry is no payment, but an advance of a site or its repayment.
     #[serde(skip_serializing_if = "Option::is_none")]
     debt: Option<DebtMark>,
+    /// Present if the payment is no sale, but a sweep or a refill.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    due: Option<DueMark>,
     /// Present if the entry is approved and final, and the chain of the statement does not have it yet. `number` and
     /// `height` are 0 then.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -98,6 +101,7 @@ impl StatementEntryJson {
             note,
             refund_of,
             debt: entry.details.as_ref().and_then(|details| details.debt),
+            due: entry.details.as_ref().and_then(|details| details.due),
             unsettled: entry.is_unsettled,
         }
     }

@@ -1,0 +1,171 @@
+//! `paxbank expire` and `paxbank refill`: set the end and the refill of an account.
+
+use std::future::pending;
+use std::time::Duration;
+
+use clap::Args;
+
+use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
+use super::state::ChangeArgs;
+use super::transfer::finished;
+use crate::cli::moment::{Moment, OtherZone, moment};
+use crate::cli::signals::Signals;
+use crate::cli::{CommandFailure, Finished};
+use crate::client::render::{account_text, refill_text};
+use crate::client::{AccountChange, Client, Order, Sweep};
+use crate::ledger::{End, ExpiryRule, Period, Refill};
+use crate::types::shell::paxbank;
+use crate::types::{AccountId, NodeId, ShortName, Unit, UnitTable};
+
+const EXPIRE_EXAMPLES: &str = "Examples:
+  paxbank expire promo-7@A --on 2027-03-31          it can pay until the end of that day
+  paxbank expire promo-7@A --on 2027-03-31T12:00
+  paxbank expire gift-7@A --never";
+
+const EXPIRE_NOTES: &str = "\
+A rule must cover the account: see paxbank expiry. Days are in the zone of that rule, or in --zone. A later end revives
+an expired account. The answer names the money that was taken from it, and the command that gives it back.
+
+Exit status: 0 done, 1 refused, 2 wrong use, 3 no node reachable and nothing sent, 4 outcome unknown, or not settled in
+time: run it again with --id.";
+
+const REFILL_EXAMPLES: &str = "Examples:
+  paxbank refill plan-7@A --to 100 --from plans@A --every month                       from today on
+  paxbank refill plan-7@A --to 100 --from plans@A --every month --start 2027-01-01    on the first of each month
+  paxbank refill today-7@A --to 20 --from credits-7@A --every day --up-to --zone Asia/Tokyo
+  paxbank refill plan-7@A --stop";
+
+const REFILL_NOTES: &str = "\
+The first refill is made at once. No period is paid twice, so a change counts from the next period. A changed refill
+keeps its zone and its start, unless you give them. paxbank balance shows when the next one is due.
+
+Exit status: 0 done, 1 refused, 2 wrong use, 3 no node reachable and nothing sent, 4 outcome unknown, or not settled in
+time: run it again with --id.";
+
+/// Sets, moves or removes the end of an account.
+#[derive(Args)]
+#[command(before_long_help = EXPIRE_EXAMPLES, after_long_help = EXPIRE_NOTES)]
+pub(in crate::cli) struct SetEnd {
+    /// The account.
+    account: ShortName,
+    /// The last day on which it can pay, such as 2027-03-31, or the time at which it expires.
+    #[arg(long, value_name = "DAY", value_parser = moment, required_unless_present = "never")]
+    on: Option<Moment>,
+    /// Remove the end.
+    #[arg(long, conflicts_with = "on")]
+    never: bool,
+    #[command(flatten)]
+    zone: OtherZone,
+    /// The only site to ask [default: the account's home, or another site].
+    #[arg(long, value_name = "NODE")]
+    at: Option<NodeId>,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+/// Fills an account up every day, week, month or year.
+#[derive(Args)]
+#[command(before_long_help = REFILL_EXAMPLES, after_long_help = REFILL_NOTES)]
+pub(in crate::cli) struct SetRefill {
+    /// The account.
+    account: ShortName,
+    /// The total to which it is filled.
+    #[arg(long, value_name = "TOTAL", value_parser = parse_amount, required_unless_present = "stop")]
+    to: Option<TypedAmount>,
+    /// The account that pays. It has the same home.
+    #[arg(long, value_name = "ACCOUNT", required_unless_present = "stop")]
+    from: Option<ShortName>,
+    /// day, week, month or year.
+    #[arg(long, value_name = "PERIOD", required_unless_present = "stop")]
+    every: Option<Period>,
+    /// The beginning of any one period, such as 2027-01-01 or 2027-01-01T06:00 [default: today].
+    #[arg(long, value_name = "DAY", value_parser = moment)]
+    start: Option<Moment>,
+    /// If the payer has too little, it pays what it has.
+    #[arg(long)]
+    up_to: bool,
+    /// End the refills. The account keeps its money.
+    #[arg(long, conflicts_with_all = ["to", "from", "every", "start", "up_to"])]
+    stop: bool,
+    #[command(flatten)]
+    zone: OtherZone,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+impl SetEnd {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
+        let change = &self.change;
+        let client = change.nodes.client()?;
+        let account = client.full_name(self.account, change.deadline.deadline).await?;
+        let (end, text) = end_of(&client, account, self.on.as_ref(), &self.zone, change.deadline.deadline).await?;
+        let order = self.at.into_iter().fold(Order::expire(account, end), Order::<AccountChange>::at);
+        change.send(&client, order, &format!("{} {text}", account_text(account))).await
+    }
+}
+
+/// Returns the end for the last day or the time of an account, and its text. Without a `moment`, there is none.
+pub(super) async fn end_of(
+    client: &Client,
+    account: AccountId,
+    moment: Option<&Moment>,
+    zone: &OtherZone,
+    within: Duration,
+) -> Result<(End, String), CommandFailure> {
+    let Some(moment) = moment else { return Ok((End::Never, "never expires".to_owned())) };
+    let rules = client.expiry_rules(within).await.map_err(nothing_sent)?;
+    let zone = zone.or(&rule_of(&rules, account).map(|rule| rule.zone.clone()).unwrap_or_default());
+    let end_ms = zone.end(moment);
+    Ok((End::At(end_ms), format!("expires {}", zone.end_text(end_ms))))
+}
+
+/// Returns the rule that covers an account.
+pub(super) fn rule_of(rules: &[ExpiryRule], account: AccountId) -> Option<&ExpiryRule> {
+    UnitTable::spoken(|units| ExpiryRule::covering(rules, units, account))
+}
+
+impl SetRefill {
+    pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
+        let change = &self.change;
+        let client = change.nodes.client()?;
+        let account = client.full_name(self.account, change.deadline.deadline).await?;
+        let within = change.deadline.deadline;
+        let (Some(total), Some(source), Some(every)) = (&self.to, self.from, self.every) else {
+            return change.send(&client, Order::stop_refill(account), &format!("stop refilling {account}")).await;
+        };
+        let source = client.full_name(source, within).await?;
+        let mut refill = Refill::new(source, total.read(&client, account, within, pending::<()>()).await?, every);
+        let zone = self.zone.or(&client.refill_zone(account, within).await.map_err(nothing_sent)?);
+        refill.zone = zone.bank_name()?;
+        refill.start_ms = self.start.as_ref().map(|start| zone.of(start).0);
+        refill.up_to = self.up_to;
+        let what = format!("refill {account} {}", refill_text(&refill));
+        change.send(&client, Order::refill(account, refill), &what).await
+    }
+}
+
+impl ChangeArgs {
+    async fn send(&self, client: &Client, order: Order<AccountChange>, what: &str) -> Result<Finished, CommandFailure> {
+        let order = order.reference(&self.reference);
+        order.check()?;
+        let action = order.action();
+        let account = action.account().whole();
+        let wait = self.wait.into();
+        let mut signals = Signals::new()?;
+        let within = self.deadline.deadline;
+        let sending = Sending { client, what, action, id: self.id, within, typed: Typed::CommandLine };
+        let (id, result) = sending.run(|id, left| client.try_change(&order, id, wait, left), signals.next()).await?;
+        let sweeps = result.iter().flat_map(|receipt| &receipt.swept);
+        let advice: String = sweeps.map(|sweep| sweep_text(account, sweep)).collect();
+        let mut finished = finished(what, id, account, None, wait, result, Typed::CommandLine)?;
+        finished.report.iter_mut().for_each(|report| report.human.push_str(&advice));
+        Ok(finished)
+    }
+}
+
+/// Returns a line about money that was taken from an expired account.
+fn sweep_text(account: AccountId, &Sweep { id, to, amount, .. }: &Sweep) -> String {
+    let amount = Unit::of(account).show(amount);
+    let refund = paxbank("refund").arg(id).option("reference", format_args!("back-{id}"));
+    format!("\n{amount} went to {to} when it expired. To give that back: {refund}")
+}

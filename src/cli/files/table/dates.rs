@@ -1,0 +1,167 @@
+//! Reads a column of expiry dates, as shop systems and spreadsheets write them.
+
+use clap::ValueEnum;
+use jiff::Timestamp;
+use jiff::civil::Time;
+
+use crate::cli::moment::{Moment, moment};
+use crate::types::text::brief;
+
+/// Texts that say that a card does not expire, in lower case and with `|` between them.
+const NEVER: &str =
+    "|-|0|n/a|na|no|none|null|nil|never|never expires|no expiry|no expiration|does not expire|unlimited";
+
+/// Beginnings of the days that databases write instead of none.
+const NEVER_DAYS: [&str; 3] = ["0000-", "0001-", "9999-"];
+
+const MONTHS: [&str; 12] = [
+    "january",
+    "february",
+    "march",
+    "april",
+    "may",
+    "june",
+    "july",
+    "august",
+    "september",
+    "october",
+    "november",
+    "december",
+];
+
+/// The order of day and month in dates such as 03/04/2027.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum DateOrder {
+    /// 03/04/2027 is 3 April.
+    DayFirst,
+    /// 03/04/2027 is 4 March.
+    MonthFirst,
+}
+
+/// A column of dates, with the order of day and month that all its cells have.
+#[derive(Debug)]
+pub(in crate::cli) struct Dates {
+    order: Option<DateOrder>,
+    /// The line that has proved the order, unless a flag gave it.
+    proof: Option<u64>,
+    /// True if a cell was read whose day and month could be swapped.
+    has_relied_on_order: bool,
+}
+
+impl Dates {
+    /// Finds the order of a column: the given one, or that of the first cell that can be read in only one way.
+    pub(in crate::cli) fn new<'a>(given: Option<DateOrder>, mut cells: impl Iterator<Item = (u64, &'a str)>) -> Self {
+        let proven = |(line, text)| match readings(text) {
+            [Some(_), None] => Some((DateOrder::DayFirst, line)),
+            [None, Some(_)] => Some((DateOrder::MonthFirst, line)),
+            _ => None,
+        };
+        let (order, proof) = if given.is_some() { (given, None) } else { cells.find_map(proven).unzip() };
+        Self { order, proof, has_relied_on_order: false }
+    }
+
+    /// Reads a cell. Returns `None` if it is empty, or says that there is no end.
+    pub(in crate::cli) fn read(&mut self, text: &str) -> Result<Option<Moment>, String> {
+        if NEVER.split('|').any(|never| text.eq_ignore_ascii_case(never)) {
+            return Ok(None);
+        }
+        let shown = brief(text, 40);
+        let iso = match (readings(text), self.order) {
+            ([None, None], _) => return Err(format!("{shown:?} is no date; write one such as 2027-03-31, or never")),
+            ([Some(one), Some(other)], _) if one == other => one,
+            // Countries that write points put the day first.
+            ([Some(day_first), Some(_)], None) if text.split(' ').next().is_some_and(|day| day.contains('.')) => {
+                day_first
+            }
+            ([Some(one), Some(other)], None) => {
+                return Err(format!(
+                    "day and month could be swapped: {shown:?} is {one} or {other}, and no other row tells which; \
+                     give --date-order day-first or --date-order month-first"
+                ));
+            }
+            ([Some(iso), other], Some(DateOrder::DayFirst)) | ([other, Some(iso)], Some(DateOrder::MonthFirst)) => {
+                self.has_relied_on_order |= other.is_some();
+                iso
+            }
+            _ => {
+                let source = self.proof.map_or("--date-order".to_owned(), |line| format!("line {line}"));
+                return Err(format!(
+                    "{shown:?} has day and month in another order than {source}; write all dates like 2027-03-31"
+                ));
+            }
+        };
+        if NEVER_DAYS.iter().any(|day| iso.starts_with(day)) { Ok(None) } else { moment(&iso).map(Some) }
+    }
+
+    /// Returns a sentence about the order, if one cell has decided it for others.
+    pub(in crate::cli) fn warning(&self) -> Option<String> {
+        let first = if self.order? == DateOrder::DayFirst { "day" } else { "month" };
+        let line = self.proof.filter(|_| self.has_relied_on_order)?;
+        Some(format!("the dates are read with the {first} first, as line {line} has it"))
+    }
+}
+
+/// Returns a cell in ISO 8601: read with the day first, and with the month first.
+fn readings(text: &str) -> [Option<String>; 2] {
+    let is_valid = |iso: &String| NEVER_DAYS.iter().any(|day| iso.starts_with(day)) || moment(iso).is_ok();
+    [DateOrder::DayFirst, DateOrder::MonthFirst].map(|order| iso_text(text, order).filter(is_valid))
+}
+
+fn iso_text(text: &str, order: DateOrder) -> Option<String> {
+    if text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return match text.len() {
+            8 => Some(format!("{}-{}-{}", &text[..4], &text[4..6], &text[6..])),
+            10 => Some(Timestamp::from_second(text.parse().ok()?).ok()?.to_string()),
+            13 => Some(Timestamp::from_millisecond(text.parse().ok()?).ok()?.to_string()),
+            _ => None,
+        };
+    }
+    // The time begins with the digits before the first colon.
+    let day_length = text
+        .split_once(':')
+        .map_or(text.len(), |(before, _)| before.trim_end_matches(|c: char| c.is_ascii_digit()).len());
+    let (day, time) = text.split_at(day_length);
+    Some(iso_day(day.trim_end_matches('T'), order)? + &iso_time(time)?)
+}
+
+fn iso_day(text: &str, order: DateOrder) -> Option<String> {
+    let fields: Vec<_> = text.split([' ', '-', '/', '.', ',']).filter(|field| !field.is_empty()).collect();
+    let [first, second, third] = fields[..] else { return None };
+    let is_name = |field: &str| field.starts_with(char::is_alphabetic);
+    let [year, month, day] = match order {
+        _ if is_name(first) => [third, first, second],
+        _ if first.len() == 4 => [first, second, third],
+        _ if is_name(second) => [third, second, first],
+        // In 27-03-31, the year could also be the first number.
+        _ if third.len() == 2 && text.contains('-') => return None,
+        DateOrder::DayFirst => [third, second, first],
+        DateOrder::MonthFirst => [third, first, second],
+    };
+    let named = MONTHS.iter().position(|name| month.len() >= 3 && name.starts_with(&month.to_lowercase()));
+    let month = named.map(|index| index + 1).or(month.parse().ok())?;
+    let day: u8 = day.trim_end_matches(['s', 't', 'n', 'd', 'r', 'h']).parse().ok()?;
+    let century = if year.len() == 2 { "20" } else { "" };
+    Some(format!("{century}{year}-{month:02}-{day:02}"))
+}
+
+/// Returns the text that follows the day in ISO 8601. It is empty for midnight, which spreadsheets add to a mere day.
+fn iso_time(text: &str) -> Option<String> {
+    if text.is_empty() {
+        return Some(String::new());
+    }
+    let text = text.to_uppercase().replace(char::is_whitespace, "");
+    let (hour, rest) = text.split_once(':')?;
+    let (minutes, rest) = rest.split_at(rest.find(|c: char| !matches!(c, '0'..='9' | ':' | '.')).unwrap_or(rest.len()));
+    let hour: u8 = hour.parse().ok()?;
+    let (hour, offset) = match rest.split_at_checked(2) {
+        Some(("AM", offset)) => (hour % 12, offset),
+        Some(("PM", offset)) => (hour % 12 + 12, offset),
+        _ => (hour, rest),
+    };
+    let time: Time = format!("{hour:02}:{minutes}").parse().ok()?;
+    Some(match offset {
+        "" if time == Time::midnight() => String::new(),
+        "UTC" | "GMT" => format!("T{time}Z"),
+        _ => format!("T{time}{offset}"),
+    })
+}

@@ -1,0 +1,113 @@
+//! The ends and refills of accounts, and the bank's rules of expiry.
+
+use serde::Serialize;
+
+use super::{Digits, time};
+use crate::client::Sweep;
+use crate::ledger::{ExpiryRule, Refill};
+use crate::types::{AccountId, Amount, TransferId};
+
+/// The end and the refill of an account.
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = AccountSchedule))]
+pub(crate) struct AccountScheduleJson {
+    /// The first moment at which the account has expired, in milliseconds since 1970. Absent if it has no end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expires_ms: Option<u64>,
+    /// `expires_ms` to the second, in UTC.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expires: Option<String>,
+    /// Present if the end has passed, by the time of the node that answered.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    expired: bool,
+    /// The refill of the account, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refill: Option<AccountRefillJson>,
+}
+
+impl AccountScheduleJson {
+    pub(crate) fn new(expires_ms: Option<u64>, expired: bool, refill: Option<&Refill>) -> Self {
+        let refill = refill.map(|refill| AccountRefillJson {
+            total: refill.total,
+            total_text: Digits(refill.total),
+            from: refill.source,
+            every: refill.every.name(),
+            zone: refill.zone.to_string(),
+            start_ms: refill.start_ms,
+            up_to: refill.up_to,
+            next_ms: refill.next_ms,
+        });
+        Self { expires_ms, expires: expires_ms.map(time), expired, refill }
+    }
+}
+
+/// A payment that fills an account up once in each period.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = AccountRefill))]
+struct AccountRefillJson {
+    /// The total to which the account is filled.
+    total: Amount,
+    /// `total` as a text.
+    total_text: Digits,
+    /// The account that pays.
+    from: AccountId,
+    /// `day`, `week`, `month` or `year`.
+    every: &'static str,
+    /// The time zone of the periods.
+    zone: String,
+    /// The beginning of any one period, in milliseconds since 1970.
+    start_ms: Option<u64>,
+    /// True if a payer that has too little pays what it has.
+    up_to: bool,
+    /// The time at which the next refill is due. It is in the past while that cannot be paid.
+    next_ms: u64,
+}
+
+/// A rule by which accounts expire.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = ExpiryRule))]
+pub(crate) struct RuleJson {
+    /// The accounts that can expire, such as `gift-*`.
+    accounts: String,
+    /// The account that gets their money when they have expired.
+    rest_to: AccountId,
+    /// The time after which new accounts expire, such as `3 years`; `null` if they get no end by themselves.
+    after: Option<String>,
+    /// The time zone in which their last day ends.
+    zone: String,
+    /// The time from the end of an account until its money is taken, in milliseconds.
+    grace_ms: u64,
+}
+
+impl From<&ExpiryRule> for RuleJson {
+    fn from(rule: &ExpiryRule) -> Self {
+        Self {
+            accounts: format!("{}*", rule.prefix),
+            rest_to: rule.rest_to,
+            after: rule.after.map(|term| term.to_string()),
+            zone: rule.zone.to_string(),
+            grace_ms: rule.grace_ms,
+        }
+    }
+}
+
+/// A payment that has taken money from an expired account. Its refund gives the money back.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Sweep))]
+pub(crate) struct SweepJson {
+    /// Id of the payment.
+    id: TransferId,
+    /// The account that got the money.
+    to: AccountId,
+    /// The amount.
+    amount: Amount,
+    /// `amount` as a text.
+    amount_text: Digits,
+}
+
+impl From<&Sweep> for SweepJson {
+    fn from(&Sweep { id, to, amount, .. }: &Sweep) -> Self {
+        Self { id, to, amount, amount_text: Digits(amount) }
+    }
+}

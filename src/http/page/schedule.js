@@ -1,0 +1,62 @@
+// @ts-check
+// The end and the refill of an account, and the bank's rules of expiry.
+
+import { ask } from './ask.js';
+import { dayOf, startOf } from './days.js';
+import { accountLink, el, moment, put, smallest, sum } from './dom.js';
+import { accountField, accountOf, amountField, choice, field, taskForm } from './forms.js';
+import { badge } from './list.js';
+
+const ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+/**
+ * Returns the last day of an account that expires at midnight, and otherwise the time.
+ * @param {number} ms
+ */
+export const endText = (ms) => (startOf(dayOf(ms)) === ms ? new Date(ms - 1).toLocaleDateString(undefined, { dateStyle: 'medium' }) : moment(ms));
+
+/** @type {(account: string, schedule: AccountSchedule) => unknown[]} */
+export const scheduleText = (account, { expires_ms: end, expired, refill }) => [
+    expired && [' ', badge('expired', 'bad')],
+    end !== undefined && ` It ${expired ? 'was' : 'is'} valid until ${endText(end)}.`,
+    refill && [` Each ${refill.every} it is filled up to ${sum(refill.total_text, account)} out of `, accountLink(refill.from), `, next on ${moment(refill.next_ms)}.`],
+].flat();
+
+/** @type {(account: string, change: string) => string} */
+const pathOf = (account, change) => `/v1/accounts/${encodeURIComponent(account)}/${change}?wait=local&within_ms=6000`;
+
+/** @param {string} account */
+export const endForm = (account) => taskForm('Set the end', [field('Last day (empty for none)', 'day', { type: 'date', 'data-keep': true })], async ({ day }, step) => {
+    const { swept = [] } = await step(pathOf(account, 'expiry'), day ? { expires_ms: startOf(day, 1) } : { never_expires: true });
+    return [day ? `It is valid until ${endText(startOf(day, 1))}.` : 'It never expires.', swept.map(({ id, amount_text: amount }) => [
+        ` ${sum(amount, account)} was taken when it expired: `, el('a', { href: `#/payments/${id}` }, 'refund that payment'), ' to give it back.'])].flat(2);
+});
+
+/** @type {(account: string, visit: Visit) => HTMLElement} */
+export const refillForm = (account, { site }) => el('div', {},
+    el('p', { class: 'hint' }, 'The account is filled up to this amount now, and once in each period. A change counts from the next period.'),
+    taskForm('Set the refill', [amountField('', account), choice('Every', 'every', { month: 'month', week: 'week', day: 'day', year: 'year' }),
+        accountField('Paid from', 'payer')], async ({ amount, every, payer }, step) => {
+        const { refill } = await ask(`/v1/accounts/${encodeURIComponent(account)}?within_ms=4000`);
+        await step(pathOf(account, 'refill'), { total: smallest(amount, account), from: await accountOf(payer, site), every, zone: refill?.zone ?? ZONE, up_to: refill?.up_to });
+        return 'The refill is set.';
+    }),
+    taskForm('Stop refilling', [], (_, step) => step(pathOf(account, 'refill'), { stop: true }).then(() => 'The refills are stopped.')));
+
+/** @param {Visit} visit */
+export function rulesPanel({ rights, site }) {
+    const rules = el('div');
+    const show = async () => {
+        /** @type {{ rules: { accounts: string, rest_to: string, after?: string }[] }} */
+        const told = await ask('/v1/expiry');
+        put(rules, told.rules.map(({ accounts, rest_to: to, after }) => el('p', {}, `${accounts} ${after ? `expire after ${after}` : 'can expire'}, and the rest goes to `, accountLink(to), '.')),
+            !told.rules.length && el('p', {}, 'No account can expire: the bank has no rule.'));
+    };
+    show().catch((error) => put(rules, el('p', { role: 'alert' }, error.message)));
+    return el('div', {}, rules, rights.members && taskForm('Set the rule', [field('Accounts', 'accounts', { required: true, placeholder: 'gift-*' }),
+        field('Expire after (optional)', 'after', { placeholder: '3 years' }), accountField('The rest goes to', 'rest')], async ({ accounts, after, rest }) => {
+        await ask('/v1/expiry', { accounts, after: after || null, rest_to: await accountOf(rest, site), zone: ZONE });
+        await show();
+        return 'The rule is set. Money is taken a day after the end of an account.';
+    }));
+}

@@ -1,0 +1,255 @@
+//! Requests for the bank's rules of expiry, and for the end and the refill of an account.
+
+use std::iter::once;
+
+use actix_web::{HttpRequest, HttpResponse, get, post, web};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoResponses, ToSchema};
+
+use super::answer::{Problem, Problems};
+use super::body::Body;
+use super::clients::HttpCaller;
+use super::key::{AnyKey, names_of};
+use super::nodes::{NotPossible, not_possible};
+use super::payments::{send_until_decided, status_of};
+use super::pool::Borrowed;
+use super::till::PathAccount;
+use super::units::check_unambiguous;
+use super::waiting::{SettleParams, TimeoutParams};
+use crate::client::json::{OutcomeJson, RuleJson, Units};
+use crate::client::{AccountChange, Order};
+use crate::ledger::{Details, End, ExpiryRule, Refill, Wait, ZoneName};
+use crate::types::{AccountId, NodeId, ShortName, TransferId};
+
+/// Earliest time that a request may name: March 1973. Smaller numbers count seconds, as many other systems do.
+const TIME_MS_MIN: u64 = 100_000_000_000;
+
+/// A rule by which accounts expire.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewRule {
+    /// The accounts that can expire: the beginning of their names, and a star.
+    #[schema(example = "gift-*")]
+    accounts: String,
+    /// The account that gets their money when they have expired.
+    rest_to: AccountId,
+    /// Accounts that are opened from now on expire after this time, at the end of the day: `90d`, `2w`, `18mo`, `3y`.
+    after: Option<String>,
+    /// The time zone of that day, such as `Europe/Berlin` [default: UTC].
+    zone: Option<String>,
+    /// The time from the end of an account until its money is taken, in milliseconds [default: a day].
+    grace_ms: Option<u64>,
+}
+
+/// Rules of expiry.
+#[derive(Serialize, ToSchema)]
+pub(super) struct RuleList {
+    /// The rules. Of those that cover an account, the one with the longest beginning counts.
+    rules: Vec<RuleJson>,
+}
+
+/// Lists the rules by which accounts expire.
+#[utoipa::path(
+    tag = "accounts",
+    params(TimeoutParams),
+    responses((status = 200, description = "All rules.", body = RuleList), Problems)
+)]
+#[get("/expiry")]
+pub(super) async fn get_rules(
+    caller: HttpCaller,
+    timeout: web::Query<TimeoutParams>,
+) -> Result<web::Json<RuleList>, Problem> {
+    let rules = caller.client().await?.expiry_rules(timeout.within_ms.0).await?;
+    Ok(web::Json(RuleList { rules: rules.iter().map(RuleJson::from).collect() }))
+}
+
+/// Sets the rule by which some accounts expire. It replaces an earlier one with the same `accounts`.
+#[utoipa::path(
+    tag = "accounts",
+    params(TimeoutParams),
+    request_body = NewRule,
+    responses((status = 200, description = "The rule that was set.", body = RuleList), NotPossible, Problems)
+)]
+#[post("/expiry")]
+pub(super) async fn set_rule(
+    caller: HttpCaller,
+    timeout: web::Query<TimeoutParams>,
+    new: Body<NewRule>,
+) -> Result<web::Json<RuleList>, Problem> {
+    let NewRule { accounts, rest_to, after, zone, grace_ms } = new.0;
+    let mut rule = ExpiryRule::for_pattern(&accounts, rest_to).map_err(wrong("accounts"))?;
+    rule.after = after.map(|after| after.parse()).transpose().map_err(wrong("after"))?;
+    rule.zone = zone_name(zone)?.unwrap_or_default();
+    rule.grace_ms = grace_ms.unwrap_or(rule.grace_ms);
+    caller.client().await?.set_expiry_rule(rule.clone(), timeout.within_ms.0).await.map_err(not_possible)?;
+    Ok(web::Json(RuleList { rules: vec![RuleJson::from(&rule)] }))
+}
+
+/// The outcomes of a change of an account.
+#[derive(IntoResponses)]
+#[expect(dead_code, reason = "for the OpenAPI document")]
+enum Changed {
+    /// The account is changed.
+    #[response(status = 200)]
+    Settled(OutcomeJson),
+    /// The account is changed, and that is not settled yet.
+    #[response(status = 202)]
+    Unsettled(OutcomeJson),
+    /// The change is refused.
+    #[response(status = 409)]
+    Refused(OutcomeJson),
+    /// The outcome is unknown after the timeout. Retry with the same `id`.
+    #[response(status = 504)]
+    Unknown(OutcomeJson),
+}
+
+/// The new end of an account.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewEnd {
+    /// The first moment at which the account has expired, in milliseconds since 1970.
+    expires_ms: Option<u64>,
+    /// Instead of `expires_ms`: removes the end.
+    #[serde(default)]
+    never_expires: bool,
+    /// The only site to ask [default: the account's home, or another site if that does not respond].
+    at: Option<NodeId>,
+    /// Id of the change. Retries must repeat it [default: a new id].
+    id: Option<TransferId>,
+    /// A name for the change, up to 64 bytes. A retry with the same one changes nothing.
+    reference: Option<String>,
+}
+
+/// Sets, moves or removes the end of an account.
+///
+/// A rule must cover the account. A later end revives an expired account: `swept` has the payments that took its money.
+#[utoipa::path(
+    tag = "accounts",
+    params(("account" = AccountId, Path, description = "The account."), SettleParams, AnyKey),
+    request_body = NewEnd,
+    responses(Changed, Problems)
+)]
+#[post("/accounts/{account}/expiry")]
+pub(super) async fn set_end(
+    caller: HttpCaller,
+    account: PathAccount,
+    settling: web::Query<SettleParams>,
+    request: HttpRequest,
+    new: Body<NewEnd>,
+) -> Result<HttpResponse, Problem> {
+    let NewEnd { expires_ms, never_expires, at, id, reference } = new.0;
+    let end = end_of(expires_ms, never_expires)?.ok_or_else(|| Problem::usage("give expires_ms, or never_expires"))?;
+    let order = at.into_iter().fold(Order::expire(*account, end), Order::<AccountChange>::at);
+    send(caller, order, names_of(&request, id, reference.as_deref())?, &settling).await
+}
+
+/// The new refill of an account.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewRefill {
+    /// The total to which the account is filled.
+    total: Option<Units>,
+    /// The account that pays. It has the same home.
+    from: Option<ShortName>,
+    /// `day`, `week`, `month` or `year`.
+    every: Option<String>,
+    /// The time zone of the periods, such as `Europe/Berlin` [default: that of the present refill, or UTC].
+    zone: Option<String>,
+    /// The beginning of any one period, in milliseconds since 1970 [default: that of the present refill, or today].
+    start_ms: Option<u64>,
+    /// If the payer has too little, it pays what it has.
+    #[serde(default)]
+    up_to: bool,
+    /// Instead of `total`, `from` and `every`: ends the refills.
+    #[serde(default)]
+    stop: bool,
+    /// Id of the change. Retries must repeat it [default: a new id].
+    id: Option<TransferId>,
+    /// A name for the change, up to 64 bytes. A retry with the same one changes nothing.
+    reference: Option<String>,
+}
+
+/// Fills an account up in each period, or stops that.
+///
+/// The first refill is made at once. No period is paid twice, so a change counts from the next period.
+#[utoipa::path(
+    tag = "accounts",
+    params(("account" = AccountId, Path, description = "The account."), SettleParams, AnyKey),
+    request_body = NewRefill,
+    responses(Changed, Problems)
+)]
+#[post("/accounts/{account}/refill")]
+pub(super) async fn set_refill(
+    caller: HttpCaller,
+    account: PathAccount,
+    settling: web::Query<SettleParams>,
+    request: HttpRequest,
+    new: Body<NewRefill>,
+) -> Result<HttpResponse, Problem> {
+    let NewRefill { total, from, every, zone, start_ms, up_to, stop, id, reference } = new.0;
+    let order = match (total, from, every) {
+        (None, None, None) if stop => Order::stop_refill(*account),
+        (Some(total), Some(source), Some(every)) if !stop => {
+            check_unambiguous(&caller, once(&total)).await?;
+            let source = caller.full_name(source).await?;
+            let mut refill = Refill::new(source, total.amount, every.parse().map_err(wrong("every"))?);
+            refill.start_ms = checked_time("start_ms", start_ms)?;
+            refill.up_to = up_to;
+            refill.zone = match zone_name(zone)? {
+                Some(zone) => zone,
+                None => caller.client().await?.refill_zone(*account, settling.within_ms.0).await?,
+            };
+            Order::refill(*account, refill)
+        }
+        _ => return Err(Problem::usage("give total, from and every; or only stop")),
+    };
+    send(caller, order, names_of(&request, id, reference.as_deref())?, &settling).await
+}
+
+async fn send(
+    caller: HttpCaller,
+    order: Order<AccountChange>,
+    (id, reference): (Option<TransferId>, Option<Box<str>>),
+    settling: &SettleParams,
+) -> Result<HttpResponse, Problem> {
+    order.check().map_err(|error| Problem::usage(error.to_string()))?;
+    let wait = settling.wait.map_or(Wait::Settled, Wait::from);
+    let within = settling.within_ms.0;
+    let change = move |client: Borrowed| async move {
+        let order = order.reference(reference.as_deref().unwrap_or_default());
+        let details = Details { reference, ..Details::default() };
+        let action = order.action();
+        let given = (id.unwrap_or_else(|| client.new_id_for(action.account())), id.is_some());
+        let send = |id, left| client.try_change(&order, id, wait, left);
+        send_until_decided(&client, given, (action, Some(&details)), wait, within, send).await
+    };
+    let outcome = caller.run_to_completion(change).await??;
+    // The entry is a transfer of 0, which means nothing to the caller.
+    let outcome = OutcomeJson { from: None, to: None, amount: None, amount_text: None, ..outcome };
+    Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
+}
+
+/// Returns the end that the fields of a request name, if any.
+pub(super) fn end_of(expires_ms: Option<u64>, never_expires: bool) -> Result<Option<End>, Problem> {
+    match (checked_time("expires_ms", expires_ms)?, never_expires) {
+        (Some(_), true) => Err(Problem::usage("give expires_ms or never_expires, not both")),
+        (end_ms, _) => Ok(end_ms.map(End::At).or(never_expires.then_some(End::Never))),
+    }
+}
+
+fn checked_time(field: &'static str, time_ms: Option<u64>) -> Result<Option<u64>, Problem> {
+    match time_ms {
+        Some(..TIME_MS_MIN) => Err(wrong(field)("this time is before 1974; count milliseconds, not seconds")),
+        _ => Ok(time_ms),
+    }
+}
+
+fn zone_name(name: Option<String>) -> Result<Option<ZoneName>, Problem> {
+    let known = |name: String| ZoneName::new(&name).ok_or("there is no such time zone; give one such as Europe/Berlin");
+    name.map(known).transpose().map_err(wrong("zone"))
+}
+
+/// Returns a function that makes the response for a mistake in a field.
+fn wrong(field: &'static str) -> impl Fn(&'static str) -> Problem {
+    move |mistake| Problem::usage(format!("{field}: {mistake}"))
+}

@@ -1,0 +1,160 @@
+//! Tests of ends and refills as users see them: in commands, over HTTP, in the books, and in `doctor`.
+
+mod tables;
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use crate::bank::{Bank, Stores};
+use crate::process::PATIENCE;
+use crate::proxy::Way;
+use crate::shops::parts::run_json;
+
+/// 1 April 2099, 00:00 in Berlin.
+const APRIL_2099_MS: u64 = 4_078_677_600_000;
+
+/// Runs commands that must succeed.
+async fn run_all(bank: &Bank, commands: &[&str]) {
+    for command in commands {
+        let (status, answer) = run_json(bank, command).await;
+        assert_eq!(status, 0, "{command}: {answer}");
+    }
+}
+
+/// Repeats a command until its answer is the wanted one, and returns that.
+async fn until(bank: &Bank, command: &str, is_wanted: impl Fn(&Value) -> bool) -> Value {
+    let began = Instant::now();
+    loop {
+        let (_, answer) = run_json(bank, command).await;
+        if is_wanted(&answer) {
+            return answer;
+        }
+        assert!(began.elapsed() < PATIENCE, "{command}: {answer}");
+        sleep(Duration::from_millis(100)).await;
+    }
+}
+
+#[tokio::test]
+async fn an_expired_card_is_swept_from_all_sites_booked_as_breakage_and_revived() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let setup = [
+        "open breakage@C",
+        "expiry --for gift-* --rest-to breakage@C --grace 0s",
+        "open gift-1@A",
+        "open plan-1@A",
+        "refill plan-1@A --to 100 --from A --every year",
+        "transfer A gift-1@A 50 --wait settled",
+        "transfer gift-1@A B 5 --at B --wait settled",
+        "expire gift-1@A --on 2020-01-01",
+    ];
+    run_all(&bank, &setup).await;
+    let (status, refusal) = run_json(&bank, "transfer gift-1@A B 1").await;
+    assert_eq!((status, &refusal["reason"]["code"]), (1, &json!("account_expired")), "{refusal}");
+    until(&bank, "balance breakage@C", |balance| balance["total"] == 45).await;
+    bank.settled().await;
+
+    let (_, report) = run_json(&bank, "report --from 2000-01-01 --to 2099-01-01").await;
+    let figures = |account: &str| {
+        let line = report["lines"].as_array().unwrap().iter().find(|line| line["account"] == account).unwrap();
+        ["credits", "debits", "refills", "breakage", "after"].map(|column| line[column].as_i64().unwrap())
+    };
+    assert_eq!(figures("gift-1@A"), [50, 5, 0, -45, 0]);
+    assert_eq!(figures("breakage@C"), [0, 0, 0, 45, 45]);
+    assert_eq!(figures("plan-1@A"), [0, 0, 100, 0, 100]);
+    assert_eq!(run_json(&bank, "statement breakage@C").await.1["entries"][0]["due"], "expired");
+    assert_eq!(run_json(&bank, "payments --payee plan-1@A").await.1["payments"][0]["due"], "refill");
+    let feed = bank.shell("paxbank follow --payments --from 1 --count 1 --account breakage@C").await;
+    assert_eq!(serde_json::from_slice::<Value>(&feed.stdout).unwrap()["data"]["due"], "expired");
+
+    let revived = String::from_utf8(bank.shell("paxbank expire gift-1@A --never").await.stdout).unwrap();
+    for (_, refund) in revived.lines().filter_map(|line| line.split_once("To give that back: ")) {
+        let output = bank.shell(&format!("{refund} --wait settled")).await;
+        assert!(output.status.success(), "{output:?}");
+    }
+    let (_, balance) = run_json(&bank, "balance gift-1@A --read fresh").await;
+    assert_eq!((&balance["can_spend"], &balance["expires_ms"]), (&json!(45), &Value::Null), "{revived}{balance}");
+}
+
+#[tokio::test]
+async fn a_site_that_is_cut_off_refuses_an_expired_card_and_its_part_is_swept_later() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let setup = [
+        "expiry --for gift-* --rest-to C --grace 1d",
+        "open gift-1@A",
+        "transfer A gift-1@A 50 --wait settled",
+        "transfer gift-1@A B 5 --at B --wait settled",
+        "expire gift-1@A --on 2020-01-01",
+    ];
+    run_all(&bank, &setup).await;
+    bank.settled().await;
+    bank.set_around("B", Way::Cut);
+    let (_, refusal) = run_json(&bank, "transfer gift-1@A B 1 --at B --alone").await;
+    assert_eq!(refusal["reason"]["code"], "account_expired", "{refusal}");
+    run_all(&bank, &["expiry --for gift-* --rest-to C --grace 0s"]).await;
+    until(&bank, "doctor", |doctor| doctor.to_string().contains("keep money: 1, such as gift-1@A")).await;
+    bank.set_around("B", Way::Open);
+    until(&bank, "balance C", |balance| balance["total"] == 1_045).await;
+}
+
+#[tokio::test]
+async fn a_refill_out_of_an_empty_account_is_reported_and_paid_when_money_comes() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let refill = "refill plan-1@A --to 100 --from plans@A --every year --zone Asia/Tokyo --start 2020-02-29";
+    run_all(&bank, &["open plans@A", "open plan-1@A", refill]).await;
+    until(&bank, "doctor", |doctor| doctor.to_string().contains("refills not paid: 1, such as plan-1@A")).await;
+    run_all(&bank, &["transfer A plans@A 500"]).await;
+    let first = until(&bank, "balance plan-1@A", |balance| balance["total"] == 100).await;
+
+    run_all(&bank, &["refill plan-1@A --to 200 --from plans@A --every year"]).await;
+    let (_, changed) = run_json(&bank, "balance plan-1@A --read fresh").await;
+    assert_eq!((&changed["total"], &changed["refill"]["total"]), (&json!(100), &json!(200)));
+    for kept in ["zone", "start_ms", "next_ms"] {
+        assert_eq!(changed["refill"][kept], first["refill"][kept], "{kept}");
+    }
+    run_all(&bank, &["refill plan-1@A --stop"]).await;
+    assert_eq!(run_json(&bank, "balance plan-1@A").await.1["refill"], Value::Null);
+}
+
+#[cfg(feature = "http")]
+#[tokio::test]
+async fn rules_ends_and_refills_are_set_and_read_over_http() {
+    use crate::http::requests::{Http, bank};
+
+    let bank = bank(1_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let rule = json!({ "accounts": "gift-*", "rest_to": "A", "after": "18 months", "zone": "Europe/Berlin" });
+    for (path, body, expected) in [
+        ("expiry", json!({ "accounts": "gift-", "rest_to": "A" }), 400),
+        ("expiry", json!({ "accounts": "gift-*", "rest_to": "A", "after": "18m" }), 400),
+        ("expiry", rule, 200),
+        ("accounts", json!({ "account": "gift-1@A", "expires_ms": APRIL_2099_MS / 1_000 }), 400),
+        ("accounts", json!({ "account": "gift-1@A", "expires_ms": APRIL_2099_MS }), 200),
+        ("accounts", json!({ "account": "gift-2@A", "never_expires": true }), 200),
+        ("accounts", json!({ "account": "gift-3@A" }), 200),
+        ("accounts/gift-3@A/expiry", json!({}), 400),
+        ("accounts/gift-3@A/expiry", json!({ "expires_ms": APRIL_2099_MS + 1 }), 200),
+        ("accounts/B/expiry", json!({ "expires_ms": APRIL_2099_MS }), 409),
+        ("accounts/gift-2@A/refill", json!({ "total": 30, "from": "A" }), 400),
+        ("accounts/gift-2@A/refill", json!({ "total": 30, "from": "B", "every": "week" }), 409),
+        ("accounts/gift-2@A/refill", json!({ "total": 30, "from": "A", "every": "week" }), 200),
+    ] {
+        let (status, answer) = http.post(&format!("/v1/{path}"), &body).await;
+        assert_eq!(status, expected, "{path} {body}: {answer}");
+    }
+    assert_eq!(http.get("/v1/expiry").await.1["rules"][0]["after"], "18 months");
+    let (_, balance) = http.get("/v1/accounts/gift-2@A?read=fresh").await;
+    assert_eq!((&balance["total"], &balance["refill"]["every"]), (&json!(30), &json!("week")), "{balance}");
+    bank.settled().await;
+    let (_, list) = http.get(&format!("/v1/accounts?expires_before_ms={APRIL_2099_MS}")).await;
+    let ends: Vec<_> = list["accounts"].as_array().unwrap().iter().map(|account| &account["expires"]).collect();
+    assert_eq!(ends, ["2099-03-31T22:00:00Z"], "{list}");
+    let now_ms = paxos_banking::wire::wall_clock_ms();
+    let hour_ms = now_ms - now_ms % 3_600_000;
+    let period = format!("from_ms={}&to_ms={}", hour_ms - 3_600_000, hour_ms + 3_600_000);
+    let (status, turnover) = http.get(&format!("/v1/turnover?{period}")).await;
+    assert_eq!((status, &turnover["lines"]), (200, &json!([])), "a refill is no sale: {turnover}");
+    let metrics = String::from_utf8(http.curl("/metrics", &[]).output().await.unwrap().stdout).unwrap();
+    assert!(metrics.contains("paxbank_overdue_accounts{work=\"refill\"} 0"), "{metrics}");
+}

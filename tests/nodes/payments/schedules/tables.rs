@@ -1,0 +1,84 @@
+//! Tests of the columns for ends and refills in a table of accounts.
+
+use serde_json::{Value, json};
+
+use super::{APRIL_2099_MS, run_all};
+use crate::bank::{Bank, Stores};
+use crate::shops::parts::run_json;
+
+/// Runs `paxbank open` on a table. Returns its answer, and what it has printed on stderr.
+async fn open(bank: &Bank, table: &str, flags: &str) -> (Value, String) {
+    let output = bank.shell(&format!("echo '{table}' | paxbank open - --home A --from A --output json {flags}")).await;
+    (serde_json::from_slice(&output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
+}
+
+/// Returns the ends that a column of dates with `|` between them is read as, or the error.
+async fn read(bank: &Bank, cells: &str, flags: &str) -> Result<Vec<String>, String> {
+    let rows: String = cells.split('|').enumerate().map(|(number, cell)| format!("\ngift-{number};{cell};5")).collect();
+    let (answer, _) = open(bank, &format!("Code;Expires On;Balance{rows}"), &format!("--dry-run {flags}")).await;
+    let accounts = answer["accounts"].as_array().ok_or_else(|| answer.to_string())?;
+    Ok(accounts.iter().map(|account| account["expires"].as_str().unwrap_or("never").to_owned()).collect())
+}
+
+#[tokio::test]
+async fn the_dates_of_exports_are_read_and_day_and_month_are_never_guessed() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    run_all(&bank, &["expiry --for gift-* --rest-to A"]).await;
+    for (cells, end) in [
+        (
+            "2077-03-31|2077/3/31|20770331|31.03.2077|31.3.77|31/03/2077|31-03-2077|Mar 31, 2077|March 31st, 2077|\
+             31 March 2077|31-MAR-77|2077-03-31 00:00:00",
+            "2077-04-01T00:00:00Z",
+        ),
+        ("3/31/77|3/31/2077 12:00:00 AM|03/31/2077 0:00", "2077-04-01T00:00:00Z"),
+        (
+            "12/31/2077 13:17:00|12/31/2077 1:17 pm|2077-12-31 09:17:00 -0400|2077-12-31T13:17:00.000Z|\
+             2077-12-31 13:17:00 UTC|3408182220|3408182220000",
+            "2077-12-31T13:17:00Z",
+        ),
+        ("|Never|N/A|NULL|0000-00-00 00:00:00|12/31/9999|9999-12-31", "never"),
+    ] {
+        assert_eq!(read(&bank, cells, "").await.unwrap(), vec![end; cells.split('|').count()], "{cells}");
+    }
+    for (cells, flags, day_after) in [
+        ("03/04/2077|13/04/2077", "", "2077-04-04"),
+        ("03/04/2077|04/13/2077", "", "2077-03-05"),
+        ("03/04/2077", "--date-order month-first", "2077-03-05"),
+        ("03.04.2077", "", "2077-04-04"),
+    ] {
+        assert_eq!(read(&bank, cells, flags).await.unwrap()[0][..10], *day_after, "{cells}");
+    }
+    let no_dates = ["46477", "03/27", "27-03-31", "31/02/2077", "36 months", "2077-03-31 10:00 EST", "1:ä"];
+    let doubts =
+        [("04/04/2077|03/04/2077", "could be swapped"), ("13/04/2077|04/13/2077", "another order than line 2")];
+    for (cells, message) in no_dates.map(|cell| (cell, "is no date")).into_iter().chain(doubts) {
+        let error = read(&bank, cells, "").await.unwrap_err();
+        assert!(error.contains(message), "{cells}: {error}");
+    }
+}
+
+#[tokio::test]
+async fn cards_move_in_with_their_ends_and_refills_and_a_later_run_undoes_no_change() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let table = "card,balance,expiry date,refill to,refill every\n\
+                 gift-1,25,2099-03-31,,\ngift-2,30,2020-01-01,,\ngift-3,35,,,\nplan-1,10,,100,yearly";
+    let (_, remarks) = open(&bank, table, "--dry-run").await;
+    assert!(remarks.contains("gift-1@A get no end: first give them a rule"), "{remarks}");
+    run_all(&bank, &["expiry --for gift-* --rest-to A --after 3y --zone Europe/Berlin"]).await;
+    let (answer, remarks) = open(&bank, table, "").await;
+    assert_eq!([&answer["opened"], &answer["paid"], &answer["failed"]], [4, 70, 0], "{answer}");
+    assert!(remarks.contains("30 is not loaded, because 1 of the accounts expired"), "{remarks}");
+    let field = async |account: &str, name: &str| {
+        run_json(&bank, &format!("balance {account} --read fresh")).await.1[name].clone()
+    };
+    assert_eq!(field("gift-1@A", "expires_ms").await, APRIL_2099_MS);
+    assert_eq!(field("gift-2@A", "expired").await, true);
+    assert_eq!(field("gift-3@A", "expires_ms").await, Value::Null);
+    assert_eq!(field("plan-1@A", "total").await, 100);
+
+    run_all(&bank, &["expire gift-1@A --never", "refill plan-1@A --stop"]).await;
+    let (answer, _) = open(&bank, table, "").await;
+    assert_eq!((&answer["paid"], &answer["failed"]), (&json!(0), &json!(0)), "{answer}");
+    assert_eq!(field("gift-1@A", "expires_ms").await, Value::Null);
+    assert_eq!(field("plan-1@A", "refill").await, Value::Null);
+}
