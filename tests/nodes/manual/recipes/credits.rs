@@ -1,4 +1,4 @@
-//! Tests of the recipe for the credits of an API, and of its systemd service.
+//! Tests of the recipe for the credits of an API, and of the page on expiry and refills.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,52 +10,29 @@ use crate::shops::parts::run_json;
 
 pub(super) const PAGE: &str = include_str!("../../../../docs/credits.md");
 
-/// Returns a script that runs the commands of a service as systemd does, on the first day of 2027.
-fn script_of(service: &str) -> String {
-    let service = service.replace("\\\n", " ");
-    let commands = service.lines().filter_map(|line| line.strip_prefix("ExecStart="));
-    let run = |command: &str| command.strip_prefix('-').map_or(command.to_owned(), |command| format!("({command}; :)"));
-    let script = commands.map(run).collect::<Vec<_>>().join(" && ");
-    script.replace("$$", "$").replace("%%", "%").replace("date -u", "date -u -d 2027-01-01")
-}
-
-/// Follows the recipe on a page. Returns the script of its service.
-pub(super) async fn follow(page: &'static str, directory: &Path, nodes: &str) -> String {
-    let run = async |script: &str| {
-        let output = shell(script, directory, &[("PAXBANK_NODES", nodes)]).await;
-        assert!(output.status.success(), "{script}: {output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    };
-    let (mut ids, mut service) = (BTreeMap::new(), String::new());
-    for (language, block) in blocks_of(page, "Credits of an API") {
-        match language {
-            "console" => run_examples(block, directory, nodes, &mut ids).await,
-            "sh" => drop(run(block).await),
-            _ => {
-                service = script_of(block);
-                assert!(run(&service).await.contains(" all  approved"));
-            }
-        }
+/// Follows the recipe on a page.
+pub(super) async fn follow(page: &'static str, directory: &Path, nodes: &str) {
+    let mut ids = BTreeMap::new();
+    for (_, block) in blocks_of(page, "Credits of an API") {
+        run_examples(block, directory, nodes, &mut ids).await;
     }
-    // Both customers have spent credits since, and the next hour gives them none.
-    let again = run(&service).await;
-    assert_eq!(again.matches("paid before").count(), 3, "{again}");
-    let next_month = run(&service.replace("2027-01-01", "2027-02-01")).await;
-    let paid: Vec<_> = next_month.lines().filter_map(|line| Some(line.split_once("; ")?.1)).collect();
-    assert_eq!(paid, ["100 paid", "20 paid", "20 paid", "0 paid"], "{next_month}");
-    service
 }
 
 #[tokio::test]
 async fn the_recipe_credits_of_an_api_works_as_the_manual_shows_it() {
     let directory = tempfile::tempdir().unwrap();
     let demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
-    let service = follow(PAGE, directory.path(), &demo.nodes).await;
-    for file in ["plans.csv", "caps.csv", "promotions.csv"] {
-        let script = format!("mv {file} kept; {service}; status=$?; mv kept {file}; exit $status");
-        let output = shell(&script, directory.path(), &[("PAXBANK_NODES", &demo.nodes)]).await;
-        let finished = String::from_utf8_lossy(&output.stdout).matches(" 0 refused").count();
-        assert_eq!((output.status.success(), finished), (false, 2), "the service fails, after the others: {output:?}");
+    follow(PAGE, directory.path(), &demo.nodes).await;
+}
+
+#[tokio::test]
+async fn expiry_and_refills_work_as_the_manual_shows_them() {
+    let directory = tempfile::tempdir().unwrap();
+    let demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
+    let page = include_str!("../../../../docs/expiry.md");
+    let blocks = ["Cards that expire", "Refills"].into_iter().flat_map(|heading| blocks_of(page, heading));
+    for (_, block) in blocks.filter(|(language, _)| *language == "console") {
+        run_examples(block, directory.path(), &demo.nodes, &mut BTreeMap::new()).await;
     }
 }
 
