@@ -1,5 +1,6 @@
 //! The metrics of a node for Prometheus.
 
+mod due;
 mod shops;
 
 use std::fmt;
@@ -241,7 +242,7 @@ impl Numbers {
         links(encoder, status)?;
         allowances(encoder, status)?;
         shops::encode(encoder, status)?;
-        due_work(encoder, status)?;
+        due::encode(encoder, status)?;
         let height = Some(to_f64(status.height.0));
         gauge(encoder, "height", "The height of this node's chain", height)?;
         gauge(encoder, "blocks_behind", "Blocks that this node is known to be missing", Some(to_f64(status.behind)))?;
@@ -340,24 +341,6 @@ fn links(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fmt::Result {
     }
     let may_be_off = Some(to_f64(status.is_site(status.node)));
     gauge(encoder, "may_be_off", "1 if the voters are named, and this node is none of them", may_be_off)
-}
-
-/// Encodes the sweeps and refills that this node has not made yet.
-fn due_work(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fmt::Result {
-    let Some(due) = status.levels.as_ref().map(|levels| &levels.due) else { return Ok(()) };
-    gauge(
-        encoder,
-        "due_accounts",
-        "Accounts whose sweep or refill is due, and not tried yet",
-        Some(to_f64(due.waiting)),
-    )?;
-    gauge(encoder, "due_wait_seconds", "How long the first of these has waited", Some(to_f64(due.late_ms / 1_000)))?;
-    let help = "Accounts whose sweep or refill was tried, and cannot be made";
-    let mut overdue = encoder.encode_descriptor("overdue_accounts", help, None, MetricType::Gauge)?;
-    for (work, count) in [("sweep", due.sweeps.count), ("refill", due.refills.count)] {
-        overdue.encode_family(&[("work", work)])?.encode_gauge(&to_f64(count))?;
-    }
-    Ok(())
 }
 
 /// Encodes the allowances of the limited sites, at a voter (T3).

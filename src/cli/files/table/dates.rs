@@ -103,7 +103,11 @@ impl Dates {
 
 /// Returns a cell in ISO 8601: read with the day first, and with the month first.
 fn readings(text: &str) -> [Option<String>; 2] {
-    let is_valid = |iso: &String| NEVER_DAYS.iter().any(|day| iso.starts_with(day)) || moment(iso).is_ok();
+    let is_valid = |iso: &String| match NEVER_DAYS.iter().find_map(|year| iso.strip_prefix(year)) {
+        // No moment can have such a year. The rest of 12/31/9999 still proves an order.
+        Some(rest) => rest.starts_with("00-00") || moment(&format!("2000-{rest}")).is_ok(),
+        None => moment(iso).is_ok(),
+    };
     [DateOrder::DayFirst, DateOrder::MonthFirst].map(|order| iso_text(text, order).filter(is_valid))
 }
 
