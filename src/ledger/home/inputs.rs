@@ -88,7 +88,8 @@ impl Home {
 
     /// Refills the allowances, and finds the sites whose next entry fits by now.
     pub(crate) fn refill_allowances(&mut self) {
-        self.limited.refill_allowances(&self.local, &self.links, self.clock.now());
+        let now_ms = self.bank_ms().max(self.clock.wall_ms());
+        self.limited.refill_allowances(&self.local, &self.links, self.clock.now(), now_ms);
     }
 
     /// Records what a voter has said about the allowances of this site, and about entries that wait.

@@ -130,15 +130,15 @@ impl LimitedSites {
         }
     }
 
-    /// Refills the allowances, and finds the sites whose next entry fits by now.
-    pub(super) fn refill_allowances(&mut self, local: &LocalBank, links: &Links, now: Deadline) {
+    /// Refills the allowances, and finds the sites whose next entry fits by now. Sweeps are due by `wall_ms`.
+    pub(super) fn refill_allowances(&mut self, local: &LocalBank, links: &Links, now: Deadline, wall_ms: u64) {
         let now_ms = now.0;
         self.has_caught_up &= self.budgets.is_empty() || !links.is_cut_off(local);
         let Self { budgets, own, cut_logs, refilled_ms, .. } = self;
         let elapsed_ms = now_ms - refilled_ms.replace(now_ms).unwrap_or(now_ms);
         for budget in budgets.values_mut().chain(own) {
             budget.refill(elapsed_ms);
-            budget.wall_ms = local.wall_ms;
+            budget.wall_ms = wall_ms;
         }
         cut_logs.retain(|site, cut| cut.log.last() > Some(local.bank.watermark(*site)));
         for (site, cut) in cut_logs.iter_mut().filter(|(_, cut)| cut.is_held) {

@@ -66,7 +66,7 @@ pub(super) struct Budget {
     pub(super) entries: Bucket,
     /// In the order of the bank's units.
     money: Vec<Bucket>,
-    /// The time of this node, by which sweeps are due.
+    /// The time by which sweeps are due: that of this node, or that of the voters if it is later.
     pub(super) wall_ms: u64,
 }
 
@@ -123,7 +123,8 @@ impl Budget {
     pub(super) fn take_money(&mut self, bank: &Bank, operation: &Operation, details: Option<&Details>) -> bool {
         let account = operation.account();
         let cost = cost(bank, &operation.action, details);
-        if self.is_due_sweep(bank, &operation.action, details) {
+        let is_sweep = is_sweep(bank, &operation.action, details);
+        if is_sweep && self.is_due(bank, &operation.action) {
             return true;
         }
         // A site cannot refuse to forward for head office (C2). More than its limit would hold its sales back for ever.
@@ -134,19 +135,15 @@ impl Budget {
         match operation.action {
             // The debts may have outgrown the limit since the site has approved the replacement.
             Action::Set { .. } if money.limit > 0 => money.take(cost.units().min(money.limit)),
+            // A later end may have overtaken an honest sweep, which must not hold the site's sales back for ever.
+            _ if is_sweep && money.limit > 0 => money.take(cost.units().min(money.limit)),
             _ => money.take(cost.units()),
         }
     }
 
-    /// Returns true if an entry sweeps an account to the account of its rule, and the grace has passed (E7).
-    ///
-    /// Any other sweep counts as a payment. It cannot wait, because a later end may have overtaken an honest one.
-    fn is_due_sweep(&self, bank: &Bank, action: &Action, details: Option<&Details>) -> bool {
-        let (&Action::Transfer { from, to, .. }, Some(Details { due: Some(DueMark::Expired), debt: None, .. })) =
-            (action, details)
-        else {
-            return false;
-        };
+    /// Returns true if a sweep goes to the account of its rule, and the grace has passed (E7).
+    fn is_due(&self, bank: &Bank, sweep: &Action) -> bool {
+        let (from, to, _) = sweep.parts();
         let Some(rule) = bank.expiry_rule_for(from).filter(|rule| rule.rest_to == to) else { return false };
         let start_ms = bank.schedules().ends.get(&from).and_then(|record| record.grace_start_ms());
         // The clock of this voter may be a little behind those of the majority.
@@ -180,6 +177,13 @@ impl Budget {
         let daily = daily.map(|(unit, money)| (unit, money.usage())).collect();
         SiteAllowance { entries: self.entries.usage(), daily, ..SiteAllowance::default() }
     }
+}
+
+/// Returns true if an entry has the mark of a sweep, and pays the rest of some rule.
+fn is_sweep(bank: &Bank, action: &Action, details: Option<&Details>) -> bool {
+    let is_rest = |to: &AccountId| bank.expiry_rules().iter().any(|rule| rule.rest_to == *to);
+    matches!(details, Some(Details { due: Some(DueMark::Expired), debt: None, .. }))
+        && matches!(action, Action::Transfer { to, .. } if is_rest(to))
 }
 
 /// Returns the amount with which an entry counts for `daily`.
@@ -232,6 +236,12 @@ mod tests {
             assert!(is_free("rest@C", Some(DueMark::Expired), due_ms));
             assert!(!is_free("rest@C", Some(DueMark::Expired), due_ms - 61_000));
             assert!(!is_free("shop@B", Some(DueMark::Expired), due_ms));
+            let money = vec![Bucket { limit: 10, ..Bucket::default() }];
+            let action = Action::Transfer { from: account("gift@A"), to: account("rest@C"), amount: Amount::new(30) };
+            let sweep = Details { due: Some(DueMark::Expired), ..Details::default() };
+            let mut budget = Budget { money, ..Budget::default() };
+            let early = [(); 2].map(|()| budget.take_money(bank, &Operation { id: 2.into(), action }, Some(&sweep)));
+            assert_eq!(early, [true, false], "a sweep that is not due uses a whole allowance");
             assert!(!is_free("rest@C", None, due_ms));
         });
     }

@@ -4,7 +4,7 @@ use super::LimitedSites;
 use super::budget::{Budget, cost};
 use crate::ledger::home::paying::attempt::Plan;
 use crate::ledger::home::{Links, LocalBank};
-use crate::ledger::{AccountOrder, Action, AllowanceNotice, Details, Request};
+use crate::ledger::{AccountOrder, Action, AllowanceNotice, Details, Request, Schedule};
 use crate::types::{AccountId, Amount, sum};
 
 /// With less than one in this number of its entries left, a site gives no money to others.
@@ -60,13 +60,15 @@ impl LimitedSites {
                 && budget.allows_entry(&local.bank, local.me, &request.action(details), details)
     }
 
-    /// Returns true if the limits allow an opening, or a change of a state. Only an opening can have an end (E2, F1).
+    /// Returns true if the limits allow an opening, or a change of a state. They allow no refill, and an end only in an
+    /// opening (E2, F1).
     pub(in crate::ledger::home) fn may_decide_account(&self, local: &LocalBank, order: &AccountOrder) -> bool {
         let Some(budget) = self.own_budget() else { return true };
         let action = &order.operation.action;
         let details = Some(&order.details);
         // A change without a payee is refused for that.
-        !matches!(action, Action::Transfer { from, to, .. } if from != to)
+        let is_change = matches!(action, Action::Transfer { from, to, .. } if from != to);
+        (!is_change || order.schedule() == Some(&Schedule::StopRefill))
             && budget.allows_entry(&local.bank, local.me, action, details)
             && cost(&local.bank, action, details) <= budget.daily_for(&local.bank, order.account())
     }

@@ -79,6 +79,8 @@ fn may_schedule(action: &Action, details: &Details) -> bool {
     match (action, details.schedule.as_deref()) {
         _ if details.due == Some(DueMark::Refill) => false,
         (Action::Open { account }, Some(end @ Schedule::End(_))) => end.is_request() && !account.is_remote_part(),
+        // The site may have had refills before it was limited.
+        (Action::Transfer { from, .. }, Some(Schedule::StopRefill)) => !from.is_remote_part(),
         (_, schedule) => schedule.is_none(),
     }
 }
