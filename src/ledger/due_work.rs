@@ -51,7 +51,7 @@ pub enum OverdueReason {
     #[error("the account that gets the rest is closed")]
     RestClosed,
     /// The money is at a site that is off, or has not sent it.
-    #[error("its money is at another site, which has not sent it")]
+    #[error("the money is at another site, which has not sent it")]
     MoneyElsewhere,
     /// The source of the refill has too little.
     #[error("its source has too little")]

@@ -18,8 +18,8 @@ use std::collections::BTreeSet;
 use super::LocalBank;
 use super::own_entry::OwnEntry;
 use super::paying::pending::PendingOrders;
+use crate::ledger::Request;
 use crate::ledger::accounts::Place;
-use crate::ledger::{AccountState, Request};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 pub(super) use drain::{Drain, give_to_a_voter, part_to_open_for_drain, request_funds_back};
 pub(super) use lack::FundsRequests;
@@ -82,7 +82,7 @@ impl FundsSearch {
                 self.lacks = self.lacks.saturating_sub(lacks);
             }
             let lack = Lack { to: self.to, from, has: self.has, lacks, id: self.id };
-            let is_emptying = local.state_of(self.to) == AccountState::Frozen;
+            let is_emptying = !local.state_of(self.to).is_open();
             return Some(if is_emptying { lack.for_whole_part() } else { lack });
         }
         None

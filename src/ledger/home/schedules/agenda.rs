@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::ledger::accounts::Place;
 use crate::ledger::bank::schedules::ScheduleEvent;
 use crate::ledger::home::{ArrivalNumber, LocalBank};
-use crate::ledger::{Action, Block, Change, Deadline, DueWork, Overdue, OverdueReason, Schedule};
+use crate::ledger::{Action, Block, Change, Deadline, DueWork, End, Overdue, OverdueReason, Schedule};
 use crate::types::{AccountId, Amount, NodeId};
 
 /// Pause after a turn that has left work, in milliseconds. Payments are decided meanwhile.
@@ -25,7 +25,7 @@ const CLEARED_FOR_MS: u64 = 1_000;
 /// Time until a hindered account is tried again. Each such account adds a millisecond.
 const RETRY_MS: u64 = 2_000;
 
-/// Time until a site that has kept the money is asked again. Each request needs a collection.
+/// Time until a site that has kept the money of an expired account is asked again. Each request needs a collection.
 const FETCH_AGAIN_MS: u64 = 30_000;
 
 /// The work for one account, by its position in the table of balances.
@@ -48,7 +48,7 @@ struct Clearance {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::ledger::home) struct Agenda {
     by_time: BTreeMap<u64, BTreeSet<Chore>>,
-    /// The start of the grace, for accounts whose end was over when its block arrived (E4).
+    /// The time at which a block has brought an end that was over (E4).
     late_ends: BTreeMap<Place, u64>,
     hindered_sweeps: BTreeMap<Place, OverdueReason>,
     hindered_refills: BTreeMap<Place, OverdueReason>,
@@ -80,23 +80,30 @@ impl Agenda {
         if let Some(Change::Expiry(_)) = block.change() {
             self.note_all(local);
         }
-        for operation in block.runs().iter().flat_map(|run| &run.operations) {
-            match operation.action {
-                // A site has missed the end, or has released a hold.
-                Action::Transfer { to: part, .. } | Action::Hold { from: part, .. } if part.is_remote_part() => {
-                    self.note_money(local, part);
-                }
+        for (entry, _, details) in block.entries() {
+            match entry.operation.action {
                 Action::Set { account, .. } => self.note_change(local, account),
+                // The end of a hold frees money at its site.
+                Action::Transfer { from, .. } | Action::Hold { from, .. }
+                    if details.is_some_and(|details| details.from_hold.is_some()) =>
+                {
+                    self.note_money(local, from);
+                }
                 _ => {}
+            }
+            // Another site may have missed the end.
+            if let Action::Transfer { to, .. } = entry.operation.action
+                && to.is_remote_part()
+            {
+                self.note_money(local, to);
             }
         }
         for event in ScheduleEvent::all_in(block) {
             let Some(at) = local.own_place(local.bank.whole_of(event.part)) else { continue };
-            if let Schedule::End(end) = event.schedule {
-                match end.ms().is_some_and(|end_ms| end_ms < now_ms.max(event.time_ms)) {
-                    true => self.late_ends.insert(at, now_ms),
-                    false => self.late_ends.remove(&at),
-                };
+            if let Schedule::End(End::At(end_ms)) = event.schedule
+                && end_ms < now_ms
+            {
+                self.late_ends.insert(at, now_ms);
             }
             self.note_change(local, event.part);
         }
@@ -127,11 +134,10 @@ impl Agenda {
     /// Returns the time at which the grace of an account ends.
     pub(in crate::ledger::home) fn sweep_due_ms(&self, local: &LocalBank, at: Place) -> Option<u64> {
         let account = local.bank.balances().name_at(at);
-        let record = local.bank.schedules().ends.get(&account)?;
-        let start_ms = match self.late_ends.get(&at) {
-            Some(arrived_ms) => record.0.ms()?.max(*arrived_ms),
-            None => record.grace_start_ms()?,
-        };
+        let settled_ms = local.bank.schedules().ends.get(&account)?.grace_start_ms()?;
+        // The approvals of a lost store need the money when they are repeated (R19).
+        let lost_ms = local.bank.members().lost_up_to(local.me).map(|id| id.unix_ms());
+        let start_ms = self.late_ends.get(&at).copied().into_iter().chain(lost_ms).fold(settled_ms, u64::max);
         Some(start_ms.saturating_add(local.bank.expiry_rule_for(account)?.grace_ms))
     }
 
@@ -182,7 +188,8 @@ impl Agenda {
             Chore::Sweep(at) => self.hindered_sweeps.insert(at, why),
             Chore::Refill(at) => self.hindered_refills.insert(at, why),
         };
-        let pause_ms = if has_fetched && why == OverdueReason::MoneyElsewhere { FETCH_AGAIN_MS } else { RETRY_MS };
+        let is_kept = has_fetched && why == OverdueReason::MoneyElsewhere && matches!(chore, Chore::Sweep(_));
+        let pause_ms = if is_kept { FETCH_AGAIN_MS } else { RETRY_MS };
         let count = self.hindered_sweeps.len() + self.hindered_refills.len();
         self.add(voters_ms.saturating_add(pause_ms + count as u64), chore);
     }

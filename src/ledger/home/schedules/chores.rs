@@ -104,10 +104,14 @@ impl ChoreJudge<'_> {
         let lacks = refill.total.saturating_sub(has);
         let least = if refill.up_to { lacks.min(Amount::new(1)) } else { lacks };
         let here = local.book.spendable(source_at);
-        if here < lacks && local.book.is_shared(source_at) && !self.has_fetched {
+        if here < lacks && local.book.is_shared(source_at) {
             let within_reach = local.whole_spendable(source, self.not_heard);
             if within_reach > here && within_reach >= least {
-                return NextStep::Fetch { payer: source, amount: lacks.saturating_sub(here) };
+                // Other refills may have used up what the sites have sent.
+                return match self.has_fetched {
+                    true => NextStep::Hindered(OverdueReason::MoneyElsewhere),
+                    false => NextStep::Fetch { payer: source, amount: lacks.saturating_sub(here) },
+                };
             }
         }
         if here < least {

@@ -178,6 +178,22 @@ fn e4_the_home_sweeps_all_sites_after_the_grace_by_the_clocks_of_the_voters() {
 }
 
 #[test]
+fn e4_the_rest_of_a_hold_at_another_site_is_swept_after_its_charge() {
+    run(|sites| {
+        end_first_card(sites);
+        assert_eq!(
+            pay(at(sites, "B", NOON), 2, "gift-1..A@B", 20, Details::default().held_until(u64::MAX)),
+            "approved"
+        );
+        work(sites, END + GRACE);
+        assert_eq!(total(sites, "gift-rest@C"), 30);
+        assert_eq!(pay(at(sites, "B", END), 3, "gift-1..A@B", 8, Details::default().out_of(2.into())), "approved");
+        work(sites, END + 2 * GRACE);
+        assert_eq!(total(sites, "gift-rest@C"), 42);
+    });
+}
+
+#[test]
 fn e4_the_grace_of_a_late_end_begins_with_its_block() {
     run(|sites| {
         assert_eq!(set(at(sites, "C", NOON), 1, "gift-2..A@C", Schedule::End(End::At(END))), "approved");
@@ -241,6 +257,23 @@ fn f2_a_source_that_has_too_little_is_tried_again_or_pays_what_it_has() {
         work(sites, NOON + 20_000);
         assert_eq!(total(sites, "plan@A"), 210);
         assert!(sites.running("A").due_work().is_empty());
+    });
+}
+
+#[test]
+fn f2_a_source_whose_money_is_at_another_site_pays_no_refill_short() {
+    run(|sites| {
+        let mut gift = payment(1, "pool@B", 200, Details::default()).request;
+        gift.to = account("gift-1..A@B");
+        assert_eq!(outcomes(&at(sites, "B", NOON).submit([(ticket(0), gift)])), ["approved"]);
+        settle(sites, &NODES);
+        let refill = Refill { source: account("gift-1@A"), up_to: true, ..daily(100) };
+        for (id, name) in [(2, "plan@A"), (3, "gift-2@A")] {
+            assert_eq!(set(at(sites, "A", NOON), id, name, Schedule::Refill(refill.clone())), "approved");
+        }
+        work(sites, NOON + 1_000);
+        work(sites, NOON + 10_000);
+        assert_eq!([total(sites, "plan@A"), total(sites, "gift-2@A")], [100, 100]);
     });
 }
 
