@@ -50,7 +50,7 @@ impl Client {
         let receipt = match part.or(self.part_at_bound_site(account, Instant::now() + READ_WITHIN).await) {
             Some(part) => send(part, delivery.left()).await?,
             None => {
-                let kind = SiteRequestKind::Freeze;
+                let kind = SiteRequestKind::End;
                 let sent_id = self.sent_id(request.id);
                 let action = change_of_schedule(account);
                 let request = SiteRequest { kind, sent_id, named: account, action, may_pay_less: false };

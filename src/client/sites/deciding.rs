@@ -37,6 +37,8 @@ pub(in crate::client) enum SiteRequestKind {
     EndOfHold(TransferId),
     /// A freeze that names no site.
     Freeze,
+    /// A new end of an account that names no site.
+    End,
 }
 
 /// A request that more than one site could decide.
@@ -89,7 +91,7 @@ impl SiteRequest {
     /// Returns true if a site that has the approval of another one in its chain would approve the request again. A
     /// reference or the end of a hold prevents that.
     fn can_be_made_twice(&self) -> bool {
-        matches!(self.kind, SiteRequestKind::Hold | SiteRequestKind::Freeze)
+        matches!(self.kind, SiteRequestKind::Hold | SiteRequestKind::Freeze | SiteRequestKind::End)
     }
 
     /// Returns true if this request leaves the site of `part`, although that has its id. A site that cannot write may

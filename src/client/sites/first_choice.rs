@@ -24,7 +24,16 @@ impl Client {
                 let holder = self.site_with_hold(hold, request, survey, patience).await;
                 holder.map_or_else(|error| Route::ended(Err(error)), Route::To)
             }
-            SiteRequestKind::Freeze => Route::To(self.part_to_freeze(request.named, survey, patience).await),
+            // The copy at a silent home would come last in the chain, and undo all later changes (E2).
+            SiteRequestKind::End
+                if !survey.may_be_limited(request.named.home())
+                    && !self.suspects(request, survey, patience).await.is_empty() =>
+            {
+                Route::To(request.named)
+            }
+            SiteRequestKind::Freeze | SiteRequestKind::End => {
+                Route::To(self.part_to_freeze(request.named, survey, patience).await)
+            }
         }
     }
 

@@ -21,7 +21,7 @@ impl Client {
             questions.named_parts.insert(request.named);
             let hold = if let SiteRequestKind::EndOfHold(hold) = request.kind { Some(hold) } else { None };
             questions.ids.extend(request.sent_id.into_iter().chain(hold).map(|id| (id, request.account())));
-            if matches!(request.kind, SiteRequestKind::Order | SiteRequestKind::Freeze) {
+            if matches!(request.kind, SiteRequestKind::Order | SiteRequestKind::Freeze | SiteRequestKind::End) {
                 questions.preferred.insert(request.account().home());
             }
         }
@@ -31,7 +31,7 @@ impl Client {
             patient.flat_map(|request| [request.named.home(), request.account().home()]).collect();
         questions.needed = Some(needed.into_iter().collect());
         let is_clear = |survey: &Survey, request: &SiteRequest| match (request.sent_id, request.kind) {
-            (_, SiteRequestKind::Freeze)
+            (_, SiteRequestKind::Freeze | SiteRequestKind::End)
                 if survey.may_be_limited(request.account().home()) && survey.able_voter().is_none() =>
             {
                 false
