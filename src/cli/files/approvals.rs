@@ -54,12 +54,14 @@ pub(in crate::cli) enum ApprovalKind {
     /// A new refill, whose payee is the source, and whose amount is the total (F1).
     Refill,
     StopRefill,
+    /// The payment of a refill. It is repeated as far as the account still lacks it.
+    Fill,
     /// New money. The amount is the new total.
     Supply,
 }
 
 impl ApprovalKind {
-    const ALL: [Self; 13] = [
+    const ALL: [Self; 14] = [
         Self::Pay,
         Self::PayOut,
         Self::Hold,
@@ -72,6 +74,7 @@ impl ApprovalKind {
         Self::Expire,
         Self::Refill,
         Self::StopRefill,
+        Self::Fill,
         Self::Supply,
     ];
 
@@ -89,16 +92,20 @@ impl ApprovalKind {
             Self::Expire => "expire",
             Self::Refill => "refill",
             Self::StopRefill => "stop-refill",
+            Self::Fill => "fill",
             Self::Supply => "supply",
         }
     }
 
     fn has_payee(self) -> bool {
-        matches!(self, Self::Pay | Self::PayOut | Self::Hold | Self::Release | Self::Replace | Self::Refill)
+        matches!(
+            self,
+            Self::Pay | Self::PayOut | Self::Hold | Self::Release | Self::Replace | Self::Refill | Self::Fill
+        )
     }
 
     fn has_amount(self) -> bool {
-        matches!(self, Self::Pay | Self::PayOut | Self::Hold | Self::Refill | Self::Supply)
+        matches!(self, Self::Pay | Self::PayOut | Self::Hold | Self::Refill | Self::Fill | Self::Supply)
     }
 }
 

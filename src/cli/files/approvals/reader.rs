@@ -130,7 +130,7 @@ impl ApprovalCells<'_> {
         let note = note_without_mark(self.text(Field::Note));
         let details = Details::new(reference, note, None).map_err(|error| error.to_string())?;
         match kind {
-            ApprovalKind::Pay | ApprovalKind::PayOut if details.reference.is_none() => {
+            ApprovalKind::Pay | ApprovalKind::PayOut | ApprovalKind::Fill if details.reference.is_none() => {
                 Err("the reference is empty; without one, each run could pay the row again".to_owned())
             }
             ApprovalKind::Pay => Ok(Details {
@@ -145,7 +145,11 @@ impl ApprovalCells<'_> {
             ApprovalKind::Open | ApprovalKind::Expire | ApprovalKind::Refill | ApprovalKind::StopRefill => {
                 Ok(Details { note: None, schedule: Some(self.schedule(kind)?.into()), ..details })
             }
-            ApprovalKind::PayOut | ApprovalKind::Set(_) | ApprovalKind::Replace | ApprovalKind::Supply => Ok(details),
+            ApprovalKind::PayOut
+            | ApprovalKind::Fill
+            | ApprovalKind::Set(_)
+            | ApprovalKind::Replace
+            | ApprovalKind::Supply => Ok(details),
         }
     }
 

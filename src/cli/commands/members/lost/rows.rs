@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::cli::files::approvals::{ApprovalKind, LostApproval};
 use crate::ledger::home::is_of_home;
 use crate::ledger::split::refund_part_id;
-use crate::ledger::{AccountState, Action, Details, Entry, PaymentPart, Schedule, Supply};
+use crate::ledger::{AccountState, Action, Details, DueMark, Entry, PaymentPart, Schedule, Supply};
 use crate::types::{AccountId, Amount, Height};
 
 /// An entry or a block that the bank lacks.
@@ -68,7 +68,8 @@ pub(super) fn approvals(losses: &[Loss], lost_at: Height) -> Vec<LostApproval> {
 /// Returns true if an entry must be made again.
 fn is_needed(LostEntry { entry, details, .. }: &LostEntry) -> bool {
     match entry.operation.action {
-        // The new home sweeps and refills by itself.
+        // Later sales need the money of a refill. The new home sweeps by itself.
+        Action::Transfer { amount, .. } if details.due == Some(DueMark::Refill) => amount > Amount::ZERO,
         Action::Transfer { .. } if details.is_scheduled() => details.due.is_none(),
         // A refill or a pay-out of nothing matters only for its reference, or for later refunds (L17, L18).
         Action::Transfer { amount: Amount::ZERO, .. } => {
@@ -116,6 +117,7 @@ fn of_entry(LostEntry { entry, details, time_ms }: &LostEntry, lost_at: Height) 
     let schedule = details.schedule.as_deref();
     let refill = schedule.and_then(Schedule::refill);
     let kind = match entry.operation.action {
+        Action::Transfer { .. } if details.due.is_some() => ApprovalKind::Fill,
         Action::Transfer { .. } if refill.is_some() => ApprovalKind::Refill,
         Action::Transfer { .. } if schedule == Some(&Schedule::StopRefill) => ApprovalKind::StopRefill,
         Action::Transfer { .. } if schedule.is_some() => ApprovalKind::Expire,
@@ -128,7 +130,10 @@ fn of_entry(LostEntry { entry, details, time_ms }: &LostEntry, lost_at: Height) 
         Action::Set { state, .. } => ApprovalKind::Set(state),
     };
     let mut details = Details { together: 0, replaces: None, ..details.clone() };
-    if matches!(kind, ApprovalKind::Pay | ApprovalKind::PayOut) {
+    if kind == ApprovalKind::Fill {
+        details = Details::default();
+    }
+    if matches!(kind, ApprovalKind::Pay | ApprovalKind::PayOut | ApprovalKind::Fill) {
         // With a reference, the row is paid once, also after its home has forgotten the id.
         details.reference.get_or_insert_with(|| format!("lost {}:{}", entry.origin, entry.seq).into());
     }
@@ -155,7 +160,7 @@ fn postpone_restrictions(approvals: Vec<LostApproval>) -> Vec<LostApproval> {
         let account = approval.from().whole();
         let mut behind = None;
         match approval.kind {
-            ApprovalKind::Pay | ApprovalKind::Hold => {
+            ApprovalKind::Pay | ApprovalKind::Fill | ApprovalKind::Hold => {
                 for part in &approval.parts {
                     // The hold of a frozen account can still be charged.
                     if approval.details.from_hold.is_none() {

@@ -186,7 +186,7 @@ fn action_of(row: &LostApproval) -> Option<Action> {
     let to = row.to();
     let amount = row.amount();
     match row.kind {
-        ApprovalKind::Pay | ApprovalKind::PayOut => Some(Action::Transfer { from, to, amount }),
+        ApprovalKind::Pay | ApprovalKind::PayOut | ApprovalKind::Fill => Some(Action::Transfer { from, to, amount }),
         ApprovalKind::Hold | ApprovalKind::Release => Some(Action::Hold { from, to, amount }),
         ApprovalKind::Open => Some(Action::Open { account: from }),
         ApprovalKind::Set(state) => Some(Action::Set { account: from, state }),

@@ -13,6 +13,7 @@ use crate::client::{
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{AccountState, Cause, Details, PaymentPart, Price, Reason, Wait};
 use crate::types::Amount;
+use crate::wire::client::ReadLevel;
 
 type Answer = Result<Receipt, ClientError>;
 
@@ -134,6 +135,7 @@ impl RowSender {
                 let supplied = client.supply(account, row.approval.amount(), within).await;
                 return supplied.map_or_else(RowEnd::Failed, |_| RowEnd::Supplied);
             }
+            ApprovalKind::Fill => return self.fill(row).await,
             ApprovalKind::PayOut => return self.pay_out(row).await,
             // Only a refill can pay nothing, and use its reference for that (L17).
             ApprovalKind::Pay if row.approval.amount() == Amount::ZERO => self.balance(row, Price::FillTo).await,
@@ -171,6 +173,22 @@ impl RowSender {
 
     fn delivery(&self) -> Delivery {
         Delivery::new(Wait::Local, self.within).without_deadline(false)
+    }
+
+    /// Repeats the payment of a refill, but not beyond the total: the new home may have refilled the account since.
+    async fn fill(&self, row: &ReplayRow) -> RowEnd {
+        let lost = &row.approval;
+        let balance = match self.client.whole_balance(lost.to(), ReadLevel::Fresh, self.within).await {
+            Ok(balance) => balance.told,
+            Err(error) => return RowEnd::Failed(error),
+        };
+        let lacks = balance.refill.map_or(lost.amount(), |refill| refill.total.saturating_sub(balance.total));
+        if lacks == Amount::ZERO {
+            return RowEnd::Needless("the account is full");
+        }
+        let payment =
+            Payment::new(lost.id, lost.from(), lost.to(), lacks.min(lost.amount())).with(lost.details.clone());
+        row.end(self.pay(&[payment]).await.swap_remove(0))
     }
 
     /// Empties a frozen account, which pays in no other way. Then refunds what that has paid beyond the lost amount:
