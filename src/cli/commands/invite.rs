@@ -13,6 +13,7 @@ use rustls::pki_types::ServerName;
 use serde_json::json;
 
 use self::bank::InvitingBank;
+use self::file::have_same_key;
 use self::limits::LimitFlags;
 use self::plan::{Planner, ShopPlan, TillToken};
 use super::NodesArgs;
@@ -160,7 +161,16 @@ impl Invite {
 
     /// Returns the identity for the invitation of a shop. `--all` writes no invitation that does not exist.
     fn identity(&self, plan: &ShopPlan) -> Result<Option<String>, String> {
-        (!self.all || plan.invitation.exists()).then(|| certs::node_identity(&self.folder, &plan.identity)).transpose()
+        if self.all && !plan.invitation.exists() {
+            return Ok(None);
+        }
+        let name = plan.identity.node;
+        let before = certs::read_file(&self.folder.join(format!("{name}.pem")))?;
+        let identity = certs::node_identity(&self.folder, &plan.identity)?;
+        if before.is_some_and(|before| !have_same_key(&before.text, &identity)) {
+            remark(format_args!("{name} has a new key, which reaches the shop only in {name}.toml"));
+        }
+        Ok(Some(identity))
     }
 
     /// Writes the invitation of a shop. Reports all changes of the shop, and what is left to do.
@@ -174,9 +184,10 @@ impl Invite {
         let name = wanted.node;
         let file = invitation.path.display();
         let is_new = !self.all && !bank.members.contains(&name);
-        let mut must_be_carried = is_new;
+        let takes_settings = bank.takes_new_keys() && !bank.older.contains(&name);
+        let names_setting = !(self.advance.is_empty() && self.peers.is_empty());
+        let mut must_be_carried = is_new || names_setting && !takes_settings;
         if let Some(identity) = identity {
-            let takes_settings = bank.takes_new_keys() && !bank.older.contains(&name);
             let needs_file = !takes_settings || plan.listens_elsewhere || !invitation.has_key_of(&identity);
             let has_changed = invitation.write(&plan.text, &identity, !self.all || needs_file)?;
             must_be_carried |= has_changed && needs_file;
@@ -194,6 +205,10 @@ impl Invite {
             lines.push(format!(
                 "{file} was not here, so the new one has only the addresses that you gave now. Before you take it to a box, \
                  repeat the shop's --http-listen, --client-listen and --peer."
+            ));
+        } else if must_be_carried && !invitation.exists() {
+            lines.push(format!(
+                "The voters cannot tell {name} this change. Invite it by its name, and take {file} to it."
             ));
         } else if must_be_carried {
             lines.push(format!(

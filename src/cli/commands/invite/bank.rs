@@ -16,6 +16,8 @@ pub(super) struct InvitingBank {
     /// The addresses for peers that the voters report.
     pub(super) addresses: BTreeMap<NodeId, String>,
     pub(super) members: BTreeSet<NodeId>,
+    /// The members that are known to only dial out.
+    pub(super) dialling_out: BTreeSet<NodeId>,
     pub(super) left: BTreeSet<NodeId>,
     /// The members with a release that knows no `[settings.NAME]`.
     pub(super) older: BTreeSet<NodeId>,
@@ -43,10 +45,22 @@ impl InvitingBank {
         let level_of = |node| report.believed().filter_map(|status| status.levels.as_ref()?.read.get(node)).max();
         let is_older = |node| level_of(node).is_some_and(|level| *level < level_read_by(SETTINGS_PROTOCOL));
         let older: BTreeSet<_> = members.iter().filter(|node| is_older(*node)).copied().collect();
+        let dialling_out = homes().filter(|(_, at)| at.as_deref().is_some_and(is_dial_out)).map(|(node, _)| *node);
+        let dialling_out = dialling_out.collect();
         let listening = homes().filter(|(_, at)| at.as_deref().is_some_and(|at| !is_dial_out(at)));
         let readers = listening.map(|(node, _)| *node).chain(voters.iter().copied());
         let older_readers = readers.filter(|node| older.contains(node)).collect();
-        Ok(Self { cluster, units, addresses: addresses.collect(), voters, members, left, older, older_readers })
+        Ok(Self {
+            cluster,
+            units,
+            addresses: addresses.collect(),
+            voters,
+            members,
+            dialling_out,
+            left,
+            older,
+            older_readers,
+        })
     }
 
     /// Returns true if the access file may have keys that release 0.6.0 rejects.

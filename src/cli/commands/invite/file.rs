@@ -64,7 +64,7 @@ impl Invitation {
 
     /// Returns true if the invitation has the key of this identity.
     pub(super) fn has_key_of(&self, identity: &str) -> bool {
-        pem_blocks(&self.earlier.text, "PRIVATE KEY") == pem_blocks(identity, "PRIVATE KEY")
+        have_same_key(&self.earlier.text, identity)
     }
 
     /// Writes the copy, and the file itself if it is wanted or there. Returns true if the text has changed.
@@ -76,4 +76,9 @@ impl Invitation {
         }
         Ok(text != self.earlier.text)
     }
+}
+
+/// Returns true if two texts with an identity have the same key.
+pub(super) fn have_same_key(one: &str, other: &str) -> bool {
+    pem_blocks(one, "PRIVATE KEY") == pem_blocks(other, "PRIVATE KEY")
 }

@@ -54,11 +54,13 @@ pub(super) struct Planner<'a> {
 }
 
 impl Planner<'_> {
-    /// Returns the shops that `--all` changes: those with limits or an invitation, unless they are shut out.
+    /// Returns the shops that `--all` changes: those that have limits, dial out or were invited, unless they are shut out.
     pub(super) fn all_shops(&self) -> Vec<NodeId> {
-        let InvitingBank { members, voters, left, .. } = self.bank;
+        let InvitingBank { members, voters, left, dialling_out, .. } = self.bank;
         let sites = &self.access.restrictions.sites;
-        let is_invited = |node: NodeId| Invitation::read(&self.flags.folder, node).is_ok_and(|file| file.exists());
+        let is_invited = |node: NodeId| {
+            dialling_out.contains(&node) || Invitation::read(&self.flags.folder, node).is_ok_and(|file| file.exists())
+        };
         let unlimited = members.iter().filter(|node| !sites.contains_key(node) && is_invited(**node));
         let is_withdrawn = |node: NodeId| {
             let fingerprint = self.identity_of(node).and_then(|identity| identity.fingerprint());
@@ -98,10 +100,11 @@ impl Planner<'_> {
             ("advance", json!((!floats.is_empty()).then_some(floats))),
         ])?;
 
-        let is_limited = self.is_limited(shop, &invitation);
+        let exists = flags.all || invitation.exists() || bank.members.contains(&shop);
+        let is_limited = self.is_limited(shop, exists);
         let hosts = certificate_hosts(hosts, http_listen.map(String::as_str).into_iter().chain([client_listen]));
         let identity = WantedIdentity { node: shop, is_limited, hosts, may_keep_key: bank.takes_new_keys() };
-        let values = self.settings_values(shop, &settings, &invitation, &named_floats);
+        let values = self.settings_values(shop, exists, &settings, &named_floats);
         let mut plan = ShopPlan { identity, invitation, text, voters, listens_elsewhere, values, token: None };
         if is_limited {
             self.add_limits(shop, &mut plan)?;
@@ -110,9 +113,9 @@ impl Planner<'_> {
     }
 
     /// Returns false for a shop that gets the key of a full node, or keeps it.
-    fn is_limited(&self, shop: NodeId, invitation: &Invitation) -> bool {
+    fn is_limited(&self, shop: NodeId, exists: bool) -> bool {
         let Invite { limits, all, .. } = self.flags;
-        let was_unlimited = invitation.exists() && self.identity_of(shop).is_some_and(|own| !own.is_limited());
+        let was_unlimited = exists && self.identity_of(shop).is_some_and(|own| !own.is_limited());
         let has_limits = limits.names_a_limit() || self.access.restrictions.sites.contains_key(&shop);
         !limits.unlimited && (!was_unlimited || has_limits && !all)
     }
@@ -133,8 +136,8 @@ impl Planner<'_> {
     fn settings_values(
         &self,
         shop: NodeId,
+        exists: bool,
         before: &NodeSettings,
-        invitation: &Invitation,
         named_floats: &[Float],
     ) -> Vec<NewValue> {
         let mut values = Vec::new();
@@ -146,11 +149,11 @@ impl Planner<'_> {
         if named_floats.iter().any(|float| !before.floats.contains(float)) {
             values.push(NewValue::new(&section, "advance", json!(float_texts(&before.floats, named_floats))));
         }
-        // Earlier addresses stay, because the voter may not have moved yet.
+        // Earlier addresses stay, because the voter may not have moved yet. The box may have an older invitation than
+        // head office, so it gets an address even if that file has it.
         let text = |(voter, at): &(NodeId, String)| format!("{voter}={at}");
-        let moved = self.flags.peers.iter().map(text).filter(|peer| !invitation.values("peer").contains(peer));
-        let peers = with_all(before.peers.iter().map(text).collect(), moved.collect());
-        if self.bank.members.contains(&shop) && peers.len() > before.peers.len() {
+        let peers = with_all(before.peers.iter().map(text).collect(), self.flags.peers.iter().map(text).collect());
+        if exists && peers.len() > before.peers.len() {
             values.push(NewValue::new(&section, "peer", json!(peers)));
         }
         values

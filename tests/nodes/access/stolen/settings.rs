@@ -118,6 +118,18 @@ async fn d5_a_second_invitation_changes_only_what_its_flags_name() {
     office.fails("paxbank invite keys east --entries 0", "above 0").await;
     office.fails("paxbank invite keys --all --advance '5 GEMS'", "--advance").await;
     assert_eq!(office.text("keys/access.toml"), access);
+
+    // Release 0.6.0 has kept no copy of an invitation.
+    office.run("west", "--config west.toml --client-listen 127.0.0.1:0").await;
+    office.ok("paxbank members add west --deadline 50s; mv west.toml in-the-shop; rm keys/west.invitation").await;
+    let key = office.text("keys/west.pem");
+    office.ok("paxbank invite keys --all --advance 5 | grep settings.west; paxbank invite keys west --advance 6").await;
+    assert_eq!(office.text("keys/west.pem"), key);
+    office.ok("paxbank invite keys west --daily 5 2>&1 | grep 'west has a new key'").await;
+
+    // The box of the south is not added yet, and has left head office with the earlier address.
+    let address = &office.nodes["A"].peer_address;
+    office.ok(&format!("paxbank invite keys --all --peer A={address} | grep 'settings.south. peer'")).await;
 }
 
 #[tokio::test]
