@@ -50,18 +50,17 @@ pub struct PersistenceActor {
     timing: PersistenceTiming,
     /// The records for the next write, with the roles that wait for them.
     waiting: Vec<Persist>,
-    /// Number of urgent requests in `waiting`.
+    /// Number of urgent requests in `waiting`. The timer of postponed records raises it to 1, so that they are written.
     urgent: usize,
     /// True if a timer is running for the writes that are not urgent.
     is_timer_running: bool,
-    /// Duration of the last write.
-    took: Duration,
+    last_write_took: Duration,
     reads: VecDeque<ReadBlocks>,
     head_readers: Vec<HeadReader>,
     under_way: Option<UnderWay>,
     /// True if the last write contained more than one urgent request. Then more are likely to come, and the next write
     /// gathers them first.
-    shared: bool,
+    was_write_shared: bool,
     /// True while a write waits for requests that are about to arrive.
     gathering: bool,
     /// True while the store reads blocks or checks its owner. No write starts meanwhile.
@@ -83,6 +82,7 @@ pub struct PersistenceActor {
 struct UnderWay {
     began: Instant,
     plan: Arc<Plan>,
+    /// Each role with the ticket that it gets back in [`Durable`].
     acks: Vec<(Recipient<Durable>, u64)>,
 }
 
@@ -100,7 +100,8 @@ const SILENT_AFTER: Duration = Duration::from_secs(10);
 /// vote, the proposer makes one or two writes.
 const PUT_OFF_WRITES: u32 = 4;
 
-/// Longest such wait. After more time, nodes that voted for the block would start a round to find its outcome.
+/// Upper limit of the wait for `PUT_OFF_WRITES`. After more time, nodes that voted for the block would start a
+/// round to find its outcome.
 const PUT_OFF_LONGEST: Duration = Duration::from_millis(500);
 
 /// Largest number of waiting readers. Others are rejected, and ask another node or try again.
@@ -119,11 +120,11 @@ impl PersistenceActor {
             waiting: Vec::new(),
             urgent: 0,
             is_timer_running: false,
-            took: Duration::ZERO,
+            last_write_took: Duration::ZERO,
             reads: VecDeque::new(),
             head_readers: Vec::new(),
             under_way: None,
-            shared: false,
+            was_write_shared: false,
             gathering: false,
             reading: false,
             writes_before_read: 0,
@@ -151,7 +152,7 @@ impl PersistenceActor {
         if std::mem::replace(&mut self.is_timer_running, true) {
             return;
         }
-        let some_writes = self.took.saturating_mul(PUT_OFF_WRITES).min(PUT_OFF_LONGEST);
+        let some_writes = self.last_write_took.saturating_mul(PUT_OFF_WRITES).min(PUT_OFF_LONGEST);
         ctx.run_later(self.timing.put_off_max.max(some_writes), |actor, ctx| {
             actor.is_timer_running = false;
             if !actor.waiting.is_empty() {
@@ -169,7 +170,7 @@ impl PersistenceActor {
         }
         if self.urgent > 0 && self.writes_before_read < WRITES_BEFORE_READ_MAX {
             self.writes_before_read += u32::from(!self.reads.is_empty());
-            self.shared = std::mem::take(&mut self.urgent) > 1;
+            self.was_write_shared = std::mem::take(&mut self.urgent) > 1;
             self.write_waiting(ctx);
         } else if let Some(ReadBlocks { mut request, bytes_max, reader }) = self.reads.pop_front() {
             self.writes_before_read = 0;
@@ -238,7 +239,7 @@ impl PersistenceActor {
         ctx.spawn(written.map(move |result, actor, ctx| match result {
             Ok(()) => {
                 actor.failures = 0;
-                actor.took = began.elapsed();
+                actor.last_write_took = began.elapsed();
                 actor.recovered();
                 actor.durable = actor.journal.head().clone();
                 let acks = actor.under_way.take().map(|done| done.acks).unwrap_or_default();
@@ -350,7 +351,7 @@ impl Handler<Persist> for PersistenceActor {
         if self.halted {
             return;
         }
-        // All earlier records are written, or are being written.
+        // A message without records only waits for earlier ones, which are written, or are being written.
         if persist.records.is_empty() && self.waiting.is_empty() {
             match &mut self.under_way {
                 Some(under_way) => under_way.acks.push((persist.reply_to, persist.ticket)),
@@ -366,7 +367,7 @@ impl Handler<Persist> for PersistenceActor {
         }
         let first = self.urgent == 0;
         self.urgent += requests.max(1);
-        if (urgency == Urgency::Soon || self.shared) && first && self.under_way.is_none() {
+        if (urgency == Urgency::Soon || self.was_write_shared) && first && self.under_way.is_none() {
             self.gather(ctx);
         } else {
             self.proceed(ctx);

@@ -3,6 +3,7 @@
 //!
 //! - [`ReconcileActor`] takes `ToReconcile`: HELLOs of peers, gaps that other roles find, and the messages below.
 //! - It sends and answers RECONCILE_REQUEST and R_BLOCKS_REQ, and passes fetched blocks to the Learner.
+//! - It repairs blocks that are damaged in this node's store with copies from peers; see `mending.rs`.
 //! - It announces [`RoleMessage::Admitted`] and [`RoleMessage::Ready`]. [`ReconcileTiming`] has its timeouts.
 //!
 //! A *baby* is a node with a new store, which does not vote until it is admitted. A *zombie* is an admitted node that
@@ -60,7 +61,7 @@ pub struct ReconcileActor {
     timers: BTreeMap<ReconcileTimer, SpawnHandle>,
     prefetched: Option<ReadAhead>,
     /// Fetches copies of the blocks that are damaged in this node's store.
-    mending: BlockRepair,
+    repair: BlockRepair,
     distances: Distances,
     /// Limits the number of blocks that one request asks for.
     portion: Portion,
@@ -90,7 +91,7 @@ impl ReconcileActor {
             timing,
             timers: BTreeMap::new(),
             prefetched: None,
-            mending: BlockRepair::default(),
+            repair: BlockRepair::default(),
             distances: Distances::default(),
             portion: Portion::default(),
             start_delay: Duration::ZERO,
@@ -100,7 +101,7 @@ impl ReconcileActor {
     /// Makes the actor also ask peers for blocks that are damaged in this node's store.
     #[must_use]
     pub fn mending(mut self, damaged: DamagedBlocks) -> Self {
-        self.mending.damaged = damaged;
+        self.repair.damaged = damaged;
         self
     }
 
@@ -111,7 +112,7 @@ impl ReconcileActor {
     }
 
     fn request_repair(&mut self, _: &mut Context<Self>) {
-        if let Some((peer, request)) = self.mending.ask(&self.core.peers_for_old_blocks()) {
+        if let Some((peer, request)) = self.repair.ask(&self.core.peers_for_old_blocks()) {
             self.transmit(peer, request);
         }
     }
@@ -185,6 +186,7 @@ impl ReconcileActor {
     /// Logs why the node does not serve clients yet.
     fn explain_wait(&self) {
         let is_baby = self.core.standing() == Standing::Baby;
+        // A baby waits for the peers that have not confirmed its store yet, and a zombie for voters without a link.
         let peers = if is_baby { self.core.not_cleared() } else { self.core.absent_voters() };
         match self.core.standing() {
             Standing::Baby if self.core.is_joining() => {
@@ -195,6 +197,7 @@ impl ReconcileActor {
                  start of a new or restored bank, leave the flag out"
             ),
             _ if peers.is_empty() => {}
+            // A block is known to name this node's store, so the baby needs that block.
             Standing::Baby if self.core.is_named() => info!("waiting for the block that admits this store"),
             Standing::Baby => warn!(
                 ?peers,
@@ -252,7 +255,7 @@ impl Handler<ToReconcile> for ReconcileActor {
                 return;
             }
             ToReconcile::BlocksResponse(_, response) => {
-                if self.mending.take(response) {
+                if self.repair.take(response) {
                     return;
                 }
                 self.portion.on_response(response.blocks.len(), self.distances.all_answer_within());

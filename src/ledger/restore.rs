@@ -50,7 +50,7 @@ pub(crate) struct Restored {
 }
 
 impl Restored {
-    /// Returns the state of `bank`, plus the entries that can be applied of the newest log of each node.
+    /// Returns the state of `bank`, plus those entries of each node's newest log that can be applied.
     pub(crate) fn new<'a>(bank: &Bank, logs: impl Iterator<Item = &'a SurvivingLog>) -> Self {
         let mut newest: BTreeMap<NodeId, &SurvivingLog> = BTreeMap::new();
         // The unsettled entries of a node were given up when it left the bank.
@@ -127,7 +127,7 @@ impl Restored {
         }
     }
 
-    /// Moves the accounts of all other nodes than the `founders` to the first of these.
+    /// Moves the accounts of all nodes that are not `founders` to the first founder.
     pub(crate) fn park_accounts(&mut self, founders: &BTreeSet<NodeId>) {
         let Some(keeper) = founders.first() else { return };
         for account in self.accounts_outside(founders) {

@@ -2,8 +2,8 @@
 //! R6.
 //!
 //! The acceptor does not know the chain. Each PREPARE and ACCEPT goes to the ledger first, which adds its view:
-//! [`PrepareView`] or [`BlockVerdict`]. A *shop* (`is_site`) is a site without a vote. A *limited* one is not trusted
-//! by the voters.
+//! [`PrepareView`] or [`BlockVerdict`]. A *shop* is a site without a vote, and `is_site` is true for it. A *limited*
+//! shop is not trusted by the voters.
 
 mod invariants;
 
@@ -78,8 +78,8 @@ pub struct Acceptor {
     me: NodeId,
     /// False for a baby: a node with a new store, which the bank has not admitted yet (R11).
     votes: bool,
-    /// True at a site without a vote. It promises and accepts like any node, so that its proposer never reuses a ballot,
-    /// but no majority counts it (V3).
+    /// True at a shop. It promises and accepts like any node, so that its proposer never reuses a ballot, but no
+    /// majority counts it (V3).
     is_site: bool,
     /// True at a limited site. No proposer hears its NACK, so it sends its log whatever it has promised (T2).
     is_limited: bool,
@@ -138,7 +138,8 @@ impl Acceptor {
         self.slot.iter().filter_map(|slot| self.watch(slot.ballot, slot.block.height())).collect()
     }
 
-    /// Watches a vote, if it counts. Only then can it belong to a chosen block that nobody has applied (V3).
+    /// Starts the timer for the outcome of a vote, except at a shop. No majority counts a shop's vote, so no block is
+    /// chosen because of it (V3).
     fn watch(&self, ballot: Ballot, height: Height) -> Option<Effect<AcceptorAction>> {
         (!self.is_site).then(|| act(AcceptorAction::Watch(ballot, height)))
     }
@@ -261,7 +262,7 @@ impl Acceptor {
     }
 
     /// Returns an answer without promise or vote if the message does not fit the height or the promise. Returns `None`
-    /// if it fits.
+    /// if it fits. `own` and `state` are this node's height and state hash, as the ledger has reported them.
     fn decline(&mut self, request: BallotRequest, own: Height, state: Hash) -> Option<Effects> {
         let BallotRequest { from, ballot, height, message } = request;
         // The ledger's answer waited for the log, and is older than a vote at a later height. That vote has replaced an
@@ -280,6 +281,7 @@ impl Acceptor {
             let nack = self.nack(from, ballot, height, NackKind::Behind, own, state);
             return Some(vec![act(AcceptorAction::Gap(Height(height.0 - 1))), nack]);
         }
+        // T2: no proposer hears the NACK of a limited site, so it answers even a PREPARE with a lower ballot.
         if self.is_limited && self.is_site && matches!(message, Message::Prepare(_)) {
             return None;
         }
@@ -300,12 +302,13 @@ impl Acceptor {
         std::iter::once(Effect::Persist(Record::Promise(ballot))).chain(overtaken).collect()
     }
 
-    /// Returns the news for this node's proposer if another node has a ballot above the promise.
+    /// Returns [`AcceptorAction::Overtaken`] if another node has a ballot above the promise.
     fn overtaken(&self, from: NodeId, ballot: Ballot, promised_at: Option<Height>) -> Option<Effect<AcceptorAction>> {
         let is_new_rival = from != self.me && self.promise < Some(ballot);
         is_new_rival.then(|| act(AcceptorAction::Overtaken(ballot, promised_at)))
     }
 
+    /// Returns a NACK for a message about the height `asked`. `height` and `state` are those of this node.
     fn nack(
         &self,
         to: NodeId,

@@ -5,6 +5,8 @@
 //! also reports back what its sender has seen of the receiver. So a node notices if its own store was lost or rolled
 //! back.
 //!
+//! In this module, a node *votes* once its store is admitted (R11). So does a shop, though no majority counts it.
+//!
 //! - [`Link::hello`] returns this node's HELLO. [`Link::judge`] accepts the peer's, or returns a [`LinkRefusal`].
 //! - [`Link::send`] and [`Link::receive`] pass messages, and return [`LinkAction`]s.
 //! - [`Link::on_connection`] and [`Link::on_heartbeat`] take the events of the network and the clock.
@@ -36,28 +38,28 @@ pub enum LinkAction {
     Send(Message),
     /// Deliver this message to its role.
     Deliver(Message),
-    /// Like `Send`.
+    /// Like `Send`, for a [`ShopMessage`].
     SendShop(ShopMessage),
-    /// Like `Deliver`.
+    /// Like `Deliver`, for a [`ShopMessage`].
     DeliverShop(ShopMessage),
     /// The content of the peer's HELLO, for the reconciliation and the node.
     Heard {
         /// The incarnation of this node that the peer knows.
         knows: Option<Incarnation>,
-        /// Its height.
+        /// The peer's height.
         height: Height,
-        /// The address at which it serves clients.
+        /// The address at which the peer serves clients.
         client_address: Option<String>,
-        /// The newest protocol version that it speaks.
+        /// The newest protocol version that the peer speaks.
         newest: u32,
-        /// The height of the last change of the nodes that it knows of.
+        /// The height of the last change of the nodes that the peer knows of.
         members: Height,
     },
     /// The state of this node that the peer has seen, for the roles that own it.
     Witness(KnownOfYou),
     /// The link may be used.
     Up {
-        /// The peer votes.
+        /// True if the peer's store is admitted.
         votes: bool,
     },
     /// The link may no longer be used.
@@ -98,7 +100,8 @@ pub struct Link {
     level: u8,
     /// The stores of the nodes, according to this node's chain.
     members: Members,
-    /// True while that chain lacks the restore block of the bank. The stores that it names have ended (B3).
+    /// True while this node's chain lacks the restore block of the bank. The stores that the chain names until then
+    /// have ended (B3).
     lacks_restore: bool,
     /// The height of the last change of the nodes that the peer knew of when it was let in.
     peer_members_height: Height,
@@ -170,7 +173,7 @@ impl Link {
         Self { lacks_restore, ..self }
     }
 
-    /// Marks this node as a voter, and sends a HELLO that announces it.
+    /// Marks this node's store as admitted, and sends a HELLO that announces it.
     pub fn admit(&mut self) -> Effects {
         self.votes = true;
         self.send_hello()
@@ -206,6 +209,7 @@ impl Link {
         if self.lacks_restore {
             return Vec::new();
         }
+        // Look for a store that the chain names for the peer, and that differs from the known one.
         let store = members.store_of(self.peer).filter(|store| self.known.incarnation != Some(*store));
         // A peer that knows of a later change is right about itself, and this node catches up.
         let store = store.filter(|_| self.peer_members_height <= members.changed());
@@ -402,15 +406,14 @@ impl Link {
             newest: hello.newest,
             members: hello.members,
         }));
-        // The state of another incarnation says nothing about this store. The peer's refusal has said that it was
-        // another one.
+        // If the peer knows another store of this node, the state that it has seen says nothing about this store.
         if hello.known.incarnation.is_none_or(|known| known == self.own.incarnation) {
             effects.push(act(LinkAction::Witness(hello.known.clone())));
             effects.extend(self.overtaken(&hello));
         }
         // A process never stops voting, so a HELLO that says otherwise is an older one that arrived late.
-        let voted = self.greeted.is_some_and(|(epoch, votes)| epoch == hello.epoch && votes);
-        let votes = hello.votes || voted;
+        let has_voted = self.greeted.is_some_and(|(epoch, votes)| epoch == hello.epoch && votes);
+        let votes = hello.votes || has_voted;
         let now = (hello.epoch, votes);
         let before = self.greeted.replace(now);
         if before.is_some_and(|(epoch, _)| epoch != hello.epoch) {
@@ -449,7 +452,8 @@ impl Link {
 
     /// Returns the HELLO for the peer. All that it says is durable.
     pub fn hello(&self) -> Hello {
-        // A site that waits to return after a restore would otherwise stop another one that is catching up (B4).
+        // A node that is not admitted does not tell the peer that the peer's store has ended. Otherwise a site that
+        // waits to return after a restore would stop another one that is catching up (B4).
         let incarnation = self.known.incarnation.filter(|store| self.votes || *store != ENDED_STORE);
         Hello {
             version: PROTOCOL_VERSION,

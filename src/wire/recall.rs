@@ -31,6 +31,8 @@ pub enum Condition {
 /// A node's memory of an id for one account. Of the answers of several sites, the greatest one counts (S10).
 ///
 /// This is no outcome, because it may not be durable yet. It tells a client where to repeat its request.
+///
+/// The order of the variants matters: if several sites know an id, the client prefers the site with the greatest one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]

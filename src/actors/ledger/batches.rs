@@ -22,15 +22,22 @@ pub(super) struct UnansweredBatch {
     pub(super) reply_to: Recipient<Answers>,
 }
 
+/// A batch in the index of its client. Sorted by tag first. Several batches can have the same tag.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct TaggedBatch {
+    /// Tag of the first request.
+    tag: u64,
+    number: u64,
+}
+
 #[expect(clippy::disallowed_types, reason = "looked up, and never gone through")]
-type Clients = std::collections::HashMap<Recipient<Answers>, BTreeSet<(u64, u64)>, foldhash::fast::RandomState>;
+type ByClient = std::collections::HashMap<Recipient<Answers>, BTreeSet<TaggedBatch>, foldhash::fast::RandomState>;
 
 /// All batches with missing answers.
 #[derive(Default)]
 pub(super) struct Batches {
     by_number: BTreeMap<u64, UnansweredBatch>,
-    /// First tag and number of each batch, by client.
-    clients: Clients,
+    by_client: ByClient,
     /// Number of the newest batch.
     last: u64,
 }
@@ -39,7 +46,10 @@ impl Batches {
     /// Adds a batch, and returns its number.
     pub(super) fn open(&mut self, batch: UnansweredBatch) -> u64 {
         self.last += 1;
-        self.clients.entry(batch.reply_to.clone()).or_default().insert((batch.tag, self.last));
+        self.by_client
+            .entry(batch.reply_to.clone())
+            .or_default()
+            .insert(TaggedBatch { tag: batch.tag, number: self.last });
         self.by_number.insert(self.last, batch);
         self.last
     }
@@ -70,18 +80,19 @@ impl Batches {
     /// Removes a batch.
     fn close(&mut self, number: u64) {
         let Some(UnansweredBatch { tag, reply_to, .. }) = self.by_number.remove(&number) else { return };
-        if let Some(numbers) = self.clients.get_mut(&reply_to) {
-            numbers.remove(&(tag, number));
-            if numbers.is_empty() {
-                self.clients.remove(&reply_to);
+        if let Some(batches) = self.by_client.get_mut(&reply_to) {
+            batches.remove(&TaggedBatch { tag, number });
+            if batches.is_empty() {
+                self.by_client.remove(&reply_to);
             }
         }
     }
 
-    /// Returns the batches of a client that begin with one of these tags.
-    pub(super) fn of(&self, reply_to: &Recipient<Answers>, tags: &[u64]) -> BTreeSet<u64> {
-        let Some(numbers) = self.clients.get(reply_to) else { return BTreeSet::new() };
-        tags.iter().flat_map(|tag| numbers.range((*tag, 0)..=(*tag, u64::MAX))).map(|(_, number)| *number).collect()
+    /// Returns the numbers of the batches of a client that begin with one of these tags.
+    pub(super) fn numbers_by_tags(&self, reply_to: &Recipient<Answers>, tags: &[u64]) -> BTreeSet<u64> {
+        let Some(batches) = self.by_client.get(reply_to) else { return BTreeSet::new() };
+        let with_tag = |tag| batches.range(TaggedBatch { tag, number: 0 }..=TaggedBatch { tag, number: u64::MAX });
+        tags.iter().copied().flat_map(with_tag).map(|batch| batch.number).collect()
     }
 }
 
@@ -97,14 +108,14 @@ mod tests {
         let numbers = [(&one, 10), (&other, 10), (&one, 20), (&one, 10)].map(|(reply_to, tag)| {
             batches.open(UnansweredBatch { tag, ids: Vec::new(), open: 2, reply_to: reply_to.clone() })
         });
-        assert_eq!(batches.of(&one, &[10, 11]), BTreeSet::from([numbers[0], numbers[3]]));
-        assert_eq!(batches.of(&other, &[20, 10]), BTreeSet::from([numbers[1]]));
+        assert_eq!(batches.numbers_by_tags(&one, &[10, 11]), BTreeSet::from([numbers[0], numbers[3]]));
+        assert_eq!(batches.numbers_by_tags(&other, &[20, 10]), BTreeSet::from([numbers[1]]));
         batches.close(numbers[0]);
         assert!(!batches.by_number.contains_key(&numbers[0]));
-        assert_eq!(batches.of(&one, &[10, 20]), BTreeSet::from([numbers[2], numbers[3]]));
+        assert_eq!(batches.numbers_by_tags(&one, &[10, 20]), BTreeSet::from([numbers[2], numbers[3]]));
         numbers.into_iter().for_each(|number| batches.close(number));
         assert!(
-            batches.by_number.is_empty() && batches.clients.is_empty(),
+            batches.by_number.is_empty() && batches.by_client.is_empty(),
             "nothing is kept of a client that went away"
         );
     }

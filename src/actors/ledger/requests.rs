@@ -152,7 +152,7 @@ impl Handler<StopWaiting> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, StopWaiting { tags, reply_to }: StopWaiting, ctx: &mut Context<Self>) {
-        let batches = self.batches.of(&reply_to, &tags);
+        let batches = self.batches.numbers_by_tags(&reply_to, &tags);
         // Requests that wait for their turn are decided first, because the client needs their outcome.
         let undecided = self.turns.take_all_of(&reply_to, |batch| batches.contains(&batch));
         self.keep_time();

@@ -132,8 +132,11 @@ impl<R: BufRead> ArchiveReader<R> {
     pub(in crate::cli) fn next_block(&mut self) -> Result<Option<Arc<Block>>, CommandFailure> {
         let Some(block) = self.next_line()? else {
             self.is_over = true;
-            // The file is complete if it grows, or has reached the announced height.
-            let Some(announced) = self.announced.filter(|height| *height != self.height) else { return Ok(None) };
+            // A growing file may end after any block.
+            let Some(announced) = self.announced else { return Ok(None) };
+            if announced == self.height {
+                return Ok(None);
+            }
             let name = self.name();
             let line = self.line + 1;
             let here = self.height;
@@ -141,7 +144,9 @@ impl<R: BufRead> ArchiveReader<R> {
                 "{name}, line {line}: the file ends after block {here}, its first line says {announced}: it was cut"
             )));
         };
-        if let Some(height) = self.announced.filter(|height| *height == self.height) {
+        // No block may follow the announced last one.
+        if self.announced == Some(self.height) {
+            let height = self.height;
             return Err(self.damage(&format!("the first line says that block {height} is the last")));
         }
         let block = block.block().map_err(|what| self.damage(&what))?;

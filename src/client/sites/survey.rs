@@ -46,7 +46,7 @@ pub(in crate::client) enum Ability {
 
 /// The questions of a survey.
 pub(in crate::client) struct Questions {
-    /// The sites that decide if they can. A survey waits for them while they are starting.
+    /// The sites that decide if they can. A survey asks them from the start, and asks again while they are starting.
     pub(super) preferred: BTreeSet<NodeId>,
     /// Ids with their accounts. Each site is asked about its own part.
     pub(in crate::client) ids: Vec<(TransferId, AccountId)>,
@@ -57,7 +57,8 @@ pub(in crate::client) struct Questions {
     pub(in crate::client) named: Option<BTreeSet<NodeId>>,
     /// The remote parts that the requests name. A limited site is not believed about the ids of others (T4).
     pub(super) named_parts: BTreeSet<AccountId>,
-    /// The sites that get the time to connect over a slow line (D8). `None` stands for all.
+    /// The sites that get the time to connect over a slow line, before the survey asks any site (D8). `None` stands
+    /// for all.
     pub(super) needed: Option<Vec<NodeId>>,
 }
 

@@ -1,6 +1,7 @@
 //! The invariants of a home. Debug builds check them after each step, so a test fails at the step that breaks one.
 //!
-//! Each check computes from the chain and the log what the home keeps up to date entry by entry.
+//! The checks are on [`LocalBank`], the field of a [`Home`](super::Home) that has its settled state and its log. A home
+//! updates its spendable money and its debts entry by entry. The checks compute them again from that state and the log.
 
 use std::collections::BTreeMap;
 

@@ -51,13 +51,39 @@ struct ShelfPosition {
 }
 
 /// Returns the class of a size. Each size below 4 has its own class. From there on, there are four classes between a
-/// power of two and the next.
+/// power of two and the next:
+///
+/// | sizes | 0 | 1 | ... | 7 | 8-9 | 10-11 | 12-13 | 14-15 | 16-19 | 20-23 | ... |
+/// |-------|---|---|-----|---|-----|-------|-------|-------|-------|-------|-----|
+/// | class | 0 | 1 | ... | 7 | 8   | 9     | 10    | 11    | 12    | 13    | ... |
 fn class_of(size: u32) -> u8 {
     let class = match size.checked_ilog2() {
         None | Some(0 | 1) => size,
+        // The two bits after the highest one select one of the four classes.
         Some(power) => 4 * (power - 1) + ((size >> (power - 2)) & 3),
     };
-    u8::try_from(class).expect("there are 124")
+    u8::try_from(class).expect("there are 124 classes")
+}
+
+/// Returns true if `size`, which must not be 0, is the smallest of its class.
+///
+/// The three highest bits of a size determine its class. So all lower bits of the smallest size are 0, as in 20, which
+/// is `0b10100`.
+#[inline]
+fn begins_class(size: u32) -> bool {
+    let without_trailing_zeros = size >> size.trailing_zeros();
+    without_trailing_zeros <= 0b111
+}
+
+/// Returns the shelf at `index`, counting through the lists of all `classes` in their order.
+fn nth_shelf(classes: &[Vec<ShelfId>], mut index: usize) -> Option<ShelfId> {
+    for shelves in classes {
+        match shelves.get(index) {
+            Some(shelf) => return Some(*shelf),
+            None => index -= shelves.len(),
+        }
+    }
+    None
 }
 
 impl Fullest {
@@ -72,8 +98,8 @@ impl Fullest {
     #[inline]
     pub(super) fn record_growth(&mut self, shelf: ShelfId) {
         match self.positions.get_mut(shelf.index()) {
-            // The fast path: only a size with at most three significant bits begins a class.
-            Some(ShelfPosition { size, .. }) if (*size + 1) >> (*size + 1).trailing_zeros() >= 8 => *size += 1,
+            // The fast path: the shelf stays in its class.
+            Some(ShelfPosition { size, .. }) if !begins_class(*size + 1) => *size += 1,
             _ => drop(self.resize_shelf(shelf, self.size(shelf) + 1)),
         }
     }
@@ -135,17 +161,11 @@ impl Fullest {
         if all == 0 {
             return self.last().into_iter().collect();
         }
+        // Take shelves at equal distances, from a random start.
         let step = all.div_ceil(count);
         let first = self.entropy.below(all as u64);
-        let nth = |mut index: usize| {
-            above.iter().find_map(|shelves| {
-                let found = shelves.get(index).copied();
-                index = index.wrapping_sub(shelves.len());
-                found
-            })
-        };
         let first = usize::try_from(first).unwrap_or(0);
-        (0..all).step_by(step).filter_map(|index| nth((first + index) % all)).collect()
+        (0..all).step_by(step).filter_map(|index| nth_shelf(above, (first + index) % all)).collect()
     }
 }
 

@@ -2,6 +2,9 @@
 //!
 //! A *shelf* maps these ids to their outcomes. Its *horizon* is the largest id that it has forgotten. The *watermark*
 //! is the number (seq) of the home's last settled entry.
+//!
+//! A shelf has two containers. Plain approvals that arrive in ascending order are compact *rows* in the queue `recent`.
+//! All other outcomes are in the map `others`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -68,7 +71,7 @@ const IN_LOG_MAX: usize = 1_024;
 /// other outcomes. Changes of the shelf do not move it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::ledger) struct ShelfCursor {
-    others: bool,
+    is_in_others: bool,
     id: Option<TransferId>,
 }
 
@@ -107,7 +110,7 @@ impl Shelf {
         prefetch(self);
     }
 
-    /// Prefetches the end of the row, where the next approval goes.
+    /// Prefetches the end of `recent`, where the next approval goes.
     pub(super) fn prefetch_end(&self) {
         if let Some(last) = self.recent.back() {
             // A row may end in the next cache line.
@@ -190,6 +193,7 @@ impl Shelf {
         rows: &mut usize,
         mut visit: impl FnMut(Seq, TransferId, Content),
     ) -> bool {
+        // Moves the cursor to an id, or returns false if no rows are left.
         let mut advance = |cursor: &mut ShelfCursor, id: TransferId| {
             let passes = *rows > 0;
             if passes {
@@ -198,7 +202,7 @@ impl Shelf {
             }
             passes
         };
-        if !cursor.others {
+        if !cursor.is_in_others {
             let first = cursor.id.map_or(0, |last| self.recent.partition_point(|approved| approved.id() <= last));
             for approved in self.recent.range(first..).take_while(|approved| approved.seq <= seq) {
                 if !advance(cursor, approved.id()) {
@@ -206,7 +210,7 @@ impl Shelf {
                 }
                 visit(approved.seq, approved.id(), approved.content(account, existing));
             }
-            *cursor = ShelfCursor { others: true, id: None };
+            *cursor = ShelfCursor { is_in_others: true, id: None };
         }
         let first = cursor.id.map_or(Bound::Unbounded, |last| Bound::Excluded((last, account)));
         for ((id, _), (content, outcome)) in self.others().range((first, Bound::Unbounded)) {
@@ -301,6 +305,8 @@ impl Shelf {
         let mut forgotten = Forgotten::default();
         let mut after = Bound::Unbounded;
         let mut reads_left = count + IN_LOG_MAX;
+        // Merges both containers by id. Each turn finds the next forgettable outcome in `others`, forgets the rows
+        // before it, and then that outcome.
         loop {
             let others = self.others().range((after, Bound::Unbounded)).take(reads_left).inspect(|_| reads_left -= 1);
             let other = others.filter(|(_, known)| forgettable(known)).map(|(key, _)| *key).next();
@@ -327,7 +333,7 @@ impl Shelf {
     fn count_evictable(&self, count: usize, id: Option<TransferId>, watermark: Seq) -> usize {
         let passes = |approved: &Approved| approved.seq <= watermark && id.is_none_or(|id| approved.id() < id);
         let count = count.min(self.recent.len());
-        // Ids and seqs ascend. Mostly the last row alone decides, and the others are not read.
+        // Ids and seqs ascend. So if the last row passes, as it usually does, the earlier ones need not be read.
         match count.checked_sub(1) {
             Some(last) if !passes(&self.recent[last]) => self.recent.partition_point(passes),
             _ => count,

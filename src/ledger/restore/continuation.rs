@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::SurvivingLog;
 use crate::ledger::bank::{Bank, BlockFault, EntryFault};
@@ -30,7 +31,7 @@ pub(crate) struct Continuation {
 
 struct ComparedLog {
     log: SurvivingLog,
-    /// The first entry for whose seq the chain has another one.
+    /// The first seq at which the log and the chain have different entries.
     contradiction: Option<Seq>,
 }
 
@@ -99,10 +100,12 @@ impl Continuation {
         self.bank.advance(self.bank.check(block)?);
         self.bank.learn_ids(block);
         for run in block.runs() {
-            let place = run.operations.len() - 1;
-            let time_ms = block.extras_of(run.origin).time_ms(place).unwrap_or(run.operations[place].id.unix_ms());
+            let last = run.operations.len() - 1;
+            let time_ms = block.extras_of(run.origin).time_ms(last).unwrap_or(run.operations[last].id.unix_ms());
             self.last_entries.insert(run.origin, LastEntry { seq: run.last(), time_ms });
-            for ComparedLog { log, contradiction } in self.logs.iter_mut().filter(|own| own.log.node == run.origin) {
+            for ComparedLog { log, contradiction } in
+                self.logs.iter_mut().filter(|compared| compared.log.node == run.origin)
+            {
                 let differs = |settled: &Entry| log.entry(settled.seq).is_some_and(|logged| logged != settled);
                 *contradiction = contradiction.or_else(|| run.entries().find(differs).map(|entry| entry.seq));
             }
@@ -115,14 +118,15 @@ impl Continuation {
         let fork = self.bank.height();
         let fork_time_ms = self.last_entries.values().map(|last| last.time_ms).max();
         let mut blocks = Vec::new();
-        // A client may have heard "settled" for this block, although no survivor has applied it.
+        // The block of the highest vote may have been chosen and reported as settled, although no survivor applied it.
         let fitting = votes.iter().filter(|vote| self.bank.check(&vote.block).is_ok());
         let vote = fitting.max_by_key(|vote| vote.ballot).filter(|vote| vote.block.entry_count() > 0);
         if let Some(vote) = vote {
             self.append(vote.block.clone(), &mut blocks);
         }
         let voted = vote.map_or(0, |vote| vote.block.entry_count());
-        // A log may have waited for a higher level (L12), so the raise comes before the logs.
+        // The restore block needs level 5 (B1). The raise comes before the logs, because they may have entries that
+        // waited for a higher level (L12).
         if self.bank.level() < LEVEL_FIFTH {
             self.append(self.block_of(Change::Level(LEVEL_FIFTH)), &mut blocks);
         }
@@ -160,7 +164,8 @@ impl Continuation {
         })
     }
 
-    /// Composes blocks from the logs as a proposer does, until no further entry passes. Returns the rest.
+    /// Composes blocks from the logs as a proposer does, until no further entry passes. Returns the entries that
+    /// remain in each log.
     fn settle(
         &mut self,
         logs: &BTreeMap<NodeId, ComparedLog>,
@@ -168,9 +173,12 @@ impl Continuation {
     ) -> BTreeMap<NodeId, LostLogEnd> {
         let agreeing = logs.iter().filter(|(_, compared)| compared.contradiction.is_none());
         let candidates = agreeing.map(|(node, compared)| (*node, Arc::new(compared.log.candidate()))).collect();
+        // No running node composes these blocks, and any number of logs is enough.
+        let own_log = None;
+        let majority: usize = 0;
+        let block_bytes_max = HomeLimits::default().block_bytes_max;
         let rejected = loop {
-            let (composition, _) =
-                compose(&self.bank, &candidates, None, 0_usize, HomeLimits::default().block_bytes_max);
+            let (composition, _) = compose(&self.bank, &candidates, own_log, majority, block_bytes_max);
             match composition.value {
                 Value::Built(block) => self.append(block, blocks),
                 _ => break composition.rejected,
@@ -188,17 +196,19 @@ impl Continuation {
         logs.iter().filter_map(rest).collect()
     }
 
+    /// Returns the restore block, whose hash is the new cluster id.
     fn restore_block(&self, fork: Height, voters: BTreeSet<NodeId>, now_ms: u64, mut entropy: Entropy) -> Arc<Block> {
         let earlier = self.cluster();
         let nodes = self.bank.nodes().collect();
         let horizon = self.horizon(now_ms);
         let change = Restoration { earlier, fork, nodes, voters, horizon, random: 0 };
         let forks = self.bank.members().lineage().map_or(&[][..], Lineage::earlier);
-        let marks: BTreeSet<_> = forks.iter().map(|fork| fork.cluster).chain([earlier]).map(stream_mark).collect();
-        // The new id must show its genesis, and differ from all earlier ones in positions of event streams.
+        let used_marks: BTreeSet<_> = forks.iter().map(|fork| fork.cluster).chain([earlier]).map(stream_mark).collect();
+        // Try random numbers until the hash fits, which takes about 4,096 tries. It must end with the same three hex
+        // digits as the genesis. And its stream mark, which names the bank in positions of event streams, must be new.
         loop {
             let block = self.block_of(Change::Restore(Restoration { random: entropy.number(), ..change.clone() }));
-            if may_descend_from(block.hash(), self.genesis) && !marks.contains(&stream_mark(block.hash())) {
+            if may_descend_from(block.hash(), self.genesis) && !used_marks.contains(&stream_mark(block.hash())) {
                 return block;
             }
         }
@@ -207,10 +217,12 @@ impl Continuation {
     /// Returns the last id that a lost store may have refused or cancelled (R16). A settled id that is far ahead of the
     /// clock does not count, because it would lock out all clients whose clocks are right.
     fn horizon(&self, now_ms: u64) -> TransferId {
-        let [clock, limit] = [HORIZON_AHEAD, IDS_AHEAD_MAX]
-            .map(|ahead| TransferId::from_parts(now_ms.saturating_add(ahead.as_secs() * 1_000), u128::MAX));
+        let last_id_after =
+            |ahead: Duration| TransferId::from_parts(now_ms.saturating_add(ahead.as_secs() * 1_000), u128::MAX);
+        let lowest_horizon = last_id_after(HORIZON_AHEAD);
+        let highest_horizon = last_id_after(IDS_AHEAD_MAX);
         let settled = self.bank.nodes().filter_map(|node| self.bank.newest_id_of(node));
-        settled.filter(|id| *id <= limit).fold(clock, Ord::max)
+        settled.filter(|id| *id <= highest_horizon).fold(lowest_horizon, Ord::max)
     }
 }
 

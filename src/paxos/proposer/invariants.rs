@@ -28,7 +28,7 @@ impl Proposer {
             assert_eq!(height, self.height.next(), "invariant R6: the round is not for the next height");
         }
         if let Phase::Composing(collection) = &self.phase
-            && collection.asked
+            && collection.has_sent_prepare
         {
             let promised = collection.promises.keys();
             assert!(self.voters.are_enough(promised.clone()), "invariant R4: only {promised:?} have promised");

@@ -1,7 +1,7 @@
 //! The format of the blocks file: a page with a header, then batches of blocks.
 //!
-//! Each batch begins on a new page, so that synced pages are never written again. A [`RecordFrame`] precedes each record. The
-//! rest of a batch's last page is filled with zeros.
+//! Each batch begins on a new page, so that synced pages are never written again. A [`RecordFrame`] precedes each
+//! record. The rest of a batch's last page is filled with zeros.
 
 use std::io;
 use std::ops::{Range, RangeInclusive};
@@ -15,6 +15,9 @@ use super::wal::{PAGE, WalPlace};
 use crate::store::record::{self, BlocksFileEnd, BlocksHeader, Kind};
 use crate::store::{StoreError, Stream};
 use crate::types::Hash;
+
+/// The record kind of the header. It has no kind of its own, and shares that of the write-ahead log's header.
+const HEADER_KIND: Kind = Kind::WalHeader;
 
 /// Size of the parts in which a batch is written.
 const PART_BYTES: usize = 1 << 20;
@@ -54,7 +57,7 @@ impl BlocksFile {
     }
 
     pub(super) fn write_header(&self, store: Hash) -> io::Result<()> {
-        let header = record::encode(BlocksHeader::KEY, Kind::WalHeader, &BlocksHeader { store });
+        let header = record::encode(BlocksHeader::KEY, HEADER_KIND, &BlocksHeader { store });
         let mut page = Vec::with_capacity(PAGE);
         page.extend_from_slice(&(header.len() as u64).to_le_bytes());
         page.extend_from_slice(&header);
@@ -78,7 +81,7 @@ impl BlocksFile {
             self.file.read(0, &mut page)?;
             let header = page.split_first_chunk().and_then(|(length, rest)| {
                 let header = rest.get(..usize::try_from(u64::from_le_bytes(*length)).ok()?)?;
-                record::decode::<BlocksHeader>(BlocksHeader::KEY, Kind::WalHeader, header).ok()
+                record::decode::<BlocksHeader>(BlocksHeader::KEY, HEADER_KIND, header).ok()
             });
             if let Some(BlocksHeader { store }) = header {
                 return Ok(OwningStore::Store(store));
@@ -88,26 +91,28 @@ impl BlocksFile {
         Ok(if length <= PAGE as u64 { OwningStore::Nobody } else { OwningStore::Unknown })
     }
 
-    /// Appends blocks and syncs them. Returns the new length, which the database must store.
+    /// Appends blocks after `committed`, the end that the database has, and syncs them. Each block is given as its
+    /// height and its record. Returns the new end, which the database must store.
     ///
     /// Until then the blocks are not committed, and can be appended again.
     pub(super) fn append<'a>(
         &self,
-        settled: BlocksFileEnd,
+        committed: BlocksFileEnd,
         blocks: impl Iterator<Item = (u64, &'a [u8])>,
     ) -> Result<BlocksFileEnd, StoreError> {
         let failed = |error: io::Error| StoreError::NotWritten(format!("{}: {error}", self.name));
-        let mut height = settled.height;
-        let mut last = settled.last;
-        let mut at = settled.end.max(PAGE as u64);
+        let mut height = committed.height;
+        let mut last_block_at = committed.last;
+        // `part` buffers the bytes that will be written at the position `at`. The first page is the header.
+        let mut at = committed.end.max(PAGE as u64);
         let mut part = Vec::new();
-        for (id, record) in blocks {
-            if id != height + 1 {
+        for (next_height, record) in blocks {
+            if next_height != height + 1 {
                 return Err(StoreError::missing(Stream::Chain.key(height + 1)));
             }
-            height = id;
-            last = at + part.len() as u64;
-            self.encode_framed(last, id, record, &mut part);
+            height = next_height;
+            last_block_at = at + part.len() as u64;
+            self.encode_framed(last_block_at, height, record, &mut part);
             if part.len() >= PART_BYTES {
                 let pages = part.len() / PAGE * PAGE;
                 self.write_at(at, &part[..pages]).map_err(failed)?;
@@ -115,14 +120,14 @@ impl BlocksFile {
                 at += pages as u64;
             }
         }
-        if height == settled.height {
-            return Ok(settled);
+        if height == committed.height {
+            return Ok(committed);
         }
         // Overwrite the rest of the page, because a killed process may have left a frame there.
         part.resize(part.len().next_multiple_of(PAGE), 0);
         self.write_at(at, &part).map_err(failed)?;
         self.file.sync_data().map_err(failed)?;
-        Ok(BlocksFileEnd { height, last, end: at + part.len() as u64 })
+        Ok(BlocksFileEnd { height, last: last_block_at, end: at + part.len() as u64 })
     }
 
     /// Adds a record with its frame and padding to `part`.

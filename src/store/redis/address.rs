@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use super::tls::{RedisTls, has_name};
+use super::tls::{RedisTls, is_valid_server_name};
 use crate::types::shell::quoted_path;
 
 const PORT: u16 = 6379;
@@ -85,7 +85,7 @@ impl FromStr for RedisAddress {
             (RedisPlace::Tcp { host, port }, database)
         } else if let Some(rest) = text.strip_prefix("rediss://") {
             let (host, port, database) = parse_tcp(rest)?;
-            if !has_name(&host) {
+            if !is_valid_server_name(&host) {
                 return Err("the host is not a valid name for a certificate");
             }
             (RedisPlace::Tls { host, port }, database)

@@ -238,7 +238,7 @@ fn alert_advice(alert: AlertDescription, address: &RedisAddress) -> String {
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
 /// Returns true if a certificate can be valid for this host.
-pub(super) fn has_name(host: &str) -> bool {
+pub(super) fn is_valid_server_name(host: &str) -> bool {
     ServerName::try_from(host).is_ok()
 }
 

@@ -16,8 +16,10 @@
 //! later process finds the same id, or finds that it has expired too. Therefore no two ids of a line are ever executed,
 //! even if requests are still in transit.
 //!
-//! A *triplet* is the payer, payee and amount of a line. A *probe* asks whether an id has expired, without moving
-//! money: it is a payment to an account that cannot exist.
+//! A *triplet* is a payer, a payee and an amount. A line that lists several accounts has one for each.
+//! `line.triplets()` returns all, and `line.triplet` is the first.
+//!
+//! A *probe* asks whether an id has expired, without moving money: it is a payment to an account that cannot exist.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +39,17 @@ use crate::wire::wall_clock_ms;
 /// Maximum number of accounts in `ForgottenPayments::expired`. Beyond it, the map is cleared and learned again.
 const ACCOUNTS_MAX: usize = 100_000;
 
+/// Accounts that cannot pay now, because their ids have expired beyond the clock of their home.
+type AccountsWithoutValidId = BTreeSet<AccountId>;
+
+/// Bounds of the binary search for the last expired step of an account.
+struct StepRange {
+    /// The last step that is known to have expired.
+    expired: u64,
+    /// The first later step that counts as valid.
+    valid: u64,
+}
+
 /// The expired ids of a run, and the lines that were paid before their ids expired.
 pub(super) struct ForgottenPayments {
     client: Client,
@@ -45,8 +58,8 @@ pub(super) struct ForgottenPayments {
     past: EarlierPayments,
     /// Greatest id of each account that is known to have expired before `past` was read.
     expired: RefCell<BTreeMap<AccountId, TransferId>>,
-    /// Greatest expired id of each account for which a call of `learn` waits.
-    waiting: RefCell<BTreeMap<AccountId, TransferId>>,
+    /// Greatest expired id of each account that calls of `learn` have queued for the next search.
+    queued: RefCell<BTreeMap<AccountId, TransferId>>,
     /// Held by the call of `learn` that asks the homes for all waiting calls. Reading what is known needs no lock.
     learning: Mutex<()>,
 }
@@ -70,7 +83,7 @@ impl ForgottenPayments {
             within,
             past,
             expired: RefCell::default(),
-            waiting: RefCell::default(),
+            queued: RefCell::default(),
             learning: Mutex::default(),
         }
     }
@@ -122,7 +135,7 @@ impl ForgottenPayments {
     pub(super) async fn learn_of_lines(
         &self,
         lines: impl Iterator<Item = (&TransferLine, TransferId)>,
-    ) -> Result<BTreeSet<AccountId>, SearchError> {
+    ) -> Result<AccountsWithoutValidId, SearchError> {
         let mut expired = Vec::new();
         let mut probes = Vec::new();
         for (line, id) in lines {
@@ -136,11 +149,11 @@ impl ForgottenPayments {
             let transfers: Vec<_> =
                 probes.iter().map(|(from, id)| Transfer(*id, *from, unknown_payee, Amount::new(1))).collect();
             let replies = self.client.transfers(&transfers, Wait::Local, self.within).await;
-            for (probe, reply) in probes.into_iter().zip(replies) {
+            for ((payer, id), reply) in probes.into_iter().zip(replies) {
                 match reply {
-                    Ok(Outcome::Unknown(Unknown { why: Why::Expired, .. })) => expired.push(probe),
+                    Ok(Outcome::Unknown(Unknown { why: Why::Expired, .. })) => expired.push((payer, id)),
                     Ok(Outcome::Refused(_)) | Err(ClientError::Conflict(_)) => {}
-                    other => return Err(format!("{} cannot be asked about: {other:?}", probe.0).into()),
+                    other => return Err(format!("{payer} cannot be asked about: {other:?}").into()),
                 }
             }
         }
@@ -150,28 +163,27 @@ impl ForgottenPayments {
     /// Finds out how to go on after homes have answered that these ids have expired. [`Self::next`] then returns the
     /// next action.
     ///
-    /// Returns the accounts for which there is no valid id, because their ids have expired beyond the clock of their
-    /// home.
+    /// Returns the accounts whose lines cannot go on. The set is normally empty.
     pub(super) async fn learn(
         &self,
         ids: impl Iterator<Item = (AccountId, TransferId)>,
-    ) -> Result<BTreeSet<AccountId>, SearchError> {
-        // Announce the ids of this call, so that the call that gets the lock next searches for them, too. Each search
+    ) -> Result<AccountsWithoutValidId, SearchError> {
+        // Queue the ids of this call, so that the call that gets the lock next searches for them, too. Each search
         // settles the logs and reads the log of a home, so thousands of lines in progress have to share one.
-        let mut asked = BTreeMap::new();
-        ids.for_each(|(account, id)| raise(&mut asked, account, id));
-        asked.iter().for_each(|(account, id)| raise(&mut self.waiting.borrow_mut(), *account, *id));
+        let mut own_ids = BTreeMap::new();
+        ids.for_each(|(account, id)| raise(&mut own_ids, account, id));
+        own_ids.iter().for_each(|(account, id)| raise(&mut self.queued.borrow_mut(), *account, *id));
         let _guard = self.learning.lock().await;
         // Another call may have done the work while this one waited for the lock.
-        asked.retain(|account, id| self.expired.borrow().get(account).is_none_or(|known| known < &*id));
-        if asked.is_empty() {
+        own_ids.retain(|account, id| self.expired.borrow().get(account).is_none_or(|greatest| greatest < &*id));
+        if own_ids.is_empty() {
             return Ok(BTreeSet::new());
         }
         // This call now works for all that wait. It establishes the three conditions at the top of this file.
-        let mut learned = self.waiting.take();
-        asked.into_iter().for_each(|(account, id)| raise(&mut learned, account, id));
-        let homes: BTreeSet<NodeId> = learned.keys().map(AccountId::home).collect();
-        let without_valid_id = self.raise_to_last_expired(&mut learned).await?;
+        let mut all_ids = self.queued.take();
+        own_ids.into_iter().for_each(|(account, id)| raise(&mut all_ids, account, id));
+        let homes: BTreeSet<NodeId> = all_ids.keys().map(AccountId::home).collect();
+        let without_valid_id = self.raise_to_last_expired(&mut all_ids).await?;
         for home in homes {
             // Settles twice: a home with a full log keeps requests pending that it could approve, until the next
             // settlement makes room.
@@ -181,12 +193,12 @@ impl ForgottenPayments {
             self.past.read_new_entries(&self.client, home, self.within).await?;
         }
         // Accounts without a valid id are not recorded, so that other calls search again and get the same answer.
-        learned.retain(|account, _| !without_valid_id.contains(account));
-        let mut known = self.expired.borrow_mut();
-        if known.len() + learned.len() > ACCOUNTS_MAX {
-            known.clear();
+        all_ids.retain(|account, _| !without_valid_id.contains(account));
+        let mut expired = self.expired.borrow_mut();
+        if expired.len() + all_ids.len() > ACCOUNTS_MAX {
+            expired.clear();
         }
-        learned.into_iter().for_each(|(account, id)| raise(&mut known, account, id));
+        all_ids.into_iter().for_each(|(account, id)| raise(&mut expired, account, id));
         Ok(without_valid_id)
     }
 
@@ -198,7 +210,7 @@ impl ForgottenPayments {
     async fn raise_to_last_expired(
         &self,
         expired: &mut BTreeMap<AccountId, TransferId>,
-    ) -> Result<BTreeSet<AccountId>, SearchError> {
+    ) -> Result<AccountsWithoutValidId, SearchError> {
         let mut without_valid_id = BTreeSet::new();
         if expired.values().all(|id| self.ids.step_of(*id) == 0) {
             return Ok(without_valid_id);
@@ -208,21 +220,23 @@ impl ForgottenPayments {
             clocks.insert(home, self.client.clock_for_ids(home).await);
         }
         let now_ms = |home: NodeId| clocks.get(&home).copied().flatten().unwrap_or_else(wall_clock_ms);
-        // Range of each search: the last step that is known to have expired, and the first that is not.
         let mut ranges = BTreeMap::new();
         for (account, id) in &*expired {
-            let last = self.ids.step_of(*id);
+            let expired_step = self.ids.step_of(*id);
             let now_ms = now_ms(account.home());
-            if last >= self.ids.last_step_at(now_ms) {
+            let current_step = self.ids.step_at(now_ms);
+            // A home also accepts some steps that are ahead of its clock.
+            let last_accepted_step = self.ids.last_step_at(now_ms);
+            if expired_step >= last_accepted_step {
                 without_valid_id.insert(*account);
-            } else if last > 0 {
-                ranges.insert(*account, (last, last.max(self.ids.step_at(now_ms)) + 1));
+            } else if expired_step > 0 {
+                ranges.insert(*account, StepRange { expired: expired_step, valid: expired_step.max(current_step) + 1 });
             }
         }
         let unknown_payee = self.unknown_payee().await?;
         loop {
-            let open = ranges.iter().filter(|(_, (last, next))| next - last > 1);
-            let probes: Vec<_> = open.map(|(account, (last, next))| (*account, last.midpoint(*next))).collect();
+            let open = ranges.iter().filter(|(_, range)| range.valid - range.expired > 1);
+            let probes: Vec<_> = open.map(|(account, range)| (*account, range.expired.midpoint(range.valid))).collect();
             if probes.is_empty() {
                 break;
             }
@@ -232,15 +246,15 @@ impl ForgottenPayments {
             let transfers: Vec<_> = probes.iter().map(probe).collect();
             let replies = self.client.transfers(&transfers, Wait::Local, self.within).await;
             for ((account, step), reply) in probes.into_iter().zip(replies) {
-                let Some((last, next)) = ranges.get_mut(&account) else { continue };
+                let Some(range) = ranges.get_mut(&account) else { continue };
                 match reply? {
                     Outcome::Unknown(Unknown { id, why: Why::Expired }) => {
-                        *last = step;
+                        range.expired = step;
                         // Only the id that the home has named counts: greater ids of the same step may not have
                         // expired.
                         raise(expired, account, id);
                     }
-                    Outcome::Refused(_) => *next = step,
+                    Outcome::Refused(_) => range.valid = step,
                     other => return Err(format!("{account} cannot be asked about: {other:?}").into()),
                 }
             }

@@ -66,7 +66,7 @@ impl Client {
     }
 }
 
-/// Returns true if the site of `part` says "never" to a request that another site may have approved.
+/// Returns true if the site of `part` will never make the request, but another site may have approved it.
 fn may_be_contradicted(receipt: &Receipt, part: AccountId) -> bool {
     match (&receipt.outcome, &receipt.cause) {
         // This site has the hold, so no other site can have charged it.

@@ -40,10 +40,13 @@ impl Client {
         patience: Duration,
     ) -> Vec<AccountId> {
         let Some(id) = request.sent_id else { return Vec::new() };
-        let parts = [None, Some(Known::Forgotten)].map(|known| self.parts_with(survey, id, request.account(), known));
+        let silent = self.parts_with(survey, id, request.account(), None);
+        let forgetful = self.parts_with(survey, id, request.account(), Some(Known::Forgotten));
+        // An approval is in doubt, too, if the request avoids its site: a freeze may be only in that site's memory, or
+        // wait in the log of a limited site.
         let mut suspects = self.parts_with(survey, id, request.account(), Some(Known::Approved));
         suspects.retain(|part| request.avoids(*part, survey));
-        for part in parts.concat() {
+        for part in silent.into_iter().chain(forgetful) {
             if !part.is_remote_part() || self.may_exist(part, survey, patience).await {
                 suspects.push(part);
             }
@@ -51,7 +54,8 @@ impl Client {
         suspects
     }
 
-    /// Returns false if all sites that can decide say that their chains lack an account, and not all are cut off.
+    /// Returns true unless an account is known not to exist. That is known if all sites that can decide say that their
+    /// chains lack it, and at least one of them is not cut off.
     pub(in crate::client) async fn may_exist(&self, account: AccountId, survey: &Survey, patience: Duration) -> bool {
         let sites: Vec<_> = survey.able_sites().filter(|_| !patience.is_zero()).collect();
         let until = Instant::now() + patience;
