@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The size of a manual that a developer finishes in an evening.
-const MANUAL_BYTES_MAX: usize = 230_000;
+/// The size of a page that is read in one sitting. A page above it is split, or loses a topic.
+const PAGE_BYTES_MAX: usize = 12_000;
 const README_BYTES_MAX: usize = 8_000;
 const PAGES_AT_THE_TOP: [&str; 4] = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"];
 /// Terms of the internals. The glossary has the words that users' pages use for them.
@@ -79,9 +79,10 @@ fn codes(file: &Path) -> Vec<String> {
 }
 
 #[test]
-fn the_manual_is_short() {
-    let (manual, readme) = (users_pages().iter().map(|page| read(page).len()).sum::<usize>(), read("README.md").len());
-    assert!(manual <= MANUAL_BYTES_MAX, "the users' pages have {manual} bytes; move details to docs/internals");
+fn each_page_is_short() {
+    let long: Vec<_> = users_pages().into_iter().filter(|page| read(page).len() > PAGE_BYTES_MAX).collect();
+    assert!(long.is_empty(), "split these pages, or move a topic to docs/internals: {long:?}");
+    let readme = read("README.md").len();
     assert!(readme <= README_BYTES_MAX, "the README has {readme} bytes");
 }
 

@@ -15,9 +15,12 @@ use crate::bank::{Bank, Stores};
 use crate::manual::demo::Demo;
 use crate::process::PATIENCE;
 
-const PAGE: &str = include_str!("../../../docs/recipes.md");
+/// The two pages whose recipes follow each other in one bank.
+const CARDS: &str = concat!(include_str!("../../../docs/recipes.md"), include_str!("../../../docs/office.md"));
+const TILLS: &str = include_str!("../../../docs/tills.md");
+const CHAIN: &str = include_str!("../../../docs/chain.md");
 const DEPLOYMENT: &str = include_str!("../../../docs/deployment.md");
-const UPGRADING: &str = include_str!("../../../docs/upgrading.md");
+const OLDER_RELEASES: &str = include_str!("../../../docs/internals/older-releases.md");
 
 /// The recipes that follow each other in one bank.
 const IN_ONE_BANK: [&str; 9] = [
@@ -34,7 +37,8 @@ const IN_ONE_BANK: [&str; 9] = [
 
 /// Returns the code blocks of a recipe, each with its language.
 pub fn blocks(heading: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
-    blocks_of(PAGE, heading)
+    let page = [CARDS, TILLS, CHAIN].into_iter().find(|page| page.contains(&format!("\n## {heading}\n")));
+    blocks_of(page.expect("a page has this recipe"), heading)
 }
 
 /// Returns the code blocks of a section of any page, each with its language.
@@ -172,7 +176,7 @@ async fn the_downgrade_recipe_gathers_the_money_of_each_account_at_its_home() {
         let (status, reply) = bank.json(&command.split(' ').collect::<Vec<_>>()).await;
         assert_eq!(status, 0, "{command}: {reply}");
     }
-    let (_, section) = UPGRADING.split_once("\n### Go back to 0.2.0\n").unwrap();
+    let (_, section) = OLDER_RELEASES.split_once("\n## Go back to 0.2.0\n").unwrap();
     let script = section.split("```sh\n").nth(1).unwrap().split("```").next().unwrap();
     let (directory, nodes) = (tempfile::tempdir().unwrap(), bank.addresses());
     let mut gathered = 0;

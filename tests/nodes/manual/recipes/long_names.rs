@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use paxos_banking::client::State;
 use tokio::time::Instant;
 
-use super::{IN_ONE_BANK, PAGE, blocks_of, credits, run_examples, shell};
+use super::{CARDS, IN_ONE_BANK, TILLS, blocks_of, credits, run_examples, shell};
 use crate::bank::{Bank, NAMES, Stores};
 use crate::http::requests::Http;
 use crate::process::PATIENCE;
@@ -103,7 +103,7 @@ async fn bank_in_regions(genesis: &str) -> Bank {
 #[tokio::test]
 async fn the_recipes_for_cards() {
     let (bank, directory) = (bank_in_regions(GENESIS).await, tempfile::tempdir().unwrap());
-    let (page, http, mut ids) = (renamed(PAGE), Http::of(&bank, "A").await, BTreeMap::new());
+    let (page, http, mut ids) = (renamed(CARDS), Http::of(&bank, "A").await, BTreeMap::new());
     for (language, block) in IN_ONE_BANK.into_iter().flat_map(|heading| blocks_of(page, renamed(heading))) {
         match language {
             "console" => run_examples(with_sorted_report(block), directory.path(), &bank.addresses(), &mut ids).await,
@@ -130,7 +130,7 @@ async fn the_recipe_for_credits() {
 #[tokio::test]
 async fn the_recipe_of_a_till() {
     let (bank, directory) = (bank_in_regions(&GENESIS.replace("1000", "20000")).await, tempfile::tempdir().unwrap());
-    let blocks = |wanted| blocks_of(renamed(PAGE), renamed("A till")).filter(move |(language, _)| *language == wanted);
+    let blocks = |wanted| blocks_of(renamed(TILLS), renamed("A till")).filter(move |(language, _)| *language == wanted);
     let node = Http::of(&bank, "C").await.at.replace("http://", "");
     let code: String = blocks("python").map(|(_, code)| code.replace("127.0.0.1:8080", &node)).collect();
     // Orders have UUIDs, too.

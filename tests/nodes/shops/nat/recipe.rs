@@ -99,7 +99,7 @@ impl Bakery {
 async fn the_recipe_of_a_chain_of_shops() {
     let Some(chain) = Chain::without_nodes(&["north", "south"]) else { return };
     let mut bakery = Bakery { chain, exports: BTreeMap::new() };
-    let steps: Vec<_> = blocks("A chain of shops").map(|(_, block)| block).collect();
+    let steps: Vec<_> = blocks("A bakery with two shops").map(|(_, block)| block).collect();
     let [setup, card, cut, night, sunday] = steps[..] else { panic!("{steps:?}") };
     assert!(setup.lines().count() <= 12);
     bakery.follow(setup).await;
