@@ -82,7 +82,10 @@ impl StatusReport {
         if self.nodes.get(&site).is_none_or(Option::is_none) {
             let verb = if report.state == State::Stopped { "has stopped, and reports" } else { "reports" };
             if report.state == State::Stopped || report.reason.is_some() {
-                add(true, format!("{verb}: {:?}", report.reason.as_deref().unwrap_or_default()));
+                add(
+                    report.state != State::Ready,
+                    format!("{verb}: {:?}", report.reason.as_deref().unwrap_or_default()),
+                );
             }
             if let Some(trouble) = &report.trouble {
                 add(false, format!("has reported: {trouble:?}"));
