@@ -9,8 +9,9 @@
 //! Each actor passes its messages to the role's core, writes the records that the core returns, and then performs its
 //! actions. An action waits in the [`outbox`] until Persistence has confirmed the writes before it.
 //!
-//! A role does not know who receives its messages: `src/paxos/roles/route.rs` says so. Actors share no state, with one
-//! exception: the Listener sees when the connections of its clients were last active.
+//! A role does not know who receives its messages: `src/paxos/roles/route.rs` says so. The roles affect each
+//! other only through messages. The actors that serve clients and sockets also share some state, such as the counters
+//! of the metrics, the rights of clients, the health of the index, and when each connection was last active.
 
 pub(crate) mod accept;
 pub mod acceptor;

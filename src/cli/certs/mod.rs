@@ -61,7 +61,8 @@ struct New {
     /// The nodes, each with the host names or addresses of its machine, separated by commas.
     #[arg(value_name = "NODE=HOST,...", value_parser = node)]
     nodes: Vec<(NodeId, Vec<String>)>,
-    /// Name of a client; repeat the flag for each one. A client called admin gets all rights except spending money.
+    /// Name of a client; repeat the flag for each one. A client called admin may read and open all accounts, settle,
+    /// and change the members.
     #[arg(long = "client", value_name = "NAME")]
     clients: Vec<ClientName>,
 }
