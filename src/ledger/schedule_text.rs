@@ -2,8 +2,9 @@
 
 use std::str::FromStr;
 
-use super::{ExpiryRule, Period, Term};
-use crate::types::AccountId;
+use super::{Period, Term};
+#[cfg(feature = "cli")]
+use {super::ExpiryRule, crate::types::AccountId};
 
 impl FromStr for Period {
     type Err = &'static str;
@@ -31,9 +32,9 @@ impl FromStr for Term {
     }
 }
 
+#[cfg(feature = "cli")]
 impl ExpiryRule {
     /// Like [`ExpiryRule::new`], for a pattern such as `gift-*`.
-    #[cfg(feature = "cli")]
     pub(crate) fn for_pattern(pattern: &str, rest_to: AccountId) -> Result<Self, &'static str> {
         let is_name = |prefix: &&str| prefix.is_empty() || AccountId::new(prefix, rest_to.home()).is_ok();
         let prefix = pattern.trim_end_matches("@*").strip_suffix('*').filter(is_name);
