@@ -134,7 +134,11 @@ impl Absences {
             Happened::Link(LinkChanged { peer, up: true, .. }) => {
                 self.set(*peer, None);
                 // The shop runs again, perhaps with a release that sends no reports.
-                self.contacts.entry(*peer).or_default().news.report.take_if(|report| report.state == State::Stopped);
+                let report = self.contacts.get_mut(peer).and_then(|contact| contact.news.report.as_mut());
+                if let Some(report) = report.filter(|report| report.state == State::Stopped) {
+                    report.state = State::Zombie;
+                    report.reason = None;
+                }
             }
             Happened::Link(_) => self.saved_ms = None,
             Happened::Applied(block) => {
