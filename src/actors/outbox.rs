@@ -55,7 +55,8 @@ impl<A> Outbox<A> {
         self.pass_on(released)
     }
 
-    /// See [`ReleaseQueue::push_past_blocks`].
+    /// Adds an action that need not wait for the writes of ordinary blocks. [`ReleaseQueue::push_past_blocks`] names
+    /// the writes for which it waits.
     #[must_use = "what is returned here has left the queue"]
     pub fn push_past_blocks(&mut self, action: A) -> Option<A> {
         let released = self.queue.push_past_blocks(action);

@@ -111,7 +111,7 @@ impl Service {
         Ok(StatementPage { entries: found.into_values().rev().collect(), next, ..StatementPage::new(account, height) })
     }
 
-    /// Returns the results of `pick` for the newest entries of a window for which it has one.
+    /// Returns the newest entries of a window that `pick` accepts, in the form that it gives them.
     async fn newest_own_entries<T>(
         &self,
         LogWindow { height, before, count }: LogWindow,
@@ -139,6 +139,7 @@ impl Service {
         let mut visit = |Entry { origin, seq, operation }: Entry, time_ms: Option<u64>, details: Option<&Details>| {
             if origin == self.node && wanted.contains(&seq) {
                 let time_ms = time_ms.unwrap_or_else(|| operation.id.unix_ms());
+                // The entries of a refund to several payers have an id each. Lists show them under the refund's id.
                 match refunds.relabel(&operation, details) {
                     Some((id, details)) => visitor(seq, Operation { id, ..operation }, time_ms, Some(&details)),
                     None => visitor(seq, operation, time_ms, details),

@@ -1,4 +1,4 @@
-//! The description of a payment that [`Order`](crate::client::Order) has replaced.
+//! The predecessor of [`Order`](crate::client::Order), kept so that programs for earlier releases still compile.
 
 use std::time::Duration;
 

@@ -1,5 +1,6 @@
 //! Sends legs that more than one site could decide: those with a reference that name a site, holds, and the ends of
 //! holds. `deciding.rs` has the rule for the site (S10). It is the same for a single leg, in a batch, and in a group.
+//! All tries of an order must reach the same site, because two sites could each pay it once.
 //!
 //! A *leg* is one payment, hold or refund. The legs of a *batch* are independent, and those of a *group* are all made
 //! or none. A *part* is the money of an account at one site. The *survey* has the answers of the sites, and *patience*
@@ -31,7 +32,9 @@ impl CheckedLeg {
     fn site_request_kind(&self) -> Option<SiteRequestKind> {
         let Payment { from, details, .. } = &self.payment;
         match (self.instead_of, details.from_hold) {
+            // The site of such a leg is fixed.
             _ if self.manner.is_alone || self.is_pinned => None,
+            // A hold that replaces another one goes to the site of the old hold.
             (Some(hold), _) => Some(SiteRequestKind::EndOfHold(hold)),
             // A charge or release that names a remote part has named the site of its hold.
             (None, Some(hold)) => (!from.is_remote_part()).then_some(SiteRequestKind::EndOfHold(hold)),
@@ -62,8 +65,8 @@ impl Client {
             }
             let survey = &self.survey_for(&by_payer.concat(), patience).await;
             let requests: &Vec<_> = &by_payer.iter().map(|requests| self.best_known(requests, survey)).collect();
-            // 2. Choose the site of each leg. Thousands may need further questions, and those that come late do
-            // without.
+            // 2. Choose the site of each leg. Thousands may need further questions. Legs whose turn comes after
+            // `routed_by` are routed by the survey alone.
             let patience_until = |end: Instant| patience.min(end.saturating_duration_since(Instant::now()));
             let routed_by = Instant::now() + patience.max(delivery.left() / 2);
             let route = |index: usize| async move {
@@ -123,36 +126,36 @@ impl Client {
             let patience = self.patience(delivery.left());
             let survey = self.survey_for(&requests, patience).await;
             let request = self.best_known(&requests, &survey).unwrap_or(requests[0]);
-            let first = match self.route(request, &survey, patience).await {
+            let of_lead = match self.route(request, &survey, patience).await {
                 Route::To(part) => {
                     let routed: Vec<_> = legs.iter().map(|leg| leg.at_site_of(part)).collect();
                     let results = self.deliver(&routed, delivery).await.into_iter().zip(&routed);
                     let results: Vec<_> = results.map(|(result, leg)| Ok(result?.or_by(leg.payment.from))).collect();
-                    let first = self.conclude(request, &survey, part, results[lead].clone(), patience).await;
+                    let checked = self.conclude(request, &survey, part, results[lead].clone(), patience).await;
                     // If the check has changed the result of the leading leg, the other legs must follow it.
-                    if first == results[lead] {
+                    if checked == results[lead] {
                         return results;
                     }
-                    first
+                    checked
                 }
                 Route::Ended(result) => *result,
             };
             let mut results = Vec::new();
             for leg in legs {
-                results.push(self.like_first(leg, &first, delivery.left()).await);
+                results.push(self.follow_lead(leg, &of_lead, delivery.left()).await);
             }
             results
         })
     }
 
     /// Returns the result of a leg of a group, given that of the leading leg, which did not come from the group's site.
-    async fn like_first(
+    async fn follow_lead(
         &self,
         leg: &CheckedLeg,
-        first: &Result<Receipt, ClientError>,
+        of_lead: &Result<Receipt, ClientError>,
         within: Duration,
     ) -> Result<Receipt, ClientError> {
-        let mut receipt = first.clone()?;
+        let mut receipt = of_lead.clone()?;
         match (&mut receipt.outcome, receipt.payer) {
             (Outcome::Approved(_), Some(part)) => {
                 let leg = leg.at_site_of(part);
@@ -228,8 +231,8 @@ impl Client {
     }
 }
 
-/// Returns true if a group has a reference and names a site, and a home of its payers could make it as well. A group
-/// that pays into a part at that site may spend the money there.
+/// Returns true if a group has a reference and names a site, and a home of its payers could make it as well. That is
+/// false if the group pays one of its own payers, because it may need that money at the named site.
 fn is_group_at_site(legs: &[CheckedLeg]) -> bool {
     let payers = || legs.iter().flat_map(CheckedLeg::payers);
     let can_move = |leg: &CheckedLeg| {

@@ -3,6 +3,9 @@
 //!
 //! The *parts* of an account are the account itself and its parts at other nodes (*sites*). Each site sets the state
 //! of its own part, so the order in which entries of different sites arrive does not matter.
+//!
+//! The *book* has the spendable money of each account at a *place*, its index. It also has a copy of each state, so
+//! that a payment needs no search.
 
 use super::places::TransferAccounts;
 use crate::ledger::encumbrances::AccountEvent;
@@ -34,8 +37,8 @@ impl LocalBank {
         self.encumbrances.state(part) == AccountState::Frozen
     }
 
-    /// Returns true if both accounts exist, are open, have no end, and count in the bank's own unit. This holds for nearly all
-    /// requests.
+    /// Returns true if both accounts exist, are open, never expire, and count in the bank's own unit. This holds for
+    /// nearly all requests.
     #[inline]
     pub(in crate::ledger::home) fn are_plain(&self, accounts: TransferAccounts) -> bool {
         [accounts.from, accounts.to].into_iter().all(|place| place.is_some_and(|at| self.book.is_plain(at)))
@@ -57,11 +60,13 @@ impl LocalBank {
                 self.own_usable_place(*from).into_iter().for_each(|at| self.book.reserve(at, held.amount));
             }
             AccountEvent::Ended(id) => {
-                if let (Some(held), Some(at)) = (self.encumbrances.hold(*id), self.own_usable_place(id.0)) {
+                let (payer, _) = *id;
+                if let (Some(held), Some(at)) = (self.encumbrances.hold(*id), self.own_usable_place(payer)) {
                     self.book.credit(at, held.amount);
                 }
             }
             &AccountEvent::State(account, _) | &AccountEvent::Replaced { part: account, .. } => {
+                // The copy in the book is computed from the new state.
                 self.encumbrances.apply(event);
                 return self.cache_state(account);
             }
@@ -70,7 +75,7 @@ impl LocalBank {
         self.encumbrances.apply(event);
     }
 
-    /// Computes holds, debts and states again, from the chain and the log.
+    /// Computes holds, debts and states again, from the chain and the log. The book must have no reservations yet.
     pub(in crate::ledger::home) fn rebuild_encumbrances(&mut self) {
         let own = self.bank.marks().holds().filter(|((from, _), _)| self.is_home_of(*from));
         let settled = own.map(|(id, held)| AccountEvent::Held(id, held.clone()));

@@ -2,6 +2,9 @@
 //!
 //! The scan goes back through the entries of one account after the other, and skips the spans outside the period. An
 //! account that has not moved since before the period needs no read at all.
+//!
+//! The index has a *row* for each transfer, in the order of the chain. A *span* is a run of one account's entries with
+//! their earliest and latest time. The scan works in short *turns*, so that other questions get their answers between.
 
 use std::io;
 use std::ops::Range;
@@ -114,7 +117,8 @@ impl ReportScan {
         }
         let outside =
             index.widest_span(cursor, |span| span.latest_ms < period_ms.start || span.earliest_ms >= period_ms.end)?;
-        // An opening balance comes before any period, so its span is skipped only if all of that does.
+        // An opening balance counts as before any period. So the first span of an account is read, even if its times
+        // lie after the period.
         if let Some(span) = outside.filter(|span| span.before > 0 || span.latest_ms < period_ms.start) {
             walk.cursor.at = cursor.at.before(&span);
             if span.latest_ms < period_ms.start {
@@ -134,7 +138,8 @@ impl ReportScan {
                 let [from, to] = index.owners(&transfer)?;
                 let sign = if transfer.accounts[0] == cursor.account { -1 } else { 1 };
                 let booking = self.call.booking(transfer.special, Booking::Settled);
-                // A move between parts is no turnover. An earlier one counts, because the other part may skip it.
+                // A move between parts is no turnover. Before the period both of its sides must count: the other part
+                // may take its side from a balance, without reading the entry.
                 if from.account != to.account || transfer.time_ms < period_ms.start {
                     walk.sums.book(&period_ms, transfer.time_ms, sign * i128::from(transfer.amount.units()), booking);
                 }
