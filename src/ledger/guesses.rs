@@ -51,11 +51,11 @@ impl Guesses {
         self.add(minute_ms, minute_ms.saturating_add(MINUTE_MS - 1));
     }
 
-    /// Ends the open period, because the voters have told the time.
-    pub(super) fn close(&mut self, now_ms: u64) {
-        if let Some(since_ms) = self.open_since_ms.take() {
-            self.add(since_ms.min(now_ms), now_ms);
-        }
+    /// Ends the open period, because the voters have told the time. Returns its beginning.
+    pub(super) fn close(&mut self, now_ms: u64) -> Option<u64> {
+        let since_ms = self.open_since_ms.take()?;
+        self.add(since_ms.min(now_ms), now_ms);
+        Some(since_ms)
     }
 
     fn add(&mut self, first_ms: u64, last_ms: u64) {

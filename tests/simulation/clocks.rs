@@ -118,7 +118,8 @@ async fn clocks_are_wrong(seed: u64) {
     for _ in 0..16 {
         run.bank.0.set(Set::Lie).await;
         match run.bank.0.entropy.below(5) {
-            0 => VOTER_LEAD_MS.set(run.any_lead_ms()),
+            // Two clocks that are wrong in the same way would confirm each other.
+            0 => VOTER_LEAD_MS.set(run.any_lead_ms() / 3),
             1 => run.set_line(!run.is_cut_off).await,
             2 => run.restart().await,
             _ => SHOP_LEAD_MS.set(run.any_lead_ms()),

@@ -44,6 +44,10 @@ pub(super) const REASON_MAX: usize = 400;
 /// The first byte of a TLS connection. A node without TLS reads it as the highest byte of a frame's length.
 const HANDSHAKE: usize = 0x16;
 
+/// The time by which an empty frame may leave later than a HELLO. The connection waits that much longer, so that it
+/// survives the same stalls of its line. The link does not, because tills wait until it notices a dead line (D8).
+const EMPTY_FRAME_DELAY: Duration = Duration::from_millis(1_500);
+
 /// The time for which a refused peer can read the reason.
 const FAREWELL: Duration = Duration::from_secs(1);
 
@@ -266,7 +270,7 @@ impl Connection {
         port: &LinkPort,
         hello: Hello,
     ) -> Ended {
-        let Self { from, to, access, shown, dialled, timing } = self;
+        let Self { from, to, access, shown, dialled, mut timing } = self;
         let (queue, waiting) = mpsc::channel(QUEUE_MAX);
         let opened =
             Opened { peer, port: port.clone(), hello: Box::new(hello), secured: shown.is_some(), dialled, queue };
@@ -274,6 +278,9 @@ impl Connection {
             return Ended::Stopping;
         };
         network.do_send(ConnectionReport { who: peer.to_string(), what: None, serious: false, dialled: false });
+        if saves_traffic {
+            timing.silence += EMPTY_FRAME_DELAY;
+        }
         let ended = tokio::select! {
             biased;
             ended = receive(from, peer, port, shop_port, network, &timing) => ended.or_farewell(),

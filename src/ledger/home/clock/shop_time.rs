@@ -3,6 +3,8 @@
 //! The shop takes the time from the voters, and goes on from there by its steady clock. Until it has heard a majority
 //! of them after a start, it *guesses*.
 
+use std::ops::RangeInclusive;
+
 use serde::{Deserialize, Serialize};
 
 use crate::ledger::{Deadline, Guesses};
@@ -11,12 +13,30 @@ use crate::ledger::{Deadline, Guesses};
 /// when it leaves, and then has to pass the line.
 const TOLERANCE_MS: u64 = 2_000;
 
+/// The largest difference at which one clock confirms another, in milliseconds.
+const AGREEMENT_MS: u64 = 3_600_000;
+
+/// The time by which a new id may be older than its entry, in milliseconds.
+const ID_AGE_MS: u64 = 10_000;
+
+/// The number of remembered lags.
+const LAGS_MAX: usize = 8;
+
+/// A guess that has turned out to be behind the voters' time.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+struct Lag {
+    /// The times that the guess has shown.
+    dated_ms: RangeInclusive<u64>,
+    by_ms: u64,
+}
+
 /// The facts about the time that a shop keeps for its next start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SavedTime {
     /// A time that the voters' clocks have reached, in milliseconds since 1970.
     pub(crate) floor_ms: Option<u64>,
     pub(crate) guesses: Guesses,
+    lags: Vec<Lag>,
 }
 
 /// A time of the voters, and the time of the steady clock at that moment.
@@ -32,6 +52,8 @@ pub(super) struct ShopTime {
     reading: Option<Reading>,
     has_heard_voters: bool,
     guesses: Guesses,
+    /// The newest comes first.
+    lags: Vec<Lag>,
 }
 
 impl ShopTime {
@@ -39,10 +61,11 @@ impl ShopTime {
     pub(super) fn resume(&mut self, saved: SavedTime, now: Deadline) {
         self.reading = saved.floor_ms.map(|ms| Reading { ms, at: now });
         self.guesses = saved.guesses;
+        self.lags = saved.lags;
     }
 
     pub(super) fn saved(&self, now: Deadline) -> SavedTime {
-        SavedTime { floor_ms: self.floor_ms(now), guesses: self.guesses.clone() }
+        SavedTime { floor_ms: self.floor_ms(now), guesses: self.guesses.clone(), lags: self.lags.clone() }
     }
 
     pub(super) fn is_guess(&self) -> bool {
@@ -64,18 +87,27 @@ impl ShopTime {
         }
     }
 
-    /// Takes over the median of the voters' times, which are in ascending order.
-    pub(super) fn follow(&mut self, times_ms: &[u64], now: Deadline) {
-        let known_ms = self.floor_ms(now).unwrap_or(0);
-        // One of two times in the middle may be wrong. The known time is not ahead, so it prefers none that is.
-        let middles = times_ms.get(times_ms.len().saturating_sub(1) / 2..=times_ms.len() / 2).unwrap_or_default();
-        let Some(median_ms) = middles.iter().copied().min_by_key(|ms| ms.abs_diff(known_ms)) else { return };
+    /// Takes over the median of the voters' times, which are in ascending order. `own_ms` is the shop's time so far.
+    pub(super) fn follow(&mut self, times_ms: &[u64], own_ms: u64, now: Deadline) {
+        let Some(median_ms) = median(times_ms, own_ms) else { return };
         // Small differences are ignored, so that the time does not jitter.
-        if self.is_guess() || known_ms.abs_diff(median_ms) > TOLERANCE_MS / 2 {
+        let is_close = self.floor_ms(now).is_some_and(|known_ms| known_ms.abs_diff(median_ms) <= TOLERANCE_MS / 2);
+        if self.is_guess() || !is_close {
             self.reading = Some(Reading { ms: median_ms, at: now });
         }
         self.has_heard_voters = true;
-        self.guesses.close(median_ms);
+        if let Some(first_ms) = self.guesses.close(median_ms)
+            && median_ms > own_ms.saturating_add(AGREEMENT_MS)
+        {
+            self.lags
+                .insert(0, Lag { dated_ms: first_ms.saturating_sub(ID_AGE_MS)..=own_ms, by_ms: median_ms - own_ms });
+            self.lags.truncate(LAGS_MAX);
+        }
+    }
+
+    /// Returns how far the shop's time was behind when it showed `dated_ms`, or 0 if it made no entry by that guess.
+    pub(super) fn lag_ms(&self, dated_ms: u64) -> u64 {
+        self.lags.iter().find(|lag| lag.dated_ms.contains(&dated_ms)).map_or(0, |lag| lag.by_ms)
     }
 
     /// Records that an entry has got this time.
@@ -85,6 +117,16 @@ impl ShopTime {
             self.guesses.record_entry(earliest_ms, dated_ms);
         }
     }
+}
+
+/// Returns the median of ascending times. Of two in the middle, it is the one that is closer to `own_ms`.
+///
+/// Returns `None` if these two and `own_ms` all disagree, because either may be wrong.
+fn median(times_ms: &[u64], own_ms: u64) -> Option<u64> {
+    let earlier_ms = *times_ms.get(times_ms.len().checked_sub(1)? / 2)?;
+    let later_ms = times_ms[times_ms.len() / 2];
+    let closer_ms = if earlier_ms.abs_diff(own_ms) <= later_ms.abs_diff(own_ms) { earlier_ms } else { later_ms };
+    (later_ms - earlier_ms <= AGREEMENT_MS || closer_ms.abs_diff(own_ms) <= AGREEMENT_MS).then_some(closer_ms)
 }
 
 #[cfg(test)]
@@ -110,7 +152,7 @@ mod tests {
     #[test]
     fn d7_the_time_of_the_voters_replaces_a_later_floor_and_any_wrong_clock() {
         let mut time = after_a_start(NOW_MS + DAY_MS);
-        time.follow(&[0, NOW_MS, NOW_MS + DAY_MS], Deadline(0));
+        time.follow(&[0, NOW_MS, NOW_MS + DAY_MS], NOW_MS + DAY_MS, Deadline(0));
         for machine_ms in [60_000, NOW_MS - DAY_MS, NOW_MS + DAY_MS] {
             assert_eq!(time.time_ms(machine_ms, Deadline(9_000)), NOW_MS + 9_000);
         }
@@ -119,11 +161,24 @@ mod tests {
     }
 
     #[test]
-    fn d7_one_wrong_clock_of_two_voters_does_not_count() {
-        for times_ms in [[60_000, NOW_MS], [NOW_MS, NOW_MS + DAY_MS]] {
-            let mut time = after_a_start(NOW_MS - 30 * DAY_MS);
-            time.follow(&times_ms, Deadline(0));
-            assert_eq!(time.time_ms(NOW_MS + DAY_MS, Deadline(0)), NOW_MS);
+    fn d7_of_two_voters_that_disagree_the_shop_follows_only_one_that_its_own_time_confirms() {
+        for times_ms in [[NOW_MS - 3 * DAY_MS, NOW_MS], [NOW_MS, NOW_MS + DAY_MS]] {
+            let mut time = ShopTime::default();
+            time.follow(&times_ms, 60_000, Deadline(0));
+            assert!(time.is_guess());
+            time.follow(&times_ms, NOW_MS - 9_000, Deadline(0));
+            assert_eq!((time.is_guess(), time.time_ms(60_000, Deadline(0))), (false, NOW_MS));
         }
+    }
+
+    #[test]
+    fn d7_the_lag_of_a_guess_is_remembered_for_its_holds_also_after_a_restart() {
+        let mut time = after_a_start(NOW_MS);
+        time.record_entry(NOW_MS + 5, Deadline(5));
+        time.follow(&[NOW_MS + 9 + 10 * DAY_MS], NOW_MS + 9, Deadline(9));
+        let mut next = ShopTime::default();
+        next.resume(time.saved(Deadline(9)), Deadline(0));
+        let lags = [NOW_MS - DAY_MS, NOW_MS + 5, NOW_MS + 10 * DAY_MS].map(|dated_ms| next.lag_ms(dated_ms));
+        assert_eq!(lags, [0, 10 * DAY_MS, 0]);
     }
 }
