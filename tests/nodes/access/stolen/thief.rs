@@ -128,8 +128,10 @@ impl Thief {
                 bytes.extend(liar.messages(voter, bank).iter().flat_map(frame_of));
                 bytes.extend(liar.shop_messages(bank).iter().flat_map(frame_of));
                 bytes.extend(frame_of(&json!({ "REPORT": forged_report("ready", 20) })));
-                // Empty frames, each of which repeats his last HELLO.
-                bytes.extend([0; 40]);
+                // An empty frame repeats his last requests. With more of them, he would answer PREPARE too late.
+                if liar.settles.is_multiple_of(10) {
+                    bytes.extend([0; 4]);
+                }
             }
         }
     }
