@@ -188,6 +188,7 @@ fn e4_the_rest_of_a_hold_at_another_site_is_swept_after_its_charge() {
         work(sites, END + GRACE);
         assert_eq!(total(sites, "gift-rest@C"), 30);
         assert_eq!(pay(at(sites, "B", END), 3, "gift-1..A@B", 8, Details::default().out_of(2.into())), "approved");
+        settle(sites, &NODES);
         work(sites, END + 2 * GRACE);
         assert_eq!(total(sites, "gift-rest@C"), 42);
     });
