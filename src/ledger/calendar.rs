@@ -125,7 +125,8 @@ impl ZoneName {
             let time = start.datetime().checked_add(every.times(number)?).ok()?;
             unix_ms(&time.to_zoned(start.time_zone().clone()).ok()?)
         };
-        let about = ms.checked_signed_diff(start_ms)?.div_euclid(every.average_ms());
+        let since_start_ms = i64::try_from(ms).ok()? - i64::try_from(start_ms).ok()?;
+        let about = since_start_ms.div_euclid(every.average_ms());
         (about - 1..=about + 2).filter_map(beginning).find(|beginning| *beginning > ms)
     }
 

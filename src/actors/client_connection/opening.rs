@@ -1,7 +1,7 @@
 //! Opens the connection of a client, in three steps:
 //!
 //! 1. `open_socket`: if the node has an access file, accepts TLS, and identifies the client by the certificate that it
-//! has *shown*, or later by its token.
+//!    has *shown*, or later by its token.
 //! 2. `begin`: reads the first frame, which may ask to forward the connection to a peer.
 //! 3. `serve`: starts the tasks that read calls, answer questions and write replies.
 

@@ -99,7 +99,7 @@ impl LocalBank {
         let mut bank = Self {
             members: Vec::new(),
             accounts: settings.accounts,
-            ports: ports,
+            ports,
             wires: Vec::new(),
             redis,
             identity,

@@ -217,8 +217,9 @@ impl Withdraw {
         let mut folder = Folder::open(&self.folder)?;
         let (withdrawn, with_tokens) = folder.withdraw(&self.names)?;
         let access = folder.access();
+        let (noun, verb) = if withdrawn == 1 { ("certificate", "is") } else { ("certificates", "are") };
         let mut human = format!(
-            "{withdrawn} certificates of {} are rejected once each node has {}. For a new one: {}",
+            "{withdrawn} {noun} of {} {verb} rejected once each node has {}. For a new one: {}",
             self.names.join(", "),
             access.display(),
             self.names.iter().fold(paxbank("certs renew").arg(self.folder.display()), ShellCommand::arg)

@@ -71,16 +71,10 @@ impl ScheduleEvent {
 }
 
 /// The ends and refills of accounts. An account that never had one takes no room.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Schedules {
     pub(crate) ends: Accounts<EndRecord>,
     pub(crate) refills: Accounts<Refill>,
-}
-
-impl Default for Schedules {
-    fn default() -> Self {
-        Self { ends: Accounts::new(), refills: Accounts::new() }
-    }
 }
 
 impl Schedules {

@@ -6,11 +6,11 @@ use crate::client::json::time;
 use crate::ledger::{End, ExpiryRule, Refill, Schedule, ZoneName};
 use crate::types::Unit;
 
-/// Returns a rule as text: `gift-* expire after 3 years; their money goes to breakage@A, 1day after their end`.
+/// Returns a rule as text: `gift-* expire after 3 years; their money goes to breakage@A, 1 day after their end`.
 pub(crate) fn rule_text(rule: &ExpiryRule) -> String {
     let ExpiryRule { prefix, rest_to, .. } = rule;
     let when = rule.after.map_or("can expire".to_owned(), |term| format!("expire after {term}"));
-    let grace = humantime::format_duration(Duration::from_millis(rule.grace_ms));
+    let grace = humantime::format_duration(Duration::from_millis(rule.grace_ms)).to_string().replace("day", " day");
     format!("{prefix}* {when}{}; their money goes to {rest_to}, {grace} after their end", zone_text(&rule.zone))
 }
 
