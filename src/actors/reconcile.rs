@@ -126,7 +126,7 @@ impl ReconcileActor {
         for mut action in actions {
             match &mut action {
                 ReconcileAction::Send(_, Message::BlocksRequest(request)) => *request = self.portion.of(*request),
-                ReconcileAction::Admitted => info!("admitted: this node votes from now on"),
+                ReconcileAction::Admitted => info!("admitted: the bank accepts the store of this node"),
                 ReconcileAction::Ready => info!("ready"),
                 _ => {}
             }

@@ -10,6 +10,7 @@ use crate::cli::certs::storage::read;
 use crate::cli::files::access_file::{self, SAME_KEY, SETTINGS};
 use crate::cli::files::toml_edit::{NewValue, list_in};
 use crate::cli::files::toml_file::TomlText;
+use crate::cli::remark;
 use crate::types::shell::paxbank;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::{Identity, Party};
@@ -58,7 +59,14 @@ impl Folder {
             let key = key.ok_or_else(|| format!("the key of {name} was not made by paxbank certs"))?;
             let signed = self.signer.sign(*party, self.is_limited(*party), hosts, Some(&key))?;
             let mut keys = list_in(&table, &[SAME_KEY], &name).unwrap_or_default();
-            add_successor(&mut keys, self.fingerprint(*party)?, Fingerprint::of(&signed.der));
+            let has_new_key = add_successor(&mut keys, self.fingerprint(*party)?, Fingerprint::of(&signed.der));
+            if has_new_key && matches!(party, Party::Node(_)) {
+                remark(format_args!(
+                    "{name} has got a new key since its last renewal. If its machine still has the old key, take {} \
+                     to it: otherwise it falls back to the certificate in its own file, which may have expired",
+                    self.file(&name).display()
+                ));
+            }
             same_keys.push(NewValue::new(&[SAME_KEY], &name, json!(keys)));
             if matches!(party, Party::Node(_)) {
                 let pem = format!("'''\n{}'''", signed.certificate);
@@ -74,11 +82,14 @@ impl Folder {
     }
 }
 
-/// Adds a certificate to the entry of `[same-key]` that has its predecessor, or to a new one.
-fn add_successor(keys: &mut Vec<String>, predecessor: Fingerprint, successor: Fingerprint) {
+/// Adds a certificate to the entry of `[same-key]` that has its predecessor, or to a new one. Returns true if
+/// the party had entries, and all are for earlier keys.
+fn add_successor(keys: &mut Vec<String>, predecessor: Fingerprint, successor: Fingerprint) -> bool {
     let [predecessor, successor] = [predecessor, successor].map(|one| one.to_string().replace("sha256:", ""));
-    match keys.iter_mut().find(|key| key.contains(&predecessor)) {
-        Some(key) => *key = format!("{key} {successor}"),
-        None => keys.push(format!("{predecessor} {successor}")),
+    if let Some(key) = keys.iter_mut().find(|key| key.contains(&predecessor)) {
+        *key = format!("{key} {successor}");
+        return false;
     }
+    keys.push(format!("{predecessor} {successor}"));
+    keys.len() > 1
 }
