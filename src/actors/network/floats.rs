@@ -44,11 +44,13 @@ impl TcpNetwork {
 
     /// Tells a peer the floats of this node on a new connection.
     pub(super) fn begin_float_exchange(&mut self, peer: NodeId) {
-        // Release 0.6.0 is silent if it has no floats, and earlier ones always are.
-        if self.connections.get(&peer).is_some_and(|connection| connection.newest == SHOP_PROTOCOL) {
+        // A node without floats is silent. Releases before 0.6.0 always are, so their floats stay unknown.
+        if self.connections.get(&peer).is_some_and(|connection| connection.newest >= SHOP_PROTOCOL) {
             self.on_floats(peer, Vec::new());
         }
-        self.announce_floats(peer);
+        if self.floats.as_ref().is_some_and(|floats| !floats.own.is_empty()) {
+            self.announce_floats(peer);
+        }
     }
 
     fn announce_floats(&mut self, peer: NodeId) {
