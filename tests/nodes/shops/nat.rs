@@ -37,6 +37,7 @@ async fn d3_every_command_and_request_reaches_a_shop_from_head_office_and_from_a
             // The tables also ask for what the bank refuses, and for a node that it lacks.
             let expected: &[i32] = match *name {
                 "cancel" | "release" | "freeze" | "replace" | "close" | "reopen" | "find" | "doctor" => &[0, 1],
+                "refund" | "charge" | "adjust" | "expire" | "refill" => &[1],
                 "outcome" => &[4],
                 "supply" | "members remove" | "members voters" | "members replace" => &[2],
                 "members add" => &[2, 3],
