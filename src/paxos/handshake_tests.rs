@@ -176,7 +176,7 @@ fn a_mismatching_peer_is_refused_once_with_the_reason() {
     let mut b = link("B", "A", 1);
     let hello = hello_of(&b.on_connection(true));
     let wrong = [
-        Hello { version: 9, ..hello.clone() },
+        Hello { version: PROTOCOL_NEWEST + 1, ..hello.clone() },
         Hello { cluster: Hash::from_bytes([1; 32]), ..hello.clone() },
         Hello { node: node("C"), ..hello.clone() },
     ];
