@@ -44,7 +44,7 @@ function condition(name, nodes, isLinked, floats, concerns) {
     if (isCutOff(name, nodes)) return { text: 'cut off', kind: 'bad', why: `${count(log ?? 0, 'entry', 'entries')} unsettled` };
     if (state === 'baby' || state === 'zombie') return { text: STATES[state], kind: 'waits', why: reason };
     const nearLimit = allowance && allowance.used_percent >= NEARLY_USED ? 'near its limit' : undefined;
-    const why = reason ?? access?.trouble ?? nearLimit ?? (!report && floats.some((one) => BigInt(one.balance_text) < BigInt(one.limit_text ?? 0)) ? 'its float is low' : undefined);
+    const why = reason ?? nearLimit ?? access?.trouble ?? (!report && floats.some((one) => BigInt(one.balance_text) < BigInt(one.limit_text ?? 0)) ? 'its float is low' : undefined);
     return { text: 'on', kind: why || concerns.length ? 'waits' : 'good', why };
 }
 

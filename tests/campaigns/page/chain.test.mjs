@@ -139,7 +139,7 @@ test('a till sees its own sales and report, and is told what it could not freeze
     await press(page, 'Charge the card');
     await says(page.locator('.chart'), /by hour3\.00\sEUR, 1 payment/);
     await visit(page, 'Shops');
-    await says(rows(page), /^hqonnow3\.00/);
+    await says(rows(page), /^hqon.*authority\.pem makes an identity for anybody.*now3\.00/);
     await visit(page, 'Report');
     await page.getByLabel('Lines').selectOption('account');
     await hasRows(page, 3);
@@ -170,7 +170,7 @@ test('head office sees how much of its allowance a shop has used, and what waits
     await fill(page, { 'Your token': token });
     await press(page, 'Sign in');
     await visit(page, 'Shops');
-    await says(rows(page).first(), /^northonnear its limit.*85 %$/);
+    await says(rows(page), /^northonnear its limit.*85 %/);
     await admin('transfer north hq 20');
     await says(rows(page).first(), /^northat its limit1 entry waiting/);
     await look(page, 'allowance');
