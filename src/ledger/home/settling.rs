@@ -140,7 +140,8 @@ impl Home {
             Change::Unit(_) => bank.unit().is_none(),
             Change::Supply(supply) => supply.after > bank.totals().of(supply.to),
             Change::FurtherUnit(further) => !bank.units().further().contains(further),
-            Change::Expiry(rule) => !bank.expiry_rules().contains(rule),
+            // A later rule may have replaced this one. It must not come back once its operator has the answer.
+            Change::Expiry(rule) => self.is_change_awaited() && !bank.expiry_rules().contains(rule),
         };
         let mut change = change.clone();
         match &mut change {

@@ -68,8 +68,12 @@ impl Home {
     }
 
     fn has_change_to_propose(&self) -> bool {
-        let is_awaited = self.membership.change_ticket().is_some_and(|ticket| self.pending.is_collecting_for(ticket));
-        is_awaited || self.is_leaving() || self.local.missing_level().is_some()
+        self.is_change_awaited() || self.is_leaving() || self.local.missing_level().is_some()
+    }
+
+    /// Returns true if an operator still waits for the collection that makes the requested change.
+    pub(in crate::ledger::home) fn is_change_awaited(&self) -> bool {
+        self.membership.change_ticket().is_some_and(|ticket| self.pending.is_collecting_for(ticket))
     }
 
     /// Sets whether this process goes on after a block that adds a shop. Its other roles must learn of the shop then.

@@ -148,6 +148,22 @@ fn proposed(home: &mut Home) -> Arc<Block> {
     }
 }
 
+#[test]
+fn e1_a_rule_that_another_node_has_replaced_is_not_proposed_again() {
+    let mut home = home();
+    let _ = home.apply(&change(&home, Change::Level(crate::ledger::LEVEL_SEVENTH)));
+    let first = crate::ledger::ExpiryRule::new("gift-", AccountId::of_node(node("B")));
+    let second = crate::ledger::ExpiryRule { grace_ms: 0, ..first.clone() };
+    let _ = home.change(ticket(0), Change::Expiry(first));
+    let block = proposed(&mut home);
+    let _ = home.apply(&block);
+    let asked = home.pending.draw_number();
+    let _ = home.collection_done(asked, Some(&[].into()));
+    let _ = home.apply(&change(&home, Change::Expiry(second)));
+    let value = home.compose(&collected()).value;
+    assert!(matches!(value, Value::Nothing), "{value:?}");
+}
+
 fn horizon(block: &Block) -> TransferId {
     match block.change() {
         Some(Change::Replace(Replacement { horizon, .. }) | Change::Remove(Removal { horizon, .. })) => *horizon,
