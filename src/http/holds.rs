@@ -13,7 +13,7 @@ use super::body::Body;
 use super::clients::HttpCaller;
 use super::key::{AnyKey, Key, id_at};
 use super::key_readings::{KeyReadings, KeyUse};
-use super::new_payment::{NewPayment, complete, sendable, unsent};
+use super::new_payment::{NewPayment, complete, given_flag, sendable, unsent};
 use super::payments::{send, send_checked, status_of};
 use super::pool::Borrowed;
 use super::till::PathAccount;
@@ -70,7 +70,7 @@ pub(super) struct NewHold {
     up_to: bool,
     /// The site `at` decides, and does not wait for a line that is down. The default of `wait` is `local` then. Send
     /// retries to the same site.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "given_flag")]
     #[schema(nullable = false)]
     alone: Option<bool>,
 }

@@ -16,6 +16,11 @@ use crate::client::{CheckedLeg, Client, Details, OneLeg, OrderError};
 use crate::ledger::{Manner, NOTE_BYTES_MAX, Price, REFERENCE_BYTES_MAX};
 use crate::types::{Amount, NodeId, ShortList, TransferId};
 
+/// Reads a flag that may be left out, and that cannot be `null`.
+pub(super) fn given_flag<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<bool>, D::Error> {
+    bool::deserialize(deserializer).map(Some)
+}
+
 /// A payment to make. One with `of` or `from_hold` may leave out `from`, `to` and `amount`.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, remote = "Self")]
@@ -79,7 +84,7 @@ pub(super) struct NewPayment {
     /// The site `at` decides, whatever the reference or the key, and does not wait for a line that is down. If it has
     /// too little then, the reason is `cut_off`. Send retries to the same site. A refund comes out of the money
     /// that was paid at that site.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "given_flag")]
     #[schema(nullable = false)]
     pub(super) alone: Option<bool>,
     /// Open the payee first, under the same reference. If it exists, the reason is `account_exists`, unless this is a
