@@ -73,7 +73,8 @@ def check_objects(cluster):
 def paxbank(pod, command):
     """Runs a command that knows one address, as behind the service. It learns the others from that node."""
     variables = {"PAXBANK_NODES": f"{pod.ip}:{pod.ports['clients']}", "PAXBANK_IDENTITY": "keys/admin.pem"}
-    return json.loads(run("paxbank", *command.split(), "--deadline", "60s", "--output", "json", env=os.environ | variables))
+    deadline = [] if command == "status" else ["--deadline", "60s"]
+    return json.loads(run("paxbank", *command.split(), *deadline, "--output", "json", env=os.environ | variables))
 
 
 def check_keys(pod, own):
@@ -194,6 +195,8 @@ def main():
     until("a pod that restarts alone is ready", lambda: pods[0].probe("readiness")[0] == 200)
     pods[1:] = [cluster.start(1), cluster.start(2)]
     until("all are ready again", lambda: all(pod.probe("readiness")[0] == 200 for pod in pods))
+    until("the first has found the new addresses of both others",
+          lambda: len(paxbank(pods[0], "status")["nodes"]["paxbank-0"]["peers_up"]) == 2)
 
     for pod in pods:
         check_keys(pod, pod.name)
