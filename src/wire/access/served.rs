@@ -1,6 +1,6 @@
 //! The credentials with which a node checks others: its identity and its access file. Both are renewed while it runs.
 //!
-//! [`Credentials`] is one version of these files, and [`Access`] always has the newest. A [`Shown`] is the certificate
+//! [`Credentials`] is one version of these files, and [`Access`] always has the newest. A `Shown` is the certificate
 //! that the other side of a connection has presented. It is *let in* if a trusted authority has signed it, and it is
 //! not *withdrawn*.
 
