@@ -9,6 +9,7 @@ pub(super) mod kept;
 mod origin;
 mod room;
 mod sockets;
+mod store_advice;
 mod supervisor;
 
 use std::cell::Cell;
@@ -29,11 +30,11 @@ use self::kept::KeptSettings;
 use self::room::watch_free_space;
 use self::sockets::warn_if_exposed;
 pub(super) use self::sockets::{listen, local_address};
+pub(super) use self::store_advice::cannot_start;
+use self::store_advice::{add_configured_bank, warn_of_another_store};
 use self::supervisor::{KeepAlive, Supervisor};
-use super::check::files;
 use super::signals::Signals;
 use super::{CommandFailure, Report, log};
-use crate::actors::advice::store_error_text;
 use crate::actors::listener::allow_more_files;
 use crate::actors::network::{AdmittedStore, NetworkTiming};
 use crate::ledger::Genesis;
@@ -303,38 +304,6 @@ impl NodeFlags {
         let host = self.client_listen.rsplit_once(':').map_or(self.client_listen.as_str(), |(host, _)| host);
         Ok(format!("{host}:{}", at.port()))
     }
-}
-
-/// Adds the configured bank to an error about a store of another bank.
-fn add_configured_bank(failure: CommandFailure, error: &StoreError, configured_bank: &str) -> CommandFailure {
-    match error {
-        StoreError::OtherBank { .. } => {
-            let message = format!(
-                "{}. This node was to start with {configured_bank}; a new bank needs a new place, given with --store",
-                failure.message
-            );
-            CommandFailure { message, ..failure }
-        }
-        _ => failure,
-    }
-}
-
-/// Warns if the directory has stores of other nodes only. The node's name may be misspelt, and would get a new, empty
-/// store.
-fn warn_of_another_store(address: &StoreAddress, id: NodeId) {
-    let StoreAddress::Redb(directory) = address else { return };
-    let files = files(directory).unwrap_or_default();
-    let names: Vec<_> = files.iter().filter_map(|file| file.file_stem()?.to_str()).collect();
-    if !names.is_empty() && !names.contains(&id.as_str()) {
-        let directory = directory.display();
-        let others = names.join(", ");
-        warn!("{directory} holds the store of {others}, and none of {id}: a new, empty one is made there for {id}");
-    }
-}
-
-pub(super) fn cannot_start(error: &StoreError) -> CommandFailure {
-    let text = store_error_text(error);
-    if error.is_damage() { CommandFailure::damage(text) } else { CommandFailure::usage(text) }
 }
 
 /// Waits until the node has to start again: with links to further nodes, or with a new store in a restored bank.

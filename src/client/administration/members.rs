@@ -6,6 +6,7 @@
 //!
 //! The *format level* says what the blocks of a chain may contain. A *remark* is one of the reasons in a node's status.
 
+mod addition;
 mod removal;
 
 use std::collections::BTreeSet;
@@ -21,7 +22,7 @@ use crate::client::sites::survey::Ability;
 use crate::client::{Client, millis, moment_after};
 use crate::ledger::home::HORIZON_AHEAD;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
-use crate::wire::client::{CallBody, Failure, FailureCode, MemberStatus, PeerStatus, ReplyBody, State, Status};
+use crate::wire::client::{CallBody, Failure, FailureCode, MemberStatus, ReplyBody, State, Status};
 use crate::wire::members::name_is_used_up;
 #[cfg(feature = "cli")]
 pub(crate) use removal::Departure;
@@ -37,16 +38,6 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Prefix of the failure with which nodes up to release 0.4.0 reject a change that needs a higher format level.
 const NO_ROOM: &str = "the chain has no room for that yet";
-
-/// Progress of [`Client::add`].
-enum AdditionProgress {
-    /// The node belongs to the bank from this height on.
-    Done(Height),
-    /// The bank was asked to add the node.
-    Asked,
-    /// The node cannot be added yet. The caller polls again, and returns this error if the deadline passes.
-    Waits(ClientError),
-}
 
 /// The result of looking for a remark in the status of a node.
 pub(crate) enum RemarkLookup {
@@ -100,90 +91,6 @@ impl Client {
         };
         self.wait_until_serving_after_loss(node, height, until).await?;
         Ok(FromNode { node: contact, told: height })
-    }
-
-    /// Adds `node` to the bank, once it has shown itself. Returns the height from which it belongs to the bank. The
-    /// node serves clients then, and all connected nodes know it. A repetition does no harm.
-    ///
-    /// # Errors
-    /// [`ClientError`]; [`ClientError::Failed`] if the bank has a node of that name.
-    pub async fn add(&self, node: NodeId, deadline: Duration) -> Result<FromNode<Height>, ClientError> {
-        let until = moment_after(Instant::now(), deadline);
-        let left = || until.saturating_duration_since(Instant::now());
-        let mut waits_for = None;
-        loop {
-            let is_last = left() <= POLL_INTERVAL;
-            let seen = async { self.member_seen_by_peer(node, &self.direct_status().await?, left()).await };
-            match seen.await {
-                Ok((contact, member)) => match self.try_to_add(node, contact, member, until).await? {
-                    AdditionProgress::Done(height) => {
-                        self.wait_until_serving(node, height, until).await?;
-                        return Ok(FromNode { node: contact, told: height });
-                    }
-                    AdditionProgress::Waits(error) => waits_for = Some(error),
-                    AdditionProgress::Asked => continue,
-                },
-                // The nodes restart while a node is added.
-                Err(error) => waits_for = waits_for.or(Some(error)),
-            }
-            if let Some(error) = waits_for.take_if(|_| is_last) {
-                return Err(error);
-            }
-            sleep(POLL_INTERVAL.min(left())).await;
-        }
-    }
-
-    /// Takes the next step of [`Client::add`]. `member` is what `contact` knows of the node.
-    async fn try_to_add(
-        &self,
-        node: NodeId,
-        contact: NodeId,
-        member: Option<MemberStatus>,
-        until: Instant,
-    ) -> Result<AdditionProgress, ClientError> {
-        let waits = |text| Ok(AdditionProgress::Waits(failed(contact, FailureCode::NotReady, text)));
-        // The contact has not seen the node. The change is sent anyway, so that a client without the right fails now.
-        let Some(MemberStatus { heir, joined, outside, peer, .. }) = member else {
-            self.check_objections(contact, CallBody::Add { node, store: NO_STORE, within_ms: 0 }).await?;
-            return waits(format!(
-                "{node} has not connected to {contact}: start it with --founders, with {contact} among its --peer, and \
-                 with the --opening or --genesis of the others, or with the file of paxbank invite; its log shows what is wrong"
-            ));
-        };
-        let exists = || {
-            let text = format!("the bank has a node {node} already; if it has lost its store, replace it");
-            failed(contact, FailureCode::BadCall, text)
-        };
-        match peer {
-            // A node of this name has left the bank.
-            _ if heir.is_some() => Err(failed(contact, FailureCode::BadCall, name_is_used_up(node))),
-            // The node has been added, by this call or an earlier one. It only remains to wait until it is connected.
-            PeerStatus { newcomer: None, away_ms, .. } if joined > Height(0) => match away_ms {
-                None => Ok(AdditionProgress::Done(joined)),
-                Some(_) => {
-                    waits(format!("{node} has been a member since block {joined}, but is not reachable; start it"))
-                }
-            },
-            // The node is no member, and has tried to connect: ask the bank to add it with that store.
-            PeerStatus { newcomer: Some(store), .. } if outside => {
-                let ask = |within| CallBody::Add { node, store, within_ms: millis(within) };
-                match self.change(contact, &[node].into(), until, ask).await {
-                    Err(error) if matches!(error, ClientError::Failed(_)) || Instant::now() >= until => Err(error),
-                    // All nodes restart then, and the next poll shows the result.
-                    _ => {
-                        sleep_until(until.min(Instant::now() + POLL_INTERVAL)).await;
-                        Ok(AdditionProgress::Asked)
-                    }
-                }
-            }
-            // The contact has read the members before the block that adds the node, and its links after that block.
-            _ if outside => waits(format!("{contact} has not finished adding {node}; ask again")),
-            // The node is a member, and shows no other store than its known one. It may just have been added, and the
-            // contact's link has not caught up, so poll again.
-            PeerStatus { newcomer, store, .. } if newcomer == store => Ok(AdditionProgress::Waits(exists())),
-            // The name is taken: by a founder of the bank, or by a member that now shows another store.
-            _ => Err(exists()),
-        }
     }
 
     /// Returns the error for a node that does not know the state of the bank yet.

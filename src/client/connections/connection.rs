@@ -6,13 +6,11 @@
 //! The *greeting* is the node's first answer, with its name and its bank. A *shortcut* carries orders to a node in the
 //! same process, without the socket.
 
-use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use tokio::io::{AsyncWriteExt as _, BufReader};
 use tokio::sync::{OnceCell, Semaphore, SemaphorePermit, mpsc};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -21,19 +19,19 @@ use super::calls::{BatchResult, Calls, FinishedBatch};
 use super::greeting::{Greeter, Greeting, Hop, greeting};
 use super::limited::about_itself;
 use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading};
+use super::tasks::{deliver, read, write};
 use super::units::KnownUnits;
 use crate::client::Client;
 use crate::client::error::NodeError;
 use crate::ledger::voters::SITES_MAX;
 use crate::types::NodeId;
 use crate::wire::client::{
-    CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, Reply, ReplyBody, ReplyFrame,
-    common_version,
+    CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, ReplyBody, common_version,
 };
 use crate::wire::connect::{connect_any, is_dial_out};
-use crate::wire::frame::{FrameError, FrameLimits, frame_of, read_frame};
+use crate::wire::frame::{FrameLimits, frame_of};
 use crate::wire::shortcut::{Shortcut, SocketEnds};
-use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
+use crate::wire::socket::Socket;
 
 /// Limits for the frames of a node. Silence has no limit here, because each call has its own deadline.
 pub(super) const REPLY_LIMITS: FrameLimits =
@@ -55,9 +53,6 @@ const QUEUE_FRAMES: usize = 16;
 
 /// Maximum number of calls that wait for their answers. Each holds a permit.
 const CALLS_MAX: usize = 1_024;
-
-/// Time after which a node that accepts no bytes counts as broken.
-const WRITE_MAX: Duration = Duration::from_secs(10);
 
 /// Offers a shortcut to the node with this name. The result is false unless that node runs in this process.
 pub(crate) type OwnNode = Arc<dyn Fn(NodeId, Shortcut) -> BoxFuture<'static, bool> + Send + Sync>;
@@ -366,53 +361,6 @@ impl Drop for NodeConnection {
 fn within(until: Instant) -> Duration {
     let left = until.saturating_duration_since(Instant::now());
     left.saturating_sub((left / 10).min(Duration::from_millis(500)))
-}
-
-async fn write(mut to: WriteHalf, mut frames: mpsc::Receiver<Vec<u8>>, calls: Arc<Calls>) {
-    let node = calls.node();
-    while let Some(frame) = frames.recv().await {
-        let why = match timeout(WRITE_MAX, write_and_flush(&mut to, &frame)).await {
-            Ok(Ok(())) => continue,
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => format!("it accepted no data for {WRITE_MAX:?}"),
-        };
-        calls.fail(Arc::new(NodeError::Broken { node, why }));
-        return;
-    }
-}
-
-async fn write_and_flush(to: &mut WriteHalf, frame: &[u8]) -> io::Result<()> {
-    to.write_all(frame).await?;
-    to.flush().await
-}
-
-async fn read(mut from: BufReader<ReadHalf>, calls: Arc<Calls>, units: Arc<KnownUnits>, writer: AbortHandle) {
-    let node = calls.node();
-    let why = loop {
-        match read_frame(&mut from, &REPLY_LIMITS).await.and_then(|frame| Ok(ReplyFrame::from_bytes(&frame)?)) {
-            Ok(reply) => {
-                if let Err(error) = deliver(reply, &calls, &units) {
-                    break error;
-                }
-            }
-            Err(error @ (FrameError::Malformed(_) | FrameError::TooLong { .. })) => {
-                break NodeError::Garbled { node, why: error.to_string() };
-            }
-            Err(FrameError::Io(error)) if error.kind() == ErrorKind::UnexpectedEof => {
-                break NodeError::Broken { node, why: "it was closed in the middle of an answer".to_owned() };
-            }
-            Err(error) => break NodeError::Broken { node, why: error.to_string() },
-        }
-    };
-    calls.fail(Arc::new(why));
-    writer.abort();
-}
-
-/// Passes a reply to its call. After an error, the connection must not be used again.
-fn deliver(reply: ReplyFrame, calls: &Calls, units: &KnownUnits) -> Result<(), NodeError> {
-    let ReplyFrame { tag, told, further_units, .. } = reply;
-    units.learn_further(further_units);
-    calls.deliver(Reply { tag, told }).map_err(|why| NodeError::Garbled { node: calls.node(), why })
 }
 
 /// Locks a mutex, also after a panic of another holder: each change under these locks is a single step.

@@ -4,6 +4,7 @@
 
 mod clocks;
 mod steady;
+mod tasks;
 mod units;
 
 pub(super) mod greeting;

@@ -1,0 +1,45 @@
+//! Errors and warnings about the store with which a node starts.
+
+use tracing::warn;
+
+use crate::actors::advice::store_error_text;
+use crate::cli::CommandFailure;
+use crate::cli::check::files;
+use crate::store::{StoreAddress, StoreError};
+use crate::types::NodeId;
+
+/// Adds the configured bank to an error about a store of another bank.
+pub(super) fn add_configured_bank(
+    failure: CommandFailure,
+    error: &StoreError,
+    configured_bank: &str,
+) -> CommandFailure {
+    match error {
+        StoreError::OtherBank { .. } => {
+            let message = format!(
+                "{}. This node was to start with {configured_bank}; a new bank needs a new place, given with --store",
+                failure.message
+            );
+            CommandFailure { message, ..failure }
+        }
+        _ => failure,
+    }
+}
+
+/// Warns if the directory has stores of other nodes only. The node's name may be misspelt, and would get a new, empty
+/// store.
+pub(super) fn warn_of_another_store(address: &StoreAddress, id: NodeId) {
+    let StoreAddress::Redb(directory) = address else { return };
+    let files = files(directory).unwrap_or_default();
+    let names: Vec<_> = files.iter().filter_map(|file| file.file_stem()?.to_str()).collect();
+    if !names.is_empty() && !names.contains(&id.as_str()) {
+        let directory = directory.display();
+        let others = names.join(", ");
+        warn!("{directory} holds the store of {others}, and none of {id}: a new, empty one is made there for {id}");
+    }
+}
+
+pub(in crate::cli) fn cannot_start(error: &StoreError) -> CommandFailure {
+    let text = store_error_text(error);
+    if error.is_damage() { CommandFailure::damage(text) } else { CommandFailure::usage(text) }
+}

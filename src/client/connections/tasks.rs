@@ -1,0 +1,73 @@
+//! The two tasks of a connection: one writes the calls, and one reads the replies. An error of either fails all calls.
+
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::{AsyncWriteExt as _, BufReader};
+use tokio::sync::mpsc;
+use tokio::task::AbortHandle;
+use tokio::time::timeout;
+
+use super::calls::Calls;
+use super::connection::REPLY_LIMITS;
+use super::units::KnownUnits;
+use crate::client::error::NodeError;
+use crate::wire::client::{Reply, ReplyFrame};
+use crate::wire::frame::{FrameError, read_frame};
+use crate::wire::socket::{ReadHalf, WriteHalf};
+
+/// Time after which a node that accepts no bytes counts as broken.
+const WRITE_MAX: Duration = Duration::from_secs(10);
+
+pub(super) async fn write(mut to: WriteHalf, mut frames: mpsc::Receiver<Vec<u8>>, calls: Arc<Calls>) {
+    let node = calls.node();
+    while let Some(frame) = frames.recv().await {
+        let why = match timeout(WRITE_MAX, write_and_flush(&mut to, &frame)).await {
+            Ok(Ok(())) => continue,
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => format!("it accepted no data for {WRITE_MAX:?}"),
+        };
+        calls.fail(Arc::new(NodeError::Broken { node, why }));
+        return;
+    }
+}
+
+async fn write_and_flush(to: &mut WriteHalf, frame: &[u8]) -> io::Result<()> {
+    to.write_all(frame).await?;
+    to.flush().await
+}
+
+pub(super) async fn read(
+    mut from: BufReader<ReadHalf>,
+    calls: Arc<Calls>,
+    units: Arc<KnownUnits>,
+    writer: AbortHandle,
+) {
+    let node = calls.node();
+    let why = loop {
+        match read_frame(&mut from, &REPLY_LIMITS).await.and_then(|frame| Ok(ReplyFrame::from_bytes(&frame)?)) {
+            Ok(reply) => {
+                if let Err(error) = deliver(reply, &calls, &units) {
+                    break error;
+                }
+            }
+            Err(error @ (FrameError::Malformed(_) | FrameError::TooLong { .. })) => {
+                break NodeError::Garbled { node, why: error.to_string() };
+            }
+            Err(FrameError::Io(error)) if error.kind() == ErrorKind::UnexpectedEof => {
+                break NodeError::Broken { node, why: "it was closed in the middle of an answer".to_owned() };
+            }
+            Err(error) => break NodeError::Broken { node, why: error.to_string() },
+        }
+    };
+    calls.fail(Arc::new(why));
+    writer.abort();
+}
+
+/// Passes a reply to its call. After an error, the connection must not be used again.
+pub(super) fn deliver(reply: ReplyFrame, calls: &Calls, units: &KnownUnits) -> Result<(), NodeError> {
+    let ReplyFrame { tag, told, further_units, .. } = reply;
+    units.learn_further(further_units);
+    calls.deliver(Reply { tag, told }).map_err(|why| NodeError::Garbled { node: calls.node(), why })
+}
