@@ -38,7 +38,7 @@ impl DueWork {
 pub struct Overdue {
     /// The number of accounts.
     pub count: u64,
-    /// One of the accounts, if the client may read it.
+    /// An example of these accounts with its reason, if the client may read it.
     pub example: Option<(AccountId, OverdueReason)>,
 }
 

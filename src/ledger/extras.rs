@@ -1,7 +1,7 @@
 //! The *extras* of entries: their times and their details, such as a reference or a note. A chain has them from
 //! [`LEVEL_WITH_EXTRAS`] on.
 //!
-//! They are stored next to the operations of a log, or of a *run*, which is the entries of one home in a block. Most
+//! Extras are stored next to the operations of a log, or of a *run*, which is the entries of one home in a block. Most
 //! entries have only a time, which many of them share, so a thousand entries need as much room as one. The *seq* of an
 //! entry is its number in the log of its home.
 

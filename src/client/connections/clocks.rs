@@ -65,7 +65,7 @@ impl KnownClocks {
         // Most clocks are right, so use the median. Of two medians, use the one closer to this machine's clock.
         let mut all: Vec<u64> = self.readings.values().map(|reading| reading.now_ms()).collect();
         all.sort_unstable();
-        // One element if their number is odd, and two if it is even.
+        // An odd number of clocks has one middle, and an even number has two.
         let middles = all.get(all.len().saturating_sub(1) / 2..=all.len() / 2).unwrap_or_default();
         let middle = middles.iter().copied().min_by_key(|middle| middle.abs_diff(local_ms));
         middle.filter(|middle| middle.abs_diff(local_ms) >= TOLERANCE_MS).unwrap_or(local_ms)

@@ -103,7 +103,7 @@ impl Client {
         let sale = self.choose_sale(Sale::join_duplicates(sales), &reference, leg.site, till, delivery).await?;
         let from = self.refunding_account(&sale, leg.site, till, delivery).await;
         if leg.site.is_none() && not_heard.contains(&self.directory.serving_node(from.home())) {
-            // That site may know further refunds, or another payment that a first try has refunded.
+            // The silent site may know further refunds, or another payment that a first try has refunded.
             return Err(OrderError::NotAllHeard(not_heard));
         }
         // This comes after the search for the sale, so it finds a first try that `sale.refunded` includes.

@@ -202,7 +202,7 @@ impl Client {
             (request.kind == SiteRequestKind::Order)
                 .then(|| (names_silent_home(request), Reverse(request.account().home())))
         };
-        // Of equal requests `max_by_key` returns the last, so the order is reversed to get the first.
+        // `max_by_key` returns the last of equal requests, so the order is reversed to get the first.
         requests.iter().copied().rev().max_by_key(|request| (known(request), has_hold(request), precedence(request)))
     }
 

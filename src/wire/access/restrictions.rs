@@ -18,7 +18,7 @@ pub(crate) struct Restrictions {
     pub(crate) settings: BTreeMap<NodeId, NodeSettings>,
     /// The clients that can only read at all other nodes than this one.
     pub(crate) bound_to: BTreeMap<ClientName, NodeId>,
-    /// Those of these clients that are tills of their site (Q1).
+    /// The clients in `bound_to` that are tills of their site (Q1).
     pub(crate) tills: BTreeSet<ClientName>,
     /// The clients that may write no notes.
     pub(crate) without_notes: BTreeSet<ClientName>,

@@ -61,7 +61,7 @@ const WARNING_PERCENT: u8 = 80;
 /// Checks the allowances of the limited sites (T3).
 pub(super) fn check_allowances(report: &StatusReport, findings: &mut CheckResults) {
     const ADVICE: &str = "raise its limits in the access file of the voters, or run paxbank members remove --stolen";
-    // Of the sites that need no warning, only the one that has used most of its allowance is reported.
+    // Sites that need no warning get one line, for the site that has used most of its allowance.
     let mut fullest = None;
     for (site, status) in &report.nodes {
         let Some(allowance) = report.allowance_of(*site) else { continue };

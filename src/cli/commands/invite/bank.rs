@@ -21,7 +21,7 @@ pub(super) struct InvitingBank {
     pub(super) left: BTreeSet<NodeId>,
     /// The members with a release that knows no `[settings.NAME]`.
     pub(super) older: BTreeSet<NodeId>,
-    /// Those of them that get the access file as a copy, and would reject it with a key that they do not know.
+    /// The older members that get the access file as a copy, and would reject it with a key that they do not know.
     pub(super) older_readers: BTreeSet<NodeId>,
 }
 

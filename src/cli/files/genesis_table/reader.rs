@@ -208,7 +208,7 @@ impl<'a> TableReader<'a> {
     fn finish(mut self) -> Result<GenesisTable, TableError> {
         let missing_header = if self.header.is_none() { self.options.check_without_header().err() } else { None };
         let no_accounts = || (1, "the table has no accounts; write rows such as alice@A,250".to_owned());
-        // Of several mistakes, the first in this order is reported.
+        // Report the first mistake in this order.
         let mistake = self
             .rivals
             .doubt("balance")

@@ -1,7 +1,7 @@
 //! Reaches a node through another one, if its own address does not lead to it from this machine.
 //!
-//! That is so behind a forwarded port or a load balancer, and for a shop behind a router (D3). A *shop* is a node
-//! without a vote. A *gateway* is a node that has answered at a given address. For a shop, each voter is one, too.
+//! Forwarding is needed behind a forwarded port or a load balancer, and for a shop behind a router (D3). A *shop* is a
+//! node without a vote. A *gateway* is a node that has answered at a given address. For a shop, each voter is one, too.
 
 use std::pin::pin;
 use std::sync::Arc;

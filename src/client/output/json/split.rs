@@ -67,7 +67,7 @@ pub(crate) struct PartJson {
     pub(crate) amount: Amount,
     /// `amount` as a text.
     amount_text: Digits,
-    /// What this account of the list has now, if the answer has the `balance` of all payers, or `to_balance` after a refund.
+    /// The present balance of this account, if the answer has `balance`, or `to_balance` after a refund.
     #[serde(skip_serializing_if = "Option::is_none")]
     balance: Option<Amount>,
     /// `balance` as a text.

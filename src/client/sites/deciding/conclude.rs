@@ -75,7 +75,7 @@ fn may_be_contradicted(receipt: &Receipt, part: AccountId) -> bool {
         (_, Some(Cause::Cancelled | Cause::NotHeld)) => true,
         // Only the home's refusal is in doubt. Another site gets a request only if no further site can have it.
         (Outcome::Refused(Reason::InsufficientFunds { .. }), _) => !part.is_remote_part(),
-        // Of the other outcomes, only a forgotten id is in doubt. A malformed request, for example, or one for an
+        // Any other outcome is in doubt only if the id is forgotten. A malformed request, for example, or one for an
         // account that does not exist, is refused by all sites alike.
         _ => has_expired(receipt),
     }
