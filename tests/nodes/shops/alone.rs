@@ -172,7 +172,7 @@ async fn run_the_recipe(bank: &Bank) {
 #[tokio::test]
 async fn the_recipe_of_a_till_pays_each_order_once_through_an_outage_and_a_crash() {
     let mut bank = Bank::prepared(Stores::Redb, 0).await;
-    let accounts = [("alice@A", 5_000), ("shop@C", 10_000), ("float@C", 10_000)];
+    let accounts = [("alice@A", 5_000), ("cash@C", 10_000), ("sales@C", 0), ("float@C", 10_000)];
     let with_till = |bank: &Bank, name: &'static str| {
         let more = ["--advance=float@C=2000", "--http-listen=127.0.0.1:0"].map(str::to_owned);
         let mut arguments = bank.arguments_with(name, &accounts);
@@ -198,7 +198,8 @@ async fn the_recipe_of_a_till_pays_each_order_once_through_an_outage_and_a_crash
     bank.until("C", |status| status.peers_up.len() == 2).await;
     bank.settled().await;
     run_the_recipe(&bank).await;
-    for (account, total) in [("card7@C", 3_500), ("alice@A", 5_000), ("shop@C", 6_500), ("float@C", 10_000)] {
+    let totals = [("card7@C", 3_500), ("alice@A", 5_000), ("cash@C", 5_000), ("sales@C", 1_500), ("float@C", 10_000)];
+    for (account, total) in totals {
         assert_eq!(ends(&bank, 0, &format!("balance {account}")).await["total"], total, "{account}");
     }
     ends(&bank, 0, "verify").await;
