@@ -119,10 +119,13 @@ async fn invalid_benchmark_arguments_are_usage_errors() {
 }
 
 #[tokio::test]
-async fn sales_are_measured_before_and_while_many_accounts_are_swept() {
-    let expiry = &bench(&["expiry", "--due", "300", "--batch", "1", "--connections", "2"]).await[0];
-    assert_eq!(expiry["accounts"], 300);
-    for figure in ["seconds", "p99_before_us", "p99_during_us", "sales_during"] {
-        assert!(expiry[figure].as_f64() > Some(0.0), "{expiry}");
+async fn sales_are_measured_before_and_while_many_accounts_are_refilled_and_swept() {
+    let measured = bench(&["expiry", "--due", "300", "--batch", "1", "--connections", "2"]).await;
+    assert_eq!(measured.iter().map(|line| &line["work"]).collect::<Vec<_>>(), ["refilled", "swept"]);
+    for line in &measured {
+        assert_eq!(line["accounts"], 300);
+        for figure in ["seconds", "p99_before_us", "p99_during_us", "sales_during"] {
+            assert!(line[figure].as_f64() > Some(0.0), "{line}");
+        }
     }
 }

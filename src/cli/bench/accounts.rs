@@ -9,6 +9,9 @@ const OPENING: u64 = 1_000_000_000_000;
 pub(super) const GIFT_PREFIX: &str = "gift-";
 pub(super) const GIFT_BALANCE: u64 = 25;
 
+/// One in this number of these accounts has half of its money at the second node.
+const SHARED_ONE_IN: usize = 10;
+
 /// The funded accounts at each home.
 #[derive(Clone, Copy)]
 pub(super) struct LoadAccounts {
@@ -41,7 +44,12 @@ impl LoadAccounts {
             text.push_str(&format!("{node} = {OPENING}\n\"empty@{node}\" = 0\n"));
             text.extend(self.at(*node).map(|account| format!("\"{account}\" = {OPENING}\n")));
         }
-        text.extend(self.gifts_at(nodes[0]).map(|gift| format!("\"{gift}\" = {GIFT_BALANCE}\n")));
+        for (number, gift) in self.gifts_at(nodes[0]).enumerate() {
+            let part = nodes.get(1).filter(|_| number % SHARED_ONE_IN == 0).and_then(|site| gift.at(*site).ok());
+            let elsewhere = part.map_or(0, |_| GIFT_BALANCE / 2);
+            text.push_str(&format!("\"{gift}\" = {}\n", GIFT_BALANCE - elsewhere));
+            text.extend(part.map(|part| format!("\"{part}\" = {elsewhere}\n")));
+        }
         text
     }
 }

@@ -45,7 +45,7 @@ const EXAMPLES: &str = "Examples:
   paxbank bench shortage takeover                        each transfer needs a Paxos run
   paxbank bench shared --processes 5 --seconds 20        how often does a payment need another site?
   paxbank bench outage --seconds 20                      does a site that is cut off serve every customer?
-  paxbank bench expiry --due 100000                      how do sales fare while many accounts expire at once?
+  paxbank bench expiry --due 100000                      how do sales fare while many accounts are due at once?
   paxbank bench restart catch-up growth --transfers 10000000
   paxbank bench growth --store archive                   a Redis whose settled blocks move to an archive
   paxbank bench local --nodes 127.0.0.1:8001             running nodes; moves real money, one unit per transfer
@@ -159,7 +159,8 @@ enum Workload {
     CatchUp,
     /// One node that makes --transfers transfers, in ten parts. Shows if the last part is slower than the first.
     Growth,
-    /// --due accounts that expire at one moment. Shows how long their home takes, and the p99 of 16 callers meanwhile.
+    /// --due accounts that are refilled at one moment, and then expire at one moment. A tenth have money at a second
+    /// site. Shows how long their home takes, and the p99 of 16 callers meanwhile.
     Expiry,
     /// Single transfers by 50 callers over HTTP and over the client port, in turns.
     #[cfg(feature = "http")]
@@ -262,7 +263,7 @@ impl RunBench {
                 Workload::Restart => workloads::restart(&self, &mut report).await?,
                 Workload::CatchUp => workloads::catch_up(&self, &mut report).await?,
                 Workload::Growth => workloads::growth(&self, &mut report).await?,
-                Workload::Expiry => expiry::sweep(&self, &mut report).await?,
+                Workload::Expiry => expiry::refill_and_sweep(&self, &mut report).await?,
                 #[cfg(feature = "http")]
                 Workload::Http => http::compare(&self, &mut report).await?,
             }

@@ -44,9 +44,9 @@ impl Client {
         let account = request.account;
         let send =
             |account, left| self.send_account_request(AccountRequest { account, ..request }, delivery.wait, left);
-        if request.opens || !matches!(request.schedule, Some(Schedule::End(_))) {
+        let Some(&Schedule::End(end)) = request.schedule.filter(|_| !request.opens) else {
             return send(account, delivery.left()).await;
-        }
+        };
         let receipt = match part.or(self.part_at_bound_site(account, Instant::now() + READ_WITHIN).await) {
             Some(part) => send(part, delivery.left()).await?,
             None => {
@@ -59,7 +59,10 @@ impl Client {
         };
         let mut receipt = Receipt { payer: None, ..receipt };
         if let Outcome::Approved(approval) = receipt.outcome {
-            receipt.swept = self.sweeps_at(approval.origin, account.whole()).await;
+            // An account that stays expired can get nothing back.
+            if end.ms().is_none_or(|end_ms| end_ms > request.id.unix_ms()) {
+                receipt.swept = self.sweeps_at(approval.origin, account.whole()).await;
+            }
             if delivery.wait == Wait::Settled {
                 receipt.not_heard = self.unaware_sites(account.whole(), approval, Wait::Settled).await;
             }
