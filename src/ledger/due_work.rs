@@ -59,6 +59,9 @@ pub enum OverdueReason {
     /// The source of the refill is frozen, closed or expired.
     #[error("its source is frozen, closed or expired")]
     SourceNotOpen,
+    /// The account is replaced, and its refill cannot move to the successor.
+    #[error("it is replaced, and its refill cannot move; stop it, and set one for the new account")]
+    Replaced,
     /// The home is a limited site, which makes no refills, and keeps half of its entries for sales.
     #[error("the limits of its home do not allow it")]
     SiteLimit,
@@ -76,6 +79,7 @@ impl OverdueReason {
             Self::MoneyElsewhere => "money_elsewhere",
             Self::SourceEmpty => "source_empty",
             Self::SourceNotOpen => "source_not_open",
+            Self::Replaced => "replaced",
             Self::SiteLimit => "site_limit",
             Self::Other => "other",
         }

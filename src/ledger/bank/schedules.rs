@@ -1,5 +1,7 @@
 //! The expiry rules, the ends and the refills in the settled state (E1, E2, F2).
 
+use std::collections::VecDeque;
+
 use serde::{Deserialize, Serialize};
 
 use super::Bank;
@@ -29,11 +31,26 @@ pub(crate) enum ExpiryRuleError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct EndRecord(pub End, pub u64);
 
-impl EndRecord {
-    /// Returns the time from which the grace counts, if there is an end (E4).
-    pub(crate) fn grace_start_ms(self) -> Option<u64> {
-        let Self(end, set_ms) = self;
-        Some(end.ms()?.max(set_ms))
+/// The expiry rules of a bank.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct ExpiryRules {
+    /// The rules that count, ordered by their beginnings.
+    present: Vec<ExpiryRule>,
+    /// The last rules that were replaced, oldest first. A limited site may have swept by one of them (E7).
+    replaced: VecDeque<ExpiryRule>,
+}
+
+impl ExpiryRules {
+    /// Adds a rule, in place of one with the same beginning.
+    pub(crate) fn with(mut self, new: &ExpiryRule) -> Self {
+        match self.present.binary_search_by(|rule| rule.prefix.cmp(&new.prefix)) {
+            Ok(index) => self.replaced.push_back(std::mem::replace(&mut self.present[index], new.clone())),
+            Err(index) => self.present.insert(index, new.clone()),
+        }
+        if self.replaced.len() > RULES_MAX {
+            self.replaced.pop_front();
+        }
+        self
     }
 }
 
@@ -116,7 +133,12 @@ fn put<V>(table: &mut Accounts<V>, account: AccountId, value: V) {
 impl Bank {
     /// Returns the expiry rules, ordered by their beginnings.
     pub fn expiry_rules(&self) -> &[ExpiryRule] {
-        &self.rules.expiry
+        &self.rules.expiry.present
+    }
+
+    /// Returns the replaced expiry rules, and then the present ones. Adding them in this order gives the same rules.
+    pub(crate) fn expiry_history(&self) -> impl Iterator<Item = &ExpiryRule> {
+        self.rules.expiry.replaced.iter().chain(self.expiry_rules())
     }
 
     /// Returns the rule that covers an account. An end counts only while a rule covers its account.
@@ -153,13 +175,7 @@ impl Bank {
         if self.expires_ms(rest).is_some() {
             return Err(ExpiryRuleError::RestExpires(rest));
         }
-        if self.expiry_rules_with(rule).len() > RULES_MAX { Err(ExpiryRuleError::TooMany) } else { Ok(()) }
-    }
-
-    pub(super) fn expiry_rules_with(&self, new: &ExpiryRule) -> Vec<ExpiryRule> {
-        let others = self.expiry_rules().iter().filter(|old| old.prefix != new.prefix);
-        let mut rules: Vec<_> = others.chain([new]).cloned().collect();
-        rules.sort_by(|one, other| one.prefix.cmp(&other.prefix));
-        rules
+        let others = self.expiry_rules().iter().filter(|old| old.prefix != rule.prefix);
+        if others.count() >= RULES_MAX { Err(ExpiryRuleError::TooMany) } else { Ok(()) }
     }
 }

@@ -84,7 +84,7 @@ impl Saving {
             states: bank.marks().states().collect(),
             debts: bank.marks().debts().iter().collect(),
             successors: bank.marks().successors().collect(),
-            expiry_rules: bank.expiry_rules().to_vec(),
+            expiry_rules: bank.expiry_history().cloned().collect(),
             ..Checkpoint::empty(at.clone())
         };
         Self {

@@ -3,12 +3,14 @@
 //! The work is done in short turns, between which payments are decided. Each entry follows a *collection*, which gets
 //! the unsettled logs of all nodes, and which thousands of entries share.
 
+use std::collections::BTreeMap;
+
 use super::advances::DebtCover;
 use super::parts::FundsSearch;
 use super::schedules::{Chore, ChoreJudge, NextStep};
 use super::{Home, Step};
 use crate::ledger::{AccountOrder, Deadline, DueWork, Schedule};
-use crate::types::Amount;
+use crate::types::{AccountId, Amount};
 
 /// The most accounts that one turn looks at.
 const CHORES_PER_TURN: usize = 256;
@@ -33,8 +35,10 @@ impl Home {
         }
         let working_ms = self.time_for_due_work();
         if let Some(voters_ms) = working_ms {
+            // No chore adds to these, so a turn reads the log once.
+            let credits = self.local.credits_elsewhere(AccountId::is_remote_part);
             for _ in 0..CHORES_PER_TURN {
-                if step.appended.len() >= ENTRIES_PER_TURN || !self.do_first_chore(step, voters_ms) {
+                if step.appended.len() >= ENTRIES_PER_TURN || !self.do_first_chore(step, voters_ms, &credits) {
                     break;
                 }
             }
@@ -56,7 +60,7 @@ impl Home {
     }
 
     /// Takes the next step for the first account that is due. Returns false if there is none, or if it has to wait.
-    fn do_first_chore(&mut self, step: &mut Step, voters_ms: u64) -> bool {
+    fn do_first_chore(&mut self, step: &mut Step, voters_ms: u64, credits: &BTreeMap<AccountId, Amount>) -> bool {
         let Some((due_ms, chore)) = self.agenda.first_due(voters_ms) else { return false };
         // Half of the log is kept for payments.
         if !self.local.is_log_mostly_free() {
@@ -67,11 +71,12 @@ impl Home {
         let clearance = self.agenda.clearance_for(due_ms.max(fetched_ms.unwrap_or_default()), self.clock.now());
         let not_heard = clearance.unwrap_or(self.links.unheard());
         let has_fetched = fetched_ms.is_some();
-        let judge = ChoreJudge { local: &self.local, limited: &self.limited, voters_ms, not_heard, has_fetched };
+        let judge =
+            ChoreJudge { local: &self.local, limited: &self.limited, voters_ms, not_heard, credits, has_fetched };
         let (Chore::Sweep(at) | Chore::Refill(at)) = chore;
         let account = self.local.bank.balances().name_at(at);
         let next = match chore {
-            Chore::Sweep(_) => judge.sweep(account, self.agenda.sweep_due_ms(&self.local, at)),
+            Chore::Sweep(_) => judge.sweep(account, self.agenda.sweep_due_ms(&self.local, at, voters_ms)),
             Chore::Refill(_) => judge.refill(account),
         };
         if clearance.is_none() && (has_fetched || matches!(next, NextStep::Sweep(_) | NextStep::Refill(_))) {
@@ -107,6 +112,7 @@ impl Home {
             }
             // The block of this entry puts the next refill on the agenda.
             NextStep::Refill(entry) => _ = self.append_own(step, entry),
+            NextStep::MoveRefill(entries) => (*entries).into_iter().for_each(|entry| _ = self.append_own(step, entry)),
         }
         true
     }
@@ -116,7 +122,17 @@ impl Home {
         let is_refill = order.schedule().and_then(Schedule::refill).is_some();
         let Some(voters_ms) = is_refill.then(|| self.time_for_due_work()).flatten() else { return };
         let not_heard = self.links.unheard();
-        let judge = ChoreJudge { local: &self.local, limited: &self.limited, voters_ms, not_heard, has_fetched: false };
+        let is_shared = self.local.is_shared(order.account());
+        let credits =
+            &if is_shared { self.local.credits_elsewhere(AccountId::is_remote_part) } else { BTreeMap::new() };
+        let judge = ChoreJudge {
+            local: &self.local,
+            limited: &self.limited,
+            voters_ms,
+            not_heard,
+            credits,
+            has_fetched: false,
+        };
         if let NextStep::Refill(entry) = judge.refill(order.account()) {
             let missed = self.local.other_sites_with_money(order.account()).filter(|site| not_heard.contains(site));
             self.agenda.note_missed_sites(missed);

@@ -48,7 +48,7 @@ fn last_successor(local: &LocalBank, account: AccountId) -> Option<AccountId> {
 }
 
 /// Returns the last successor of an account, if it can be paid. Blocks do not check successors (L1).
-fn receiver_for(local: &LocalBank, old: AccountId) -> Option<AccountId> {
+pub(super) fn receiver_for(local: &LocalBank, old: AccountId) -> Option<AccountId> {
     let exists = |new: &AccountId| local.usable_place(*new).is_some() && local.bank.units().is_one_unit(old, *new);
     last_successor(local, old).filter(exists).filter(|new| !local.takes_no_money(*new))
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use crate::bank::{Bank, Stores};
+use crate::bank::{Bank, NAMES, Stores};
 use crate::process::PATIENCE;
 use crate::proxy::Way;
 use crate::shops::parts::run_json;
@@ -115,6 +115,76 @@ async fn a_refill_out_of_an_empty_account_is_reported_and_paid_when_money_comes(
     }
     run_all(&bank, &["refill plan-1@A --stop"]).await;
     assert_eq!(run_json(&bank, "balance plan-1@A").await.1["refill"], Value::Null);
+}
+
+#[tokio::test]
+async fn a_retried_end_does_not_undo_a_later_one_while_the_home_is_silent() {
+    let mut bank = Bank::start(Stores::Redb, 1_000).await;
+    run_all(&bank, &["expiry --for gift-* --rest-to C", "open gift-1@A --wait settled"]).await;
+    let client = bank.client();
+    let expire = |id| format!("expire gift-1@A --on 2099-03-31 --id {id}");
+    let settled = expire(client.new_id());
+    run_all(&bank, &[&settled, "expire gift-1@A --never"]).await;
+    bank.settled().await;
+    bank.set_around("A", Way::Cut);
+    let unsettled = expire(client.new_id());
+    run_all(&bank, &[&format!("{unsettled} --at A --wait local")]).await;
+    bank.kill("A").await;
+
+    let (status, answer) = run_json(&bank, &settled).await;
+    assert_eq!((status, &answer["origin"]), (0, &json!("A")), "{answer}");
+    let (status, answer) = run_json(&bank, &format!("{unsettled} --deadline 2s")).await;
+    assert_eq!(status, 4, "only the home knows the outcome: {answer}");
+    assert_eq!(run_json(&bank, "balance gift-1@A").await.1["expires_ms"], Value::Null);
+    let (status, answer) = run_json(&bank, "expire gift-1@A --never").await;
+    assert!(status == 0 && answer["origin"] != "A", "another site decides a new order: {answer}");
+
+    bank.set_around("A", Way::Open);
+    bank.run("A").await;
+    bank.all_ready().await;
+    bank.settled().await;
+    run_all(&bank, &["expire gift-1@A --never", &unsettled]).await;
+    assert_eq!(run_json(&bank, "balance gift-1@A --read fresh").await.1["expires_ms"], Value::Null);
+}
+
+#[tokio::test]
+async fn a_restored_bank_does_the_work_that_is_due_and_pays_no_period_twice() {
+    let mut bank = Bank::start(Stores::Redb, 1_000).await;
+    let [export, restored] = ["bank.jsonl", "restored.jsonl"].map(|name| bank.store_directory(name));
+    let [export, restored] = [export.display().to_string(), restored.display().to_string()];
+    let setup = [
+        "open rest@C",
+        "open plans@A",
+        "open paid@A",
+        "open unpaid@A",
+        "open gift-1@A",
+        "expiry --for gift-* --rest-to rest@C --grace 0s",
+        "refill paid@A --to 100 --from A --every year",
+        "transfer paid@A B 60",
+        "refill unpaid@A --to 70 --from plans@A --every year",
+        "transfer A gift-1@A 50 --wait settled",
+        "transfer gift-1@A B 5 --at B --wait settled",
+        "close rest@C",
+        "expire gift-1@A --on 2020-01-01",
+    ];
+    run_all(&bank, &setup).await;
+    bank.settled().await;
+    run_all(&bank, &[&format!("export {export}")]).await;
+    for name in NAMES {
+        bank.kill(name).await;
+        std::fs::remove_dir_all(bank.store_directory(name)).unwrap();
+    }
+    run_all(&bank, &[&format!("restore {export} --continue --voters A,B,C --out {restored}")]).await;
+    for name in NAMES {
+        let arguments = [bank.arguments(name), vec!["--restored".to_owned(), restored.clone()]].concat();
+        bank.run_with(name, &arguments).await;
+    }
+    bank.all_ready().await;
+
+    run_all(&bank, &["reopen rest@C", "transfer A plans@A 500"]).await;
+    until(&bank, "balance rest@C", |balance| balance["total"] == 45).await;
+    until(&bank, "balance unpaid@A", |balance| balance["total"] == 70).await;
+    assert_eq!(run_json(&bank, "balance paid@A --read fresh").await.1["total"], 40);
 }
 
 #[cfg(feature = "http")]

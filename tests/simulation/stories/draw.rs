@@ -248,7 +248,7 @@ impl Dice {
                 refill.every = self.pick(&[Period::Day, Period::Week, Period::Month]);
                 refill.zone = ZoneName::new(self.pick(&["UTC", "Asia/Kolkata"])).unwrap();
                 refill.start_ms = soon.ms().filter(|_| self.one_in(2));
-                Order::refill(at_home("bought"), refill)
+                Order::refill(card, refill)
             }
         };
         if self.one_in(3) { order.reference(&format!("change {}", self.below(1_000))) } else { order }

@@ -141,14 +141,14 @@ impl Budget {
         }
     }
 
-    /// Returns true if a sweep goes to the account of its rule, and the grace has passed (E7).
+    /// Returns true if a sweep is due by a rule that the bank has, or had when the site may have made it (E7).
     fn is_due(&self, bank: &Bank, sweep: &Action) -> bool {
         let (from, to, _) = sweep.parts();
-        let Some(rule) = bank.expiry_rule_for(from).filter(|rule| rule.rest_to == to) else { return false };
-        let start_ms = bank.schedules().ends.get(&from).and_then(|record| record.grace_start_ms());
+        let Some(end_ms) = bank.expires_ms(from) else { return false };
         // The clock of this voter may be a little behind those of the majority.
         let now_ms = u128::from(self.wall_ms) + IDS_AHEAD_MAX.as_millis();
-        start_ms.is_some_and(|start_ms| u128::from(start_ms.saturating_add(rule.grace_ms)) <= now_ms)
+        let mut rules = bank.expiry_history().filter(|rule| from.name().starts_with(&*rule.prefix));
+        rules.any(|rule| rule.rest_to == to && u128::from(end_ms.saturating_add(rule.grace_ms)) <= now_ms)
     }
 
     /// Returns the limited sites on whose word an entry forwards money to a settled successor, if it does that.
@@ -181,7 +181,7 @@ impl Budget {
 
 /// Returns true if an entry has the mark of a sweep, and pays the rest of some rule.
 fn is_sweep(bank: &Bank, action: &Action, details: Option<&Details>) -> bool {
-    let is_rest = |to: &AccountId| bank.expiry_rules().iter().any(|rule| rule.rest_to == *to);
+    let is_rest = |to: &AccountId| bank.expiry_history().any(|rule| rule.rest_to == *to);
     matches!(details, Some(Details { due: Some(DueMark::Expired), debt: None, .. }))
         && matches!(action, Action::Transfer { to, .. } if is_rest(to))
 }
@@ -211,17 +211,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn e7_only_a_sweep_that_is_due_and_goes_to_the_account_of_the_rule_is_free() {
+    fn e7_only_a_sweep_that_is_due_and_goes_to_the_account_of_a_present_or_replaced_rule_is_free() {
         use crate::ledger::home::sites::{Sites, account};
         use crate::ledger::{AccountOrder, Change, End, ExpiryRule, LEVEL_SEVENTH, Order, Schedule, Wait};
 
         const END_MS: u64 = 1_800_000_000_000;
-        Sites::run(&[("gift@A", 30), ("rest@C", 0)], |sites| {
+        Sites::run(&[("gift@A", 30), ("rest@C", 0), ("new@C", 0)], |sites| {
             sites.change("A", Change::Level(LEVEL_SEVENTH));
             sites.change("A", Change::Expiry(ExpiryRule::new("gift", account("rest@C"))));
             let order = AccountOrder::new((1.into(), account("gift@A"), None), Wait::Local, Details::default());
             sites.at("A").execute(1, &Order::Account(order.scheduling(Schedule::End(End::At(END_MS)), false).into()));
             sites.settle(&["A"]);
+            // The sweep is under way when its rule gets another rest and a longer grace.
+            sites.change(
+                "A",
+                Change::Expiry(ExpiryRule { grace_ms: END_MS, ..ExpiryRule::new("gift", account("new@C")) }),
+            );
             let bank = sites.running("A").bank();
             let is_free = |to, due, wall_ms| {
                 let action = Action::Transfer { from: account("gift@A"), to: account(to), amount: Amount::new(30) };
@@ -235,6 +240,8 @@ mod tests {
             let due_ms = END_MS + crate::ledger::calendar::DAY_MS;
             assert!(is_free("rest@C", Some(DueMark::Expired), due_ms));
             assert!(!is_free("rest@C", Some(DueMark::Expired), due_ms - 61_000));
+            assert!(!is_free("new@C", Some(DueMark::Expired), due_ms));
+            assert!(is_free("new@C", Some(DueMark::Expired), 2 * END_MS));
             assert!(!is_free("shop@B", Some(DueMark::Expired), due_ms));
             let money = vec![Bucket { limit: 10, ..Bucket::default() }];
             let action = Action::Transfer { from: account("gift@A"), to: account("rest@C"), amount: Amount::new(30) };

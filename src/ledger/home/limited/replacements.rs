@@ -83,6 +83,12 @@ impl LimitedSites {
         Amount::new(portion)
     }
 
+    /// Returns true if a refill may follow a replacement. No allowance could count its payments, so the word of a
+    /// limited site is not enough.
+    pub(in crate::ledger::home) fn may_move_refill(&self, local: &LocalBank, old: AccountId, new: AccountId) -> bool {
+        !self.is_limited() && self.namers_of(local, old, new).is_some_and(|namers| namers.is_empty())
+    }
+
     /// Like [`limited_namers`], by the chain and the log.
     fn namers_of(&self, local: &LocalBank, old: AccountId, new: AccountId) -> Option<BTreeSet<NodeId>> {
         if self.listed.is_empty() {

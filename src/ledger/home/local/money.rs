@@ -3,7 +3,7 @@
 //! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site. The parts of
 //! this node include its unsettled entries. All others are as the chain has them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ledger::accounts::Place;
 use crate::ledger::home::LocalBank;
@@ -61,14 +61,27 @@ impl LocalBank {
     /// Returns the money of an account at all sites, with this home's unsettled payments to its parts elsewhere. Without
     /// these, two requests that share a collection would both fill the account.
     pub(in crate::ledger::home) fn total_with_credits(&self, account: AccountId) -> Amount {
-        let whole = self.bank.whole_of(account);
-        let credits = self.log().filter_map(|operation| match operation.action {
-            Action::Transfer { from, to, amount } if to.whole() == account.whole() && !self.is_home_of(to) => {
-                (self.bank.whole_of(to) == whole && self.bank.whole_of(from) != whole).then_some(amount)
+        let credits = self.credits_elsewhere(|to| to.whole() == account.whole()).remove(&self.bank.whole_of(account));
+        sum(credits.into_iter().chain([self.whole_balance(account).total]))
+    }
+
+    /// Returns what the log pays out of other accounts to the wanted parts at other sites, by account.
+    pub(in crate::ledger::home) fn credits_elsewhere(
+        &self,
+        is_wanted: impl Fn(AccountId) -> bool,
+    ) -> BTreeMap<AccountId, Amount> {
+        let mut credits = BTreeMap::new();
+        for operation in self.log() {
+            if let Action::Transfer { from, to, amount } = operation.action
+                && !self.is_home_of(to)
+                && is_wanted(to)
+                && self.bank.whole_of(from) != self.bank.whole_of(to)
+            {
+                let total: &mut Amount = credits.entry(self.bank.whole_of(to)).or_default();
+                *total = sum([*total, amount]);
             }
-            _ => None,
-        });
-        sum(credits.chain([self.whole_balance(account).total]))
+        }
+        credits
     }
 
     fn part_balance(&self, part: AccountId) -> PartBalance {

@@ -8,8 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ledger::accounts::Place;
-use crate::ledger::bank::schedules::ScheduleEvent;
-use crate::ledger::home::{ArrivalNumber, LocalBank};
+use crate::ledger::bank::schedules::{EndRecord, ScheduleEvent};
+use crate::ledger::home::{ArrivalNumber, LocalBank, successors};
 use crate::ledger::{Action, Block, Change, Deadline, DueWork, End, Overdue, OverdueReason, Schedule};
 use crate::types::{AccountId, Amount, NodeId};
 
@@ -115,11 +115,11 @@ impl Agenda {
         self.note_refill(local, local.bank.whole_of(part));
     }
 
-    /// Adds an account that may have got free money, if it has an end.
+    /// Adds an account that may have got free money, if it has an end, for the earliest time at which it can be due.
     pub(in crate::ledger::home) fn note_money(&mut self, local: &LocalBank, part: AccountId) {
         if !local.bank.schedules().ends.is_empty()
             && let Some(at) = local.own_place(local.bank.whole_of(part))
-            && let Some(due_ms) = self.sweep_due_ms(local, at)
+            && let Some(due_ms) = self.sweep_due_ms(local, at, 0)
         {
             self.add(due_ms, Chore::Sweep(at));
         }
@@ -127,18 +127,22 @@ impl Agenda {
 
     fn note_refill(&mut self, local: &LocalBank, account: AccountId) {
         if let Some((refill, at)) = local.refill_of(account).zip(local.own_place(account)) {
-            self.add(refill.next_ms, Chore::Refill(at));
+            let must_move = !refill.is_stopped && successors::is_replaced(local, account);
+            self.add(if must_move { 0 } else { refill.next_ms }, Chore::Refill(at));
         }
     }
 
-    /// Returns the time at which the grace of an account ends.
-    pub(in crate::ledger::home) fn sweep_due_ms(&self, local: &LocalBank, at: Place) -> Option<u64> {
+    /// Returns the time at which the grace of an account ends, as it is known at `voters_ms`.
+    pub(in crate::ledger::home) fn sweep_due_ms(&self, local: &LocalBank, at: Place, voters_ms: u64) -> Option<u64> {
         let account = local.bank.balances().name_at(at);
-        let settled_ms = local.bank.schedules().ends.get(&account)?.grace_start_ms()?;
+        let &EndRecord(end, entry_ms) = local.bank.schedules().ends.get(&account)?;
+        let grace_ms = local.bank.expiry_rule_for(account)?.grace_ms;
+        // One wrong clock may have dated the entry or its arrival years ahead.
+        let is_credible = |ms: &u64| *ms <= voters_ms.saturating_add(grace_ms);
+        let set_ms = self.late_ends.get(&at).copied().into_iter().chain([entry_ms]).filter(is_credible);
         // The approvals of a lost store need the money when they are repeated (R19).
         let lost_ms = local.bank.members().lost_up_to(local.me).map(|id| id.unix_ms());
-        let start_ms = self.late_ends.get(&at).copied().into_iter().chain(lost_ms).fold(settled_ms, u64::max);
-        Some(start_ms.saturating_add(local.bank.expiry_rule_for(account)?.grace_ms))
+        Some(set_ms.chain(lost_ms).fold(end.ms()?, u64::max).saturating_add(grace_ms))
     }
 
     /// Adds a chore. Its time is rounded up to a tenth of a second, so that many share one.

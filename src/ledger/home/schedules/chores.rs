@@ -1,12 +1,12 @@
 //! Decides on the sweep of one account, which is a pay-out (E4, L18), or on its refill (F2, L17). Changes nothing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ledger::accounts::Place;
 use crate::ledger::home::limited::LimitedSites;
 use crate::ledger::home::own_entry::OwnEntry;
 use crate::ledger::home::{LocalBank, successors};
-use crate::ledger::{AccountState, Details, DueMark, OverdueReason, Schedule};
+use crate::ledger::{AccountState, Details, DueMark, OverdueReason, Refill, Schedule};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// The next step for an account that may be due.
@@ -24,6 +24,8 @@ pub(in crate::ledger::home) enum NextStep {
     /// The home makes the entry, if there is one, and then covers the debts of the account.
     Sweep(Option<OwnEntry>),
     Refill(OwnEntry),
+    /// The entries that give the refill of a replaced account to its successor.
+    MoveRefill(Box<[OwnEntry; 2]>),
 }
 
 /// The state by which a home decides on sweeps and refills.
@@ -33,6 +35,8 @@ pub(in crate::ledger::home) struct ChoreJudge<'a> {
     /// The time that a majority of the voters has reached.
     pub(in crate::ledger::home) voters_ms: u64,
     pub(in crate::ledger::home) not_heard: &'a BTreeSet<NodeId>,
+    /// The unsettled payments to parts at other sites, by account.
+    pub(in crate::ledger::home) credits: &'a BTreeMap<AccountId, Amount>,
     /// True if the other sites were asked for the money before the last collection.
     pub(in crate::ledger::home) has_fetched: bool,
 }
@@ -83,6 +87,9 @@ impl ChoreJudge<'_> {
         let Some(refill) = local.refill_of(account).filter(|refill| !refill.is_stopped) else {
             return NextStep::Nothing;
         };
+        if successors::is_replaced(local, account) {
+            return self.move_refill(account, refill);
+        }
         if refill.next_ms > self.voters_ms {
             return NextStep::Later(refill.next_ms);
         }
@@ -91,14 +98,12 @@ impl ChoreJudge<'_> {
         if self.limited.is_limited() {
             return NextStep::Hindered(OverdueReason::SiteLimit);
         }
-        // Blocks do not check a refill (L1).
         let source = refill.source;
-        let can_pay = source != account && local.bank.units().is_one_unit(source, account);
-        let Some(source_at) = self.open_place(source).filter(|_| can_pay) else {
+        let Some(source_at) = self.open_place(source).filter(|_| self.can_refill(source, account)) else {
             return NextStep::Hindered(OverdueReason::SourceNotOpen);
         };
         let has = match local.book.is_shared(at) {
-            true => local.total_with_credits(account),
+            true => sum(self.credits.get(&account).copied().into_iter().chain([local.whole_balance(account).total])),
             false => sum([local.book.spendable(at), local.encumbrances.held_of(account)]),
         };
         let lacks = refill.total.saturating_sub(has);
@@ -121,6 +126,34 @@ impl ChoreJudge<'_> {
         let paid = Schedule::NextRefill(next_period_ms());
         let details = Details { due: Some(DueMark::Refill), schedule: Some(paid.into()), ..Details::default() };
         NextStep::Refill(OwnEntry::transfer(source, account, lacks.min(here)).with_details(details))
+    }
+
+    /// Decides on the refill of a replaced account (E6). It keeps its next time, so no period is paid twice.
+    fn move_refill(&self, old: AccountId, refill: &Refill) -> NextStep {
+        let local = self.local;
+        let can_take = |new: &AccountId| {
+            [old, *new].into_iter().all(|account| self.can_refill(refill.source, account))
+                && local.refill_of(*new).is_none_or(|own| own.is_stopped)
+                && self.limited.may_move_refill(local, old, *new)
+        };
+        let Some(new) = successors::receiver_for(local, old).filter(can_take) else {
+            return NextStep::Hindered(OverdueReason::Replaced);
+        };
+        // The next refill must count the money that is still to follow.
+        if local.whole_spendable(old, self.not_heard) > Amount::ZERO {
+            return NextStep::Hindered(OverdueReason::MoneyElsewhere);
+        }
+        let change = |account, schedule: Schedule| {
+            let details = Details { schedule: Some(schedule.into()), ..Details::default() };
+            OwnEntry::transfer(account, refill.source, Amount::ZERO).with_details(details)
+        };
+        NextStep::MoveRefill([change(new, Schedule::Refill(refill.clone())), change(old, Schedule::StopRefill)].into())
+    }
+
+    /// Returns true for two accounts of this home in one unit. Blocks do not check a refill (L1).
+    fn can_refill(&self, source: AccountId, account: AccountId) -> bool {
+        let are_own = [source, account].into_iter().all(|one| self.local.own_usable_place(one).is_some());
+        are_own && source != account && self.local.bank.units().is_one_unit(source, account)
     }
 
     /// Returns the position of an account of this home, unless it is frozen, closed or expired.

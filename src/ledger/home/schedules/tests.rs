@@ -209,14 +209,73 @@ fn e4_the_grace_of_a_late_end_begins_with_its_block() {
 }
 
 #[test]
+fn e4_an_end_that_a_wrong_clock_has_dated_far_ahead_is_swept_on_time() {
+    run(|sites| {
+        let wrong = tell_time(sites.at("C"), NOON + 1_000 * DAY_MS, NOON);
+        assert_eq!(set(wrong, 1, "gift-2..A@C", Schedule::End(End::At(END))), "approved");
+        settle(sites, &NODES);
+        work(sites, END + GRACE - 10_000);
+        assert_eq!(total(sites, "gift-rest@C"), 0);
+        work(sites, END + GRACE);
+        assert_eq!(total(sites, "gift-rest@C"), 5);
+    });
+}
+
+fn replace(id: u128, old: &str, new: &str) -> AccountOrder {
+    let mut order = order(id, old, Some(AccountState::Frozen));
+    order.details.successor = Some(account(new).into());
+    order
+}
+
+#[test]
+fn e6_a_refill_moves_to_the_successor_and_pays_no_period_twice() {
+    run(|sites| {
+        assert_eq!(set(at(sites, "A", NOON), 1, "gift-1@A", Schedule::Refill(daily(60))), "approved");
+        assert_eq!(pay(at(sites, "A", NOON), 2, "gift-1@A", 35, Details::default()), "approved");
+        assert_eq!(send(at(sites, "A", NOON), replace(3, "gift-1@A", "plan@A")), "approved");
+        work(sites, NOON + 1_000);
+        assert_eq!([total(sites, "plan@A"), total(sites, "pool@A")], [35, 190]);
+        assert_eq!(sites.at("B").refill_of(account("gift-1@A")), None);
+        work(sites, NOON + DAY_MS);
+        assert_eq!([total(sites, "plan@A"), total(sites, "pool@A")], [60, 165]);
+        assert!(sites.running("A").due_work().is_empty());
+    });
+}
+
+#[test]
+fn e6_a_refill_that_cannot_move_is_reported_until_it_is_stopped() {
+    // These successors have another home, pay the refill, or have their own.
+    for new in ["pool@B", "pool@A", "gift-2@A"] {
+        run(|sites| {
+            assert_eq!(set(at(sites, "A", NOON), 1, "plan@A", Schedule::Refill(daily(50))), "approved");
+            assert_eq!(set(at(sites, "A", NOON), 2, "gift-2@A", Schedule::Refill(daily(7))), "approved");
+            assert_eq!(send(at(sites, "A", NOON), replace(3, "plan@A", new)), "approved");
+            work(sites, NOON + 1_000);
+            let example = sites.running("A").due_work().refills.example;
+            assert_eq!(example, Some((account("plan@A"), OverdueReason::Replaced)), "{new}");
+            assert_eq!(set(at(sites, "A", NOON + 10_000), 4, "plan@A", Schedule::StopRefill), "approved");
+            work(sites, NOON + 20_000);
+            assert!(sites.running("A").due_work().is_empty());
+        });
+    }
+}
+
+#[test]
+fn f2_a_refill_counts_an_unsettled_payment_to_a_part_at_another_site() {
+    run(|sites| {
+        let mut top_up = payment(1, "plan@A", 7, Details::default()).request;
+        top_up.to = account("gift-1..A@B");
+        assert_eq!(outcomes(&at(sites, "A", NOON).submit([(ticket(0), top_up)])), ["approved"]);
+        assert_eq!(set(at(sites, "A", NOON), 2, "gift-1@A", Schedule::Refill(daily(60))), "approved");
+        settle(sites, &NODES);
+        assert_eq!(total(sites, "gift-1@A"), 60);
+    });
+}
+
+#[test]
 fn e5_e6_a_later_end_revives_and_a_replaced_card_is_not_swept() {
     run(|sites| {
         end_first_card(sites);
-        let replace = |id, old, new| {
-            let mut order = order(id, old, Some(AccountState::Frozen));
-            order.details.successor = Some(account(new).into());
-            order
-        };
         assert_eq!(send(at(sites, "A", END), replace(2, "gift-1@A", "gift-2@A")), "account_expired");
         assert_eq!(send(at(sites, "A", END), replace(3, "gift-2@A", "gift-1@A")), "account_expired");
         assert_eq!(set(at(sites, "A", END), 4, "gift-1@A", Schedule::End(End::At(END + 1))), "approved");
@@ -294,6 +353,9 @@ fn a_checkpoint_has_rules_ends_and_refills() {
     run(|sites| {
         assert_eq!(set(at(sites, "A", NOON), 2, "plan@A", Schedule::Refill(daily(50))), "approved");
         end_first_card(sites);
+        for rest in ["pool@B", "shop@B"] {
+            sites.change("B", Change::Expiry(ExpiryRule::new("gift-", account(rest))));
+        }
         let opening = OPENING.iter().chain(&[("shop@B", 0)]).map(|(name, units)| (account(name), Amount::new(*units)));
         let genesis = Genesis::new(NODES.map(node), opening).unwrap().in_unit("kWh:0".parse().unwrap());
         let bank = sites.running("B").bank();

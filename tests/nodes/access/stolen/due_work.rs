@@ -1,0 +1,34 @@
+//! Ends and refills at a limited site (E2, E6, E7).
+
+use super::Office;
+
+fn has(account: &str, total: u64) -> String {
+    format!("paxbank balance {account} --output json | jq -e '.total == {total}'")
+}
+
+#[tokio::test]
+async fn e7_a_limited_shop_sweeps_beyond_its_limit_and_diverts_no_refill() {
+    let office = Office::start().await;
+    office.edit("\"supply\"]", "\"supply\", \"schedule\"]");
+    let cards = "paxbank open rest@B --wait settled; paxbank expiry --for 'card-*' --rest-to rest@B --grace 0s
+        paxbank open card-4@north --wait settled; paxbank transfer A card-4@north 900 --wait settled
+        till transfer card-1@A sales@north 10 --at north --wait settled";
+    office.ok(cards).await;
+    office.until("paxbank expire card-1@A --on 2020-01-01").await;
+    office.fails("paxbank expire card-4@north --never --at north", "limits of this site").await;
+    office.ok("paxbank expire card-4@north --on 2020-01-01").await;
+    office.until(&has("rest@B", 290 + 900)).await;
+    for card in ["card-1@A", "card-4@north"] {
+        office.fails(&format!("till transfer {card} sales@north 1 --at north --alone"), "expired").await;
+    }
+    office.ok("till transfer card-2@A sales@north 20 --at north --wait settled").await;
+    office.until("paxbank status | grep 'north has used 30 of 200'").await;
+
+    let plan = "paxbank open card-5@A --wait settled; paxbank open card-6@A --wait settled
+        paxbank refill card-5@A --to 40 --from A --every year; paxbank settle";
+    office.ok(plan).await;
+    office.until("till replace card-5@A card-6@A").await;
+    office.until("paxbank doctor | grep 'refills not paid: 1, such as card-5@A: it is replaced'").await;
+    office.ok("paxbank replace card-5@A card-6@A").await;
+    office.until("paxbank balance card-6@A --output json | jq -e '.total == 40 and .refill.total == 40'").await;
+}
