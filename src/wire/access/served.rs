@@ -326,8 +326,9 @@ impl Access {
 
 #[cfg(feature = "http")]
 impl ResolvesServerCert for Access {
-    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        tls::certified(self.now().identity.own()?).ok().map(Arc::new)
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        // The settings of the client port have the same key, which is already parsed there.
+        self.now().for_clients.cert_resolver.resolve(hello)
     }
 }
 

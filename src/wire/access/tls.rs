@@ -117,12 +117,6 @@ pub(super) fn showing(certificates: Arc<dyn rustls::server::ResolvesServerCert>)
     Ok(config.with_no_client_auth().with_cert_resolver(certificates))
 }
 
-/// Returns the certificate and key of a party, for such a server.
-#[cfg(feature = "http")]
-pub(super) fn certified(own: &super::identity::OwnCertificate) -> Result<rustls::sign::CertifiedKey, Error> {
-    rustls::sign::CertifiedKey::from_der(own.chain.clone(), own.key.clone_key(), &default_provider())
-}
-
 fn key_error_text(error: Error) -> String {
     match error {
         Error::InconsistentKeys(_) => "its key does not fit its first certificate".to_owned(),
