@@ -39,9 +39,12 @@ async fn a_load_is_measured_against_its_floor_and_verified_after_a_kill() {
 async fn the_default_request_has_references_and_uses_http_unless_it_is_verified() {
     for batch in ["1", "20"] {
         let size = ["--batch", batch, "--connections", "2"];
-        let load = &bench(&size).await[0];
+        let measured = bench(&size).await;
+        let load = &measured[0];
         assert_eq!((&load["references"], &load["http"]), (&true.into(), &cfg!(feature = "http").into()));
-        assert!(load["transfers"].as_u64() > Some(0), "{load}");
+        let workloads: Vec<_> = measured.iter().map(|row| row["workload"].as_str().unwrap()).collect();
+        assert_eq!(workloads, if cfg!(feature = "http") { &["local", "till"][..] } else { &["local"] });
+        assert!(measured.iter().all(|row| row["transfers"].as_u64() > Some(0)), "{measured:?}");
     }
     let measured = bench(&["--batch", "20", "--connections", "2", "--verify", "--kill"]).await;
     assert_eq!([&measured[0]["references"], &measured[0]["http"], &measured[1]["verified"]], [true, false, true]);
@@ -105,7 +108,8 @@ async fn a_redis_is_measured_with_an_archive_and_without() {
 
 #[tokio::test]
 async fn invalid_benchmark_arguments_are_usage_errors() {
-    let wrong: [(&[&str], &str); 4] = [
+    let wrong: [(&[&str], &str); 5] = [
+        (&["bench", "till", "--verify"], "till does not work with"),
         (&["bench", "local", "--batch", "5"], "--connections"),
         (&["bench", "shortage", "--processes", "1"], "--processes 3"),
         (&["bench", "local", "--kill"], "--verify"),

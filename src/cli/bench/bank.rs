@@ -43,7 +43,7 @@ pub(super) struct BankSettings<'a> {
     pub(super) parent: Option<&'a Path>,
     /// True if the nodes and callers have certificates.
     pub(super) is_secured: bool,
-    /// True if the first node serves HTTP.
+    /// True if the first node serves HTTP. With certificates, the callers there are a till.
     pub(super) serves_http: bool,
     /// Time that a message from one node to another and back takes at least.
     pub(super) round_trip: Duration,
@@ -71,6 +71,8 @@ pub(super) struct LocalBank {
     redis: Option<Redis>,
     /// The callers' certificate, if the nodes require one.
     identity: Option<Identity>,
+    /// The token of the till, if the first node serves HTTPS.
+    till_token: Option<String>,
     /// Must be the last field, so that the directory is deleted after all processes have ended.
     directory: TempDir,
 }
@@ -92,10 +94,10 @@ impl LocalBank {
         };
         let ports = (0..2 * ids.len() + usize::from(settings.serves_http)).map(|_| Port::reserve());
         let ports: Vec<_> = ports.collect::<Result<_, _>>().map_err(no_port)?;
-        let identity = match settings.is_secured {
-            true => Some(certs::make(&directory.path().join(KEYS), &ids, CALLER).map_err(CommandFailure::usage)?),
-            false => None,
-        };
+        let has_till = settings.is_secured && settings.serves_http;
+        let till_token = has_till.then(certs::token::new_token).transpose().map_err(CommandFailure::usage)?;
+        let make_keys = || certs::make(&directory.path().join(KEYS), &ids, CALLER, till_token.as_deref());
+        let identity = settings.is_secured.then(make_keys).transpose().map_err(CommandFailure::usage)?;
         let mut bank = Self {
             members: Vec::new(),
             accounts: settings.accounts,
@@ -103,6 +105,7 @@ impl LocalBank {
             wires: Vec::new(),
             redis,
             identity,
+            till_token,
             directory,
         };
         for index in 0..ids.len() {
@@ -227,6 +230,11 @@ impl LocalBank {
     /// Returns the callers' certificate, if the nodes require one.
     pub(super) fn identity(&self) -> Option<Identity> {
         self.identity.clone()
+    }
+
+    /// Returns the identity of the till, if the bank has one.
+    pub(super) fn till(&self) -> Option<Identity> {
+        Some(self.identity.as_ref()?.without_key().with_token(self.till_token.as_ref()?))
     }
 
     pub(super) fn client_of(&self, index: usize) -> Result<Client, CommandFailure> {

@@ -35,7 +35,7 @@ pub(super) struct LoadSpec {
     pub(super) http: Option<String>,
     /// Number of calls that are still to be made.
     pub(super) calls_left: Rc<Cell<u64>>,
-    /// The callers' certificate, if the nodes require one.
+    /// The callers' certificate, if the nodes require one. Over HTTP, it is the token of a till.
     pub(super) identity: Option<Identity>,
 }
 
@@ -111,6 +111,8 @@ pub(super) struct Frames {
     debits: usize,
     skewed: bool,
     pub(super) has_references: bool,
+    /// True if JSON names the accounts without their home, as a till does.
+    has_short_names: bool,
     ids: IdSequence,
     entropy: Entropy,
 }
@@ -124,6 +126,7 @@ impl Frames {
             debits: demand.debits,
             skewed: demand.skewed,
             has_references: demand.has_references,
+            has_short_names: demand.identity.is_some(),
             ids,
             entropy,
         }
@@ -173,8 +176,13 @@ impl Frames {
     /// Appends the JSON of one payment.
     pub(super) fn append_json(&mut self, out: &mut Vec<u8>) {
         let (from, to) = self.two_accounts();
+        let [from, to] = [from, to].map(|index| {
+            let text = self.accounts.text(index);
+            let home = self.has_short_names.then(|| memchr::memrchr(b'@', text)).flatten();
+            &text[..home.unwrap_or(text.len())]
+        });
         let mut append = |parts: &[&[u8]]| parts.iter().for_each(|part| out.extend_from_slice(part));
-        append(&[br#"{"from":""#, self.accounts.text(from), br#"","to":""#, self.accounts.text(to)]);
+        append(&[br#"{"from":""#, from, br#"","to":""#, to]);
         if self.has_references {
             append(&[br#"","reference":""#, &uuid(self.entropy.wide())]);
         }

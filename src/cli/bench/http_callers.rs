@@ -8,15 +8,15 @@ use std::io::{self, Write as _};
 use futures_util::future::try_join_all;
 use memchr::memmem;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 use tokio::time::Instant;
 
 use super::frames::{Frames, IdSequence, LoadSpec};
-use super::load::{LoadPhase, Tally, unreachable};
+use super::load::{LoadPhase, Stream, Tally, connect, unreachable};
 use crate::cli::CommandFailure;
 use crate::ledger::Wait;
 use crate::types::entropy::Entropy;
 use crate::types::text::brief;
+use crate::wire::access::Identity;
 
 /// Like [`super::load::run`]. Fails unless all payments are approved.
 pub(super) async fn run(
@@ -40,11 +40,13 @@ async fn call(
     phase: &Cell<LoadPhase>,
     tally: &RefCell<Tally>,
 ) -> io::Result<()> {
-    let mut stream = TcpStream::connect(address).await?;
-    stream.set_nodelay(true)?;
+    let mut stream = connect(address, load.identity.as_ref()).await?;
     let route = if load.batch == 1 { "transfers" } else { "batches" };
     let query = if load.wait == Wait::Settled { "?wait=settled" } else { "" };
-    let head = format!("POST /v1/{route}{query} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\n");
+    let mut head = format!("POST /v1/{route}{query} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\n");
+    if let Some(token) = load.identity.as_ref().and_then(Identity::token) {
+        head += &format!("Authorization: Bearer {token}\r\n");
+    }
     let mut body = Vec::new();
     let mut bytes = Vec::with_capacity(1 << 16);
     while phase.get() != LoadPhase::Over && load.calls_left.get() > 0 {
@@ -56,6 +58,7 @@ async fn call(
         let began = Instant::now();
         let first_phase = phase.get();
         stream.write_all(&bytes).await?;
+        stream.flush().await?;
         read_response(&mut stream, &mut bytes).await?;
         if !are_done(&bytes, load) {
             return Err(io::Error::other(format!(
@@ -83,7 +86,7 @@ fn append_body(payments: &mut Frames, count: usize, body: &mut Vec<u8>) {
     body.extend_from_slice(b"]}");
 }
 
-async fn read_response(stream: &mut TcpStream, bytes: &mut Vec<u8>) -> io::Result<()> {
+async fn read_response(stream: &mut Stream, bytes: &mut Vec<u8>) -> io::Result<()> {
     bytes.clear();
     while length_of(bytes).is_none_or(|length| bytes.len() < length) {
         if stream.read_buf(bytes).await? == 0 {

@@ -128,17 +128,22 @@ pub(super) fn unreachable(address: &str, error: &std::io::Error) -> CommandFailu
     CommandFailure { code: "no_node", status: 3, message: format!("{address} cannot be used: {error}") }
 }
 
-/// Connects to a node, and returns its id.
-async fn greet(address: &str, identity: Option<&Identity>) -> std::io::Result<(Stream, NodeId)> {
+/// Opens a connection, with TLS if there is an identity.
+pub(super) async fn connect(address: &str, identity: Option<&Identity>) -> std::io::Result<Stream> {
     let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
-    let mut stream: Stream = match identity {
+    Ok(match identity {
         None => Box::new(stream),
         Some(identity) => {
             let config = tls::dialling(identity).map_err(std::io::Error::other)?;
             Box::new(tls::dial(Arc::new(config), stream).await?.0)
         }
-    };
+    })
+}
+
+/// Connects to a node, and returns its id.
+async fn greet(address: &str, identity: Option<&Identity>) -> std::io::Result<(Stream, NodeId)> {
+    let mut stream = connect(address, identity).await?;
     let token = identity.and_then(Identity::token).map(str::to_owned);
     let hello = CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token };
     stream.write_all(&frame_of(&Call { tag: 0, ask: hello })).await?;
@@ -155,11 +160,11 @@ async fn greet(address: &str, identity: Option<&Identity>) -> std::io::Result<(S
 }
 
 /// A connection with or without encryption.
-trait Duplex: AsyncRead + AsyncWrite + Unpin {}
+pub(super) trait Duplex: AsyncRead + AsyncWrite + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Duplex for T {}
 
-type Stream = Box<dyn Duplex>;
+pub(super) type Stream = Box<dyn Duplex>;
 
 /// A call in progress.
 struct PendingCall {

@@ -34,7 +34,7 @@ use super::{CommandFailure, Finished, Output, count};
 use crate::wire::client::DESCRIBED_MAX;
 
 const EXAMPLES: &str = "Examples:
-  paxbank bench                                          one node, the recommended request, four sizes
+  paxbank bench                                          one node, the recommended request and a till's, four sizes
   paxbank bench local settled --http --references --uuids        that request, also with three nodes
   paxbank bench local                                    bare transfers on the client port
   paxbank bench settled                                  three processes, until a block holds the transfers
@@ -62,10 +62,11 @@ The larger the ratio to it the better; 1 is never reached.
 Exit status: 0 measured, 2 wrong use or no measurement, 3 no node reachable, 5 --verify found a fault, 130 interrupted.";
 
 /// Measures a bank on this machine.
-#[derive(Args)]
+#[derive(Args, Clone)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(super) struct RunBench {
-    /// Workloads to measure [default: local, with --http, --references and --uuids if the other flags allow them].
+    /// Workloads to measure [default: local; if the other flags allow it, with --http, --references and --uuids,
+    /// and then till].
     #[arg(value_enum)]
     workloads: Vec<Workload>,
     /// Transfers per call; needs --connections [default: several sizes].
@@ -144,6 +145,9 @@ enum Workload {
     Local,
     /// Transfers, until their block is durable at a majority, and known at their home.
     Settled,
+    /// Like local with --http, --references and --uuids, as a till sends it: over HTTPS, with a token and short names,
+    /// and with the audit log. Needs a build with the feature http.
+    Till,
     /// One caller. Each transfer needs a Paxos round, by a node that keeps its ballot.
     Shortage,
     /// One caller. Each transfer needs a Paxos round, by a node that takes the ballot over.
@@ -172,6 +176,7 @@ impl Workload {
         match self {
             Self::Local => "local",
             Self::Settled => "settled",
+            Self::Till => "till",
             Self::Shortage => "shortage",
             Self::Takeover => "takeover",
             Self::Shared => "shared",
@@ -257,6 +262,7 @@ impl RunBench {
         for workload in if self.workloads.is_empty() { &[Workload::Local][..] } else { &self.workloads } {
             match workload {
                 Workload::Local | Workload::Settled => workloads::load(&self, *workload, &mut report).await?,
+                Workload::Till => workloads::load(&self.for_till()?, *workload, &mut report).await?,
                 Workload::Shortage | Workload::Takeover => coin::rounds(&self, *workload, &mut report).await?,
                 Workload::Shared => shared::customers(&self, &mut report).await?,
                 Workload::Outage => outage::compare(&self, &mut report).await?,
@@ -281,12 +287,25 @@ impl RunBench {
             self.http |= cfg!(feature = "http") && !self.tls && !self.everywhere && !self.verify;
             let way = if self.http { "over HTTP" } else { "on the client port" };
             super::remark(format_args!("payments {way}, with UUIDs as names and references"));
+            if self.http {
+                self.workloads = vec![Workload::Local, Workload::Till];
+            }
         }
         if self.http && !cfg!(feature = "http") {
             return Err(CommandFailure::usage("this program has no HTTP; build it with --features http"));
         }
         let limits = format!("--references needs --store redb or archive, and a --batch of up to {DESCRIBED_MAX}");
         if self.references && !can_refer { Err(CommandFailure::usage(limits)) } else { Ok(()) }
+    }
+
+    /// Returns these settings with the request of a till.
+    fn for_till(&self) -> Result<Self, CommandFailure> {
+        if self.nodes.is_some() || self.everywhere || self.verify {
+            return Err(CommandFailure::usage("till does not work with --nodes, --everywhere or --verify"));
+        }
+        let mut till = Self { tls: true, http: true, references: true, uuids: true, ..self.clone() };
+        till.choose_request()?;
+        Ok(till)
     }
 
     fn seconds(&self) -> Duration {

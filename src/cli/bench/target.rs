@@ -42,7 +42,8 @@ impl TargetHome {
     pub(super) fn of(bank: &LocalBank, index: usize) -> Self {
         let address = bank.address(index).to_owned();
         let accounts = Rc::new(Encoded::new(&bank.accounts_at(index)));
-        Self { address, http: bank.http(), debits: accounts.len(), accounts, identity: bank.identity() }
+        let identity = bank.till().or_else(|| bank.identity());
+        Self { address, http: bank.http(), debits: accounts.len(), accounts, identity }
     }
 
     /// Returns the description of an endless load at this home.

@@ -287,12 +287,17 @@ impl Folder {
         rewrite(&file, &saved.unwrap_or_default(), &text, 0o644)
     }
 
-    /// Writes an access file in which one client has all rights.
-    pub(super) fn grant_all(&self, client: ClientName) -> Result<(), String> {
+    /// Writes an access file in which one client has all rights. `till` is the site and the token of a till that may
+    /// debit all accounts.
+    pub(super) fn grant_all(&self, client: ClientName, till: Option<(NodeId, &str)>) -> Result<(), String> {
         let all = "[\"*@*\"]";
-        let text = format!(
+        let mut text = format!(
             "[client.{client}]\nread = {all}\ndebit = {all}\nopen = {all}\nmay = [\"settle\", \"members\", \"advance\"]\n"
         );
+        if let Some((site, token)) = till {
+            let token = Fingerprint::of(token.as_bytes());
+            text += &format!("[client.till]\nat = \"{site}\"\ntill = true\ntokens = [\"{token}\"]\ndebit = {all}\n");
+        }
         write(&self.access(), &text, 0o644)
     }
 

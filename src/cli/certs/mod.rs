@@ -110,15 +110,21 @@ pub(super) fn node(text: &str) -> Result<(NodeId, Vec<String>), String> {
     Ok((name.parse().map_err(|error| format!("{error}"))?, hosts))
 }
 
-/// Creates the files of a bank on this machine for measurements. Its only client has all rights.
-pub(super) fn make(folder: &Path, nodes: &[NodeId], client: &str) -> Result<Identity, String> {
+/// Creates the files of a bank on this machine for measurements. Its only client has all rights. With
+/// `till_token`, it also has a till at the first node.
+pub(super) fn make(
+    folder: &Path,
+    nodes: &[NodeId],
+    client: &str,
+    till_token: Option<&str>,
+) -> Result<Identity, String> {
     let client: ClientName = client.parse().map_err(|error| format!("{error}"))?;
     let mut folder = Folder::make(folder)?;
     for node in nodes {
         folder.issue(Party::Node(*node), &["127.0.0.1".to_owned()])?;
     }
     let made = folder.issue(Party::Client(client), &[])?;
-    folder.grant_all(client)?;
+    folder.grant_all(client, nodes.first().copied().zip(till_token))?;
     Identity::read(&made.file).map_err(|error| error.to_string())
 }
 

@@ -27,7 +27,7 @@ pub(in crate::cli) struct NodesArgs {
 }
 
 /// Identity that a command shows to the nodes.
-#[derive(Args)]
+#[derive(Args, Clone)]
 pub(in crate::cli) struct KnownBy {
     /// File with the client's key, its certificate and the authorities that it trusts, as paxbank certs writes it, for
     /// a bank that authenticates its clients. With a token in PAXBANK_TOKEN or PAXBANK_TOKEN_FILE, the authorities are
