@@ -34,10 +34,10 @@ pub struct AccountsQuery {
     pub count: u64,
     /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
     pub seen: Height,
-    /// A part of `NAME@NODE`. Case does not matter. The client applies this condition to the pages of the node.
-    #[serde(skip)]
+    /// A part of `NAME@NODE`. Case does not matter. Nodes before version 9 ignore it, so the client applies it, too.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub contains: Option<Box<str>>,
-    /// The state of the accounts. The client applies this condition, too.
+    /// The state of the accounts. The client applies this condition to the pages of the node.
     #[serde(skip)]
     pub state: Option<AccountState>,
     /// Only accounts that have not expired yet, and will have at this time. The client applies this condition, too.

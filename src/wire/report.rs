@@ -5,6 +5,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use crate::ledger::{Details, DueMark};
+use crate::types::names::fragment::NameFragment;
 use crate::types::{AccountId, Amount, Height, NodeId, Seq};
 
 /// Number of lines from which on a page ends.
@@ -29,12 +30,15 @@ pub struct ReportCall {
     /// Counts sweeps and refills in sums of their own, which older clients would lose. Version 9.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub separates_due: bool,
+    /// Only the accounts whose names contain this text. Nodes before version 9 ignore it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) contains: Option<NameFragment>,
 }
 
 #[cfg(feature = "node")]
 impl ReportCall {
     pub(crate) fn covers(&self, account: AccountId) -> bool {
-        self.site.is_none_or(|site| site == account.home())
+        self.site.is_none_or(|site| site == account.home()) && self.contains.is_none_or(|text| text.is_in(account))
     }
 
     /// Returns the columns of a transfer for this client. `usual` has those of a payment.

@@ -20,8 +20,7 @@ impl Answerer {
     pub(super) async fn accounts(&self, query: AccountsQuery, reads: Reads) -> Result<ReplyBody, Failure> {
         let (reply_to, names) = oneshot::channel();
         self.ask_index(Question::Accounts(query, Box::new(reads.clone()), reply_to)).await?;
-        let SortedNames { accounts, has_more } = await_reply(names, SEARCH).await??;
-        let next = accounts.last().copied().filter(|_| has_more);
+        let SortedNames { accounts, next } = await_reply(names, SEARCH).await??;
         let (reply_to, page) = oneshot::channel();
         let may_read = Box::new(move |remote_part| reads.may_read(remote_part));
         self.service.ports.listed.send(ReadListed { accounts, may_read, reply_to }).await.map_err(|_| stopped())?;

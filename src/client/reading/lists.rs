@@ -191,7 +191,7 @@ impl Client {
     }
 }
 
-/// Applies the conditions of a query that nodes do not know.
+/// Applies the conditions of a query that nodes do not know, or may not know.
 fn retain_wanted(accounts: &mut Vec<ListedAccount>, query: &AccountsQuery) {
     let part = query.contains.as_deref().map(SearchText::new);
     accounts.retain(|ListedAccount { account, state, expires_ms, is_expired, .. }| {

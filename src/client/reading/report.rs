@@ -53,9 +53,9 @@ pub struct PeriodReport {
     pub lines: Vec<ReportLine>,
     /// True if the bank has ever made an advance.
     pub has_advances: bool,
-    /// True if the period has refills.
+    /// True if the period has refills. With `site` or `contains`, those of other accounts may not count.
     pub has_refills: bool,
-    /// True if the period has sweeps of expired accounts.
+    /// Like `has_refills`, for the sweeps of expired accounts.
     pub has_breakage: bool,
     /// The reasons why entries may be missing.
     pub gaps: Option<Gaps>,
@@ -143,6 +143,7 @@ impl Client {
             unsettled: query.unsettled,
             after: None,
             separates_due: true,
+            contains: tally::fragment_for_node(query),
         };
         let mut tally = PeriodTally::default();
         loop {

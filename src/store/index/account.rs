@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::row::Span;
+use super::row::{PlainRun, Span};
 use crate::types::Amount;
 
 /// The balance and the last entries of an account. One cache line, because each transfer reads two accounts.
@@ -18,10 +18,17 @@ pub(super) struct Account {
     /// The entries since the last span of level 1, and since that of level 2. Wider spans are so rare that they are
     /// computed from the file.
     open: [OpenSpan; 2],
+    /// The [`PlainRun`] that ends with the last entry. Snapshots of release 0.6.0 lack it.
+    #[serde(default)]
+    run_entries: u16,
+    #[serde(default)]
+    run_credits: U48,
 }
 
-/// A number of rows, a position or a time in 48 bits, so that an [`Account`] fits into a cache line.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+const _: () = assert!(size_of::<Account>() == 64);
+
+/// A number in 48 bits, so that an [`Account`] fits into a cache line.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct U48(#[serde(with = "serde_bytes")] [u8; 6]);
 
 impl U48 {
@@ -58,20 +65,17 @@ impl OpenSpan {
         self.earliest_ms = U48::new(self.earliest_ms.get().min(earliest_ms));
         self.latest_ms = U48::new(self.latest_ms.get().max(latest_ms));
     }
-
-    fn span(&self, account: u32, level: u8) -> Span {
-        let Self { before, earliest_ms, latest_ms } = *self;
-        Span { account, level, before: before.get(), earliest_ms: earliest_ms.get(), latest_ms: latest_ms.get() }
-    }
 }
 
 impl Account {
-    pub(super) const NEW: Self = Self {
-        balance: Amount::ZERO,
-        entries: U48::ZERO,
-        last: U48::ZERO,
-        open: [OpenSpan { before: U48::ZERO, earliest_ms: U48::MAX, latest_ms: U48::ZERO }; 2],
-    };
+    /// Creates an account with its first entry. The opening balance is no credit.
+    pub(super) fn opened(position: u64, time_ms: u64, balance: Amount) -> Self {
+        let open = [OpenSpan::after(U48::ZERO); 2];
+        let mut account =
+            Self { balance, entries: U48::ZERO, last: U48::ZERO, open, run_entries: 0, run_credits: U48::ZERO };
+        account.add(position, time_ms, balance);
+        account
+    }
 
     /// Returns the number of entries.
     pub(super) fn entries(&self) -> u64 {
@@ -83,8 +87,21 @@ impl Account {
         self.last.get()
     }
 
-    /// Adds an entry at this position.
+    /// Returns the run that ends with the last entry.
+    pub(super) fn run(&self) -> PlainRun {
+        PlainRun { entries: self.run_entries, credits: self.run_credits.get() }
+    }
+
+    pub(super) fn set_run(&mut self, run: PlainRun) {
+        self.run_entries = run.entries;
+        self.run_credits = U48::new(run.credits);
+    }
+
+    /// Adds an entry at this position. It continues the run, unless the sum of the credits would not fit.
     pub(super) fn add(&mut self, position: u64, time_ms: u64, balance: Amount) {
+        let credits = self.run_credits.get().saturating_add(balance.units().saturating_sub(self.balance.units()));
+        let longer = PlainRun { entries: self.run_entries.saturating_add(1), credits };
+        self.set_run(if credits <= U48::MAX.get() { longer } else { PlainRun::default() });
         self.balance = balance;
         self.last = U48::new(position);
         self.entries = U48::new(self.entries() + 1);
@@ -95,7 +112,14 @@ impl Account {
     pub(super) fn open_span(&self, number: u32, level: u8) -> Span {
         let [narrow, wide] = &self.open;
         let open = if level == 1 { narrow } else { wide };
-        open.span(number, level)
+        Span {
+            account: number,
+            level,
+            before: open.before.get(),
+            earliest_ms: open.earliest_ms.get(),
+            latest_ms: open.latest_ms.get(),
+            run: self.run(),
+        }
     }
 
     /// Ends a span of level 1 or 2 with the last entry.
@@ -109,5 +133,32 @@ impl Account {
             2 => *wide = OpenSpan::after(self.last),
             _ => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_counts_only_credits_and_begins_again_before_their_sum_overflows() {
+        let mut account = Account::opened(1, 0, Amount::new(100));
+        let mut run_at = |balance| {
+            account.add(2, 0, Amount::new(balance));
+            (account.run().entries, account.run().credits)
+        };
+        assert_eq!([107, 50, 53].map(&mut run_at), [(2, 7), (3, 7), (4, 10)]);
+        assert_eq!(
+            [1 << 48, 0, 50, u64::MAX].map(&mut run_at),
+            [(5, (1 << 48) - 43), (6, (1 << 48) - 43), (0, 0), (0, 0)]
+        );
+    }
+
+    #[test]
+    fn an_account_in_a_snapshot_of_an_earlier_release_has_an_empty_run() {
+        let Account { balance, entries, last, open, .. } = Account::opened(7, 0, Amount::new(100));
+        let stored = rmp_serde::to_vec(&(balance, entries, last, open)).unwrap();
+        let account: Account = rmp_serde::from_slice(&stored).unwrap();
+        assert_eq!((account.last(), account.run()), (7, PlainRun::default()));
     }
 }

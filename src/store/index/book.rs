@@ -15,7 +15,8 @@ use super::names::SortedAccounts;
 use super::references::{PaidTwice, SearchKey};
 use super::replacements::Replacements;
 use super::row::{
-    ROW_BYTES, Row, SPAN, SaleAccounts, Span, TransferSide, account_rows, decode_details, details_rows, encode_transfer,
+    PlainRun, ROW_BYTES, Row, SPAN, SaleAccounts, Span, TransferSide, account_rows, decode_details, details_rows,
+    encode_transfer,
 };
 use super::rows::{Rows, RowsChecksum};
 use super::snapshot::{self, LastSnapshot};
@@ -27,6 +28,7 @@ use crate::ledger::{
     prefetch_next_batch,
 };
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId};
+use crate::wire::report::Booking;
 
 /// Number of bytes that are read at once when the file is opened.
 const WINDOW_BYTES: usize = 1 << 20;
@@ -39,7 +41,7 @@ pub(super) struct ChainIndex {
     pub(super) recent_keys_max: usize,
     pub(super) last_snapshot: LastSnapshot,
     pub(super) rows: Rows,
-    genesis: Arc<Genesis>,
+    pub(super) genesis: Arc<Genesis>,
     /// The nodes by their numbers. Rows store the number of a node instead of its name.
     pub(super) nodes: Vec<NodeId>,
     /// The accounts by their numbers.
@@ -59,6 +61,12 @@ pub(super) struct ChainIndex {
 /// Returns the error for a file that does not fit the chain. The index must be built again.
 fn mismatch_error(what: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.to_string())
+}
+
+/// Returns true if a transfer between these accounts may be a move between the parts of one account. Only the names
+/// count, because an ordinary account can become a remote part later (S1).
+fn may_be_move(from: &AccountId, to: &AccountId) -> bool {
+    (from.is_remote_part() || to.is_remote_part()) && from.whole() == to.whole()
 }
 
 impl ChainIndex {
@@ -212,6 +220,9 @@ impl ChainIndex {
             {
                 self.replacements.add(payer, payee);
             }
+            if Booking::special(Some(&details)).is_some() {
+                self.end_runs(sides);
+            }
         }
         rows.clear();
         true
@@ -230,27 +241,42 @@ impl ChainIndex {
                     let Some(account) = self.accounts.nth_mut(side.account) else { return false };
                     account.add(position, *time_ms, side.balance);
                 }
+                if let [Some((from, _)), Some((to, _))] = sides.map(|side| self.accounts.nth(side.account as usize))
+                    && may_be_move(&from, &to)
+                {
+                    self.end_runs(sides);
+                }
             }
             Row::Supply { time_ms, side, .. } => {
                 self.zones.add(position, *time_ms);
                 let Some(account) = self.accounts.nth_mut(side.account) else { return false };
                 account.add(position, *time_ms, side.balance);
+                self.end_runs(&[*side]);
             }
-            Row::Span(span) => match self.accounts.nth_mut(span.account) {
-                Some(account) => account.end_span(span.level),
-                None => return false,
-            },
+            Row::Span(span) => {
+                let Some(account) = self.accounts.nth_mut(span.account) else { return false };
+                account.end_span(span.level);
+                // Later spans must continue the run in the file, which an earlier release has left empty.
+                account.set_run(span.run);
+            }
             Row::Key(row) => self.keys.add(SearchKey::Row(row.hash).hash(), position),
             Row::Head { .. } | Row::Name(_) | Row::Seal { .. } | Row::Details(_) | Row::Text(_) | Row::Sums(..) => {}
         }
         true
     }
 
+    /// Ends the runs of some accounts, because their last entry is no plain payment.
+    fn end_runs(&mut self, sides: &[TransferSide]) {
+        for side in sides {
+            if let Some(account) = self.accounts.nth_mut(side.account) {
+                account.set_run(PlainRun::default());
+            }
+        }
+    }
+
     /// Returns false if the account exists already.
     fn open_account(&mut self, position: u64, name: AccountId, time_ms: u64, balance: Amount) -> bool {
-        let mut account = Account::NEW;
-        account.add(position, time_ms, balance);
-        self.accounts.push(name, account)
+        self.accounts.push(name, Account::opened(position, time_ms, balance))
     }
 
     /// Adds the rows of a new account. Returns false if the account exists already.
@@ -421,7 +447,8 @@ impl ChainIndex {
         self.zones.add(position, time_ms);
         self.keys.add(SearchKey::Payment(credit.account, id).hash(), position);
         // The reference of a new end or refill is only a key.
-        if let Some(details) = details.filter(|details| details.reference_kind.is_payment()) {
+        let details = details.filter(|details| details.reference_kind.is_payment());
+        if let Some(details) = details {
             let [payer, payee] = [&details.replaces, &details.paid_to].map(|one| self.accounts.number(**one.as_ref()?));
             for row in details_rows(details, seq, SaleAccounts { payer, payee }) {
                 self.push(&row);
@@ -432,9 +459,13 @@ impl ChainIndex {
             self.check_paid_twice(id, *from, details)?;
             self.add_keys_of_details(position, debit.account, *from, details)?;
         }
+        let is_plain = Booking::special(details).is_none() && !may_be_move(from, to);
         for side in [debit, credit] {
             let Some(account) = self.accounts.nth_mut(side.account) else { return Err(mismatch()) };
             account.add(position, time_ms, side.balance);
+            if !is_plain {
+                account.set_run(PlainRun::default());
+            }
             if account.entries().is_multiple_of(SPAN) {
                 self.end_spans(side.account)?;
             }

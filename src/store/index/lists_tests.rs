@@ -220,12 +220,12 @@ fn all_names(index: &mut ChainIndex, prefix: &str, reader: &Reader) -> Vec<Accou
         (AccountsQuery { count: 40, ..AccountsQuery::with_prefix(prefix).unwrap() }, Vec::new());
     loop {
         let names = index.names(&query, reader);
-        assert!(names.accounts.len() == 40 || !names.has_more);
+        assert!(names.accounts.len() == 40 || names.next.is_none());
         found.extend(names.accounts);
-        if !names.has_more {
+        if names.next.is_none() {
             return found;
         }
-        query.after = found.last().copied();
+        query.after = names.next;
     }
 }
 
@@ -259,6 +259,38 @@ fn accounts_are_listed_by_prefix_and_rights_without_remote_parts_and_hidden_ones
             reader.1.set(0);
             assert_eq!(all_names(&mut index, prefix, reader), expected, "{prefix:?}, {:?}", reader.0.read);
             assert!(reader.1.get() < 2 * expected.len() + 150, "{} checks for {prefix:?}", reader.1.get());
+        }
+    }
+}
+
+#[test]
+fn a_search_for_a_part_of_a_name_lists_only_readable_matches_in_pages_of_bounded_work() {
+    let mut accounts: Vec<_> =
+        (0..900).map(|number| account(&format!("Card:{number}@{}", ["A", "B"][number % 2]))).collect();
+    accounts.push(account("A"));
+    accounts.sort();
+    let directory = TempDir::new().unwrap();
+    let (mut index, _) = index_of(&directory, accounts.iter().copied().chain([account("Card:77..B@A")]));
+    for reader in [Reader::of_all(), Reader::of(&["*@B"], &["Card:77@B"])] {
+        for text in ["D:77", "77@b", "a@a", "nothing"] {
+            let has_text = |one: &AccountId| {
+                format!("{}@{}", one.name(), one.home()).to_lowercase().contains(&text.to_lowercase())
+            };
+            let expected: Vec<_> =
+                accounts.iter().copied().filter(|one| has_text(one) && reader.0.may_read(*one)).collect();
+            let mut query = AccountsQuery { contains: Some(text.into()), ..AccountsQuery::default() };
+            let mut found = Vec::new();
+            for pages in 1.. {
+                let names = index.names(&query, &reader);
+                found.extend(names.accounts);
+                query.after = names.next;
+                let Some(next) = names.next else {
+                    assert!((3..=5).contains(&pages), "{pages} pages for {text}");
+                    break;
+                };
+                assert!(reader.0.may_read(next), "a page must not name {next}");
+            }
+            assert_eq!(found, expected, "{text}");
         }
     }
 }

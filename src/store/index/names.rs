@@ -1,13 +1,18 @@
 //! Lists the names of accounts.
 //!
 //! A search skips each range of names that it must not list in one step. Its work depends on the length of the page
-//! and on the rights of the client, and not on the number of accounts. A *remote part* is the money of an account that
-//! another node can spend. Remote parts are not listed.
+//! and on the rights of the client, and not on the number of accounts. Only a search for a part of a name reads all
+//! names, in pages. A *remote part* is the money of an account that another node can spend. Remote parts are not
+//! listed.
 
 use super::book::ChainIndex;
 use crate::types::AccountId;
+use crate::types::names::fragment::NameFragment;
 use crate::wire::client::AccountsQuery;
 use crate::wire::lists::page_len;
+
+/// Number of readable names after which a page ends, so that a search does not delay the look-ups for payments.
+const PAGE_NAMES: usize = if cfg!(test) { 200 } else { 20_000 };
 
 /// Read access of a client.
 pub(crate) trait ReadAccess: Send {
@@ -31,8 +36,8 @@ pub(super) struct SortedAccounts {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct SortedNames {
     pub(crate) accounts: Vec<AccountId>,
-    /// True if more accounts follow.
-    pub(crate) has_more: bool,
+    /// The account after which the next page begins; `None` on the last page.
+    pub(crate) next: Option<AccountId>,
 }
 
 impl ChainIndex {
@@ -40,7 +45,11 @@ impl ChainIndex {
     pub(super) fn names(&mut self, query: &AccountsQuery, access: &dyn ReadAccess) -> SortedNames {
         self.sort_new_accounts();
         let prefix = &*query.prefix;
+        // A text with other characters is left to the client, which knows their spellings.
+        let fragment = query.contains.as_deref().and_then(|text| text.parse::<NameFragment>().ok());
         let mut accounts = Vec::new();
+        let mut last_read = None;
+        let mut names_left = PAGE_NAMES;
         let mut rest = self.skip_while(&self.sorted.numbers, |account| Some(account) <= query.after);
         while let Some(first) = rest.first().map(|number| self.name_of(*number)) {
             let is_of_home = |account: AccountId| account.home() == first.home();
@@ -54,14 +63,16 @@ impl ChainIndex {
             } else if !access.may_read(first) {
                 // An account with the name of a remote part may have other rights than its neighbours.
                 self.skip_while(&rest[1..], |account| !first.is_remote_part() && access.treats_alike(first, account))
-            } else if accounts.len() < page_len(query.count) {
-                accounts.push(first);
+            } else if accounts.len() < page_len(query.count) && names_left > 0 {
+                accounts.extend(fragment.is_none_or(|text| text.is_in(first)).then_some(first));
+                last_read = Some(first);
+                names_left -= 1;
                 &rest[1..]
             } else {
-                return SortedNames { accounts, has_more: true };
+                return SortedNames { accounts, next: last_read };
             };
         }
-        SortedNames { accounts, has_more: false }
+        SortedNames { accounts, next: None }
     }
 
     /// Merges the accounts that were opened since the last call into the sorted ones.

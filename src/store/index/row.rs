@@ -90,6 +90,18 @@ pub(super) struct Span {
     pub(super) before: u64,
     pub(super) earliest_ms: u64,
     pub(super) latest_ms: u64,
+    /// The run that ends with the last entry. It is empty in the rows of releases up to 0.6.0.
+    pub(super) run: PlainRun,
+}
+
+/// Consecutive entries of an account that a report counts as credits or debits, and in no other column. So the sum of
+/// their debits follows from that of their credits, and from the balances before and after them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct PlainRun {
+    /// Number of entries. It stays at its maximum in a longer run.
+    pub(super) entries: u16,
+    /// The sum of all credits in the run. It has 48 bits.
+    pub(super) credits: u64,
 }
 
 impl Span {
@@ -204,6 +216,9 @@ const DETAILS: u64 = 12;
 /// They cut off a file at the first row of an unknown kind, and so never miss a reference.
 const LINK_BYTES: usize = 15;
 
+/// The place of the flags in a row of details: after its kind, its accounts and its seq.
+const FLAGS_BYTE: usize = 1 + LINK_BYTES + 8;
+
 // The flags in a row of details.
 const IS_REFUND: u64 = 1;
 const IS_ADVANCE: u64 = 2;
@@ -214,6 +229,38 @@ const OUT_OF_BALANCE: u64 = 16;
 const OUT_OF_HOLD: u64 = 32;
 const IS_SWEEP: u64 = 64;
 const IS_REFILL: u64 = 128;
+
+/// The marks in the details of a transfer by which sums tell it from a payment.
+#[derive(Clone, Copy)]
+pub(super) struct TransferMarks {
+    pub(super) is_refund: bool,
+    pub(super) debt: Option<DebtMark>,
+    pub(super) due: Option<DueMark>,
+}
+
+impl TransferMarks {
+    /// Reads the marks from the row after a transfer, without decoding the rest of it. Only details have marks.
+    #[inline]
+    pub(super) fn of_row(following: Option<&[u8; ROW_BYTES]>) -> Self {
+        let details = following.filter(|bytes| matches!(u64::from(bytes[0]), DETAILS | LINKED_DETAILS));
+        Self::of_flags(details.map_or(0, |bytes| bytes[FLAGS_BYTE].into()))
+    }
+
+    #[inline]
+    fn of_flags(flags: u64) -> Self {
+        let debt = match flags & (IS_ADVANCE | IS_REPAYMENT) {
+            IS_ADVANCE => Some(DebtMark::Advance),
+            IS_REPAYMENT => Some(DebtMark::Repayment),
+            _ => None,
+        };
+        let due = match flags & (IS_SWEEP | IS_REFILL) {
+            IS_SWEEP => Some(DueMark::Expired),
+            IS_REFILL => Some(DueMark::Refill),
+            _ => None,
+        };
+        Self { is_refund: flags & IS_REFUND != 0, debt, due }
+    }
+}
 
 impl Row {
     /// Returns the height of an entry or a seal. Heights never fall from one row to the next.
@@ -302,6 +349,8 @@ impl Row {
                 to.number::<5>(span.before);
                 to.number::<6>(span.earliest_ms);
                 to.number::<6>(span.latest_ms);
+                to.bytes(&span.run.entries.to_le_bytes());
+                to.number::<6>(span.run.credits);
             }
             Self::Sums(height, row) => {
                 to.number::<1>(SUMS);
@@ -336,13 +385,7 @@ impl Row {
                 Self::Account { account, id, height, balance: from.amount(), time_ms: from.number::<6>() }
             }
             NAME => Self::Name(from.account::<PART_NAME_BYTES_MAX>(nodes)?),
-            TRANSFER => {
-                let id = from.id();
-                let height = Height(from.number::<5>());
-                let amount = from.amount();
-                let sides = [from.side()?, from.side()?];
-                Self::Transfer { id, height, amount, sides, time_ms: from.number::<6>() }
-            }
+            TRANSFER => decode_transfer(bytes)?,
             SUPPLY => {
                 let id = from.id();
                 let height = Height(from.number::<5>());
@@ -368,16 +411,7 @@ impl Row {
                     _ => Source::Unrecorded,
                 };
                 let replaces = flags & REPLACES != 0;
-                let debt = match flags & (IS_ADVANCE | IS_REPAYMENT) {
-                    IS_ADVANCE => Some(DebtMark::Advance),
-                    IS_REPAYMENT => Some(DebtMark::Repayment),
-                    _ => None,
-                };
-                let due = match flags & (IS_SWEEP | IS_REFILL) {
-                    IS_SWEEP => Some(DueMark::Expired),
-                    IS_REFILL => Some(DueMark::Refill),
-                    _ => None,
-                };
+                let TransferMarks { debt, due, .. } = TransferMarks::of_flags(flags);
                 Self::Details(DetailsRow {
                     seq,
                     refund_of,
@@ -406,6 +440,7 @@ impl Row {
                 before: from.number::<5>(),
                 earliest_ms: from.number::<6>(),
                 latest_ms: from.number::<6>(),
+                run: PlainRun { entries: u16::from_le_bytes(from.bytes()), credits: from.number::<6>() },
             }),
             SUMS => Self::Sums(Height(from.number::<5>()), SumsRow::decode(&mut from)?),
             SEAL => {
@@ -439,6 +474,20 @@ pub(super) fn encode_transfer(
     }
     to.number::<6>(time_ms);
     to.bytes
+}
+
+/// Decodes a row if it is a transfer. Sums use this to skip all other rows.
+#[inline]
+pub(super) fn decode_transfer(bytes: &[u8; ROW_BYTES]) -> Option<Row> {
+    let mut from = FieldReader { bytes, at: 0 };
+    if from.number::<1>() != TRANSFER {
+        return None;
+    }
+    let id = from.id();
+    let height = Height(from.number::<5>());
+    let amount = from.amount();
+    let sides = [from.side()?, from.side()?];
+    Some(Row::Transfer { id, height, amount, sides, time_ms: from.number::<6>() })
 }
 
 /// Number of bytes of a seal before its checksum.
@@ -481,6 +530,7 @@ pub(super) struct FieldReader<'a> {
 }
 
 impl FieldReader<'_> {
+    #[inline]
     pub(super) fn bytes<const N: usize>(&mut self) -> [u8; N] {
         let mut bytes = [0; N];
         bytes.copy_from_slice(&self.bytes[self.at..self.at + N]);
@@ -488,6 +538,7 @@ impl FieldReader<'_> {
         bytes
     }
 
+    #[inline]
     pub(super) fn number<const N: usize>(&mut self) -> u64 {
         let mut number = [0; 8];
         number[..N].copy_from_slice(&self.bytes::<N>());
@@ -502,14 +553,17 @@ impl FieldReader<'_> {
         AccountId::new(std::str::from_utf8(&name[..length]).ok()?, *nodes.get(usize::from(node))?).ok()
     }
 
+    #[inline]
     fn id(&mut self) -> TransferId {
         u128::from_be_bytes(self.bytes()).into()
     }
 
+    #[inline]
     fn amount(&mut self) -> Amount {
         Amount::new(self.number::<8>())
     }
 
+    #[inline]
     fn side(&mut self) -> Option<TransferSide> {
         let account = u32::try_from(self.number::<4>()).ok()?;
         Some(TransferSide { account, balance: self.amount(), previous: self.number::<5>() })
@@ -547,7 +601,7 @@ mod tests {
         ] {
             let mut bytes = details_rows(&details, Seq(1), SaleAccounts::default()).next().unwrap().encode(&[]);
             assert_eq!(source_in(bytes), (source, details.refund_of));
-            bytes[1 + LINK_BYTES + 8] &= 0x0f;
+            bytes[FLAGS_BYTE] &= 0x0f;
             assert_eq!(source_in(bytes), (Source::Unrecorded, details.refund_of));
         }
     }
@@ -561,6 +615,7 @@ mod tests {
         let (id, height, amount) = (u128::MAX.into(), Height((1 << 40) - 1), Amount::new(u64::MAX));
         let side = TransferSide { account: u32::MAX, balance: amount, previous: (1 << 40) - 1 };
         let (latest_ms, tip) = ((1 << 48) - 1, Hash::from_bytes([7; 32]));
+        let run = PlainRun { entries: u16::MAX, credits: (1 << 48) - 1 };
         let rows = [
             Row::Head { bank: tip },
             Row::Account { account, id: None, height: Height(0), balance: amount, time_ms: 0 },
@@ -574,7 +629,7 @@ mod tests {
                 time_ms: latest_ms,
             },
             Row::Supply { id, height, amount, side, time_ms: latest_ms },
-            Row::Span(Span { account: 7, level: 9, before: side.previous, earliest_ms: 1, latest_ms }),
+            Row::Span(Span { account: 7, level: 9, before: side.previous, earliest_ms: 1, latest_ms, run }),
             Row::Key(KeyRow { hash: u128::MAX, id, from: u32::MAX, to: 1, amount, seq: Seq(u64::MAX), height }),
             Row::Seal { height, tip, checksum: u64::MAX },
         ];

@@ -1,6 +1,6 @@
 //! Reports and turnover.
 //!
-//! - [`report`] follows the entries of each account through a period, and skips all others.
+//! - [`report`] follows the entries of each account through a period, and passes most of them in [`spans`].
 //! - [`summary`] adds up each stretch of the file once, and [`turnover`] answers from these summaries.
 //!
 //! Both questions may take long, so they are a [`Scan`]: it works for a short turn, and then queues again behind the
@@ -9,6 +9,7 @@
 mod entries;
 mod report;
 mod row;
+mod spans;
 mod summary;
 #[cfg(test)]
 mod tests;

@@ -27,6 +27,11 @@ impl ZoneMap {
         *latest_ms = time_ms.max(*latest_ms);
     }
 
+    /// Returns the time of the earliest transfer, or `u64::MAX` if there is none.
+    pub(super) fn earliest_ms(&self) -> u64 {
+        self.0.iter().map(|(earliest_ms, _)| *earliest_ms).min().unwrap_or(u64::MAX)
+    }
+
     /// Returns the positions before `end` that may have transfers of a period, zone by zone from the last.
     pub(super) fn ranges_before(&self, end: u64, period: Range<u64>) -> impl Iterator<Item = Range<u64>> {
         let zones = self.0.iter().enumerate().take(zone_of(end) + 1).rev();

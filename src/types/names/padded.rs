@@ -18,6 +18,10 @@ pub(super) const NODE_BYTES: AllowedBytes = AllowedBytes::alphanumeric_and(b"-_.
 /// The bytes in the names of accounts.
 pub(super) const ACCOUNT_BYTES: AllowedBytes = AllowedBytes::alphanumeric_and(b"-_.:");
 
+/// The bytes in a part of `NAME@NODE`.
+#[cfg(feature = "client")]
+pub(super) const FRAGMENT_BYTES: AllowedBytes = AllowedBytes::alphanumeric_and(b"-_.:@");
+
 /// A table that is true for each byte that a name may contain.
 pub(super) struct AllowedBytes([bool; 256]);
 

@@ -5,12 +5,21 @@ use std::ops::Range;
 
 use super::{PeriodSums, ReportLine, ReportQuery};
 use crate::ledger::{Action, Block, Change, Details, Entry, Genesis};
+use crate::types::names::fragment::NameFragment;
 use crate::types::text::SearchText;
 use crate::types::{AccountId, Amount, Height, Unit, UnitTable};
 use crate::wire::report::{Booking, ReportPage};
 
 /// The name of the line out of which new money is paid. No account or site can have it.
 const NEW_MONEY: &str = "(new money)";
+
+/// Returns the text by which the node can skip accounts. `None` if the query may select a line that sums up accounts of
+/// other names: that of a site, or that of new money.
+pub(super) fn fragment_for_node(query: &ReportQuery) -> Option<NameFragment> {
+    let text = query.contains.as_deref()?;
+    let needs_all = query.by_site || SearchText::new(text).is_in(NEW_MONEY);
+    if needs_all { None } else { text.parse().ok() }
+}
 
 /// The sums of all accounts for a period, as far as they were read.
 #[derive(Default)]
@@ -124,6 +133,16 @@ mod tests {
     use super::*;
     use crate::ledger::{DebtMark, Operation};
     use crate::types::Seq;
+
+    #[test]
+    fn a_node_skips_accounts_only_if_no_line_needs_them() {
+        let is_sent = |text: &str, by_site| {
+            let query = ReportQuery { contains: Some(text.into()), by_site, ..ReportQuery::new(0..1) };
+            fragment_for_node(&query).is_some()
+        };
+        assert!(is_sent("Sales@", false));
+        assert!(!is_sent("north", true) && !is_sent("MONEY", false) && !is_sent("", false) && !is_sent("ß", false));
+    }
 
     #[test]
     fn a6_advances_and_repayments_are_no_turnover() {

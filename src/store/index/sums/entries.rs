@@ -10,7 +10,7 @@ use std::ops::Range;
 use super::unreadable;
 use crate::store::index::book::ChainIndex;
 use crate::store::index::past::{Cursor, EntryLocation};
-use crate::store::index::row::{ROW_BYTES, Row, SPAN, Span};
+use crate::store::index::row::{ROW_BYTES, Row, SPAN, Span, TransferMarks, decode_transfer};
 use crate::types::{Amount, TransferId};
 use crate::wire::report::Booking;
 
@@ -32,14 +32,11 @@ pub(super) struct BareTransfer {
 
 impl BareTransfer {
     /// Returns the transfer in `row`, if it is one. `following` is the next row, which may have its details.
-    fn new(row: &Row, following: &Row) -> Option<Self> {
+    #[inline]
+    fn new(row: &Row, following: Option<&[u8; ROW_BYTES]>) -> Option<Self> {
         let Row::Transfer { id, amount, sides: [debit, credit], time_ms, .. } = *row else { return None };
-        let (is_refund, special) = match following {
-            Row::Details(details) => {
-                (details.refund_of.is_some(), details.debt.map(|_| Booking::Debt).or(details.due.map(Booking::Due)))
-            }
-            _ => (false, None),
-        };
+        let TransferMarks { is_refund, debt, due } = TransferMarks::of_row(following);
+        let special = debt.map(|_| Booking::Debt).or(due.map(Booking::Due));
         Some(Self { id, accounts: [debit.account, credit.account], amount, time_ms, is_refund, special })
     }
 
@@ -77,19 +74,23 @@ impl ChainIndex {
 
     /// Reads the rows of a range, as far as they exist.
     pub(super) fn rows_in(&self, range: Range<u64>) -> io::Result<Vec<Row>> {
-        let mut bytes = vec![0; range.clone().count() * ROW_BYTES];
-        let length = self.rows.read(range.start, &mut bytes)?;
-        let mut rows = Vec::with_capacity(length / ROW_BYTES);
-        for row in bytes[..length].as_chunks::<ROW_BYTES>().0 {
-            rows.push(Row::decode(row, &self.nodes).ok_or_else(unreadable)?);
-        }
-        Ok(rows)
+        let bytes = self.bytes_in(range)?;
+        bytes.as_chunks().0.iter().map(|row| Row::decode(row, &self.nodes).ok_or_else(unreadable)).collect()
     }
 
+    fn bytes_in(&self, rows: Range<u64>) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; rows.clone().count() * ROW_BYTES];
+        let length = self.rows.read(rows.start, &mut bytes)?;
+        bytes.truncate(length);
+        Ok(bytes)
+    }
+
+    /// Returns the transfers in a range of rows. Each payment passes here for its summary, so no other row is decoded.
     pub(super) fn transfers_in(&self, window: Range<u64>) -> io::Result<Vec<BareTransfer>> {
         // The details of the last transfer are in the row after the window.
-        let rows = self.rows_in(window.start..window.end + 1)?;
-        let transfer = |(offset, row)| BareTransfer::new(row, rows.get(offset + 1).unwrap_or(row));
+        let bytes = self.bytes_in(window.start..window.end + 1)?;
+        let (rows, _) = bytes.as_chunks::<ROW_BYTES>();
+        let transfer = |(offset, row): (usize, _)| BareTransfer::new(&decode_transfer(row)?, rows.get(offset + 1));
         Ok(rows.iter().enumerate().take(window.count()).filter_map(transfer).collect())
     }
 
@@ -99,8 +100,10 @@ impl ChainIndex {
     }
 
     pub(super) fn bare_entry(&self, Cursor { account, at }: Cursor) -> io::Result<BareEntry> {
-        let rows = self.rows_at(at.position, 2)?;
-        let (movement, balance, position) = match (rows[0], BareTransfer::new(&rows[0], &rows[rows.len() - 1])) {
+        let bytes = self.bytes_in(at.position..at.position + 2)?;
+        let (rows, _) = bytes.as_chunks::<ROW_BYTES>();
+        let row = rows.first().and_then(|row| Row::decode(row, &self.nodes)).ok_or_else(unreadable)?;
+        let (movement, balance, position) = match (row, BareTransfer::new(&row, rows.get(1))) {
             (Row::Transfer { sides: [debit, credit], .. }, Some(transfer)) => {
                 let side = if debit.account == account { debit } else { credit };
                 (Movement::Transfer(transfer), side.balance, side.previous)
@@ -115,7 +118,7 @@ impl ChainIndex {
     }
 
     /// Returns the widest span that ends with an entry, and that a search can skip.
-    pub(super) fn widest_span(&self, cursor: Cursor, can_skip: impl Fn(&Span) -> bool) -> io::Result<Option<Span>> {
+    fn widest_span(&self, cursor: Cursor, can_skip: impl Fn(&Span) -> bool) -> io::Result<Option<Span>> {
         if !cursor.at.number.is_multiple_of(SPAN) {
             return Ok(None);
         }

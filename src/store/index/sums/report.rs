@@ -1,15 +1,19 @@
 //! Sums up the accounts for a page of a report.
 //!
-//! The scan goes back through the entries of one account after the other, and skips the spans outside the period. An
-//! account that has not moved since before the period needs no read at all.
+//! The scan goes back through the entries of one account after the other. A *span* summarizes consecutive entries of an
+//! account, and the scan passes it in one step if it lies outside the period, or if it lies inside and has only plain
+//! payments. So single entries are read only around the two ends of the period, and around other kinds of transfers.
+//! An account that has not moved since before the period needs no read at all.
 //!
-//! The index has a *row* for each transfer, in the order of the chain. A *span* is a run of one account's entries with
-//! their earliest and latest time. The scan works in short *turns*, so that other questions get their answers between.
+//! The index has a *row* for each transfer, in the order of the chain. The scan works in short *turns*, so that other
+//! questions get their answers between.
 
 use std::io;
 use std::ops::Range;
 
 use super::entries::{Movement, take_window};
+use super::spans::SpanEnd;
+use super::unreadable;
 use crate::store::index::book::ChainIndex;
 use crate::store::index::names::ReadAccess;
 use crate::store::index::past::Cursor;
@@ -33,6 +37,8 @@ pub(super) struct ReportScan {
     rows: Range<u64>,
     /// The rows that may have the first advance of the bank.
     tail: Range<u64>,
+    /// The time of the bank's first transfer. Spans with an opening balance have the earliest time 0.
+    first_ms: u64,
     turns: u32,
     page: ReportPage,
 }
@@ -41,13 +47,15 @@ pub(super) struct ReportScan {
 struct AccountWalk {
     whole: AccountId,
     cursor: Cursor,
+    /// The spans that end at `cursor`, if the last step has read them.
+    span_end: Option<SpanEnd>,
     sums: PeriodSums,
 }
 
 impl ReportScan {
     pub(super) fn new(call: ReportCall, next: ReportCursor, access: Box<dyn ReadAccess>) -> Self {
         let page = ReportPage { height: next.height, ..ReportPage::default() };
-        Self { call, access, next, walk: None, rows: 0..0, tail: 0..0, turns: 0, page }
+        Self { call, access, next, walk: None, rows: 0..0, tail: 0..0, first_ms: 0, turns: 0, page }
     }
 
     pub(super) fn begin(&mut self, index: &mut ChainIndex) -> io::Result<()> {
@@ -55,6 +63,7 @@ impl ReportScan {
         let summary = index.newest_summary()?;
         let first_zone = index.zones.ranges_before(end, self.call.from_ms..u64::MAX).last();
         self.rows = first_zone.map_or(end, |zone| zone.start)..end;
+        self.first_ms = index.zones.earliest_ms();
         self.page.has_advances = summary.has_advances;
         if (self.next.account, self.next.entry) == (0, None) {
             self.tail = summary.stretch_end..end;
@@ -72,7 +81,11 @@ impl ReportScan {
         while steps < TURN_STEPS {
             steps += 1;
             match self.walk.take() {
-                Some(walk) if walk.cursor.at.number == 0 => self.page.add(walk.whole, walk.sums),
+                Some(mut walk) if walk.cursor.at.number == 0 => {
+                    // An opening balance counts as before any period.
+                    walk.sums.before += index.opening_balance(walk.cursor.account);
+                    self.page.add(walk.whole, walk.sums);
+                }
                 Some(walk) => self.walk = Some(self.step(index, walk)?),
                 None => match index.newest_entry(self.next.account) {
                     Some(newest) => steps += self.begin_account(index, newest)?,
@@ -84,7 +97,7 @@ impl ReportScan {
         if self.turns < PAGE_TURNS && self.page.lines.len() < REPORT_PAGE_MAX {
             return Ok(None);
         }
-        if let Some(AccountWalk { whole, cursor, sums }) = self.walk.take() {
+        if let Some(AccountWalk { whole, cursor, sums, .. }) = self.walk.take() {
             self.page.add(whole, sums);
             self.next.account = cursor.account;
             self.next.entry = Some(cursor.at.number);
@@ -102,7 +115,7 @@ impl ReportScan {
             return Ok(0);
         }
         let steps = index.rewind(&mut cursor, |at| at.position >= self.rows.end || at.number > newest_wanted)?;
-        self.walk = Some(AccountWalk { whole, cursor, sums: PeriodSums::default() });
+        self.walk = Some(AccountWalk { whole, cursor, span_end: None, sums: PeriodSums::default() });
         Ok(steps)
     }
 
@@ -111,25 +124,17 @@ impl ReportScan {
         let cursor = walk.cursor;
         let period_ms = self.call.from_ms..self.call.to_ms;
         if cursor.at.position < self.rows.start {
-            walk.sums.before += balance_after(index, cursor)?;
+            walk.sums.before += balance_after(index, cursor)? - index.opening_balance(cursor.account);
             walk.cursor.at.number = 0;
             return Ok(walk);
         }
-        let outside =
-            index.widest_span(cursor, |span| span.latest_ms < period_ms.start || span.earliest_ms >= period_ms.end)?;
-        // An opening balance counts as before any period. So the first span of an account is read, even if its times
-        // lie after the period.
-        if let Some(span) = outside.filter(|span| span.before > 0 || span.latest_ms < period_ms.start) {
-            walk.cursor.at = cursor.at.before(&span);
-            if span.latest_ms < period_ms.start {
-                walk.sums.before += balance_after(index, cursor)? - balance_after(index, walk.cursor)?;
-            }
+        if self.pass_span(index, &mut walk)? {
             return Ok(walk);
         }
         let entry = index.bare_entry(cursor)?;
         walk.cursor.at = entry.previous;
         match entry.movement {
-            Movement::Opening => walk.sums.before += i128::from(entry.balance.units()),
+            Movement::Opening => {}
             Movement::Supply { amount, time_ms } => {
                 walk.sums.book(&period_ms, time_ms, amount.units().into(), Booking::Settled);
                 self.page.created.extend(period_ms.contains(&time_ms).then_some((walk.whole, amount)));
@@ -147,11 +152,43 @@ impl ReportScan {
         }
         Ok(walk)
     }
+
+    /// Passes the widest span at the cursor whose entries need not be read. Returns false if there is none.
+    fn pass_span(&self, index: &ChainIndex, walk: &mut AccountWalk) -> io::Result<bool> {
+        let ReportCall { from_ms, to_ms, .. } = self.call;
+        let cursor = walk.cursor;
+        let known = walk.span_end.take();
+        let Some(end) = (if known.is_some() { known } else { index.span_end(cursor)? }) else { return Ok(false) };
+        let run_entries = u64::from(end.run.entries);
+        for span in end.spans {
+            let entries = cursor.at.number - span.before.number;
+            let earliest_ms = span.earliest_ms.max(self.first_ms);
+            let is_before = span.latest_ms < from_ms;
+            let is_within = from_ms <= earliest_ms && span.latest_ms < to_ms;
+            let can_pass = is_before || earliest_ms >= to_ms || (is_within && entries <= run_entries);
+            if !can_pass {
+                continue;
+            }
+            walk.cursor.at = span.before;
+            let start = index.span_end(walk.cursor)?.ok_or_else(unreadable)?;
+            let change = end.balance - start.balance;
+            if is_before {
+                walk.sums.before += change;
+            } else if earliest_ms < to_ms {
+                let earlier_credits = if entries < run_entries { start.run.credits } else { 0 };
+                let credits = i128::from(end.run.credits) - i128::from(earlier_credits);
+                walk.sums.credits += credits;
+                walk.sums.debits += credits - change;
+            }
+            walk.span_end = Some(start);
+            return Ok(true);
+        }
+        Ok(false)
+    }
 }
 
 fn balance_after(index: &ChainIndex, cursor: Cursor) -> io::Result<i128> {
     Ok(match index.accounts.nth(cursor.account as usize) {
-        _ if cursor.at.number == 0 => 0,
         Some((_, account)) if account.entries() == cursor.at.number => account.balance.units().into(),
         _ => index.bare_entry(cursor)?.balance.units().into(),
     })

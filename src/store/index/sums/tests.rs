@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 
 use super::Scan;
-use crate::ledger::{Action, Block, DebtMark, Details, Extras, Operation, Run};
+use crate::ledger::{Action, Block, DebtMark, Details, DueMark, Extras, Operation, Run};
 use crate::store::index::book::ChainIndex;
 use crate::store::index::names::ReadAccess;
 use crate::store::index::tests::RandomChain;
@@ -43,28 +43,32 @@ fn shops() -> RandomChain {
     RandomChain::of(0, names.map(|name| name.parse().unwrap()).collect())
 }
 
-/// Adds a block for each of these hours, with refunds and advances. With `is_late`, some entries are of earlier hours.
-fn trade(chain: &mut RandomChain, hours: Range<u64>, entries: usize, is_late: bool) {
+/// Adds a block for each of these hours. One of `rarity` entries is a refund, and as many are advances, refills and
+/// sweeps. With `is_late`, some entries are of earlier hours.
+fn trade(chain: &mut RandomChain, hours: Range<u64>, rarity: u64, is_late: bool) {
     let mut entropy = Entropy::from_seed(hours.start);
     for hour in hours {
         let mut below = |bound: u64| entropy.number() % bound;
         let mut runs = BTreeMap::<_, (Vec<_>, Extras)>::new();
-        for _ in 0..entries {
+        for _ in 0..100 {
             let [from, to] = [(); 2].map(|()| {
                 let among = if below(2) == 0 { 2 } else { chain.accounts.len() as u64 };
                 chain.accounts[usize::try_from(below(among)).unwrap()]
             });
             let time_ms = if is_late && below(50) == 0 { below(hour + 1) } else { hour } * HOUR_MS + below(HOUR_MS);
             let (id, amount) = (TransferId::from_parts(time_ms, below(u64::MAX).into()), Amount::new(1 + below(3)));
-            let (refund_of, debt) = [(Some(id), None), (None, Some(DebtMark::Advance))]
-                .get(usize::try_from(below(10)).unwrap())
-                .copied()
-                .unwrap_or_default();
+            let details = match below(rarity) {
+                0 => Details { refund_of: Some(id), ..Details::default() },
+                1 => Details { debt: Some(DebtMark::Advance), ..Details::default() },
+                2 => Details { due: Some(DueMark::Refill), ..Details::default() },
+                3 => Details { due: Some(DueMark::Expired), ..Details::default() },
+                _ => Details::default(),
+            };
             if from != to && units().is_one_unit(from, to) {
                 let (operations, extras) = runs.entry(from.home()).or_default();
                 extras.push(operations.len(), 1, time_ms);
                 operations.push(Operation { id, action: Action::Transfer { from, to, amount } });
-                extras.put(Seq(operations.len() as u64), Details { refund_of, debt, ..Details::default() });
+                extras.put(Seq(operations.len() as u64), details);
             }
         }
         let run = |(origin, (operations, extras))| (Run { origin, first: Seq(1), operations }, extras);
@@ -95,7 +99,8 @@ fn finish(mut scan: Scan, index: &mut ChainIndex) -> (ReplyBody, usize) {
 
 /// Returns the lines of all pages, and the number of their turns.
 fn report(index: &mut ChainIndex, height: Height, period_ms: &Range<u64>) -> (BTreeMap<AccountId, PeriodSums>, usize) {
-    let call = ReportCall { from_ms: period_ms.start, to_ms: period_ms.end, ..ReportCall::default() };
+    let call =
+        ReportCall { from_ms: period_ms.start, to_ms: period_ms.end, separates_due: true, ..ReportCall::default() };
     let (mut lines, mut all_turns) = (BTreeMap::<_, PeriodSums>::new(), 0);
     let mut next = Some(ReportCursor { height, ..ReportCursor::default() });
     while let Some(cursor) = next {
@@ -107,25 +112,66 @@ fn report(index: &mut ChainIndex, height: Height, period_ms: &Range<u64>) -> (BT
     (lines, all_turns)
 }
 
+/// Returns the lines of a report, added up entry by entry.
+fn lines_of_blocks(chain: &RandomChain, period_ms: &Range<u64>) -> BTreeMap<AccountId, PeriodSums> {
+    let mut lines = BTreeMap::<_, PeriodSums>::new();
+    chain.accounts.iter().for_each(|part| lines.entry(part.whole()).or_default().before += 1_000);
+    for (from, to, amount, time_ms, details) in transfers(chain) {
+        let booking = Booking::special(Some(&details)).unwrap_or(Booking::Settled);
+        lines.entry(from).or_default().book(period_ms, time_ms, -amount, booking);
+        lines.entry(to).or_default().book(period_ms, time_ms, amount, booking);
+    }
+    lines
+}
+
+#[test]
+fn a_report_from_spans_equals_the_sum_of_all_entries_for_any_period_also_after_restarts() {
+    let (directory, mut chain) = (TempDir::new().unwrap(), shops());
+    let path = directory.path().join("index");
+    let mut entropy = Entropy::from_seed(1);
+    for (hours, rarity, is_late) in
+        [(0..1, 500, false), (1..30, 500, false), (30..45, 50, true), (45..90, 2_000, false)]
+    {
+        let end_ms = hours.end * HOUR_MS;
+        trade(&mut chain, hours, rarity, is_late);
+        chain.add_missing_blocks(&mut chain.open(&path));
+        let mut index = chain.open(&path);
+        let random = (0..10).map(|_| {
+            let start = entropy.below(end_ms);
+            start..start + entropy.below(end_ms)
+        });
+        for period_ms in random.chain([0..u64::MAX, 1..end_ms]) {
+            let (lines, _) = report(&mut index, chain.tip().0, &period_ms);
+            assert_eq!(lines, lines_of_blocks(&chain, &period_ms), "{period_ms:?}");
+        }
+    }
+}
+
+#[test]
+fn a_report_of_plain_payments_costs_its_accounts_and_not_their_entries() {
+    let directory = TempDir::new().unwrap();
+    let mut chain = RandomChain::new(0, 4);
+    trade(&mut chain, 1..200, u64::MAX, false);
+    let mut index = chain.open(&directory.path().join("index"));
+    chain.add_missing_blocks(&mut index);
+    // Reading each entry would take more than 1,000 turns.
+    for (period_ms, turns_max) in [(1..u64::MAX, 10), (10 * HOUR_MS + 1..190 * HOUR_MS + 1, 60)] {
+        let (lines, turns) = report(&mut index, chain.tip().0, &period_ms);
+        assert_eq!(lines, lines_of_blocks(&chain, &period_ms));
+        assert!(turns <= turns_max, "{turns} turns for {period_ms:?}");
+    }
+}
+
 #[test]
 fn a_report_has_the_entries_of_its_height_whenever_they_were_settled() {
     let (directory, mut chain) = (TempDir::new().unwrap(), shops());
-    trade(&mut chain, 0..48, 100, true);
+    trade(&mut chain, 0..48, 20, true);
     let periods = [0..0, 0..u64::MAX, 7 * HOUR_MS + 1..9 * HOUR_MS, 40 * HOUR_MS..50 * HOUR_MS, 99 * HOUR_MS..u64::MAX];
-    let expected = periods.map(|period_ms| {
-        let mut lines = BTreeMap::<_, PeriodSums>::new();
-        chain.accounts.iter().for_each(|part| lines.entry(part.whole()).or_default().before += 1_000);
-        for (from, to, amount, time_ms, details) in transfers(&chain) {
-            let booking = details.debt.map_or(Booking::Settled, |_| Booking::Debt);
-            lines.entry(from).or_default().book(&period_ms, time_ms, -amount, booking);
-            lines.entry(to).or_default().book(&period_ms, time_ms, amount, booking);
-        }
-        (period_ms, lines)
-    });
-    trade(&mut chain, 48..60, 100, true);
+    let expected = periods.map(|period_ms| (lines_of_blocks(&chain, &period_ms), period_ms));
+    trade(&mut chain, 48..60, 20, true);
     let mut index = chain.open(&directory.path().join("index"));
     chain.add_missing_blocks(&mut index);
-    for (period_ms, lines) in expected {
+    for (lines, period_ms) in expected {
         assert_eq!(report(&mut index, Height(48), &period_ms).0, lines, "{period_ms:?}");
     }
 }
@@ -133,13 +179,13 @@ fn a_report_has_the_entries_of_its_height_whenever_they_were_settled() {
 #[test]
 fn a_report_costs_its_period_and_not_the_history() {
     let (directory, mut chain) = (TempDir::new().unwrap(), shops());
-    trade(&mut chain, 0..200, 100, false);
+    trade(&mut chain, 0..200, 20, false);
     let mut index = chain.open(&directory.path().join("index"));
     chain.add_missing_blocks(&mut index);
     let mut turns =
         |hours: Range<u64>| report(&mut index, Height(200), &(hours.start * HOUR_MS..hours.end * HOUR_MS)).1;
     let (all, hours) = (turns(0..200), [turns(0..1), turns(100..101), turns(199..200)]);
-    assert!(hours.iter().all(|hour| hour * 15 < all), "{hours:?} of {all}");
+    assert!(hours.iter().all(|hour| hour * 10 < all), "{hours:?} of {all}");
 }
 
 #[test]
@@ -148,14 +194,14 @@ fn turnover_is_that_of_the_chain_for_busy_and_quiet_accounts_also_after_restarts
     let (path, points) = (directory.path().join("index"), "pts".parse().unwrap());
     let mut index = chain.open(&path);
     for hours in [0..2, 2..30, 30..49] {
-        trade(&mut chain, hours, 100, true);
+        trade(&mut chain, hours, 20, true);
         chain.add_missing_blocks(&mut index);
         drop(index);
         index = chain.open(&path);
     }
     assert!(index.newest_summary().unwrap().start > 0, "the file has several summaries");
     // These blocks are too many for one stretch, so the first question adds summaries.
-    trade(&mut chain, 49..150, 100, true);
+    trade(&mut chain, 49..150, 20, true);
     index.add(&chain.blocks[49..]).unwrap();
     assert!(index.lacks_summary().unwrap());
     let named = ["shop@A", "c1@A", "pts-1@A", "nobody@A"].map(|name| Sellers::Account(name.parse().unwrap()));
@@ -164,7 +210,9 @@ fn turnover_is_that_of_the_chain_for_busy_and_quiet_accounts_also_after_restarts
             let edges_ms = hours.iter().map(|hour| hour * HOUR_MS).collect();
             let query = TurnoverQuery { of: of.clone(), by_site, ..TurnoverQuery::new(edges_ms) };
             let mut expected = TurnoverPage { height: index.height, ..TurnoverPage::default() };
-            for (from, to, amount, time_ms, details) in transfers(&chain).filter(|one| one.4.debt.is_none()) {
+            for (from, to, amount, time_ms, details) in
+                transfers(&chain).filter(|one| Booking::special(Some(&one.4)).is_none())
+            {
                 let (seller, sums) = match details.refund_of {
                     Some(_) => (from, Turnover { refunds: 1, refunded: amount, ..Turnover::default() }),
                     None => (to, Turnover { payments: 1, amount, ..Turnover::default() }),
@@ -184,7 +232,7 @@ fn turnover_is_that_of_the_chain_for_busy_and_quiet_accounts_also_after_restarts
 #[test]
 fn a_scan_fails_if_the_index_is_built_again_between_its_turns() {
     let (directory, mut chain) = (TempDir::new().unwrap(), shops());
-    trade(&mut chain, 0..9, 100, false);
+    trade(&mut chain, 0..9, 20, false);
     let mut index = chain.open(&directory.path().join("index"));
     index.add(&chain.blocks).unwrap();
     let scan = Scan::turnover(TurnoverQuery::new(vec![0, HOUR_MS]), units(), Box::new(Everything));
