@@ -81,6 +81,7 @@ mod search;
 mod service;
 mod socket;
 mod sums;
+mod traces;
 mod units;
 mod unsettled;
 mod upgrade;

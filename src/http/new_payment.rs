@@ -211,6 +211,7 @@ pub(super) fn sendable(
         Err(error @ (OrderError::Name(_) | OrderError::NoReference)) => return Err(error.into()),
         Err(error @ OrderError::UnknownPayment(_)) => ((OutcomeCode::Refused, "unknown_payment"), error),
         Err(error @ OrderError::RefundedElsewhere(..)) => ((OutcomeCode::Refused, "conflict"), error),
+        Err(error @ OrderError::HiddenPayers) => ((OutcomeCode::NotSent, "hidden_payers"), error),
         Err(error @ OrderError::UnknownHold) => ((OutcomeCode::Refused, "not_held"), error),
         Err(error @ (OrderError::SeveralPayments(_) | OrderError::SeveralHolds)) => {
             ((OutcomeCode::NotSent, "several"), error)

@@ -140,6 +140,11 @@ impl Content {
         self.from_hold
     }
 
+    /// Returns true if the request reserves money.
+    pub(super) fn makes_hold(self) -> bool {
+        self.kind == ActionKind::Hold && self.amount > Amount::ZERO
+    }
+
     /// Returns true if the request neither makes nor ends a hold.
     pub(super) fn is_plain(self) -> bool {
         self.kind != ActionKind::Hold && self.from_hold.is_none()

@@ -10,6 +10,18 @@ use super::extras::Extras;
 use super::split::{PaymentPart, refund_part_id};
 use crate::types::{AccountId, Amount, Seq, TransferId};
 
+/// Returns the note by which an entry of 0 keeps the position of its payer in the list of a hold. The log does not show
+/// it, because the entries with money come first.
+pub(crate) fn position_note(position: usize) -> Box<str> {
+    format!("payer {position}").into()
+}
+
+/// Reads a [`position_note`].
+#[cfg(feature = "client")]
+pub(crate) fn position_in(details: &Details) -> Option<usize> {
+    details.note.as_deref()?.strip_prefix("payer ")?.parse().ok()
+}
+
 /// Gives each entry of a refund to several payers the id and the reference of that refund.
 #[derive(Default)]
 pub(crate) struct RefundRelabeler {

@@ -169,6 +169,9 @@ pub struct Found {
     /// `refunded` are those of this account's first entry.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub parts: Vec<PaymentPart>,
+    /// True if `parts` lacks entries that the client may not read.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_hidden_payers: bool,
 }
 
 impl Found {
@@ -232,7 +235,16 @@ impl Found {
 
 impl From<Trace> for Found {
     fn from(trace: Trace) -> Self {
-        Self { trace, cause: None, time_ms: None, details: None, refunded: None, is_hold: false, parts: Vec::new() }
+        Self {
+            trace,
+            cause: None,
+            time_ms: None,
+            details: None,
+            refunded: None,
+            is_hold: false,
+            parts: Vec::new(),
+            has_hidden_payers: false,
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use std::fmt::Display;
 use super::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, KNOWS_ALL_SITES, ORDERS, READS_EXTENDED, RECALLS, Sellers, Transfer,
 };
-use super::version::{LISTS_UNSETTLED, SCHEDULES, SUMS_UP};
+use super::version::{LISTS_UNSETTLED, SCHEDULES, SUMS_UP, TRACES_HOLDS};
 use crate::ledger::{Details, LEVEL_SIXTH};
 use crate::types::{AccountId, FurtherUnit, TransferId};
 
@@ -131,6 +131,7 @@ impl CallBody {
             }
             Self::Debts { float, .. } => ("debts", 7, Right::Read(*float), About(float), Lookup),
             Self::Trace { id } => ("outcome", FIRST, Right::Known, About(id), Lookup),
+            Self::TraceHold { id, .. } => ("outcome", TRACES_HOLDS, Right::Known, About(id), Lookup),
             Self::Recall { .. } => ("recall", RECALLS, Right::Known, Never, Question),
             Self::Balance { account, .. } => ("balance", FIRST, Right::Read(*account), About(account), Lookup),
             Self::WholeBalance { account, .. } => {

@@ -127,12 +127,32 @@ pub struct Referred {
     /// Sum of its refunds; `None` from a node that runs 0.2.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refunded: Option<Amount>,
+    /// True if the payment also has money of accounts that the client may not read.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_hidden_payers: bool,
     /// All accounts that the payment names as payers, after [`Referred::join_payers`].
     #[serde(skip)]
     pub(crate) named: Vec<AccountId>,
 }
 
 impl Referred {
+    /// Returns an unsettled payment without refunds, which has the time of its id.
+    #[cfg(any(test, feature = "node"))]
+    pub(crate) fn new(id: TransferId, from: AccountId, to: AccountId, amount: Amount, details: Details) -> Self {
+        Self {
+            id,
+            from,
+            to,
+            amount,
+            height: Height(0),
+            time_ms: id.unix_ms(),
+            details,
+            refunded: Some(Amount::ZERO),
+            has_hidden_payers: false,
+            named: Vec::new(),
+        }
+    }
+
     /// Returns true if a block has the payment.
     pub(crate) fn is_settled(&self) -> bool {
         self.height > Height(0)
@@ -154,11 +174,20 @@ impl Referred {
         *entries = joined;
     }
 
-    /// Returns true if this entry only names a payer of the payment that has an `earlier` entry. A client that may not
-    /// see that entry would take this one for a payment of 0.
+    /// Returns the entries whose payer or payee a client may read. The newest entry comes first.
     #[cfg(feature = "node")]
-    pub(crate) fn only_names_payer_of(&self, earlier: &Self) -> bool {
-        self.amount == Amount::ZERO && self.is_same_payment(earlier)
+    pub(crate) fn readable(entries: &[Self], may_read: &dyn Fn(AccountId) -> bool) -> Vec<Self> {
+        let is_hidden = |entry: &Self| !may_read(entry.from) && !may_read(entry.to);
+        let mut readable = Vec::new();
+        for payment in entries.chunk_by(Self::is_same_payment) {
+            let has_hidden_payers = payment.iter().any(|entry| entry.amount > Amount::ZERO && is_hidden(entry));
+            // Without the entries before it, one that only names a payer would look like a payment of 0.
+            let hides_names = has_hidden_payers || payment.last().is_some_and(is_hidden);
+            let shown =
+                payment.iter().filter(|entry| !is_hidden(entry) && (entry.amount > Amount::ZERO || !hides_names));
+            readable.extend(shown.map(|entry| Self { has_hidden_payers, ..entry.clone() }));
+        }
+        readable
     }
 
     /// Returns true if two entries with one reference belong to the same payment.

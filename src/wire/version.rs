@@ -74,6 +74,9 @@ pub(crate) const SUMS_UP: u32 = 8;
 /// Lowest version with which accounts expire and are refilled.
 pub(crate) const SCHEDULES: u32 = 9;
 
+/// Lowest version with which a node finds a hold by its id without a search of its accounts.
+pub(crate) const TRACES_HOLDS: u32 = 9;
+
 /// Lowest version with which the status of a voter has the reports of the shops.
 pub(crate) const SEES_SHOPS: u32 = 9;
 

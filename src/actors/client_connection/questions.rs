@@ -3,17 +3,15 @@
 //! The questions of one connection are answered one after the other, so that a client occupies the memory of one large
 //! reply at most. Only `recall` has a queue of its own: a payment waits for it, and its reply is small.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Recipient;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
-use tokio::time::timeout;
 
 use super::caller::Reads;
-use super::patience::{PATIENCE, SEARCH, await_reply, timed_out};
-use super::search::traces_in;
+use super::patience::{PATIENCE, SEARCH, await_reply};
+use super::traces::TraceScope;
 use super::units::{CallerUnits, ReplyEncoder};
 use super::{Service, failure, stopped, within};
 use crate::actors::advice::{join_reasons, store_error_text};
@@ -21,19 +19,18 @@ use crate::actors::board::ReadStatus;
 use crate::actors::index::{NO_INDEX, ReadPast, Statements};
 use crate::actors::message::{
     AccountView, AdminCommand, BlocksReader, ClockView, Collect, Collected, ReadAccount, ReadBlocks, ReadClock,
-    ReadHead, ReadLog, ReadTrace, StoreView,
+    ReadHead, ReadLog, StoreView,
 };
 use crate::actors::network::ReadSent;
-use crate::ledger::{Approval, Block, Entry, Extras, Found, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Verdict};
+use crate::ledger::{Block, Entry, Extras};
 use crate::paxos::BlocksRequest;
 use crate::store::index::{self, Statement};
 use crate::store::{Head, StoreError};
-use crate::types::{AccountId, Height, Seq, TransferId};
+use crate::types::{AccountId, Height, Seq};
 use crate::wire::calls::CallHandler;
 use crate::wire::client::{
     CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, GenesisPage,
-    LOG_PAGE_MAX, Levels, LogEntry, ORDERS, ReplyBody, State, StatementQuery, Status, TELLS_WALL_CLOCK, Welcome,
-    client_protocol_for,
+    LOG_PAGE_MAX, Levels, LogEntry, ReplyBody, State, StatementQuery, Status, TELLS_WALL_CLOCK, Welcome,
 };
 use crate::wire::remarks::waiting_text;
 use crate::wire::wall_clock_ms;
@@ -99,7 +96,10 @@ impl Answerer {
                 CallBody::Payments(query) => self.payments(query, reads.clone()).await,
                 CallBody::Report(call) => self.report(call, &reads).await,
                 CallBody::Turnover(query) => self.turnover(query, &reads).await,
-                CallBody::Trace { id } => self.trace(id, &reads, client_version).await,
+                CallBody::Trace { id } => self.trace(id, TraceScope::All, &reads, client_version).await,
+                CallBody::TraceHold { id, in_chain } => {
+                    self.trace(id, TraceScope::Holds { in_chain }, &reads, client_version).await
+                }
                 CallBody::Recall { ids } => self.service.recall(ids, &reads).await,
                 CallBody::Used { account, key } => self.used(account, key).await,
                 ask @ (CallBody::Log { .. } | CallBody::Chain { .. } | CallBody::Genesis { .. }) => {
@@ -128,24 +128,6 @@ impl Answerer {
                 return;
             }
         }
-    }
-
-    /// Looks up an id, and the refunds of its payment.
-    async fn trace(&self, id: TransferId, reads: &Reads, client_version: u32) -> Result<ReplyBody, Failure> {
-        let mut response = self.service.trace_within(id, reads).await?;
-        let ReplyBody::Traces { traces, .. } = &mut response else { return Ok(response) };
-        // An older program would take a hold for a payment.
-        traces.retain(|found| found.action().is_plain() || client_version >= client_protocol_for(LEVEL_WITH_UNIT));
-        traces.retain_mut(|found| {
-            let only_names_payer = found.only_names_payer();
-            found.parts.retain(|part| {
-                client_version >= ORDERS && [part.from, part.to].iter().any(|one| reads.has_right_to(*one))
-            });
-            // Without the parts, such an entry would look like a payment of 0.
-            !only_names_payer || !found.parts.is_empty()
-        });
-        self.add_refunds(traces).await?;
-        Ok(response)
     }
 
     async fn statement(&self, query: StatementQuery, reads: &Reads) -> Result<ReplyBody, Failure> {
@@ -211,7 +193,10 @@ impl Service {
             CallBody::Genesis { after } => Ok(ReplyBody::Genesis(GenesisPage::of(&self.genesis, after))),
             CallBody::Log { from } => self.log(from).await,
             CallBody::Chain { from, to } => self.chain(from, to).await,
-            CallBody::Trace { id } => self.trace_within(id, &Reads::All).await,
+            CallBody::Trace { id } => self.trace_within(id, TraceScope::All, &Reads::All).await,
+            CallBody::TraceHold { id, in_chain } => {
+                self.trace_within(id, TraceScope::Holds { in_chain }, &Reads::All).await
+            }
             CallBody::Recall { ids } => self.recall(ids, &Reads::All).await,
             CallBody::Balance { account, read, seen, within_ms } => {
                 self.balance(account, read, seen, within(within_ms)).await.map(ReplyBody::Balance)
@@ -340,7 +325,7 @@ impl Service {
         await_reply(view, PATIENCE).await
     }
 
-    async fn head(&self) -> Result<Head, Failure> {
+    pub(super) async fn head(&self) -> Result<Head, Failure> {
         Ok(self.store_view().await?.head)
     }
 
@@ -424,64 +409,5 @@ impl Service {
             }
             error => failure(FailureCode::Store, store_error_text(&error)),
         })
-    }
-
-    async fn trace_within(&self, id: TransferId, reads: &Reads) -> Result<ReplyBody, Failure> {
-        timeout(SEARCH, self.trace(id, reads)).await.unwrap_or_else(|_| Err(timed_out()))
-    }
-
-    /// Looks up an id in the memory of this home, and in the chain for all homes.
-    ///
-    /// Traces that the client must not see are removed first, so that not even the time of the answer reveals them.
-    async fn trace(&self, id: TransferId, reads: &Reads) -> Result<ReplyBody, Failure> {
-        // Read first, because a repetition may end during the search.
-        let repeated_all_at = self.repeated_all_at();
-        let (reply_to, traces) = oneshot::channel();
-        self.ports.trace.send(ReadTrace { id, reply_to }).await.map_err(|_| stopped())?;
-        let traces = await_reply(traces, PATIENCE).await?;
-        let mut traces: Vec<_> = traces.into_iter().filter_map(|found| reads.visible_part(found)).collect();
-        let Head { height, log_first, level, .. } = self.head().await?;
-        // An entry is approved once. If it is unsettled, or its height is known, the chain need not be searched.
-        let lacks_height = |found: &Found| match found.verdict {
-            Verdict::Approved(Approval { seq, height: None, .. }) => seq < log_first,
-            _ => false,
-        };
-        // An id that was cancelled before it arrived may belong to another account.
-        if traces.iter().all(Found::was_never_seen) || traces.iter().any(lacks_height) {
-            let found = self.search(id, height, reads).await?;
-            traces.retain(|trace| found.iter().all(|settled| settled.from != trace.from));
-            traces.extend(found);
-        }
-        if traces.is_empty() {
-            // The id may be in a block that this node lacks.
-            self.check_ready().await?;
-        }
-        if traces.iter().all(Found::was_never_seen) {
-            self.check_not_lost(id, repeated_all_at).await?;
-        }
-        if level >= LEVEL_WITH_EXTRAS {
-            self.describe_settled(id, &mut traces, reads).await?;
-        }
-        Ok(ReplyBody::Traces { height, traces })
-    }
-
-    /// Adds time, details and parts to settled entries of this home, from their blocks. Also adds the other entries of
-    /// their payments, because each payer forgets its ids at its own pace.
-    async fn describe_settled(&self, id: TransferId, traces: &mut Vec<Found>, reads: &Reads) -> Result<(), Failure> {
-        let height = |found: &Found| match found.verdict {
-            Verdict::Approved(approval) if found.time_ms.is_none() => approval.height,
-            _ => None,
-        };
-        for height in traces.iter().filter_map(height).collect::<BTreeSet<_>>() {
-            let blocks = self.blocks(height, height).await?;
-            for settled in blocks.iter().flat_map(|block| traces_in(block, id)) {
-                match traces.iter_mut().find(|found| found.verdict == settled.verdict) {
-                    Some(found) => *found = settled,
-                    None if settled.parts.is_empty() => {}
-                    None => traces.extend(reads.visible_part(settled)),
-                }
-            }
-        }
-        Ok(())
     }
 }

@@ -12,7 +12,7 @@ use crate::ledger::details::canonical;
 use crate::ledger::payment_parts::RefundRelabeler;
 use crate::ledger::{Action, Approval, Details, Entry, Found, Verdict};
 use crate::store::index::{self, PastQuery};
-use crate::types::{AccountId, Amount, Height, Seq, TransferId, sum};
+use crate::types::{AccountId, Amount, Seq, TransferId, sum};
 use crate::wire::client::{Failure, FailureCode, ORDERS, REFERRED_MAX, REFERS_TO_LOGS, Referred, ReplyBody};
 
 /// Number of attempts to read the log and the index at one height.
@@ -127,7 +127,6 @@ impl Service {
     async fn referred_in_log(&self, reference: &str, reads: &Reads) -> Result<Unsettled, Failure> {
         let mut found = Vec::new();
         let mut refunds = BTreeMap::<_, Amount>::new();
-        let mut hidden = None;
         let mut from = Seq(0);
         let wanted = canonical(reference);
         let mut relabeler = RefundRelabeler::default();
@@ -149,19 +148,12 @@ impl Service {
                 if details.reference.as_deref().is_none_or(|used| canonical(used) != wanted) {
                     continue;
                 }
-                let details = details.clone();
-                let time_ms = time_ms.unwrap_or_else(|| id.unix_ms());
-                let refunded = Some(Amount::ZERO);
-                let entry =
-                    Referred { id, from, to, amount, height: Height(0), time_ms, details, refunded, named: Vec::new() };
-                if !reads.has_right_to(from) && !reads.has_right_to(to) {
-                    hidden = Some(entry);
-                } else if hidden.as_ref().is_none_or(|hidden| !entry.only_names_payer_of(hidden)) {
-                    found.push(entry);
-                }
+                let entry = Referred::new(id, from, to, amount, details.clone());
+                found.push(Referred { time_ms: time_ms.unwrap_or(entry.time_ms), ..entry });
             }
         }
         found.reverse();
+        let found = Referred::readable(&found, &|account| reads.has_right_to(account));
         Ok(Unsettled { found, refunds })
     }
 }

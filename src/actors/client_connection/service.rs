@@ -12,8 +12,9 @@ use crate::actors::ledger::{
     UseLevel,
 };
 use crate::actors::message::{
-    ChangeBank, Collect, FindUse, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed,
-    ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadWholeBalance, Recall, StopWaiting,
+    ChangeBank, Collect, FindUse, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHoldTrace, ReadHolds,
+    ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadWholeBalance, Recall,
+    StopWaiting,
 };
 use crate::actors::network::{CallShop, ReadNewcomer, ReadSent};
 use crate::actors::steady::SteadyClock;
@@ -39,6 +40,7 @@ pub struct ClientPorts {
     pub whole_balance: Recipient<ReadWholeBalance>,
     pub log: Recipient<ReadLog>,
     pub trace: Recipient<ReadTrace>,
+    pub(crate) trace_hold: Recipient<ReadHoldTrace>,
     pub(crate) recall: Recipient<Recall>,
     pub(crate) find_use: Recipient<FindUse>,
     pub(crate) replacements: Recipient<ReadReplacements>,

@@ -13,8 +13,9 @@ use tokio::sync::oneshot;
 use super::LedgerActor;
 use super::held::HeldAction;
 use crate::actors::message::{
-    AccountView, AdminCommand, ChangeBank, Collect, Collected, FindUse, ReadAccount, ReadHolds, ReadHoldsAfter,
-    ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadUnsettled, ReadWholeBalance, Recall,
+    AccountView, AdminCommand, ChangeBank, Collect, Collected, FindUse, ReadAccount, ReadHoldTrace, ReadHolds,
+    ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadUnsettled, ReadWholeBalance,
+    Recall,
 };
 use crate::actors::task::next_turn;
 use crate::ledger::effect::Effect;
@@ -214,6 +215,15 @@ impl Handler<ReadTrace> for LedgerActor {
         if self.readers.tracing.len() == 1 {
             self.continue_tracing(ctx);
         }
+    }
+}
+
+impl Handler<ReadHoldTrace> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, ReadHoldTrace(ReadTrace { id, reply_to }): ReadHoldTrace, _: &mut Context<Self>) {
+        let entries = self.core.trace_hold(id);
+        self.reply_to_reader(reply_to, entries, 1);
     }
 }
 

@@ -142,6 +142,11 @@ pub struct ReadTrace {
     pub reply_to: oneshot::Sender<Vec<Found>>,
 }
 
+/// Like [`ReadTrace`], for approved holds only. The Ledger needs no search for them.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct ReadHoldTrace(pub(crate) ReadTrace);
+
 /// Asks the Ledger for the clock that new ids are based on. The answer does not wait for writes, because it says
 /// nothing about the bank.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ActixMessage)]

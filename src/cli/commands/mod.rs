@@ -231,6 +231,7 @@ impl From<OrderError> for CommandFailure {
             OrderError::Client(error) => sending::nothing_sent(error),
             OrderError::UnknownPayment(_) => Self { code: "unknown_payment", status: 1, message },
             OrderError::RefundedElsewhere(..) => Self { code: "conflict", status: 2, message },
+            OrderError::HiddenPayers => Self { code: "hidden_payers", status: 2, message },
             OrderError::UnknownHold => Self { code: "not_held", status: 1, message },
             OrderError::SeveralPayments(_) | OrderError::SeveralHolds => Self { code: "several", status: 2, message },
             OrderError::NotAllHeard(_) => Self { code: "not_all_heard", status: 3, message },

@@ -99,7 +99,7 @@ impl Client {
             let Some(id) = receipt.id.filter(|_| may_have_ended) else { return };
             let part = receipt.payer.unwrap_or(leg.payment.from);
             let within = within.min(WITHIN);
-            let Ok(all) = self.search_id_at(Some(part.home()), id, Payer::Part(part), within).await else { return };
+            let Ok(all) = self.search_hold(Some(part.home()), id, Payer::Part(part), within).await else { return };
             if let Some(hold) = all.of(part) {
                 receipt.hold_state = self.state_of_whole_hold(&all, hold, within).await.or(receipt.hold_state);
             }

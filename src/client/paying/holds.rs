@@ -73,7 +73,7 @@ impl Client {
         account: AccountId,
         within: Duration,
     ) -> Result<Option<(AccountId, AccountId)>, ClientError> {
-        let findings = self.search_id(id, Payer::Any, within).await?;
+        let findings = self.search_hold(None, id, Payer::Any, within).await?;
         let mut holds = findings.found.iter().filter(|found| is_approved_hold(found));
         let names_account = |found: &Found| [found.from, found.from.whole(), found.to].contains(&account);
         let hold = holds.find(|hold| findings.entries_with(hold).any(names_account));

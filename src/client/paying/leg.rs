@@ -81,6 +81,12 @@ pub enum OrderError {
     /// This site, at which the client may only read, has made the refund under this id.
     #[error("{0} has made this refund already, with the id {1}; nothing is paid now")]
     RefundedElsewhere(NodeId, TransferId),
+    /// The order is for a whole payment or hold, and the client may read only some of its payers.
+    #[error(
+        "this client may read only some of the payers, and nothing was sent; use one that may read the payee, or name \
+         the amount of a refund, or the accounts of a hold"
+    )]
+    HiddenPayers,
     /// The client can read no hold with the id.
     #[error("no hold with this id is known")]
     UnknownHold,
@@ -171,6 +177,7 @@ impl OneLeg {
             price,
             manner,
             instead_of: *instead_of,
+            is_pinned: self.knows_hold,
             names_site: site.is_some(),
             opens_payee: self.opens_payee,
             is_top_up: self.opens_payee || self.payee_site.is_some(),

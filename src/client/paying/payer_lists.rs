@@ -122,7 +122,7 @@ impl Client {
         within: Duration,
     ) -> Result<Option<AccountList>, ClientError> {
         let Ok(payers) = Payer::of_list(&leg.from, leg.site) else { return Ok(None) };
-        let all = self.search_id_at(leg.site.filter(|_| leg.manner.is_alone), hold, payers[0], within).await?;
+        let all = self.search_hold(leg.site.filter(|_| leg.manner.is_alone), hold, payers[0], within).await?;
         let own = self.narrow(&all, &payers);
         let Some(first) = own.holds().next() else {
             return own.not_heard.values().next().map_or(Ok(None), |error| Err(ClientError::of(error.clone())));

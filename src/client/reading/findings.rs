@@ -8,13 +8,16 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::reads::{MoreAnswers, REMAINING_NODES_WITHIN};
+use super::reads::{MoreAnswers, REMAINING_NODES_WITHIN, too_old};
 use crate::client::error::{ClientError, NodeError};
 use crate::client::{Client, Outcome, Payer, Receipt, moment_after};
 use crate::ledger::{Action, Found, Trace, Verdict};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId, sum};
 use crate::wire::client::{CallBody, Referred, ReplyBody};
 use crate::wire::remarks::MAY_BE_LOST;
+
+/// Time limit for the nodes to say whether they remember a hold.
+const REMEMBERED_WITHIN: Duration = Duration::from_secs(1);
 
 /// All uses of an id, from the answers of all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -237,13 +240,53 @@ impl Client {
         payer: Payer,
         deadline: Duration,
     ) -> Result<Findings, ClientError> {
+        self.search_with(&CallBody::Trace { id }, site, id, payer, deadline).await
+    }
+
+    /// Like [`Client::search_id_at`], for the approved holds with an id. No node searches its accounts for them.
+    pub(in crate::client) async fn search_hold(
+        &self,
+        site: Option<NodeId>,
+        id: TransferId,
+        payer: Payer,
+        deadline: Duration,
+    ) -> Result<Findings, ClientError> {
+        // The fast path: the site of the hold remembers it, so the other nodes need not read their chains.
+        if site.is_none() {
+            let question = CallBody::TraceHold { id, in_chain: false };
+            let within = (deadline / 2).min(REMEMBERED_WITHIN);
+            if let Ok(findings) = self.search_with(&question, site, id, payer, within).await
+                && findings.holds().any(|hold| findings.entries_with(hold).any(|entry| payer.includes(entry.from)))
+            {
+                return Ok(findings);
+            }
+        }
+        self.search_with(&CallBody::TraceHold { id, in_chain: true }, site, id, payer, deadline).await
+    }
+
+    /// Like [`Client::search_id_at`], with this question for the nodes that know it.
+    async fn search_with(
+        &self,
+        question: &CallBody,
+        site: Option<NodeId>,
+        id: TransferId,
+        payer: Payer,
+        deadline: Duration,
+    ) -> Result<Findings, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let nodes = self.nodes_to_ask(site, deadline).await?;
         let mut found: BTreeMap<AccountId, Found> = BTreeMap::new();
         let mut heard = BTreeSet::new();
         let deciders = self.deciders(payer).unwrap_or_default();
         // Use the whole deadline for one attempt, because a retry would begin the search of a long chain again.
-        let ask = move |node| self.try_for(node, until, until, CallBody::Trace { id });
+        let ask = move |node| async move {
+            match self.try_for(node, until, until, question.clone()).await {
+                Err((error, _)) if error == too_old(node) => {
+                    self.try_for(node, until, until, CallBody::Trace { id }).await
+                }
+                response => response,
+            }
+        };
         let take = |node, response| {
             let ReplyBody::Traces { height, traces } = response else {
                 return Err(self.unexpected_response(node, "traces"));
@@ -308,17 +351,10 @@ mod tests {
     use crate::types::Height;
 
     fn payment(from: &str, time_ms: u64, refunded: u64) -> Referred {
-        Referred {
-            id: u128::from(time_ms).into(),
-            from: from.parse().unwrap(),
-            to: "shop@B".parse().unwrap(),
-            amount: Amount::new(5),
-            height: Height(1),
-            time_ms,
-            details: Details::default(),
-            refunded: Some(Amount::new(refunded)),
-            named: Vec::new(),
-        }
+        let id = u128::from(time_ms).into();
+        let paid =
+            Referred::new(id, from.parse().unwrap(), "shop@B".parse().unwrap(), Amount::new(5), Details::default());
+        Referred { height: Height(1), time_ms, refunded: Some(Amount::new(refunded)), ..paid }
     }
 
     #[test]

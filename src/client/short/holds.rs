@@ -2,9 +2,10 @@
 
 use super::{Till, search_time};
 use crate::client::paying::holds::holders;
-use crate::client::{Client, Delivery, OneLeg, OrderError, Payer};
-use crate::ledger::Found;
-use crate::types::{AccountList, TransferId};
+use crate::client::{Client, Delivery, Findings, OneLeg, OrderError, Payer};
+use crate::ledger::payment_parts::position_in;
+use crate::ledger::{Found, Verdict};
+use crate::types::{AccountId, AccountList, TransferId};
 
 impl Client {
     /// Gives a leg the site and the accounts of its hold, which may have ended: the leg may be a retry.
@@ -16,11 +17,11 @@ impl Client {
         till: Option<&Till>,
         delivery: Delivery,
     ) -> Result<(), OrderError> {
-        let mut findings = self.search_id_at(leg.site, id, Payer::Any, search_time(leg.site, delivery)).await?;
+        let mut findings = self.search_hold(leg.site, id, Payer::Any, search_time(leg.site, delivery)).await?;
         // A till that may order at other sites also ends their unsettled holds.
         let may_go_on = till.is_some_and(|till| leg.site == Some(till.site)) && self.directory.bound_to().is_none();
         if may_go_on && findings.holds().next().is_none() {
-            findings = self.search_id(id, Payer::Any, search_time(None, delivery)).await?;
+            findings = self.search_hold(None, id, Payer::Any, search_time(None, delivery)).await?;
         }
         let is_at_site = |hold: &&Found| Some(hold.from.home()) == leg.site;
         let mut holds: Vec<_> = findings.holds().collect();
@@ -33,9 +34,9 @@ impl Client {
             [] => return Err(OrderError::NotAllHeard(findings.not_heard.keys().copied().collect())),
             _ => return Err(OrderError::SeveralHolds),
         };
-        let mut payers = holders(hold);
-        // The leg can be looked up and cancelled under any payer of the list, and a larger hold may need all (L15).
-        payers.extend(findings.entries_with(hold).filter(|entry| entry.only_names_payer()).map(|entry| entry.from));
+        if hold.has_hidden_payers {
+            return Err(OrderError::HiddenPayers);
+        }
         if leg.is_hold {
             let old = hold.details.clone().unwrap_or_default();
             leg.details.until_ms = leg.details.until_ms.or(old.until_ms);
@@ -44,11 +45,24 @@ impl Client {
         if lacks_amount {
             leg.amount = findings.receipt_with(hold).and_then(|whole| whole.amount).unwrap_or(hold.amount);
         }
-        leg.from = AccountList::new(payers.into_iter().map(|part| part.whole()))?;
+        leg.from = AccountList::new(listed_payers(&findings, hold).into_iter().map(|part| part.whole()))?;
         leg.to = hold.to.into();
         leg.site = Some(hold.from.home());
         leg.payee_site = None;
         leg.knows_hold = true;
         Ok(())
     }
+}
+
+/// Returns all payers that the request for a hold has named, in their order. Its end can be looked up and cancelled under
+/// any of them, and a larger hold may need all (L15).
+fn listed_payers(findings: &Findings, hold: &Found) -> Vec<AccountId> {
+    let mut named: Vec<_> = findings.entries_with(hold).filter(|entry| entry.only_names_payer()).collect();
+    named.sort_by_key(|entry| if let Verdict::Approved(approval) = entry.verdict { Some(approval.seq) } else { None });
+    let mut payers = holders(hold);
+    for entry in named {
+        let position = entry.details.as_ref().and_then(position_in).unwrap_or(usize::MAX);
+        payers.insert(position.min(payers.len()), entry.from);
+    }
+    payers
 }

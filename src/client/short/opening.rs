@@ -6,10 +6,14 @@ use futures_util::stream::iter;
 
 use super::LEGS_AT_ONCE;
 use crate::client::paying::cancelling::has_expired;
+use crate::client::paying::keys::reference_for;
 use crate::client::paying::payments::interrupted;
 use crate::client::{CheckedLeg, Client, ClientError, Delivery, Details, Outcome, Payment, Receipt};
 use crate::ledger::{Cause, Opening, Reason, Wait};
 use crate::types::Hasher;
+
+/// Number of digits of the hash that stands for the payer in the reference of an opening.
+const PAYER_DIGITS: usize = 16;
 
 type LegResult = Result<Receipt, ClientError>;
 
@@ -46,12 +50,17 @@ impl Client {
             return None;
         }
         let Payment { id, from, to, ref details, .. } = leg.payment;
-        let id = id.derive(Hasher::new("paxbank opening 1").bytes(&id.to_bytes()));
+        // Ids and references belong to the payer. With those of another one, the opening is no retry.
+        let mut hasher = Hasher::new("paxbank opening payer 1");
+        from.whole().hash_into(&mut hasher);
+        let payer = hasher.finish().to_string();
+        let reference = details.reference.as_deref().map(|reference| reference_for(reference, &payer[..PAYER_DIGITS]));
+        let id = id.derive(Hasher::new("paxbank opening 1").text(&payer).bytes(&id.to_bytes()));
         let account = to.whole();
         // Other sites know an account only with its block (A3).
         let wait = if account.home() == from.home() { Wait::Local } else { Wait::Settled };
         let opening = Opening { id, account, wait };
-        let result = self.open_account(opening, details.reference.as_deref(), delivery.left() / 2).await;
+        let result = self.open_account(opening, reference.as_deref(), delivery.left() / 2).await;
         let goes_on = match &result {
             // Below format level 6, an opening has no reference by which a retry is known (K5).
             Ok(Receipt { outcome: Outcome::Refused(Reason::AccountExists { .. }), .. }) => {

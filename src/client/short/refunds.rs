@@ -17,6 +17,8 @@ struct Sale {
     payee: AccountId,
     amount: Amount,
     refunded: Amount,
+    /// True if the other fields lack payers that the client may not read.
+    has_hidden_payers: bool,
 }
 
 impl Sale {
@@ -32,6 +34,7 @@ impl Sale {
                 payee: first.to,
                 amount: whole.amount.filter(|amount| *amount > Amount::ZERO)?,
                 refunded: whole.refunded.unwrap_or_default(),
+                has_hidden_payers: first.has_hidden_payers,
             })
         };
         findings.found.iter().filter(|found| findings.first_entry_with(found) == *found).filter_map(sale).collect()
@@ -52,6 +55,7 @@ impl Sale {
             payee: entries[0].to,
             amount: sum(entries.iter().map(|entry| entry.amount)),
             refunded: sum(entries.iter().filter_map(|entry| entry.refunded)),
+            has_hidden_payers: entries[0].has_hidden_payers,
         };
         entries.chunk_by(|one, other| one.is_same_payment(other)).map(sale).collect()
     }
@@ -121,6 +125,9 @@ impl Client {
         }
         leg.manner.is_alone |= leg.site.is_some() && !leg.declines_alone;
         if lookup.lacks_amount {
+            if sale.has_hidden_payers && earlier.is_empty() {
+                return Err(OrderError::HiddenPayers);
+            }
             // If nothing is left, the site gets the whole amount to refuse.
             let amounts = [sum(earlier.iter().map(|entry| entry.amount)), sale.amount.saturating_sub(sale.refunded)];
             leg.amount = amounts.into_iter().find(|amount| *amount > Amount::ZERO).unwrap_or(sale.amount);

@@ -323,7 +323,7 @@ impl Home {
 
     pub(super) fn tracer(&self) -> Tracer<'_> {
         let Self { local, pending, memory, clock, settled_at, .. } = self;
-        Tracer { local, pending, memory, clock, settled_at, ids: self.known_ids() }
+        Tracer { local, pending, memory, references: &self.references, clock, settled_at, ids: self.known_ids() }
     }
 }
 

@@ -160,6 +160,11 @@ impl Home {
         self.tracer().go_on(tracing)
     }
 
+    /// Returns the entries of the approved holds with an id that this home remembers, whether they are open or not.
+    pub(crate) fn trace_hold(&self, id: TransferId) -> Vec<Found> {
+        self.tracer().holds(id)
+    }
+
     /// Looks up an id for one account, in constant time. Returns `None` if the id is new. The outcome may not be
     /// durable yet.
     pub(crate) fn recall(&self, id: TransferId, account: AccountId) -> Option<Found> {

@@ -82,8 +82,8 @@ pub(in crate::ledger) struct Forgotten {
     pub(in crate::ledger) count: usize,
     /// The largest forgotten id.
     pub(in crate::ledger) last: Option<TransferId>,
-    /// Forgotten outcomes that were not in `recent`.
-    pub(in crate::ledger) others: Vec<Outcome>,
+    /// Forgotten outcomes that were not in `recent`, with their ids and accounts.
+    pub(in crate::ledger) others: Vec<((TransferId, AccountId), Outcome)>,
 }
 
 /// Fields that most shelves do not need.
@@ -319,7 +319,7 @@ impl Shelf {
             let Some(key) = other.filter(|_| forgotten.count < count) else { break };
             forgotten.last = Some(key.0);
             forgotten.count += 1;
-            forgotten.others.extend(self.remove_other(&key).map(|(_, outcome)| outcome));
+            forgotten.others.extend(self.remove_other(&key).map(|(_, outcome)| (key, outcome)));
             after = Bound::Excluded(key);
         }
         if self.recent.is_empty() {

@@ -66,7 +66,8 @@ fn assert_matches_ordered_map(accounts: &[&str]) {
                 let refused = |outcomes: &[Outcome]| -> Vec<Outcome> {
                     outcomes.iter().filter(|outcome| outcome.record().is_some()).cloned().collect()
                 };
-                assert_eq!(refused(&forgotten.others), refused(&outcomes), "whoever counts refusals is told");
+                let others: Vec<_> = forgotten.others.into_iter().map(|(_, outcome)| outcome).collect();
+                assert_eq!(refused(&others), refused(&outcomes), "whoever counts refusals is told");
                 assert!(smallest.iter().all(|key| shelf.get(key, &existing).is_none()));
             }
             assert_eq!((shelf.len(), shelf.get(&key, &existing)), (expected.len(), expected.get(&key).cloned()));

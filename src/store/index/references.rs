@@ -160,22 +160,33 @@ impl ChainIndex {
         let mut by_part = BTreeMap::new();
         let mut exact = Vec::new();
         self.visit_payments(SearchKey::Use(account, &key), |entry| {
-            let DetailedPayment { id, height, amount, sides, row, .. } = entry;
-            if let [Some((from, _)), Some((to, _))] = sides.map(|side| self.accounts.nth(side.account as usize))
+            if let Some(used @ Used { from, .. }) = self.use_by(&entry)
                 && self.whole_of(from) == self.whole_of(account)
                 && entry.has_reference(&key)
                 && !exact.contains(&from)
             {
-                let DetailsRow { seq, refund_of, source, .. } = row;
-                by_part.insert(
-                    from,
-                    Used { id, from, to, amount, seq, height: Some(height), total: amount, refund_of, source },
-                );
+                by_part.insert(from, used);
                 exact.extend((entry.details.reference.as_deref() == Some(reference)).then_some(from));
             }
             true
         })?;
         Ok(by_part.into_values())
+    }
+
+    /// Returns the refund of a payment that has this reference, whichever account has made it (C7).
+    pub(super) fn find_refund(&self, payee: AccountId, payment: TransferId, key: &str) -> io::Result<Option<Used>> {
+        let Some(payee) = self.accounts.number(payee) else { return Ok(None) };
+        let refunds = self.refunds_to_all(payee, payment)?;
+        let first = refunds.iter().find(|refund| !refund.continues_refund && refund.has_reference(key));
+        Ok(first.and_then(|refund| self.use_by(refund)))
+    }
+
+    fn use_by(&self, entry: &DetailedPayment) -> Option<Used> {
+        let &DetailedPayment { id, height, amount, sides: [debit, credit], .. } = entry;
+        let DetailsRow { seq, refund_of, source, .. } = entry.row;
+        let (from, _) = self.accounts.nth(debit.account as usize)?;
+        let (to, _) = self.accounts.nth(credit.account as usize)?;
+        Some(Used { id, from, to, amount, seq, height: Some(height), total: amount, refund_of, source })
     }
 
     /// Returns how much all parts of `payer` have paid to an account under this id.
@@ -224,13 +235,7 @@ impl ChainIndex {
         // The refund may go to another of the payer's accounts (the main account or a remote part) than the one that
         // paid.
         let payers: Vec<_> = self.parts_of(payer).into_iter().filter_map(|part| self.accounts.number(part)).collect();
-        let mut all = Vec::new();
-        self.visit_payments(SearchKey::Refund(account, payment), |entry| {
-            let payee = entry.row.sale.payee.unwrap_or(entry.sides[0].account);
-            all.extend((payee == account && entry.details.refund_of == Some(payment)).then_some(entry));
-            true
-        })?;
-        for entry in all {
+        for entry in self.refunds_to_all(account, payment)? {
             let to = entry.sides[1].account;
             let refunded = match entry.row.sale.payer {
                 None if entry.row.replaces => self.first_replaced_payer(to, account, payment)?,
@@ -239,6 +244,17 @@ impl ChainIndex {
             refunds.extend(payers.contains(&refunded.unwrap_or(to)).then_some(entry));
         }
         Ok(refunds)
+    }
+
+    /// Like [`ChainIndex::refunds`], to any payer.
+    fn refunds_to_all(&self, account: u32, payment: TransferId) -> io::Result<Vec<DetailedPayment>> {
+        let mut all = Vec::new();
+        self.visit_payments(SearchKey::Refund(account, payment), |entry| {
+            let payee = entry.row.sale.payee.unwrap_or(entry.sides[0].account);
+            all.extend((payee == account && entry.details.refund_of == Some(payment)).then_some(entry));
+            true
+        })?;
+        Ok(all)
     }
 
     /// Returns the sum of the refunds of an entry, with those that only its home has so far.
@@ -293,26 +309,19 @@ impl ChainIndex {
         may_read: &dyn Fn(AccountId) -> bool,
     ) -> io::Result<Vec<Referred>> {
         let key = canonical(reference);
-        let mut found = Vec::<Referred>::new();
+        let mut all = Vec::new();
         let mut reads = 0;
+        let mut readable = 0;
         self.visit_payments(SearchKey::Reference(&key), |entry| {
             reads += 1;
-            if entry.has_reference(&key) {
-                let name = |side: TransferSide| self.accounts.nth(side.account as usize).map(|(name, _)| name);
-                let DetailedPayment { id, height, time_ms, amount, sides: [from, to], details, .. } = entry;
-                if let (Some(from), Some(to)) = (name(from), name(to)) {
-                    let entry =
-                        Referred { id, from, to, amount, height, time_ms, details, refunded: None, named: Vec::new() };
-                    if may_read(from) || may_read(to) {
-                        found.push(entry);
-                    } else {
-                        // The client may not read this entry. Drop the entries that only name further payers of it.
-                        while found.pop_if(|later| later.only_names_payer_of(&entry)).is_some() {}
-                    }
-                }
+            if let Some(Used { from, to, .. }) = self.use_by(&entry).filter(|_| entry.has_reference(&key)) {
+                let DetailedPayment { id, height, time_ms, amount, details, .. } = entry;
+                readable += usize::from(may_read(from) || may_read(to));
+                all.push(Referred { height, time_ms, ..Referred::new(id, from, to, amount, details) });
             }
-            found.len() < count && reads < PAGE_READS
+            readable < count && reads < PAGE_READS
         })?;
+        let mut found = Referred::readable(&all, may_read);
         for paid in &mut found {
             let payee = self.accounts.number(paid.to);
             let refunded = payee.map(|payee| self.refunded(payee, paid.from, paid.id, paid.id)).transpose()?;

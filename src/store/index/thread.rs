@@ -334,13 +334,16 @@ impl Worker {
 
 /// Finds what a new payment depends on: an earlier use of its reference, and the payment that it refunds.
 fn find_past(index: &ChainIndex, PastQuery { id, from, to, details }: &PastQuery) -> io::Result<Past> {
-    let used = match (&details.reference, details.keys(Amount::ZERO).next()) {
+    let mut used = match (&details.reference, details.keys(Amount::ZERO).next()) {
         (Some(reference), _) if details.reference_kind.is_payment() => index.find_use(*from, reference)?,
         (_, Some((key, _))) => index.find_key(*from, &key)?,
         (_, None) => None,
     };
     let payer = details.refunded_payer(*to);
     let payee = details.refunded_payee(*from);
+    if let (None, Some(payment), Some(key)) = (used, details.refund_of, details.reference_key()) {
+        used = index.find_refund(payee, payment, &key)?;
+    }
     let paid = details.refund_of.map(|payment| index.find_payment(payee, payer, payment, *id)).transpose()?.flatten();
     Ok(Past { reached: index.height, used, paid })
 }

@@ -134,6 +134,13 @@ pub enum CallBody {
         /// The id.
         id: TransferId,
     },
+    /// Like [`CallBody::Trace`], for an approved hold. The node does not search its accounts. Version 9.
+    TraceHold {
+        /// The id of the hold.
+        id: TransferId,
+        /// True if the node searches its chain, unless it remembers such a hold of its own.
+        in_chain: bool,
+    },
     /// Asks whether the node can decide requests now, and what it remembers of some ids. Answered by
     /// [`ReplyBody::Recalled`](super::ReplyBody::Recalled) in every state, without waiting for earlier questions. Version 7.
     Recall {

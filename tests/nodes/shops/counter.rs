@@ -186,6 +186,26 @@ async fn c7_any_shop_refunds_a_sale_once_or_names_the_shop_that_can() {
 }
 
 #[tokio::test]
+async fn c7_one_reference_refunds_a_sale_once_at_all_shops() {
+    let mut bank = bank().await;
+    let sale = ends(&bank, 0, "transfer old@A sales@C 10 --at C --alone --wait settled").await;
+    let command = |shop: &str| refund(shop, "old@A", 2, &sale) + " --reference R-2";
+    let at_once = join_all(NAMES.map(async |shop| run_json(&bank, &command(shop)).await)).await;
+    let late: Vec<_> = NAMES.into_iter().zip(&at_once).filter(|(_, (status, _))| *status != 0).collect();
+    let is_conflict = |answer: &Value| answer["error"]["code"] == "conflict";
+    assert!(late.len() == 2 && late.iter().all(|(_, (_, answer))| is_conflict(answer)), "{at_once:?}");
+
+    // After a restart, the index has the first try.
+    let (shop, _) = late[0];
+    bank.settled().await;
+    bank.kill(shop).await;
+    run(&mut bank, shop).await;
+    bank.all_ready().await;
+    assert!(is_conflict(&ends(&bank, 2, &command(shop)).await));
+    ends(&bank, 0, &(refund(shop, "old@A", 8, &sale) + " --reference R-3")).await;
+}
+
+#[tokio::test]
 async fn a8_any_site_tops_a_card_up_at_a_shop_whose_refusals_name_their_cause() {
     let bank = bank().await;
     ends(&bank, 0, "transfer A new@B 5 --to-at C").await;

@@ -53,6 +53,8 @@ async fn a_till_sells_cards_and_refunds_by_order_number_while_it_is_cut_off() {
     assert_has(&sold, 200, &json!({ "to": format!("{CARD}@C"), "to_balance": 50 }));
     assert_has(&pay(new_card(CARD, 50, "C-1")).await, 200, &json!({ "paid_before": sold.1["id"], "to_balance": 50 }));
     assert_has(&pay(new_card(CARD, 50, "C-2")).await, 409, &json!({ "reason/code": "account_exists" }));
+    let by_other = json!({ "from": "card-1", "to": CARD, "amount": 1, "reference": "C-1", "open": true });
+    assert_has(&pay(by_other).await, 409, &json!({ "reason/code": "account_exists" }));
     assert_has(&till.get(&format!("/v1/accounts/{CARD}")).await, 200, &json!({ "total": 50 }));
     assert_has(&pay(payment("C", "ann@A", 5, "C-3")).await, 200, &json!({ "to": "ann..A@C", "to_balance": 45 }));
     for (amount, enough) in [(45, true), (46, false)] {
@@ -156,6 +158,16 @@ async fn the_id_and_the_key_of_a_hold_serve_all_its_ends_for_all_its_payers() {
     let repeated = ends(&bank, 0, &format!("adjust {lowered} 20 --reference r")).await;
     assert_eq!((&repeated["hold_state"], &repeated["charged"]), (&json!("charged"), &json!(7)));
 
+    // A payer that was empty keeps its place in the list, in the log and in a block.
+    for (plan, wait) in [("plan1@A", "local"), ("plan2@A", "settled")] {
+        ends(&bank, 0, &format!("open {plan}")).await;
+        let first = id_of(&format!("hold {plan},ann@A,A B 5 --wait {wait}")).await;
+        ends(&bank, 0, &format!("transfer A {plan} 4")).await;
+        let second = id_of(&format!("adjust {first} 6")).await;
+        assert_eq!([held(plan).await, held("ann@A").await], [4, 2]);
+        ends(&bank, 0, &format!("release {second}")).await;
+    }
+
     let unsettled = id_of("hold C A 5 --till C").await;
     assert_eq!(ends(&bank, 0, &format!("charge {unsettled} 2 --till B")).await["origin"], "C");
 
@@ -207,6 +219,24 @@ async fn a_token_names_the_site_and_short_forms_have_the_rights_of_long_ones() {
     assert!(secured.paxbank("admin", &["settle"]).await.status.success());
     let at_seller = b.post("/v1/refunds", &json!({ "of": "B-1", "reference": "C-1" })).await;
     assert_has(&at_seller, 409, &json!({ "reason/code": "conflict" }));
+
+    // The till at C may read neither the payee nor the second payer.
+    let by_admin = async |command: &str, reference: &str| -> Value {
+        let arguments = [command, "card-1@A,A", "sales@B", "105", "--reference", reference, "--wait=settled", "--json"];
+        serde_json::from_slice(&secured.paxbank("admin", &arguments).await.stdout).unwrap()
+    };
+    let hidden = json!({ "outcome": "not_sent", "reason/code": "hidden_payers" });
+    let hold = by_admin("hold", "B-2").await;
+    let hold = hold["id"].as_str().unwrap();
+    assert_has(&c.ask(&format!("/v1/holds/{hold}/release"), &["--request", "POST"]).await, 409, &hidden);
+    assert!(secured.paxbank("admin", &["release", hold]).await.status.success());
+    let sale = by_admin("transfer", "B-2").await;
+    assert!(secured.paxbank("admin", &["settle"]).await.status.success());
+    for of in [&sale["id"], &json!("B-2")] {
+        assert_has(&c.post("/v1/refunds", &json!({ "of": of, "reference": "C-3" })).await, 409, &hidden);
+    }
+    let some = json!({ "of": "B-2", "amount": 5, "reference": "C-3" });
+    assert_has(&c.post("/v1/refunds", &some).await, 200, &json!({ "amount": 5 }));
 
     let unread = c.post("/v1/refunds", &json!({ "of": "secret@C", "reference": "C-2" })).await;
     assert_has(&unread, 409, &json!({ "reason/code": "unknown_payment", "from": null }));

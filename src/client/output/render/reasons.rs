@@ -31,7 +31,7 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
         Cause::UnknownPayment => {
             "the payer's home knows no payment with this id from the payee to the payer, which could be given back".to_owned()
         }
-        Cause::RefundTooLarge => "with it, more would be given back than was paid".to_owned(),
+        Cause::RefundTooLarge => "the payment is refunded already, or less than this amount is left of it".to_owned(),
         Cause::PaidBefore(id) => format!("the payment {id} had this reference"),
         Cause::NotHeld => "there is no such hold for this payee: it ended, was paid out, or is another's".to_owned(),
         Cause::MoreThanHeld => "it is more than the hold keeps".to_owned(),

@@ -10,6 +10,7 @@ use super::AdmittedOrder;
 use super::attempt::Attempt;
 use super::rules::{GroupTrial, Judge, Objection};
 use crate::ledger::home::LocalBank;
+use crate::ledger::payment_parts::position_note;
 use crate::ledger::{AccountState, Cause, Described, Details, Grounds, Leg, Price, Reason, Request};
 use crate::types::{AccountId, Amount, TransferId, sum};
 
@@ -116,14 +117,15 @@ impl Bill<'_> {
             let releases = entries.iter_mut().filter(|(request, _)| request.amount == Amount::ZERO);
             releases.for_each(|(_, details)| details.reference = None);
         }
-        for Described { request, details, .. } in self.leg.parts().filter(|_| names_all) {
+        for (position, Described { request, details, .. }) in self.leg.parts().enumerate().filter(|_| names_all) {
             if entries.iter().all(|(entry, _)| entry.from != request.from) {
                 // The payee can charge and release a hold, and must not use up the references of other accounts.
                 let reference = details.reference.clone().filter(|_| !details.has_terms());
                 // An empty account is replaced like the others (L18).
                 let own = self.parts.iter().find(|part| part.request.from == request.from);
                 let replaces = own.and_then(|part| part.details.replaces.clone());
-                let details = Details { reference, replaces, ..Details::default() };
+                let note = details.until_ms.map(|_| position_note(position));
+                let details = Details { reference, note, replaces, ..Details::default() };
                 entries.push((Request { amount: Amount::ZERO, ..*request }, details));
             }
         }

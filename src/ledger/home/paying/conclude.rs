@@ -133,7 +133,7 @@ impl Home {
                 }
             }
             // The next block makes room.
-            Attempt::NotNow(answer) if answer != Answer::NotReady => {}
+            Attempt::NotNow(answer) if !matches!(answer, Answer::NotReady | Answer::Conflict) => {}
             attempt => {
                 let Some(PendingOrder { order, waiters, has_new_part, .. }) = self.pending.remove(number) else {
                     return;

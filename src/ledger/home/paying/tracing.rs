@@ -1,16 +1,17 @@
 //! Searches a home for the outcome of an id whose payer is unknown.
 //!
 //! The memory of outcomes is organized by account, so a search reads all accounts. It does that in several steps if
-//! they are many, so that payments need not wait.
+//! they are many, so that payments need not wait. Holds have an index by id, and need no such search.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::known_ids::KnownIds;
 use super::pending::PendingOrders;
+use crate::ledger::home::references::References;
 use crate::ledger::home::{Clock, LocalBank};
 use crate::ledger::outcome::{Content, Lookup, Outcome};
 use crate::ledger::payment_parts::parts_around;
-use crate::ledger::{Action, Approval, Cause, Found, Memory, Request, SettledAt, Verdict};
+use crate::ledger::{Action, Approval, Cause, Details, Found, Memory, Operation, Request, SettledAt, Verdict};
 use crate::types::{AccountId, Seq, TransferId};
 
 /// Number of accounts in one step, which takes some tenths of a millisecond.
@@ -31,6 +32,7 @@ pub(in crate::ledger::home) struct Tracer<'a> {
     pub(super) local: &'a LocalBank,
     pub(super) pending: &'a PendingOrders,
     pub(super) memory: &'a Memory,
+    pub(super) references: &'a References,
     pub(super) ids: KnownIds<'a>,
     pub(super) clock: &'a Clock,
     pub(super) settled_at: &'a SettledAt,
@@ -58,14 +60,45 @@ impl Tracer<'_> {
         is_complete.then(|| std::mem::take(&mut tracing.found).into_values().map(|one| self.with_parts(one)).collect())
     }
 
+    /// Returns the approved holds with an id that the home remembers, and the unsettled entries that only name further
+    /// payers of them (L15).
+    pub(in crate::ledger::home) fn holds(&self, id: TransferId) -> Vec<Found> {
+        let find = |payer| self.memory.find_own(self.local.bank.balances(), (id, payer));
+        let mut payers: BTreeSet<_> = self.memory.holders(id).collect();
+        for seq in self.memory.holders(id).filter_map(|payer| find(payer)?.1.seq()) {
+            let group = self.local.book.extras().group_of(seq).into_iter().flatten();
+            let entries = group.filter_map(|seq| self.unsettled(seq)).filter(|operation| operation.id == id);
+            payers.extend(entries.map(|operation| operation.account()));
+        }
+        let found = payers.into_iter().filter_map(|payer| {
+            let (content, outcome) = find(payer)?;
+            Some(self.found_entry(id, payer, content, outcome).1)
+        });
+        found.map(|found| self.with_terms(self.with_parts(found))).collect()
+    }
+
+    /// Adds the end and the note of a settled hold that is open and has one payer. So nobody needs to read its block.
+    fn with_terms(&self, found: Found) -> Found {
+        match (&found.verdict, self.local.open_hold((found.from, found.id))) {
+            (Verdict::Approved(approval), Some(held))
+                if found.details.is_none() && self.references.is_sole_entry(approval.seq) =>
+            {
+                let details = Details { note: held.note.clone(), ..Details::default() }.held_until(held.until_ms);
+                Found { details: Some(details), ..found }
+            }
+            _ => found,
+        }
+    }
+
     /// Adds the parts of an unsettled payment. Those of a settled one are in its block.
     fn with_parts(&self, found: Found) -> Found {
         let Verdict::Approved(Approval { seq, .. }) = found.verdict else { return found };
-        let operation_at = |seq: Seq| {
-            let index = usize::try_from(seq.0.checked_sub(self.local.log_first().0)?).ok()?;
-            self.local.book.log().nth(index).copied()
-        };
-        Found { parts: parts_around(seq, operation_at, self.local.book.extras()), ..found }
+        Found { parts: parts_around(seq, |seq| self.unsettled(seq), self.local.book.extras()), ..found }
+    }
+
+    fn unsettled(&self, seq: Seq) -> Option<Operation> {
+        let index = usize::try_from(seq.0.checked_sub(self.local.log_first().0)?).ok()?;
+        self.local.book.log().nth(index).copied()
     }
 
     /// Looks up an id for one account, in constant time. Returns `None` if the id is new. The outcome may not be

@@ -1,7 +1,8 @@
 use super::*;
+use crate::ledger::home::sites::{Sites, account, payment};
 use crate::ledger::home::tests::{block, home, node, request, start, submit, ticket, traces};
 use crate::ledger::home::{Home, HomeLimits, HomeStart};
-use crate::ledger::{Approval, Bank, Genesis, Memory, Opening, Reason, Request, Wait};
+use crate::ledger::{Approval, Bank, Details, Genesis, Memory, Opening, Reason, Request, Wait};
 use crate::types::{Amount, Seq};
 
 #[test]
@@ -56,4 +57,50 @@ fn outcomes_that_change_during_a_search_in_several_steps_are_found_once() {
         verdict => panic!("{verdict:?}"),
     };
     assert_eq!(found.iter().map(height).collect::<Vec<_>>(), [Some(settled.height()); 2]);
+}
+
+#[test]
+fn q4_a_hold_is_found_by_its_id_after_its_end_and_after_a_restart() {
+    Sites::run(&[("card@A", 30), ("other@A", 30)], |sites| {
+        let hold = Details::default().held_until(1_000_000);
+        assert_eq!(sites.pay("A", &payment(1, "card@A", 20, hold)), "approved");
+        assert_eq!(sites.pay("A", &payment(1, "other@A", 5, Details::default())), "approved");
+        assert_eq!(sites.pay("A", &payment(2, "card@A", 0, Details::default().out_of(1.into()))), "approved");
+        for is_settled in [false, true] {
+            if is_settled {
+                sites.settle(&["A"]);
+            }
+            let holders: Vec<_> = sites.at("A").trace_hold(1.into()).iter().map(|found| found.from).collect();
+            assert_eq!(holders, [account("card@A")], "a payment with the same id is no hold");
+            assert_eq!(sites.at("A").trace_hold(2.into()), [], "a release is no hold");
+        }
+    });
+}
+
+#[test]
+fn q4_a_settled_hold_of_one_payer_is_described_without_its_block() {
+    Sites::run(&[("card@A", 30), ("other@A", 30)], |sites| {
+        let hold = || Details::default().held_until(1_000_000);
+        for (id, payer) in [(1, "card@A"), (1, "other@A"), (2, "card@A")] {
+            assert_eq!(sites.pay("A", &payment(id, payer, 5, hold())), "approved");
+        }
+        sites.settle(&["A"]);
+        let details = |home: &Home, id: u128| {
+            home.trace_hold(id.into()).into_iter().map(|found| found.details).collect::<Vec<_>>()
+        };
+        assert_eq!(details(sites.running("A"), 1), [None, None], "only the block says whether these are one hold");
+        assert_eq!(details(sites.running("A"), 2), [Some(hold())]);
+    });
+}
+
+#[test]
+fn a_forgotten_hold_leaves_the_index() {
+    let existing = home().bank().balances().clone();
+    let mut memory = Memory::new(16);
+    let action = Action::Hold { from: account("A"), to: account("B"), amount: Amount::new(1) };
+    for number in 1..=20_u64 {
+        memory.approved(&existing, &Operation { id: u128::from(number).into(), action }, Seq(number));
+    }
+    memory.trim(Seq(20));
+    assert_eq!([1_u128, 20].map(|id| memory.holders(id.into()).count()), [0, 1]);
 }

@@ -16,7 +16,7 @@ use crate::ledger::home::paying::attempt::Waited;
 use crate::ledger::home::paying::pending::PendingOrders;
 use crate::ledger::home::paying::rules::Objection;
 use crate::ledger::home::{ArrivalNumber, Clock, Links, LocalBank};
-use crate::ledger::{Action, Cause, Described, Details, Grounds, HoldId, LEVEL_SIXTH, Reason};
+use crate::ledger::{Action, Answer, Cause, Described, Details, Grounds, HoldId, LEVEL_SIXTH, Reason};
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
 /// The time until the end of the hold, in milliseconds. Its order ends it much earlier.
@@ -116,6 +116,9 @@ impl Claims {
         let mut own_refunds = Reserved::default();
         for (leg, refund) in order.parts() {
             let Some(sale) = RefundedSale::of(refund) else { continue };
+            if refunds.is_made_elsewhere(refund) {
+                return ClaimVerdict::Fails { leg, objection: Objection::NotNow(Answer::Conflict) };
+            }
             if refunds.has_site_refunds(sale.payee, sale.id) {
                 let left = match refunds.left_after(refund, &own_refunds) {
                     Ok(left) => left,

@@ -12,7 +12,7 @@ use hashbrown::HashTable;
 use crate::ledger::Details;
 use crate::ledger::ignored_in_eq::IgnoredInEq;
 use crate::ledger::past::Used;
-use crate::types::{AccountId, Amount, PAYERS_MAX};
+use crate::types::{AccountId, Amount, PAYERS_MAX, Seq};
 
 /// An entry with details.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -81,6 +81,16 @@ impl RecentEntries {
     /// Returns the entry after so many older ones.
     pub(in crate::ledger::home) fn get_mut(&mut self, position: usize) -> Option<&mut RecentEntry> {
         self.oldest_first.get_mut(position)
+    }
+
+    /// Returns true if an entry is here, and is the only one of its request.
+    pub(super) fn is_sole_entry(&self, seq: Seq) -> bool {
+        // The entry before the oldest one is unknown.
+        let Ok(position @ 1..) = self.oldest_first.binary_search_by_key(&seq, |entry| entry.used.seq) else {
+            return false;
+        };
+        let id_at = |position: usize| self.oldest_first.get(position).map(|entry| entry.used.id);
+        id_at(position - 1) != id_at(position) && id_at(position + 1) != id_at(position)
     }
 
     /// Returns the last entry for which an account has used a key.

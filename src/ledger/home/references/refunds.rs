@@ -43,6 +43,16 @@ impl<'a> Refunds<'a> {
         !self.references.site_refunds.of(payee, payment).is_empty()
     }
 
+    /// Returns true if another account has lately refunded the same payment under the reference of this refund (C7).
+    pub(super) fn is_made_elsewhere(&self, refund: &Described) -> bool {
+        let (Some(key), Some(reference)) = (refund.refund_key(), refund.reference_key()) else { return false };
+        let mut others = self.references.site_refunds.of(key.payee, key.payment).iter();
+        others.any(|other| {
+            other.reference_key.as_deref() == Some(&*reference)
+                && other.used.from.whole() != refund.request.from.whole()
+        })
+    }
+
     /// Checks that a refund does not exceed its payment, together with all approved ones, those of its own order, and
     /// the pending ones.
     pub(in crate::ledger::home) fn check_refund(

@@ -2,7 +2,7 @@
 //! account than the one that was paid (C6).
 //!
 //! The index has them about a second after their block. Until then, this table keeps a payment from being refunded
-//! beyond its amount.
+//! beyond its amount, or twice under one reference.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -16,11 +16,17 @@ type SaleKey = (AccountId, TransferId);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct SiteRefunds {
-    /// `to` is the payer of the refunded payment.
-    by_sale: BTreeMap<SaleKey, Vec<Used>>,
+    by_sale: BTreeMap<SaleKey, Vec<SiteRefund>>,
     settled_oldest_first: VecDeque<SaleKey>,
     /// The height above which all of them are here.
     since: Height,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct SiteRefund {
+    /// The entry. `to` is the payer of the refunded payment.
+    pub(super) used: Used,
+    pub(super) reference_key: Option<Box<str>>,
 }
 
 impl SiteRefunds {
@@ -28,7 +34,7 @@ impl SiteRefunds {
         self.since
     }
 
-    pub(super) fn of(&self, payee: AccountId, payment: TransferId) -> &[Used] {
+    pub(super) fn of(&self, payee: AccountId, payment: TransferId) -> &[SiteRefund] {
         self.by_sale.get(&(payee, payment)).map_or(&[], Vec::as_slice)
     }
 
@@ -37,8 +43,9 @@ impl SiteRefunds {
         let Some(payment) = refund.refund_of else { return };
         let key = (details.refunded_payee(refund.from), payment);
         let refunds = self.by_sale.entry(key).or_default();
-        refunds.retain(|known| (known.from, known.seq, known.height) != (refund.from, refund.seq, None));
-        refunds.push(Used { to: details.refunded_payer(refund.to), ..refund });
+        refunds.retain(|SiteRefund { used, .. }| (used.from, used.seq, used.height) != (refund.from, refund.seq, None));
+        let used = Used { to: details.refunded_payer(refund.to), ..refund };
+        refunds.push(SiteRefund { used, reference_key: details.reference_key().map(Box::from) });
         self.settled_oldest_first.extend(refund.height.map(|_| key));
         if self.settled_oldest_first.len() > KEPT {
             self.forget_oldest();
@@ -48,8 +55,8 @@ impl SiteRefunds {
     fn forget_oldest(&mut self) {
         let Some(key) = self.settled_oldest_first.pop_front() else { return };
         let refunds = self.by_sale.entry(key).or_default();
-        if let Some(oldest) = refunds.iter().position(|refund| refund.height.is_some()) {
-            self.since = refunds.remove(oldest).height.unwrap_or(self.since);
+        if let Some(oldest) = refunds.iter().position(|refund| refund.used.height.is_some()) {
+            self.since = refunds.remove(oldest).used.height.unwrap_or(self.since);
         }
         if refunds.is_empty() {
             self.by_sale.remove(&key);
