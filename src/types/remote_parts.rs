@@ -62,11 +62,13 @@ impl AccountId {
 
     /// Returns the account that a remote part belongs to, by its name. Any other account belongs to itself.
     #[must_use]
+    #[inline]
     pub fn whole(self) -> Self {
         self.whole_in_name().unwrap_or(self)
     }
 
     /// Returns true if the account has the name of a remote part.
+    #[inline]
     pub fn is_remote_part(self) -> bool {
         self.whole_in_name().is_some()
     }
@@ -87,11 +89,13 @@ impl AccountId {
     }
 
     /// Returns `alice@A` for `alice..A@B`, and `None` for a name that is not that of a remote part.
-    fn whole_in_name(self) -> Option<Self> {
-        // The fast path of nearly all names.
-        if !self.has_dot() {
-            return None;
-        }
+    #[inline]
+    fn whole_in_name(&self) -> Option<Self> {
+        // Nearly all names have no dot.
+        if self.has_dot() { self.whole_in_dotted_name() } else { None }
+    }
+
+    fn whole_in_dotted_name(&self) -> Option<Self> {
         let (name, home) = self.name().rsplit_once(SEPARATOR)?;
         let whole = Self::new(name, home.parse().ok()?).ok()?;
         (whole.home() != self.home() && !whole.is_remote_part()).then_some(whole)

@@ -97,11 +97,20 @@ impl Serialize for StoredKeys {
 }
 
 impl StoredKeys {
+    #[inline]
     pub(super) fn of(details: &Details) -> Option<Self> {
-        let successor = details.successor.clone().map(RelatedAccount::Successor);
-        let related = successor.or_else(|| details.paid_to.clone().map(RelatedAccount::PaidTo));
-        let keys = Self(details.reference_kind, details.order_key, related, details.due, details.schedule.clone());
-        Some(keys).filter(|keys| *keys != Self::default())
+        let Details { reference_kind, order_key, successor, paid_to, due, schedule, .. } = details;
+        let related = || {
+            let successor = successor.clone().map(RelatedAccount::Successor);
+            successor.or_else(|| paid_to.clone().map(RelatedAccount::PaidTo))
+        };
+        let has_any = *reference_kind != ReferenceKind::default()
+            || order_key.is_some()
+            || successor.is_some()
+            || paid_to.is_some()
+            || due.is_some()
+            || schedule.is_some();
+        has_any.then(|| Self(*reference_kind, *order_key, related(), *due, schedule.clone()))
     }
 
     pub(super) fn bytes_bound(&self) -> usize {

@@ -120,17 +120,8 @@ impl<const N: usize> Name<N> {
     /// Returns true if the name has this byte.
     #[inline]
     pub(super) fn contains(&self, byte: u8) -> bool {
-        const LOWEST_BITS: u64 = u64::from_le_bytes([0x01; 8]);
-        const HIGHEST_BITS: u64 = u64::from_le_bytes([0x80; 8]);
-        let wanted_in_each_byte = LOWEST_BITS * u64::from(byte);
-        let has_byte = |word: &[u8; 8]| {
-            // The XOR turns the wanted byte into 0. Of all ASCII bytes, only 0 gets its highest bit by subtracting 1.
-            let differences = u64::from_le_bytes(*word) ^ wanted_in_each_byte;
-            differences.wrapping_sub(LOWEST_BITS) & HIGHEST_BITS != 0
-        };
-        let (words, _) = self.0.as_chunks::<8>();
-        let is_used = |word: &&[u8; 8]| word[0] != 0;
-        words.iter().take_while(is_used).any(has_byte)
+        // The loop has no branch, so the processor compares many bytes at once.
+        self.0.iter().fold(false, |is_found, own| is_found | (*own == byte))
     }
 
     #[inline]

@@ -49,7 +49,15 @@ impl LocalBank {
 
     /// Returns the balance of an account at all sites. It has no parts if the account does not exist.
     pub(in crate::ledger::home) fn whole_balance(&self, account: AccountId) -> WholeBalance {
-        let mut parts: Vec<_> = self.usable_parts(account).map(|(part, _)| self.part_balance(part)).collect();
+        // The fast path of most receipts, which does not search each site of the bank for a part.
+        let is_only_part = !account.is_remote_part()
+            && !self.book.has_openings()
+            && self.own_place(account).is_some_and(|at| !self.book.is_shared(at));
+        debug_assert!(!is_only_part || self.usable_parts(account).count() == 1, "{account} has unmarked parts");
+        let mut parts = match is_only_part {
+            true => vec![self.part_balance(account)],
+            false => self.usable_parts(account).map(|(part, _)| self.part_balance(part)).collect(),
+        };
         // Until a block has moved money to another site, that site does not count it.
         let in_transit = sum(parts.iter().map(|part| self.book.rebalanced(part.account)));
         if let Some(own) = parts.iter_mut().find(|part| part.spendable.is_some()) {

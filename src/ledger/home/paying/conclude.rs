@@ -14,7 +14,7 @@ use crate::ledger::home::advances::DebtCover;
 use crate::ledger::home::{ArrivalNumber, Home, Step};
 use crate::ledger::{
     Answer, Cause, Deadline, Described, Details, Grounds, Leg, PayerBalance, PaymentPart, Price, Refusal, Request,
-    Split,
+    Split, WholeBalance,
 };
 use crate::types::{AccountId, Amount, NodeId, Seq, sum};
 
@@ -307,10 +307,13 @@ impl Home {
     /// Returns the money of these accounts at all sites, as far as this one knows it, less their debts. That of
     /// expired accounts does not count.
     fn balance_of(&self, accounts: impl IntoIterator<Item = AccountId>) -> PayerBalance {
-        let accounts = accounts.into_iter().filter(|account| !self.local.has_expired(*account));
-        let balances: Vec<_> = accounts.map(|account| self.local.whole_balance(account)).collect();
-        let left = balances.iter().map(|balance| balance.total.checked_sub(balance.owed).unwrap_or_default());
-        let mut parts = balances.iter().flat_map(|balance| &balance.parts);
-        PayerBalance::new(sum(left), parts.any(|part| self.links.unheard().contains(&part.site)))
+        let mut left = Amount::ZERO;
+        let mut is_incomplete = false;
+        for account in accounts.into_iter().filter(|account| !self.local.has_expired(*account)) {
+            let WholeBalance { total, owed, parts, .. } = self.local.whole_balance(account);
+            left = sum([left, total.checked_sub(owed).unwrap_or_default()]);
+            is_incomplete |= parts.iter().any(|part| self.links.unheard().contains(&part.site));
+        }
+        PayerBalance::new(left, is_incomplete)
     }
 }
