@@ -29,7 +29,7 @@ use actix::{
     Actor, ActorContext, Addr, AsyncContext, Context, Handler, Message as ActixMessage, Recipient, SpawnHandle,
 };
 use tokio::net::TcpStream;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -44,7 +44,7 @@ use crate::ledger::{Answers, Split};
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{BALANCES, Failure, FailureCode, ORDERS, ReplyBody, TRANSFERS_MAX, TransferOutcome};
-use crate::wire::shortcut::OutcomeSink;
+use crate::wire::shortcut::DirectReply;
 use crate::wire::socket::Socket;
 use audit::{CallAudit, IntroducedClient};
 use caller::Caller;
@@ -110,10 +110,19 @@ const ANSWERS_MAX: usize = 1;
 /// Time for the answers to the last questions of a client that has closed its side.
 const FAREWELL: Duration = Duration::from_secs(5);
 
-/// A call whose replies are not all sent yet: an order, or any call that is being refused.
-struct OpenCall {
+/// The way back to the client for the replies to one call.
+struct ReplyPath {
     /// The client's own number for the call, which each reply repeats.
     tag: u64,
+    /// The call's share of the window, which is freed with the call. `None` if the call could not be read.
+    room: Option<OwnedSemaphorePermit>,
+    /// Takes the whole reply in place of the socket, if the call came over a shortcut.
+    direct: Option<oneshot::Sender<DirectReply>>,
+}
+
+/// A call whose replies are not all sent yet: an order, or any call that is being refused.
+struct OpenCall {
+    path: ReplyPath,
     /// Number of requests that the Ledger has not answered yet.
     open: usize,
     /// Outcomes that are not sent yet.
@@ -128,8 +137,6 @@ struct OpenCall {
     until: Instant,
     /// The number of further units with which the call was checked.
     units_known: usize,
-    /// The call's share of the window, which is freed with the call. `None` if the call could not be read.
-    _room: Option<OwnedSemaphorePermit>,
 }
 
 /// The connection of one client.
@@ -161,11 +168,9 @@ pub struct ClientConnection {
     pulse: Rc<Pulse>,
     /// Sends outcomes to the socket. `None` before the connection is open, and after the last outcome of a closing one.
     outcomes: Option<Outcomes>,
-    /// Takes the outcomes in place of the socket, if the client is in this process.
-    shortcut: Option<OutcomeSink>,
     encoder: units::ReplyEncoder,
     /// Open calls by their slot.
-    calls: BTreeMap<u32, OpenCall>,
+    calls: BTreeMap<u32, Box<OpenCall>>,
     last_slot: u32,
     /// Orders that are being prepared, and those that arrived after them.
     queued: VecDeque<QueuedOrder>,
@@ -236,7 +241,6 @@ impl ClientConnection {
             listener,
             pulse: Rc::new(Pulse::new()),
             outcomes: None,
-            shortcut: None,
             calls: BTreeMap::new(),
             last_slot: 0,
             queued: VecDeque::new(),
@@ -327,6 +331,10 @@ impl ClientConnection {
             }
             self.ready.pop_front();
             let Some(call) = self.calls.get_mut(&slot) else { continue };
+            if call.path.direct.is_some() {
+                self.reply_directly(slot);
+                continue;
+            }
             let response = match call.failure.take() {
                 Some(failure) if call.decided.is_empty() => ReplyBody::Failed(failure),
                 failure => {
@@ -338,17 +346,29 @@ impl ClientConnection {
             if is_over && let Some(audit) = call.audit.take() {
                 audit.write_line(if let ReplyBody::Failed(failure) = &response { Some(failure) } else { None });
             }
-            let reply = self.encoder.reply(call.tag, response, self.pulse.newest_version());
-            match &self.shortcut {
-                Some(deliver) => deliver(reply),
-                None => outcomes.send(reply.frame()),
-            }
+            outcomes.send(self.encoder.reply(call.path.tag, response, self.pulse.newest_version()).frame());
             if is_over {
                 self.finish(slot);
             } else if call.failure.is_some() {
                 self.ready.push_back(slot);
             }
         }
+    }
+
+    /// Sends the reply to a call that came over a shortcut, unless it still lacks outcomes.
+    fn reply_directly(&mut self, slot: u32) {
+        let Some(call) = self.calls.get_mut(&slot).filter(|call| call.open == 0 || call.failure.is_some()) else {
+            return;
+        };
+        if let Some(audit) = call.audit.take() {
+            audit.write_line(call.failure.as_ref());
+        }
+        let further_units = self.service.ports.ordinary.units().further().to_vec();
+        let reply =
+            DirectReply { outcomes: std::mem::take(&mut call.decided), failure: call.failure.take(), further_units };
+        // The client may have stopped waiting.
+        drop(call.path.direct.take().map(|reply_to| reply_to.send(reply)));
+        self.finish(slot);
     }
 
     /// Forgets a call whose last reply is sent, which frees its share of the window.
@@ -362,7 +382,7 @@ impl ClientConnection {
     /// Turns answers of the Ledger into outcomes of their call, which the next `flush` sends.
     fn add_outcomes(&mut self, slot: u32, answers: &Answers, refunds: &RefundSums) {
         let Some(call) = self.calls.get_mut(&slot) else { return };
-        if call.decided.is_empty() {
+        if call.decided.is_empty() || call.path.direct.is_some() {
             self.ready.push_back(slot);
         }
         call.open = call.open.saturating_sub(answers.len());
@@ -397,7 +417,7 @@ impl ClientConnection {
     /// Ends a call with a failure, which replaces the missing outcomes.
     fn fail(&mut self, slot: u32, failure: Failure) {
         let Some(call) = self.calls.get_mut(&slot) else { return };
-        if call.decided.is_empty() && call.failure.is_none() {
+        if (call.decided.is_empty() && call.failure.is_none()) || call.path.direct.is_some() {
             self.ready.push_back(slot);
         }
         call.failure = Some(failure);

@@ -83,8 +83,10 @@ pub(super) async fn open_account(
     let opened = caller.run_to_completion(open).await??;
     let mut outcome = OutcomeJson { open: Some(account), ..opened };
     if wait == Wait::Settled && outcome.seq.is_some() && outcome.height.is_none() {
-        outcome.reason =
-            Some(ReasonJson::new("not_settled", Some("other nodes can use it once a block has settled it".to_owned())));
+        outcome.reason = Some(
+            ReasonJson::new("not_settled", Some("other nodes can use it once a block has settled it".to_owned()))
+                .into(),
+        );
     }
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }

@@ -47,12 +47,16 @@ pub(super) struct NewPayments {
     reference: Option<String>,
 }
 
+/// Outcomes are large, and are moved several times.
+type Outcomes = Vec<Box<OutcomeJson>>;
+
 /// The outcome of each payment.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Outcomes)]
 pub(super) struct BatchOutcomes {
     /// The outcomes, in the order of the request.
-    outcomes: Vec<OutcomeJson>,
+    #[schema(value_type = Vec<OutcomeJson>)]
+    outcomes: Outcomes,
 }
 
 /// Makes many payments. Some of them may be refused, unless they are made `together`.
@@ -116,7 +120,8 @@ pub(super) async fn make_transfers(
         ListResult::KeyUsed(outcomes) => return Ok(HttpResponse::Conflict().json(BatchOutcomes { outcomes })),
     };
     // A group has a single result, so the first status that is not 200 describes all of its payments.
-    let status = outcomes.iter().filter(|_| together).map(status_of).find(|status| *status != StatusCode::OK);
+    let status =
+        outcomes.iter().filter(|_| together).map(|outcome| status_of(outcome)).find(|status| *status != StatusCode::OK);
     let count = outcomes.len();
     Ok(json_response(status.unwrap_or(StatusCode::OK), &BatchOutcomes { outcomes }, count))
 }
@@ -125,7 +130,7 @@ pub(super) async fn make_transfers(
 enum ListResult<T> {
     Done(T),
     /// The key of the list was used for other payments. These are the outcomes that say so.
-    KeyUsed(Vec<OutcomeJson>),
+    KeyUsed(Outcomes),
 }
 
 /// Checks the payments of a list. Returns each leg that can be sent, and the outcome of each that cannot.
@@ -155,8 +160,8 @@ async fn check_all(
     let units: Vec<_> = units.iter().map(|(unit, position)| (unit.as_str(), &legs[*position])).collect();
     check_units(client, &units).await?;
     if !are_keys_valid {
-        let mut outcomes: Vec<_> = legs.iter().map(|leg| *key_conflict(leg, client)).collect();
-        rejected.into_iter().for_each(|(position, outcome)| outcomes.insert(position, *outcome));
+        let mut outcomes: Vec<_> = legs.iter().map(|leg| key_conflict(leg, client)).collect();
+        rejected.into_iter().for_each(|(position, outcome)| outcomes.insert(position, outcome));
         return Ok(ListResult::KeyUsed(outcomes));
     }
     let checked = client.check_legs(&legs, delivery.together, delivery.left()).await;
@@ -172,7 +177,7 @@ async fn pay(
     keys: Vec<Key>,
     together: bool,
     (wait, within): (Wait, Duration),
-) -> Result<ListResult<Vec<OutcomeJson>>, Problem> {
+) -> Result<ListResult<Outcomes>, Problem> {
     let delivery = Delivery::new(wait, within).together(together);
     let checked = match check_all(&client, transfers, &keys, delivery).await? {
         ListResult::Done(checked) => checked,
@@ -184,7 +189,7 @@ async fn pay(
     let checked: Vec<_> = checked.into_iter().map(|leg| leg.map(|leg| legs.push(leg))).collect();
     let not_sent = |leg: &CheckedLeg, code: &str, why: String| {
         let outcome = OutcomeJson::without_entry(leg.id(), OutcomeCode::NotSent, ReasonJson::new(code, Some(why)));
-        outcome.asked(&leg.action(), Some(&leg.payment.details)).of_leg(leg)
+        Box::new(outcome.asked(&leg.action(), Some(&leg.payment.details)).of_leg(leg))
     };
     let objection = match together {
         true if legs.len() < checked.len() => Some("another payment of the same group cannot be sent".to_owned()),
@@ -195,10 +200,12 @@ async fn pay(
     if let Some(why) = objection {
         outcomes.extend(legs.iter().map(|leg| not_sent(leg, Cause::Together.code(), why.clone())));
     } else {
-        for (leg, result) in legs.iter().zip(client.send_legs(&legs, delivery).await) {
+        for (leg, result) in legs.iter().zip(&client.send_legs(&legs, delivery).await) {
             outcomes.push(match outcome_of_receipt(leg.id(), asked(leg), wait, result) {
-                Ok(outcome) if leg.is_simple() => outcome,
-                Ok(outcome) => outcome.of_leg(leg),
+                Ok(mut outcome) => {
+                    outcome.keep_to_leg(leg);
+                    outcome
+                }
                 Err(error) if together => return Err(error.into()),
                 // All errors that reach this line mean that nothing was executed.
                 Err(error) => not_sent(leg, error.code(), error.to_string()),
@@ -206,7 +213,7 @@ async fn pay(
         }
     }
     for (position, rejected) in checked.into_iter().enumerate() {
-        rejected.unwrap_or_else(|outcome| outcomes.insert(position, *outcome));
+        rejected.unwrap_or_else(|outcome| outcomes.insert(position, outcome));
     }
     Ok(ListResult::Done(outcomes))
 }

@@ -14,8 +14,8 @@ use actix_web::dev::Payload;
 use actix_web::http::header::AUTHORIZATION;
 use actix_web::{FromRequest, HttpRequest, web};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::task::{AbortHandle, yield_now};
-use tokio::time::{Instant, sleep};
+use tokio::task::AbortHandle;
+use tokio::time::sleep;
 
 use super::answer::Problem;
 use super::pool::{Borrowed, ClientPool, Login, Sharing};
@@ -163,11 +163,6 @@ impl HttpCaller {
         let client = self.clients.pool.lend_for_order(self.login()?, sharing)?.with_till_site(self.till_site);
         let mut running = RunningOrder { clients: &self.clients, work: None };
         let (work, _) = running.work.insert((Box::pin(work(client)), slot));
-        let has_other_orders = || self.clients.slots.available_permits() < ORDERS_MAX - 1;
-        if sharing == Sharing::Always && has_other_orders() {
-            // All requests that have arrived are read first. They then wake the node once, and share a write.
-            yield_now().await;
-        }
         let output = work.await;
         running.work = None;
         Ok(output)
@@ -210,14 +205,14 @@ impl FromRequest for HttpCaller {
 /// Calls `take` until it returns a value, but not longer than [`FREE_WITHIN`]. If a caller has just disconnected, its
 /// slot becomes free a moment later.
 pub(super) async fn wait_for_slot<T>(take: impl Fn() -> Option<T>) -> Option<T> {
-    let began = Instant::now();
-    loop {
-        let taken = take();
-        if taken.is_some() || began.elapsed() >= FREE_WITHIN {
-            return taken;
+    const PAUSES: u32 = 20;
+    for _ in 0..PAUSES {
+        match take() {
+            Some(taken) => return Some(taken),
+            None => sleep(FREE_WITHIN / PAUSES).await,
         }
-        sleep(FREE_WITHIN / 20).await;
     }
+    take()
 }
 
 /// Returns the bearer token of a request.

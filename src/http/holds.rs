@@ -145,17 +145,17 @@ pub(super) async fn make_hold(
         let unit = payment.unit.take();
         let mut hold = match payment.into_leg(key.as_ref(), &client) {
             Ok(leg) => OneLeg { is_hold: true, instead_of, ..leg },
-            Err(outcome) => return Ok(*outcome),
+            Err(outcome) => return Ok(outcome),
         };
         if let Err(outcome) = complete(&client, &mut hold, key.as_ref(), unit.as_deref(), within_ms.0).await? {
-            return Ok(*outcome);
+            return Ok(outcome);
         }
         let wait = wait.map_or(if hold.manner.is_alone { Wait::Local } else { Wait::Settled }, Wait::from);
         // A hold with an id or a reference may be a retry, and its home repeats the first answer.
         let is_new = hold.id.is_none() && hold.details.reference.is_none();
         if is_new && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms()) {
             let why = "`until_ms` is in the past; it counts milliseconds since 1970".to_owned();
-            return Ok(*unsent(&hold, &client, (OutcomeCode::NotSent, "until"), why));
+            return Ok(unsent(&hold, &client, (OutcomeCode::NotSent, "until"), why));
         }
         hold.details = until_ms.into_iter().fold(hold.details, Details::held_until);
         match key {
@@ -176,7 +176,7 @@ async fn hold_with_key(
     hold: OneLeg,
     wait: Wait,
     until: Instant,
-) -> Result<OutcomeJson, Problem> {
+) -> Result<Box<OutcomeJson>, Problem> {
     let left = || until.saturating_duration_since(Instant::now());
     let payer = hold.from.first();
     let mut id = hold.id;
@@ -196,7 +196,7 @@ async fn hold_with_key(
         Some(id) => id,
         None => match id_for_key(client, key, &hold, left()).await? {
             KeyRecord::Made { hold } => hold,
-            KeyRecord::NotMade(outcome) => return Ok(*outcome),
+            KeyRecord::NotMade(outcome) => return Ok(outcome),
         },
     };
     send(client, &OneLeg { id: Some(id), details: Details { reference: None, ..hold.details }, ..hold }, wait, until)
@@ -224,12 +224,12 @@ async fn id_for_key(client: &Client, key: &str, hold: &OneLeg, within: Duration)
     record.add_texts(Details::new(&reference_for(key, "hold"), "", None));
     let outcome = match sendable(&record, client.check_leg(&record, within).await, client)? {
         Ok(leg) => send_checked(client, &CheckedLeg { is_record: true, ..leg }, false, Wait::Local, within).await?,
-        Err(outcome) => *outcome,
+        Err(outcome) => outcome,
     };
     let id = id_at(outcome.id, 0);
     Ok(match outcome.outcome {
         OutcomeCode::Approved => KeyRecord::Made { hold: id },
-        _ => KeyRecord::NotMade(Box::new(OutcomeJson { id, ..outcome }.asked(&action, None))),
+        _ => KeyRecord::NotMade(Box::new(OutcomeJson { id, ..*outcome }.asked(&action, None))),
     })
 }
 

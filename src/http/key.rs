@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use actix_web::HttpRequest;
+use actix_web::http::header::HeaderName;
 use utoipa::IntoParams;
 
 use super::answer::Problem;
@@ -13,6 +14,8 @@ use crate::types::{Hasher, TransferId};
 use crate::wire::wall_clock_ms;
 
 const NAME: &str = "Idempotency-Key";
+
+static HEADER: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// The earliest time of an id: the year 2020, before any bank existed. A number with an earlier time, or with one that
 /// is more than [`DAY_MS`] ahead, is not an id but has as many digits.
@@ -110,7 +113,7 @@ pub(super) fn checked_reference(text: Option<&str>) -> Result<Option<Box<str>>, 
 }
 
 fn text(request: &HttpRequest) -> Result<Option<&str>, Problem> {
-    let Some(key) = request.headers().get(NAME) else { return Ok(None) };
+    let Some(key) = request.headers().get(&HEADER) else { return Ok(None) };
     // The draft standard of the header has the key in quotes, which few clients send.
     let key = key.to_str().ok().map(|key| key.trim().trim_matches('"').trim());
     let key = key.filter(|key| !key.is_empty() && key.len() <= REFERENCE_BYTES_MAX);

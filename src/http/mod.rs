@@ -189,15 +189,9 @@ struct ServerState {
     now: now::Now,
 }
 
-/// Adds the routes that the OpenAPI document describes.
+/// Adds the routes that the OpenAPI document describes. They are tried in this order, so sales come first.
 fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
     config
-        .service(openapi::get_document)
-        .service(probes::get_livez)
-        .service(probes::get_readyz)
-        .service(probes::get_caught_up)
-        .service(probes::get_caught_up_or_alone)
-        .service(metrics::get_metrics)
         .service(
             utoipa_actix_web::scope("/v1")
                 .service(payments::make_transfer)
@@ -245,7 +239,13 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(nodes::add_member)
                 .service(nodes::replace_member)
                 .service(nodes::remove_member),
-        );
+        )
+        .service(openapi::get_document)
+        .service(probes::get_livez)
+        .service(probes::get_readyz)
+        .service(probes::get_caught_up)
+        .service(probes::get_caught_up_or_alone)
+        .service(metrics::get_metrics);
 }
 
 /// Returns the address at which programs on this machine reach a listening socket.

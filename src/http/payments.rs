@@ -78,9 +78,9 @@ pub(super) async fn pay(
         let outcome = match payment.into_leg(key.as_ref(), &client) {
             Ok(ref mut leg) => match complete(&client, leg, key.as_ref(), unit.as_deref(), within).await? {
                 Ok(()) => send(&client, leg, wait.into(), until).await?,
-                Err(outcome) => *outcome,
+                Err(outcome) => outcome,
             },
-            Err(outcome) => *outcome,
+            Err(outcome) => outcome,
         };
         Ok(json_response(status_of(&outcome), &outcome, 1))
     };
@@ -96,11 +96,16 @@ pub(super) fn json_response(status: StatusCode, body: &impl Serialize, outcomes:
 }
 
 /// Sends an order with one leg. Without an id of its own, it gets one that the home accepts.
-pub(super) async fn send(client: &Client, asked: &OneLeg, wait: Wait, until: Instant) -> Result<OutcomeJson, Problem> {
+pub(super) async fn send(
+    client: &Client,
+    asked: &OneLeg,
+    wait: Wait,
+    until: Instant,
+) -> Result<Box<OutcomeJson>, Problem> {
     let left = || until.saturating_duration_since(Instant::now());
     match sendable(asked, client.check_leg(asked, left()).await, client)? {
         Ok(leg) => send_checked(client, &leg, asked.id.is_some(), wait, left()).await,
-        Err(outcome) => Ok(*outcome),
+        Err(outcome) => Ok(outcome),
     }
 }
 
@@ -111,9 +116,14 @@ pub(super) async fn send_checked(
     has_own_id: bool,
     wait: Wait,
     within: Duration,
-) -> Result<OutcomeJson, Problem> {
-    let send = |id, left| async move { client.send_one(&leg.with_id(id), Delivery::new(wait, left)).await };
-    Ok(send_until_decided(client, (leg.id(), has_own_id), asked(leg), wait, within, send).await?.of_leg(leg))
+) -> Result<Box<OutcomeJson>, Problem> {
+    let send = |id, left| async move {
+        let renewed = (id != leg.id()).then(|| Box::new(leg.with_id(id)));
+        client.send_one(renewed.as_deref().unwrap_or(leg), Delivery::new(wait, left)).await
+    };
+    let mut outcome = send_until_decided(client, (leg.id(), has_own_id), asked(leg), wait, within, send).await?;
+    outcome.keep_to_leg(leg);
+    Ok(outcome)
 }
 
 /// An action to decide, and its details.
@@ -132,11 +142,11 @@ pub(super) async fn send_until_decided<F: Future<Output = Result<Receipt, Client
     wait: Wait,
     within: Duration,
     send: impl Fn(TransferId, Duration) -> F,
-) -> Result<OutcomeJson, Problem> {
+) -> Result<Box<OutcomeJson>, Problem> {
     let id = Cell::new(id);
     match client.send_with_valid_id(&id, is_given, asked.0, within, send, |_| {}).await {
         Err(error @ ClientError::NoNode(_)) => Err(Problem::no_home(asked.0.account(), &error)),
-        result => Ok(outcome_of_receipt(id.get(), asked, wait, result)?),
+        result => Ok(outcome_of_receipt(id.get(), asked, wait, &result)?),
     }
 }
 
@@ -145,19 +155,19 @@ pub(super) fn outcome_of_receipt(
     id: TransferId,
     (action, details): AskedAction<'_>,
     wait: Wait,
-    result: Result<Receipt, ClientError>,
-) -> Result<OutcomeJson, ClientError> {
+    result: &Result<Receipt, ClientError>,
+) -> Result<Box<OutcomeJson>, ClientError> {
     let payer = result.as_ref().ok().and_then(|receipt| receipt.payer);
-    let mut outcome = match result {
-        Ok(ref receipt) if wait == Wait::Local => OutcomeJson::of(id, receipt, action.account()),
-        Ok(receipt) => OutcomeJson::of(id, &receipt, action.account()).waited_for(wait),
+    let mut outcome = Box::new(match result {
+        Ok(receipt) if wait == Wait::Local => OutcomeJson::of(id, receipt, action.account()),
+        Ok(receipt) => OutcomeJson::of(id, receipt, action.account()).waited_for(wait),
         Err(error @ ClientError::Conflict(_)) => {
             let has_reference = details.is_some_and(|details| details.reference.is_some());
             let reason = ReasonJson::new(error.code(), Some(conflict(id, &action, has_reference)));
             OutcomeJson::without_entry(id, OutcomeCode::Refused, reason)
         }
-        Err(error) => return Ok(too_early(id, error)?.asked(&action, details)),
-    };
+        Err(error) => too_early(id, error.clone())?,
+    });
     outcome.add_request((&action, details), payer);
     Ok(outcome)
 }

@@ -225,7 +225,7 @@ async fn send(
     };
     let outcome = caller.run_to_completion(change).await??;
     // The entry is a transfer of 0, which means nothing to the caller.
-    let outcome = OutcomeJson { from: None, to: None, amount: None, amount_text: None, ..outcome };
+    let outcome = OutcomeJson { from: None, to: None, amount: None, amount_text: None, ..*outcome };
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }
 

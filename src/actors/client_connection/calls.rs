@@ -10,8 +10,8 @@ use std::time::Duration;
 use actix::{
     ActorFutureExt as _, ActorStreamExt as _, AsyncContext, Context, Handler, WrapFuture as _, WrapStream as _,
 };
-use futures_util::stream::unfold;
-use tokio::sync::OwnedSemaphorePermit;
+use futures_util::stream::{iter, poll_fn};
+use futures_util::{FutureExt, StreamExt};
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -21,7 +21,7 @@ use super::orders::read_order;
 use super::questions::ClientQuestion;
 use super::socket::{CallReader, ReadResult};
 use super::units::CallerUnits;
-use super::{ClientConnection, OpenCall, WITHIN_MAX, failure};
+use super::{ClientConnection, OpenCall, ReplyPath, WITHIN_MAX, failure};
 use crate::actors::counts::Counted;
 use crate::ledger::Wait;
 use crate::types::Height;
@@ -30,7 +30,7 @@ use crate::wire::client::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, Failure, FailureCode, TRANSFERS_MAX,
     common_version,
 };
-use crate::wire::shortcut::Shortcut;
+use crate::wire::shortcut::{DirectOrder, Shortcut};
 
 impl actix::Message for Shortcut {
     /// False if the node has no such connection.
@@ -40,16 +40,15 @@ impl actix::Message for Shortcut {
 impl Handler<Shortcut> for ClientConnection {
     type Result = bool;
 
-    fn handle(&mut self, Shortcut { orders, outcomes, .. }: Shortcut, ctx: &mut Context<Self>) -> bool {
-        self.shortcut = Some(outcomes);
-        let calls = unfold((orders, self.pulse()), |(mut orders, pulse)| async move {
-            let call = orders.recv().await?;
-            let room = pulse.wait_for_room(&call).await;
-            Some(((call, room), (orders, pulse)))
+    fn handle(&mut self, Shortcut { mut orders, .. }: Shortcut, ctx: &mut Context<Self>) -> bool {
+        let pulse = self.pulse();
+        let orders = StreamExt::then(poll_fn(move |task| orders.poll_recv(task)).flat_map(iter), move |order| {
+            FutureExt::map(pulse.wait_for_room(&order.call), |room| (order, room))
         });
-        let handled = calls.into_actor(self).map(|(call, room), actor, ctx| {
+        let handled = orders.into_actor(self).map(|(DirectOrder { call, reply_to }, room), actor, ctx| {
+            let path = ReplyPath { tag: call.tag, room: Some(room), direct: Some(reply_to) };
             // A closing connection loses these calls, like those in its socket.
-            if !actor.closing && !actor.handle_call(*call, room, ctx) {
+            if !actor.closing && !actor.handle_call(call, path, ctx) {
                 actor.close(ctx);
             }
         });
@@ -75,22 +74,26 @@ impl ClientConnection {
     /// Handles a call or an error. Returns false if no more calls are read from this client.
     fn handle_incoming(&mut self, incoming: ReadResult, ctx: &mut Context<Self>) -> bool {
         match incoming {
-            Ok((call, room)) => self.handle_call(call, room, ctx),
+            Ok((call, room)) => {
+                let path = ReplyPath { tag: call.tag, room: Some(room), direct: None };
+                self.handle_call(call, path, ctx)
+            }
             Err(error) => {
                 debug!(%error, "a client connection is closing");
                 if matches!(error, FrameError::TooLong { .. } | FrameError::Malformed(_)) {
                     // The call could not be read, so its tag is unknown.
-                    self.refuse(0, None, failure(FailureCode::BadCall, error.to_string()), ctx);
+                    let path = ReplyPath { tag: 0, room: None, direct: None };
+                    self.refuse(path, failure(FailureCode::BadCall, error.to_string()), ctx);
                 }
                 false
             }
         }
     }
 
-    /// Checks the client's rights, and passes the call on as a question or an order. `room` is the call's share of the
-    /// window. Returns false if no more calls are read from this client.
-    fn handle_call(&mut self, call: CallFrame, room: OwnedSemaphorePermit, ctx: &mut Context<Self>) -> bool {
-        let CallFrame { tag, ask, units_known, repeated_ms } = call;
+    /// Checks the client's rights, and passes the call on as a question or an order. Returns false if no more calls
+    /// are read from this client.
+    fn handle_call(&mut self, call: CallFrame, path: ReplyPath, ctx: &mut Context<Self>) -> bool {
+        let CallFrame { ask, units_known, repeated_ms, .. } = call;
         let can_be_repeated = || ask.row().route.requests_len().is_some() && !matches!(ask, CallBody::Cancel { .. });
         let repeated_ms = repeated_ms.filter(|_| can_be_repeated());
         let known_units = CallerUnits::of_call(self.pulse.newest_version(), units_known);
@@ -105,18 +108,18 @@ impl ClientConnection {
         if self.pulse.greeted()
             && let Err(denied) = self.admit(&ask, known_units, repeated_ms.is_some())
         {
-            self.refuse(tag, Some(room), denied, ctx);
+            self.refuse(path, denied, ctx);
             return true;
         }
         if let Some(reason) = self.reason_to_close(&ask) {
-            self.refuse(tag, Some(room), reason, ctx);
+            self.refuse(path, reason, ctx);
             return false;
         }
         match ask.row().route.requests_len() {
-            None => return self.queue(tag, ask, known_units, room),
+            None => return self.queue(path, ask, known_units),
             Some(count) if count > TRANSFERS_MAX => {
                 let message = format!("{count} transfers in one call; at most {TRANSFERS_MAX} are allowed");
-                self.refuse(tag, Some(room), failure(FailureCode::BadCall, message), ctx);
+                self.refuse(path, failure(FailureCode::BadCall, message), ctx);
             }
             Some(count) => {
                 let payments_wait = match ask {
@@ -129,7 +132,7 @@ impl ClientConnection {
                 };
                 let repetition = repeated_ms.map(|time_ms| self.repetition(&ask, time_ms));
                 let (order, within) = read_order(ask);
-                let slot = self.open(tag, count, within, Some(room), ctx);
+                let slot = self.open(path, count, within, ctx);
                 if let Some(wait) = payments_wait {
                     self.count_payments(slot, wait);
                 }
@@ -175,7 +178,7 @@ impl ClientConnection {
     }
 
     /// Queues a question, which is answered outside this actor. Returns false if nobody answers any more.
-    fn queue(&mut self, tag: u64, ask: CallBody, known_units: CallerUnits, room: OwnedSemaphorePermit) -> bool {
+    fn queue(&mut self, ReplyPath { tag, room, .. }: ReplyPath, ask: CallBody, known_units: CallerUnits) -> bool {
         self.pulse.set_greeted();
         self.count_follower(&ask);
         if let Some(audit) = self.audit.take() {
@@ -193,19 +196,12 @@ impl ClientConnection {
     }
 
     /// Opens a call of `count` requests, and returns its slot.
-    fn open(
-        &mut self,
-        tag: u64,
-        count: usize,
-        within: Duration,
-        room: Option<OwnedSemaphorePermit>,
-        ctx: &mut Context<Self>,
-    ) -> u32 {
+    fn open(&mut self, path: ReplyPath, count: usize, within: Duration, ctx: &mut Context<Self>) -> u32 {
         self.last_slot = self.last_slot.wrapping_add(1);
         let slot = self.last_slot;
         let until = Instant::now() + within;
         let call = OpenCall {
-            tag,
+            path,
             open: count,
             decided: Vec::new(),
             failure: None,
@@ -213,9 +209,8 @@ impl ClientConnection {
             counted: None,
             until,
             units_known: self.service.ports.ordinary.units().further().len(),
-            _room: room,
         };
-        self.calls.insert(slot, call);
+        self.calls.insert(slot, call.into());
         self.deadlines.insert((until, slot));
         self.set_timer(ctx);
         slot
@@ -239,8 +234,8 @@ impl ClientConnection {
     }
 
     /// Answers a call with a failure. The call counts in the window until then, if it could be read.
-    fn refuse(&mut self, tag: u64, room: Option<OwnedSemaphorePermit>, failure: Failure, ctx: &mut Context<Self>) {
-        let slot = self.open(tag, 0, WITHIN_MAX, room, ctx);
+    fn refuse(&mut self, path: ReplyPath, failure: Failure, ctx: &mut Context<Self>) {
+        let slot = self.open(path, 0, WITHIN_MAX, ctx);
         self.fail(slot, failure);
         self.flush();
     }

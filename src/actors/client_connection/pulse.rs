@@ -46,12 +46,12 @@ impl Pulse {
     }
 
     /// Records that a call has arrived, and returns its share of the window.
-    pub(super) async fn wait_for_room(&self, call: &CallFrame) -> OwnedSemaphorePermit {
+    pub(super) fn wait_for_room(&self, call: &CallFrame) -> impl Future<Output = OwnedSemaphorePermit> + use<> {
         self.record_activity();
         // Each request for the Ledger counts as 1. Any other call, such as a read, has the fixed size `QUESTION`.
         let size = call.ask.row().route.requests_len().map_or(QUESTION, |count| count.clamp(1, TRANSFERS_MAX));
         let room = self.window.clone().acquire_many_owned(u32::try_from(size).unwrap_or(u32::MAX));
-        room.await.expect("nobody closes the window")
+        async { room.await.expect("nobody closes the window") }
     }
 
     pub(super) fn set_newest_version(&self, newest: u32) {

@@ -47,7 +47,7 @@ pub(super) struct ClientQuestion {
     /// Read access of the client.
     pub(super) reads: Reads,
     /// Size of the question in the window.
-    pub(super) _room: OwnedSemaphorePermit,
+    pub(super) _room: Option<OwnedSemaphorePermit>,
 }
 
 /// The queues for the questions of one connection.

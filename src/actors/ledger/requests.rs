@@ -1,7 +1,8 @@
 //! Orders to the Ledger. Each order is a batch of requests, and each request gets one answer.
 //!
-//! Plain transfers come by the thousand, so they queue and are decided in *turns* of limited length (`turns.rs`). Any
-//! other order is decided at once. If the store does not keep up, requests are rejected without a decision.
+//! Plain transfers come by the thousand, so they queue and are decided in *turns* of limited length (`turns.rs`). Single
+//! sales that wait in the mailbox together are decided in one step, which makes one record. Any other order is decided
+//! at once. If the store does not keep up, requests are rejected without a decision.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -14,7 +15,7 @@ use super::batches::UnansweredBatch;
 use super::turns::Undecided;
 use crate::actors::message::{StopWaiting, Submit, SubmitOrder};
 use crate::actors::task::{after_mailbox, next_turn};
-use crate::ledger::{Answer, Deadline, Order, Request, Ticket};
+use crate::ledger::{Answer, Deadline, Leg, Order, Request, Ticket};
 use crate::types::TransferId;
 
 /// Maximum number of answers that wait for a store that does not answer. Further requests get `busy`.
@@ -23,7 +24,45 @@ const HELD_MAX: usize = 100_000;
 /// A decision that is unwritten for so long means that the disk hangs.
 const STALLED: Duration = Duration::from_secs(1);
 
+/// Orders of one leg, which are decided when the mailbox is empty, or before any other order.
+#[derive(Default)]
+pub(super) struct GatheredLegs {
+    legs: Vec<Leg>,
+    /// The ticket of each leg.
+    tickets: Vec<Ticket>,
+}
+
 impl LedgerActor {
+    /// Takes the order of a client's connection.
+    pub(super) fn gather(&mut self, submit: SubmitOrder, ctx: &mut Context<Self>) {
+        let is_single = matches!(&submit.order, Order::Legs { legs, .. } if legs.len() == 1);
+        let may_wait = !self.turns.has_undecided() && self.outbox.held().answers < HELD_MAX && !self.is_stalled();
+        if !is_single || !may_wait {
+            return self.handle(submit, ctx);
+        }
+        let SubmitOrder { tag, order, reply_to } = submit;
+        let batch = self.batches.open(UnansweredBatch { tag, ids: log_requests(&order), open: 1, reply_to });
+        if self.gathered.legs.is_empty() {
+            after_mailbox(ctx, Self::decide_gathered);
+        }
+        if let Order::Legs { mut legs, .. } = order {
+            self.gathered.legs.append(&mut legs);
+            self.gathered.tickets.push(Ticket { batch, index: 0 });
+        }
+    }
+
+    /// Decides the gathered legs, in the order of their arrival.
+    pub(super) fn decide_gathered(&mut self, ctx: &mut Context<Self>) {
+        if self.gathered.legs.is_empty() {
+            return;
+        }
+        self.keep_time();
+        let effects = self.core.submit_legs(self.gathered.tickets.drain(..), &self.gathered.legs, false);
+        self.gathered.legs.clear();
+        self.clocks.record_untimely(&mut self.core);
+        self.run(effects, ctx);
+    }
+
     /// Decides small calls together with others that wait in the mailbox, which saves writes and memory accesses. Large
     /// calls are decided at once.
     fn decide_with_others(&mut self, ctx: &mut Context<Self>) {
@@ -121,6 +160,7 @@ impl Handler<SubmitOrder> for LedgerActor {
         if order.is_empty() {
             return;
         }
+        self.decide_gathered(ctx);
         let order = order.into_current();
         let ids = log_requests(&order);
         let batch = self.batches.open(UnansweredBatch { tag, ids, open: order.len(), reply_to: reply_to.clone() });
@@ -152,6 +192,7 @@ impl Handler<StopWaiting> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, StopWaiting { tags, reply_to }: StopWaiting, ctx: &mut Context<Self>) {
+        self.decide_gathered(ctx);
         let batches = self.batches.numbers_by_tags(&reply_to, &tags);
         // Requests that wait for their turn are decided first, because the client needs their outcome.
         let undecided = self.turns.take_all_of(&reply_to, |batch| batches.contains(&batch));

@@ -141,6 +141,10 @@ impl Turns {
         }
     }
 
+    pub(super) fn has_undecided(&self) -> bool {
+        self.undecided > 0
+    }
+
     /// Returns true if it is better to wait for more requests.
     pub(super) fn are_few(&self) -> bool {
         self.undecided < LOOKUP_BATCH

@@ -61,7 +61,7 @@ impl Handler<SubmitChecked> for LedgerActor {
         let is_outdated = units.further().len() > units_known
             && submit.order.transfers().any(|(request, _)| units.position_of(request.from) > units_known);
         if !is_outdated {
-            return self.handle(submit, ctx);
+            return self.gather(submit, ctx);
         }
         // The client retries, and its connection checks the order again.
         let busy = (0..).map(|index| (Ticket { batch: 0, index }, Answer::Busy)).take(submit.order.len());
@@ -74,6 +74,7 @@ impl Handler<SubmitChecked> for LedgerActor {
 impl LedgerActor {
     /// Decides all transfers that wait for their turn, because the next block adds a unit.
     pub(super) fn decide_before_new_unit(&mut self, ctx: &mut Context<Self>) {
+        self.decide_gathered(ctx);
         let undecided = self.turns.take_all();
         let effects = self.core.submit_until(undecided.iter().flat_map(Undecided::requests));
         self.clocks.record_untimely(&mut self.core);

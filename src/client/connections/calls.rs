@@ -13,7 +13,7 @@ use super::connection::locked;
 use crate::client::error::NodeError;
 use crate::ledger::{Answer, Cause, Split};
 use crate::types::{Amount, NodeId};
-use crate::wire::client::{Reply, ReplyBody, TransferOutcome};
+use crate::wire::client::{Failure, Reply, ReplyBody, TransferOutcome};
 
 /// A home's answer to one transfer.
 #[derive(Clone)]
@@ -45,6 +45,21 @@ impl BatchResult {
     /// Returns the result of a call that may have been sent, and has no answers.
     pub(super) fn lost(count: usize, error: Arc<NodeError>) -> Self {
         Self { sent: true, ..Self::unsent(count, error) }
+    }
+
+    /// Returns the result of a call that has only this reply.
+    pub(super) fn of_reply(
+        node: NodeId,
+        count: usize,
+        outcomes: Vec<TransferOutcome>,
+        failure: Option<Failure>,
+    ) -> Self {
+        let mut answers = vec![None; count];
+        let error = match fill(&mut answers, outcomes, node) {
+            Ok(_) => failure.map(|failure| NodeError::Failed { node, failure }),
+            Err(why) => Some(NodeError::Garbled { node, why }),
+        };
+        Self { answers, sent: true, error: error.map(Arc::new) }
     }
 }
 
@@ -134,6 +149,11 @@ impl Calls {
     #[cfg(feature = "http")]
     pub(super) fn has_abandoned_call(&self) -> bool {
         locked(&self.table).has_abandoned_call
+    }
+
+    /// Records a reply that has not passed this table.
+    pub(super) fn record_reply(&self) {
+        locked(&self.table).last_reply = Instant::now();
     }
 
     pub(super) fn has_reply_since(&self, then: Instant) -> bool {

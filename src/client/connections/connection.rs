@@ -19,7 +19,7 @@ use super::calls::{BatchResult, Calls, FinishedBatch};
 use super::greeting::{Greeter, Greeting, Hop, greeting};
 use super::limited::about_itself;
 use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading};
-use super::tasks::{deliver, read, write};
+use super::tasks::{read, write};
 use super::units::KnownUnits;
 use crate::client::Client;
 use crate::client::error::NodeError;
@@ -30,7 +30,7 @@ use crate::wire::client::{
 };
 use crate::wire::connect::{connect_any, is_dial_out};
 use crate::wire::frame::{FrameLimits, frame_of};
-use crate::wire::shortcut::{Shortcut, SocketEnds};
+use crate::wire::shortcut::{DirectReply, Shortcut, ShortcutEntrance, SocketEnds};
 use crate::wire::socket::Socket;
 
 /// Limits for the frames of a node. Silence has no limit here, because each call has its own deadline.
@@ -57,12 +57,6 @@ const CALLS_MAX: usize = 1_024;
 /// Offers a shortcut to the node with this name. The result is false unless that node runs in this process.
 pub(crate) type OwnNode = Arc<dyn Fn(NodeId, Shortcut) -> BoxFuture<'static, bool> + Send + Sync>;
 
-/// The room for one call on its way to the node.
-enum QueueSlot<'a> {
-    Socket(mpsc::Permit<'a, Vec<u8>>),
-    Shortcut(mpsc::Permit<'a, Box<CallFrame>>),
-}
-
 /// An open connection whose node has identified itself.
 pub(in crate::client) struct NodeConnection {
     address: String,
@@ -77,10 +71,10 @@ pub(in crate::client) struct NodeConnection {
     calls: Arc<Calls>,
     units: Arc<KnownUnits>,
     queue: mpsc::Sender<Vec<u8>>,
-    /// The addresses of a connection without TLS, by which a node in this process recognizes it.
+    /// The addresses of the socket, by which a node in this process recognizes the connection.
     ends: Option<SocketEnds>,
-    /// The queue for orders if the node runs in this process. The first order finds that out.
-    shortcut: OnceCell<Option<mpsc::Sender<Box<CallFrame>>>>,
+    /// The way for orders if the node runs in this process. The first order finds that out.
+    shortcut: OnceCell<Option<Arc<ShortcutEntrance>>>,
     permits: Semaphore,
     /// See [`Greeting::is_distrusted`].
     is_distrusted: bool,
@@ -213,9 +207,9 @@ impl NodeConnection {
 
     /// Sends a call whose answer is not essential. A slow answer is no reason to close the connection.
     pub(in crate::client) async fn ask_best_effort(&self, ask: CallBody, within: Duration) -> Option<ReplyBody> {
-        let (_permit, queue_slot) = self.reserve_call(Instant::now() + within, None).await?;
+        let (_permit, queue_slot) = self.reserve_call(Instant::now() + within).await?;
         let (tag, answer) = self.calls.wait_for_one().ok()?;
-        self.send(queue_slot, CallFrame::new(tag.number(), ask, None));
+        queue_slot.send(frame_of(&CallFrame::new(tag.number(), ask, None)));
         timeout(within, answer).await.ok()?.ok()?.ok().map(|reply| self.believed(reply))
     }
 
@@ -252,9 +246,9 @@ impl NodeConnection {
         ask: impl FnOnce(Duration) -> CallBody,
     ) -> Result<ReplyBody, Arc<NodeError>> {
         let began = Instant::now();
-        let Some((_permit, queue_slot)) = self.reserve_call(until, None).await else { return Err(self.last_error()) };
+        let Some((_permit, queue_slot)) = self.reserve_call(until).await else { return Err(self.last_error()) };
         let (tag, answer) = self.calls.wait_for_one()?;
-        self.send(queue_slot, CallFrame::new(tag.number(), ask(within(until)), parsed_with));
+        queue_slot.send(frame_of(&self.call(tag.number(), ask(within(until)), parsed_with)));
         match timeout_at(until + self.line_delay, answer).await {
             Ok(Ok(result)) => result.map(|reply| self.believed(reply)),
             Ok(Err(_)) => Err(self.last_error()),
@@ -270,16 +264,38 @@ impl NodeConnection {
         count: usize,
         ask: impl FnOnce(Duration) -> CallBody,
     ) -> BatchResult {
+        let call = |tag| CallFrame {
+            repeated_ms: client.repeated_ms,
+            ..self.call(tag, ask(within(until)), client.parsed_with())
+        };
+        if let (Some(own_node), None) = (&client.own_node, self.shortcut.get()) {
+            self.find_shortcut(own_node, until).await;
+        }
+        let Some(Some(shortcut)) = self.shortcut.get() else { return self.submit_to_socket(until, count, call).await };
         let began = Instant::now();
-        let Some((_permit, queue_slot)) = self.reserve_call(until, client.own_node.as_ref()).await else {
+        // The reply has a channel of its own, so the call needs no tag.
+        let Some(reply) = shortcut.send(call(0)) else { return BatchResult::unsent(count, self.last_error()) };
+        match timeout_at(until, reply).await {
+            Ok(Ok(DirectReply { outcomes, failure, further_units })) => {
+                self.calls.record_reply();
+                self.units.learn_further(further_units);
+                BatchResult::of_reply(self.node(), count, outcomes, failure)
+            }
+            Ok(Err(_)) => BatchResult::lost(count, self.last_error()),
+            Err(_) => BatchResult::lost(count, self.give_up(began)),
+        }
+    }
+
+    async fn submit_to_socket(&self, until: Instant, count: usize, call: impl FnOnce(u64) -> CallFrame) -> BatchResult {
+        let began = Instant::now();
+        let Some((_permit, queue_slot)) = self.reserve_call(until).await else {
             return BatchResult::unsent(count, self.last_error());
         };
         let (tag, ended) = match self.calls.wait_for_batch(count) {
             Ok(waiting) => waiting,
             Err(error) => return BatchResult::unsent(count, error),
         };
-        let call = CallFrame::new(tag.number(), ask(within(until)), client.parsed_with());
-        self.send(queue_slot, CallFrame { repeated_ms: client.repeated_ms, ..call });
+        queue_slot.send(frame_of(&call(tag.number())));
         match timeout_at(until + self.line_delay, ended).await {
             Ok(Ok(FinishedBatch(batch))) => batch,
             Ok(Err(_)) => BatchResult::lost(count, self.last_error()),
@@ -290,43 +306,26 @@ impl NodeConnection {
         }
     }
 
-    fn send(&self, slot: QueueSlot<'_>, mut call: CallFrame) {
+    /// Returns a call whose amounts were parsed with this number of further units.
+    fn call(&self, tag: u64, ask: CallBody, parsed_with: Option<u8>) -> CallFrame {
         // A node that knows no further units has none.
-        call.units_known.take_if(|_| self.protocol_version < KNOWS_FURTHER_UNITS || !call.ask.has_amounts());
-        match slot {
-            QueueSlot::Socket(slot) => slot.send(frame_of(&call)),
-            QueueSlot::Shortcut(slot) => slot.send(call.into()),
-        }
+        let units_known = parsed_with.filter(|_| self.protocol_version >= KNOWS_FURTHER_UNITS && ask.has_amounts());
+        CallFrame::new(tag, ask, units_known)
     }
 
-    /// Waits for a permit for another call, and for room in its queue.
-    async fn reserve_call(
-        &self,
-        until: Instant,
-        own_node: Option<&OwnNode>,
-    ) -> Option<(SemaphorePermit<'_>, QueueSlot<'_>)> {
-        let reserve = async {
-            let permit = self.permits.acquire().await.ok()?;
-            if let Some(own_node) = own_node
-                && let Some(shortcut) = self.shortcut.get_or_init(|| self.open_shortcut(own_node)).await
-            {
-                return Some((permit, QueueSlot::Shortcut(shortcut.reserve().await.ok()?)));
-            }
-            Some((permit, QueueSlot::Socket(self.queue.reserve().await.ok()?)))
-        };
+    /// Waits for a permit for another call, and for room in the writer's queue.
+    async fn reserve_call(&self, until: Instant) -> Option<(SemaphorePermit<'_>, mpsc::Permit<'_, Vec<u8>>)> {
+        let reserve = async { Some((self.permits.acquire().await.ok()?, self.queue.reserve().await.ok()?)) };
         timeout_at(until, reserve).await.ok()?
     }
 
-    async fn open_shortcut(&self, own_node: &OwnNode) -> Option<mpsc::Sender<Box<CallFrame>>> {
-        let (queue, orders) = mpsc::channel(CALLS_MAX);
-        let calls = self.calls.clone();
-        let units = self.units.clone();
-        let outcomes = Box::new(move |reply| {
-            if let Err(error) = deliver(reply, &calls, &units) {
-                calls.fail(error.into());
-            }
-        });
-        own_node(self.node(), Shortcut { ends: self.ends?, orders, outcomes }).await.then_some(queue)
+    /// Finds out whether the node runs in this process, and opens the shortcut if it does.
+    fn find_shortcut<'a>(&'a self, own_node: &'a OwnNode, until: Instant) -> BoxFuture<'a, ()> {
+        let open = || async {
+            let (entrance, shortcut) = ShortcutEntrance::open(self.ends?);
+            own_node(self.node(), shortcut).await.then_some(entrance)
+        };
+        Box::pin(async move { drop(timeout_at(until, self.shortcut.get_or_init(open)).await) })
     }
 
     fn last_error(&self) -> Arc<NodeError> {

@@ -230,7 +230,7 @@ impl Directory {
     }
 
     /// Returns an open connection with `wanted`, or with any node if it is `None`.
-    pub(super) fn live(&self, wanted: Option<NodeId>) -> Option<Arc<NodeConnection>> {
+    pub(in crate::client) fn live(&self, wanted: Option<NodeId>) -> Option<Arc<NodeConnection>> {
         let mut known = locked(&self.known);
         known.live.retain(|_, connection| connection.is_live());
         match wanted {

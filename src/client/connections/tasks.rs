@@ -47,9 +47,10 @@ pub(super) async fn read(
     let node = calls.node();
     let why = loop {
         match read_frame(&mut from, &REPLY_LIMITS).await.and_then(|frame| Ok(ReplyFrame::from_bytes(&frame)?)) {
-            Ok(reply) => {
-                if let Err(error) = deliver(reply, &calls, &units) {
-                    break error;
+            Ok(ReplyFrame { tag, told, further_units, .. }) => {
+                units.learn_further(further_units);
+                if let Err(why) = calls.deliver(Reply { tag, told }) {
+                    break NodeError::Garbled { node, why };
                 }
             }
             Err(error @ (FrameError::Malformed(_) | FrameError::TooLong { .. })) => {
@@ -63,11 +64,4 @@ pub(super) async fn read(
     };
     calls.fail(Arc::new(why));
     writer.abort();
-}
-
-/// Passes a reply to its call. After an error, the connection must not be used again.
-pub(super) fn deliver(reply: ReplyFrame, calls: &Calls, units: &KnownUnits) -> Result<(), NodeError> {
-    let ReplyFrame { tag, told, further_units, .. } = reply;
-    units.learn_further(further_units);
-    calls.deliver(Reply { tag, told }).map_err(|why| NodeError::Garbled { node: calls.node(), why })
 }

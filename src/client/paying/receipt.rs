@@ -136,10 +136,15 @@ impl Receipt {
     }
 
     /// Adds the requested id, unless the receipt is about an earlier payment or nothing was approved.
-    pub(in crate::client) fn for_request(mut self, id: TransferId) -> Self {
+    pub(in crate::client) fn add_id(&mut self, id: TransferId) {
         if self.is_approved() {
             self.id.get_or_insert(id);
         }
+    }
+
+    /// Like [`Self::add_id`].
+    pub(in crate::client) fn for_request(mut self, id: TransferId) -> Self {
+        self.add_id(id);
         self
     }
 

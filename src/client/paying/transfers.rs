@@ -25,7 +25,7 @@ use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use crate::client::{Client, millis, moment_after};
 use crate::ledger::{Answer, Approval, Reason, Wait};
 use crate::types::{Height, NodeId, TransferId};
-use crate::wire::client::{FailureCode, KEEPS_DEADLINES};
+use crate::wire::client::{CLIENT_PROTOCOL_NEWEST, FailureCode, KEEPS_DEADLINES};
 pub(crate) use orders::AccountRequest;
 pub(in crate::client) use orders::{Cancelling, ClientOrder, LegRequest, Terms};
 
@@ -63,11 +63,11 @@ struct RequestQueue<'a, T> {
     is_enforced: bool,
     /// Indexes of the requests to send, in their order.
     waiting: VecDeque<usize>,
-    /// All requests without a result, waiting or in flight, by their index in `orders`.
-    open: BTreeMap<usize, OpenRequest>,
+    /// The state of each request, until it has a result.
+    open: Vec<OpenRequest>,
     /// The receipts of open requests that are approved, and whose settlement is not known yet.
     unsettled: BTreeMap<usize, Receipt>,
-    decided: Vec<(usize, Result<Receipt, ClientError>)>,
+    results: Vec<Option<Result<Receipt, ClientError>>>,
     /// Maximum number of requests in the next call. It is halved to isolate a request that makes the home reject a
     /// whole call, and doubles after any other call.
     per_call: usize,
@@ -95,61 +95,72 @@ impl Client {
         deadline: Duration,
         wants_enforcement: bool,
     ) -> Vec<Result<Receipt, ClientError>> {
-        let began = Instant::now();
+        let Some(home) = orders.first().map(T::home) else { return Vec::new() };
         let clocks = &self.directory.clocks;
-        let mut homes: BTreeMap<NodeId, VecDeque<usize>> = BTreeMap::new();
-        for (index, order) in orders.iter().enumerate() {
-            clocks.begin(order.id());
-            homes.entry(order.home()).or_default().push_back(index);
-        }
-        let queues = homes.into_iter().map(|(home, waiting)| {
-            let open = waiting.iter().map(|index| (*index, OpenRequest::default())).collect();
-            let until = moment_after(began, deadline);
-            let decided = Vec::with_capacity(waiting.len());
-            RequestQueue {
-                client: self,
-                home,
-                wait,
-                orders,
-                deadline,
-                until,
-                wants_enforcement,
-                // Normally set when a call is sent. With a deadline of zero, `end` would then leave no time for that
-                // call.
-                is_enforced: wants_enforcement && deadline.is_zero(),
-                waiting,
-                open,
-                unsettled: BTreeMap::new(),
-                decided,
-                per_call: usize::MAX,
-                resume: began,
-                delays: None,
-                last: None,
-                needs_clock_check: false,
-                was_ready: false,
-                reported: Height(0),
-            }
-        });
-        let mut queues: Vec<_> = queues.collect();
-        let mut decided = match &mut queues[..] {
-            // The fast path: one home.
-            [queue] => queue.run().await,
-            queues => {
-                let runs: Vec<_> = queues.iter_mut().map(RequestQueue::run).collect();
-                join_all(runs).await.into_iter().flatten().collect()
-            }
+        orders.iter().for_each(|order| clocks.begin(order.id()));
+        let began = Instant::now();
+        let results = if orders.iter().all(|order| order.home() == home) {
+            RequestQueue::new(self, orders, wait, (began, deadline), wants_enforcement).run().await
+        } else {
+            Box::pin(self.orders_of_homes(orders, wait, (began, deadline), wants_enforcement)).await
         };
         orders.iter().for_each(|order| clocks.end(order.id()));
-        assert_eq!(decided.len(), orders.len(), "each request ends with one result");
-        decided.sort_unstable_by_key(|(index, _)| *index);
-        decided
-            .into_iter()
-            .map(|(index, result)| result.map(|receipt| receipt.for_request(orders[index].id())))
-            .collect()
+        results
+    }
+
+    /// Sends the requests of several homes, to all of them at once.
+    async fn orders_of_homes<T: ClientOrder>(
+        &self,
+        orders: &[T],
+        wait: Wait,
+        period: (Instant, Duration),
+        wants_enforcement: bool,
+    ) -> Vec<Result<Receipt, ClientError>> {
+        let mut by_home: BTreeMap<NodeId, Vec<T>> = BTreeMap::new();
+        orders.iter().for_each(|order| by_home.entry(order.home()).or_default().push(*order));
+        let mut queues: Vec<_> =
+            by_home.values().map(|orders| RequestQueue::new(self, orders, wait, period, wants_enforcement)).collect();
+        let runs: Vec<_> = queues.iter_mut().map(RequestQueue::run).collect();
+        let of_homes = join_all(runs).await.into_iter().map(Vec::into_iter);
+        let mut results: BTreeMap<_, _> = by_home.keys().zip(of_homes).collect();
+        let next_result = |order: &T| results.get_mut(&order.home()).and_then(Iterator::next);
+        orders.iter().map(next_result).map(|result| result.expect("each request ends with one result")).collect()
     }
 }
 
 impl<'a, T: ClientOrder> RequestQueue<'a, T> {
+    /// Returns the queue of some requests for one home, whose deadline counts from `began`.
+    fn new(
+        client: &'a Client,
+        orders: &'a [T],
+        wait: Wait,
+        (began, deadline): (Instant, Duration),
+        wants_enforcement: bool,
+    ) -> Self {
+        Self {
+            client,
+            home: orders[0].home(),
+            wait,
+            orders,
+            deadline,
+            until: moment_after(began, deadline),
+            wants_enforcement,
+            // Normally set when a call is sent. With a deadline of zero, `end` would then leave no time for that call.
+            is_enforced: wants_enforcement && deadline.is_zero(),
+            waiting: (0..orders.len()).collect(),
+            open: vec![OpenRequest::default(); orders.len()],
+            unsettled: BTreeMap::new(),
+            results: orders.iter().map(|_| None).collect(),
+            per_call: usize::MAX,
+            resume: began,
+            delays: None,
+            last: None,
+            needs_clock_check: false,
+            was_ready: false,
+            reported: Height(0),
+        }
+    }
+
     fn is_group(&self) -> bool {
         self.orders.first().is_some_and(T::is_together)
     }
@@ -171,18 +182,54 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         let open = &self.open;
         let unsettled = &self.unsettled;
         let is_too_late = self.is_too_late();
-        let is_asked = |open: &OpenRequest| open.sent || is_too_late;
-        self.waiting.retain(|index| open.get(index).is_some_and(is_asked) && !unsettled.contains_key(index));
+        self.waiting.retain(|index| (open[*index].sent || is_too_late) && !unsettled.contains_key(index));
     }
 
-    /// Sends the requests until all are decided, or until the deadline.
-    async fn run(&mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
+    /// Has the requests decided, and returns their results.
+    async fn run(&mut self) -> Vec<Result<Receipt, ClientError>> {
+        // The fast path of nearly all orders: one call decides them, so nothing needs a queue or a pause.
+        if let Some(connection) = self.connection_for_one_call() {
+            let chunk = std::mem::take(&mut self.waiting).into();
+            let (chunk, batch) = self.submit(connection, chunk).await;
+            self.handle_batch(chunk, batch);
+        }
+        if !self.waiting.is_empty() || self.needs_clock_check {
+            Box::pin(self.send_and_retry()).await;
+        }
+        if self.wait == Wait::Settled && self.reported > self.client.seen() {
+            self.client.confirm_height(self.reported).await;
+        }
+        self.finish()
+    }
+
+    /// Returns the open connection with the home, if it takes all requests in one call, and there is time for that.
+    fn connection_for_one_call(&self) -> Option<Arc<NodeConnection>> {
+        let directory = &self.client.directory;
+        let connection = directory.live(Some(directory.serving_node(self.home)))?;
+        let takes_all = connection.protocol_version() == CLIENT_PROTOCOL_NEWEST
+            && self.chunk_len(CLIENT_PROTOCOL_NEWEST) == self.orders.len();
+        (takes_all && Instant::now() < self.until).then_some(connection)
+    }
+
+    /// Returns how many of the waiting requests go into the next call to a home with this version.
+    fn chunk_len(&self, version: u32) -> usize {
+        // A group must stay in one call.
+        let per_call = if self.is_group() { usize::MAX } else { self.client.options.transfers_per_call };
+        let most = self.waiting.len().min(per_call).min(self.per_call);
+        most.min(T::call_len(self.waiting.iter().take(most).map(|index| self.orders[*index]), version))
+    }
+
+    /// Sends the waiting requests until all are decided, or until the deadline.
+    async fn send_and_retry(&mut self) {
         let mut in_flight = FuturesUnordered::new();
         // The protocol version that the home needs for these requests, and the message for a home that lacks it.
         let needs = self.waiting.iter().map(|index| self.orders[*index].required_version()).max();
         let (needed, too_old) = needs.unwrap_or((T::VERSION, T::TOO_OLD));
         let needed = if self.is_too_late() { needed.max(KEEPS_DEADLINES) } else { needed };
         loop {
+            if std::mem::take(&mut self.needs_clock_check) {
+                self.check_home_clock().await;
+            }
             if Instant::now() >= self.until {
                 self.drop_late();
             }
@@ -195,13 +242,8 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                     );
                     break;
                 }
-                // A group must stay in one call.
-                let per_call = if self.is_group() { usize::MAX } else { self.client.options.transfers_per_call };
-                let most = self.waiting.len().min(per_call).min(self.per_call);
-                let next = self.waiting.iter().take(most).map(|index| self.orders[*index]);
-                let count = most.min(T::call_len(next, connection.protocol_version()));
-                let chunk: Vec<usize> = self.waiting.drain(..count).collect();
-                self.is_enforced = self.wants_enforcement && connection.protocol_version() >= KEEPS_DEADLINES;
+                let count = self.chunk_len(connection.protocol_version());
+                let chunk = self.waiting.drain(..count).collect();
                 in_flight.push(self.submit(connection, chunk));
             }
             let is_over = Instant::now() >= self.end();
@@ -213,20 +255,10 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             let resume = self.resume.min(self.end());
             tokio::select! {
                 biased;
-                Some((chunk, batch)) = in_flight.next() => {
-                    self.handle_batch(chunk, batch);
-                    if std::mem::take(&mut self.needs_clock_check) {
-                        Box::pin(self.check_home_clock()).await;
-                    }
-                }
+                Some((chunk, batch)) = in_flight.next() => self.handle_batch(chunk, batch),
                 () = sleep_until(resume), if has_room && !is_over && !self.waiting.is_empty() => {}
             }
         }
-        drop(in_flight);
-        if self.wait == Wait::Settled && self.reported > self.client.seen() {
-            self.client.confirm_height(self.reported).await;
-        }
-        self.finish()
     }
 
     fn record_height(&mut self, height: Height) {
@@ -264,10 +296,11 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
 
     /// Sends a part of the requests as one call.
     fn submit(
-        &self,
+        &mut self,
         connection: Arc<NodeConnection>,
         chunk: Vec<usize>,
     ) -> impl Future<Output = (Vec<usize>, BatchResult)> + use<'a, T> {
+        self.is_enforced = self.wants_enforcement && connection.protocol_version() >= KEEPS_DEADLINES;
         let orders: Vec<T> = chunk.iter().map(|index| self.orders[*index]).collect();
         let soon = self.end().min(Instant::now() + connection.attempt_limit(self.client.options.try_within));
         let wait = self.wait;
@@ -313,15 +346,13 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 // The request is retried in a smaller call.
                 (None, Some(_)) if must_split => {}
                 // The rejection of this call is final only if no earlier call may have delivered the request.
-                (None, Some(error)) if !self.open[&index].sent => {
+                (None, Some(error)) if !self.open[index].sent => {
                     self.set_result(index, Err(ClientError::of(error.clone())));
                     continue;
                 }
                 (None, _) => {
-                    if let Some(open) = self.open.get_mut(&index) {
-                        open.sent |= sent;
-                        open.undecided |= sent;
-                    }
+                    self.open[index].sent |= sent;
+                    self.open[index].undecided |= sent;
                 }
             }
             to_retry.push(index);
@@ -365,9 +396,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             Answer::NotReady => {
                 // The home has no pending request with this id: neither before it is ready, nor after it has stopped
                 // using its store.
-                if let Some(open) = self.open.get_mut(&index) {
-                    open.turned_away = true;
-                }
+                self.open[index].turned_away = true;
                 self.needs_clock_check = true;
                 return Err((FailureCode::NotReady, NOT_READY));
             }
@@ -386,9 +415,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 return self.keep_for_retry(index, FailureCode::Busy, "it is overloaded, nothing is decided");
             }
             Answer::Pending => {
-                if let Some(open) = self.open.get_mut(&index) {
-                    open.undecided = true;
-                }
+                self.open[index].undecided = true;
                 return self.keep_for_retry(
                     index,
                     FailureCode::TimedOut,
@@ -404,7 +431,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         match result {
             // The caller waits for the block. Keep the approval in case the deadline comes first, and ask again.
             Ok(receipt @ Receipt { outcome: Outcome::Approved(Approval { height: None, .. }), .. }) if awaits_block => {
-                self.open.insert(index, OpenRequest { sent: true, undecided: true, turned_away: false });
+                self.open[index] = OpenRequest { sent: true, undecided: true, turned_away: false };
                 self.unsettled.insert(index, receipt);
                 return Err((FailureCode::TimedOut, "it is approved, and not settled yet"));
             }
@@ -415,9 +442,8 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
 
     /// Returns the result of an order whose id is older than the memory of its home.
     fn decide_expired(&mut self, index: usize, id: TransferId) -> Result<Outcome, ClientError> {
-        let open = self.open.get(&index);
         // This client sent the id for the first time, and no earlier attempt can have been decided.
-        if open.is_some_and(|open| !open.undecided) && self.client.directory.clocks.is_first(id) {
+        if !self.open[index].undecided && self.client.directory.clocks.is_first(id) {
             self.client.directory.clocks.record_rejection(self.home);
             self.needs_clock_check = true;
             let why = format!(
@@ -437,15 +463,12 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         code: FailureCode,
         why: &'static str,
     ) -> Result<(), (FailureCode, &'static str)> {
-        if let Some(open) = self.open.get_mut(&index) {
-            open.sent = true;
-        }
+        self.open[index].sent = true;
         Err((code, why))
     }
 
     fn set_result(&mut self, index: usize, result: Result<Receipt, ClientError>) {
-        self.open.remove(&index);
-        self.decided.push((index, result));
+        self.results[index] = Some(result);
     }
 
     fn pause(&mut self) {
@@ -464,32 +487,38 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         self.is_enforced = false;
     }
 
-    /// Returns all results, with the best known outcome of the requests that are not decided.
-    fn finish(&mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
-        let within = self.deadline;
-        let never_ready = self.not_ready(&format!("{NOT_READY}; its status shows why, try again once it is ready"));
-        for (index, OpenRequest { sent, turned_away, .. }) in std::mem::take(&mut self.open) {
-            let result = match (self.unsettled.remove(&index), &self.last) {
-                (Some(receipt), _) => Ok(receipt),
-                // The home accepted nothing before it became unreachable, so the outcome is certain.
-                (None, _) if turned_away && !sent => Err(never_ready.clone()),
-                (None, last) if !sent => {
-                    let silent = || Arc::new(NodeError::Silent { node: self.home });
-                    let error = last.clone().unwrap_or_else(silent);
-                    Err(match ClientError::of(error.clone()) {
-                        // The request was never sent, for example because the home was busy with others.
-                        ClientError::Late(_) | ClientError::Failed(_) => ClientError::NotReady(error),
-                        error => error,
-                    })
-                }
-                (None, last) => Ok(unknown(self.orders[index].id(), within, last.clone()).into()),
-            };
-            self.decided.push((index, result));
+    /// Returns all results, in the order of the requests.
+    fn finish(&mut self) -> Vec<Result<Receipt, ClientError>> {
+        let results = std::mem::take(&mut self.results).into_iter().enumerate();
+        let mut results: Vec<_> =
+            results.map(|(index, result)| result.unwrap_or_else(|| self.best_known(index))).collect();
+        for (result, order) in results.iter_mut().zip(self.orders) {
+            result.iter_mut().for_each(|receipt| receipt.add_id(order.id()));
         }
-        std::mem::take(&mut self.decided)
+        results
     }
-}
 
-fn unknown(id: TransferId, within: Duration, last: Option<Arc<NodeError>>) -> Outcome {
-    Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last } })
+    /// Returns the best known result of a request that is not decided.
+    fn best_known(&mut self, index: usize) -> Result<Receipt, ClientError> {
+        let OpenRequest { sent, turned_away, .. } = self.open[index];
+        match self.unsettled.remove(&index) {
+            Some(receipt) => Ok(receipt),
+            None if sent => {
+                let why = Why::Deadline { within: self.deadline, last: self.last.clone() };
+                Ok(Outcome::Unknown(Unknown { id: self.orders[index].id(), why }).into())
+            }
+            // The home accepted nothing before it became unreachable, so the outcome is certain.
+            None if turned_away => {
+                Err(self.not_ready(&format!("{NOT_READY}; its status shows why, try again once it is ready")))
+            }
+            None => {
+                let error = self.last.clone().unwrap_or_else(|| Arc::new(NodeError::Silent { node: self.home }));
+                Err(match ClientError::of(error.clone()) {
+                    // The request was never sent, for example because the home was busy with others.
+                    ClientError::Late(_) | ClientError::Failed(_) => ClientError::NotReady(error),
+                    error => error,
+                })
+            }
+        }
+    }
 }

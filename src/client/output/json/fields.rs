@@ -74,7 +74,7 @@ impl DetailsJson {
     /// Returns these details together with the terms of a hold.
     pub(super) fn with(&self, terms: &TermsJson) -> Details {
         let Self { reference, note, refund_of } = self.clone();
-        let TermsJson { until_ms, from_hold, debt, replaces, successor, paid_to, .. } = *terms;
+        let TermsJson { until_ms, from_hold, debt, .. } = *terms;
         Details {
             reference,
             note,
@@ -82,9 +82,9 @@ impl DetailsJson {
             until_ms,
             from_hold,
             debt,
-            replaces: replaces.map(Box::new),
-            successor: successor.map(Box::new),
-            paid_to: paid_to.map(Box::new),
+            replaces: terms.replaces.clone(),
+            successor: terms.successor.clone(),
+            paid_to: terms.paid_to.clone(),
             due: terms.due,
             schedule: terms.schedule.clone(),
             ..Details::default()
@@ -123,13 +123,13 @@ pub(crate) struct TermsJson {
     schedule: Option<Box<Schedule>>,
     /// The frozen account whose place the payee takes: it is emptied, or one of its payments is refunded.
     #[serde(skip_serializing_if = "Option::is_none")]
-    replaces: Option<AccountId>,
+    replaces: Option<Box<AccountId>>,
     /// The account that takes the place of the frozen one, and gets its money.
     #[serde(skip_serializing_if = "Option::is_none")]
-    successor: Option<AccountId>,
+    successor: Option<Box<AccountId>>,
     /// The account that got the refunded payment, if another shop refunds it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    paid_to: Option<AccountId>,
+    paid_to: Option<Box<AccountId>>,
     /// The account whose state changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     account: Option<AccountId>,
@@ -149,9 +149,9 @@ impl TermsJson {
         let together = details.map(|details| details.together).filter(|together| *together > 0);
         let debt = details.and_then(|details| details.debt);
         let unit = UnitJson::further_of(action.account());
-        let replaces = details.and_then(|details| details.replaces.as_deref().copied());
-        let successor = details.and_then(|details| details.successor.as_deref().copied());
-        let paid_to = details.and_then(|details| details.paid_to.as_deref().copied());
+        let replaces = details.and_then(|details| details.replaces.clone());
+        let successor = details.and_then(|details| details.successor.clone());
+        let paid_to = details.and_then(|details| details.paid_to.clone());
         Self {
             hold,
             hold_text: hold.map(Digits),

@@ -60,7 +60,7 @@ pub(crate) struct OutcomeJson {
     pub(crate) height: Option<Height>,
     /// The reason why the request is not approved, or not settled in time.
     #[cfg_attr(feature = "http", schema(required))]
-    pub(crate) reason: Option<ReasonJson>,
+    pub(crate) reason: Option<Box<ReasonJson>>,
     /// The earlier request with the same reference or key. Nothing was paid, held or changed now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) paid_before: Option<TransferId>,
@@ -142,7 +142,7 @@ pub(crate) struct OutcomeJson {
 impl OutcomeJson {
     /// Returns an outcome for which no entry exists.
     pub(crate) fn without_entry(id: TransferId, outcome: OutcomeCode, reason: ReasonJson) -> Self {
-        Self { outcome, reason: Some(reason), ..Self::approved(id) }
+        Self { outcome, reason: Some(reason.into()), ..Self::approved(id) }
     }
 
     fn approved(id: TransferId) -> Self {
@@ -235,7 +235,7 @@ impl OutcomeJson {
     pub(crate) fn waited_for(mut self, wait: Wait) -> Self {
         if self.outcome == OutcomeCode::Approved && self.height.is_none() && wait == Wait::Settled {
             let why = "it is approved, and not settled yet; it stays approved".to_owned();
-            self.reason = Some(ReasonJson::new("not_settled", Some(why)));
+            self.reason = Some(ReasonJson::new("not_settled", Some(why)).into());
         }
         self
     }
@@ -257,7 +257,7 @@ impl OutcomeJson {
         };
         let mut outcome = Self::of(found.id, &Receipt::new(outcome, found.cause.clone()), found.from);
         if matches!(found.action(), Action::Hold { .. }) {
-            outcome.reason = outcome.reason.map(ReasonJson::of_recorded_hold);
+            outcome.reason = outcome.reason.map(|reason| reason.of_recorded_hold().into());
         }
         outcome.described_by(found)
     }

@@ -32,7 +32,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         let left_ms = millis(self.until.saturating_duration_since(Instant::now()));
         let too_far_ahead = |index: &usize| {
             let after_ms = clocks.accepted_after_ms(self.home, self.orders[*index].id())?;
-            let open = self.open.get(index)?;
+            let open = self.open[*index];
             let is_first = clocks.is_first(self.orders[*index].id());
             // An id that was sent before may be known to the home, which checks that only once it is ready.
             let is_undecided_for_sure = open.turned_away && !open.undecided && (is_first || was_ready);

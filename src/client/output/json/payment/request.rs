@@ -51,17 +51,22 @@ impl OutcomeJson {
     /// Removes the facts of a request that do not describe its whole leg: the first account of a list, and an
     /// amount that is no price.
     #[cfg(feature = "cli")]
-    pub(crate) fn of_leg(mut self, order: &crate::client::CheckedLeg) -> Self {
-        if !order.others.is_empty() {
-            let listed_side = if order.is_refund() { &mut self.to } else { &mut self.from };
+    pub(crate) fn keep_to_leg(&mut self, leg: &crate::client::CheckedLeg) {
+        if !leg.others.is_empty() {
+            let listed_side = if leg.is_refund() { &mut self.to } else { &mut self.from };
             *listed_side = None;
-            let from = self.from;
-            self = self.paid_by(from);
+            self.parties = PartiesJson::new(self.from, self.to);
         }
-        if !order.price.is_fixed() && !self.is_chosen {
+        if !leg.price.is_fixed() && !self.is_chosen {
             self.amount = None;
             self.amount_text = None;
         }
+    }
+
+    /// Like [`Self::keep_to_leg`].
+    #[cfg(feature = "cli")]
+    pub(crate) fn of_leg(mut self, leg: &crate::client::CheckedLeg) -> Self {
+        self.keep_to_leg(leg);
         self
     }
 
