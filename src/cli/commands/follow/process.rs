@@ -11,12 +11,20 @@ use tokio::process::{Child, Command};
 
 /// The script of the guard, which leads the process group of the command.
 ///
-/// It reads the id of the command's process, and a further line once that has ended. Its input ends early if the
-/// follower ends, even by SIGKILL. `end` finds descendants that have left the group, as `timeout` does.
+/// Its input ends when the command fails or the follower ends, even by SIGKILL. It then kills the group, and the
+/// descendants that have left the group, as `timeout` does. A process may fork until it has really stopped, so `end`
+/// waits for that before it lists the children.
 #[cfg(unix)]
 const GUARD: &str = r#"trap '' HUP INT TERM TTIN TTOU
-end() { kill -s STOP "$1"; for child in $(cat /proc/"$1"/task/*/children); do end "$child"; done; kill -s KILL "$1"; }
-read -r command && { read -r ended || end "$command"; }
+end() {
+    while kill -s STOP "$1" && grep -q '^State:.[RS]' /proc/"$1"/status; do :; done
+    for child in $(cat /proc/"$1"/task/*/children); do end "$child"; done
+    kill -s KILL -- -"$1" "$1"
+}
+read -r nothing
+for member in $(grep -h "^[0-9]* (.*) . [0-9]* $$ " /proc/[0-9]*/stat | cut -d ' ' -f 1); do
+    [ "$member" = $$ ] || end "$member"
+done
 kill -s KILL 0"#;
 
 /// A running command. Dropping it kills all its processes, unless it has succeeded.
@@ -35,9 +43,7 @@ impl CommandRun {
         guard.args(["-c", GUARD]).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         let mut guard = guard.process_group(0).spawn()?;
         let shell = command.process_group(guard.id().cast_signed()).spawn().inspect_err(|_| drop(guard.wait()))?;
-        let run = Self { shell, guard: Some(guard) };
-        run.tell_guard(&run.id().to_string());
-        Ok(run)
+        Ok(Self { shell, guard: Some(guard) })
     }
 
     #[cfg(not(unix))]
@@ -56,16 +62,10 @@ impl CommandRun {
         match &mut self.guard {
             // A command that has stored its batch may leave processes in the background.
             Some(guard) if status.success() => drop(guard.kill()),
-            _ => self.tell_guard("ended"),
+            Some(guard) => drop(guard.stdin.take()),
+            None => {}
         }
         Ok(status)
-    }
-
-    fn tell_guard(&self, line: &str) {
-        if let Some(mut input) = self.guard.as_ref().and_then(|guard| guard.stdin.as_ref()) {
-            // This fails only if the guard was killed.
-            drop(writeln!(input, "{line}"));
-        }
     }
 }
 
