@@ -373,7 +373,7 @@ mod tests {
     fn a_new_access_file_accepts_the_examples_of_the_manual() {
         let directory = tempfile::tempdir().unwrap();
         let folder = Folder::make(directory.path()).unwrap();
-        let clients = ["admin", "shop"].map(|name| Party::Client(name.parse().unwrap()));
+        let clients = ["admin", "web"].map(|name| Party::Client(name.parse().unwrap()));
         folder.grant(clients.iter()).unwrap();
         let file = folder.access();
         let made = read(&file).unwrap().unwrap().text;
