@@ -6,3 +6,5 @@ mod printed_commands;
 mod readme;
 #[cfg(feature = "http")]
 pub mod recipes;
+#[cfg(feature = "http")]
+mod trial;

@@ -1,0 +1,30 @@
+//! Runs all commands of `docs/trial.md` in one shell. The till must print what the page says.
+
+use crate::manual::recipes::shell;
+
+const TRIAL: &str = include_str!("../../../docs/trial.md");
+
+/// Ends the script at the first failure, or when a loop has waited for too long. No node outlives it.
+const PRELUDE: &str = "set -e\ntrap 'kill -KILL $(jobs -p) || true' EXIT\nexport no_proxy='*'\n\
+    sleep() { [ $SECONDS -lt 200 ] || exit 1; command sleep \"$@\"; }\n";
+
+#[tokio::test]
+async fn a_chain_of_two_shops_sells_lends_and_lets_a_card_expire() {
+    let directory = tempfile::tempdir().unwrap();
+    // The ports are fixed, so each run takes a loopback address of its own.
+    let [.., high, low] = std::process::id().to_be_bytes();
+    let page = TRIAL.replace("127.0.0.1", &format!("127.{high}.{low}.80"));
+    let blocks = |language| page.split("```").skip(1).step_by(2).filter_map(move |block| block.strip_prefix(language));
+    std::fs::write(directory.path().join("till.py"), blocks("python\n").collect::<String>()).unwrap();
+    let script: String = blocks("sh\n").collect();
+
+    let output = shell(&format!("{PRELUDE}{script}"), directory.path(), &[]).await;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{printed}{}", String::from_utf8_lossy(&output.stderr));
+
+    let payments = script.lines().filter(|line| line.starts_with("python3 till.py"));
+    let shown: Vec<_> = payments.map(|line| line.rsplit("# ").next().unwrap()).collect();
+    let answers: Vec<_> = printed.lines().filter(|line| !line.is_empty() && !line.contains(' ')).collect();
+    assert_eq!(answers, shown, "{printed}");
+    assert!(printed.contains("can spend 45.50 EUR") && printed.contains("is owed 4.00 EUR"), "{printed}");
+}
