@@ -87,3 +87,24 @@ impl ShortcutEntrance {
         self.gathered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::client::CallBody;
+
+    #[tokio::test]
+    async fn orders_of_one_turn_arrive_together_and_none_waits_for_a_node_that_has_ended() {
+        let address = SocketAddr::from(([127, 0, 0, 1], 1));
+        let (entrance, mut shortcut) = ShortcutEntrance::open(SocketEnds { client: address, node: address });
+        let send = |tag| entrance.send(CallFrame::new(tag, CallBody::Recall { ids: Vec::new() }, None));
+        let _replies = [1, 2, 3].map(send);
+        let orders = shortcut.orders.recv().await.unwrap();
+        assert_eq!(orders.iter().map(|order| order.call.tag).collect::<Vec<_>>(), [1, 2, 3]);
+
+        let under_way = send(4).unwrap();
+        drop(shortcut);
+        assert!(under_way.await.is_err());
+        assert!(send(5).is_none(), "the client knows that this order was not sent");
+    }
+}

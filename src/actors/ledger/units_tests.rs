@@ -1,9 +1,11 @@
 use std::sync::Arc;
 
-use super::super::tests::ledger_of;
+use super::super::tests::{approved, ledger_of};
 use super::*;
 use crate::ledger::effect::Urgency;
-use crate::ledger::{Bank, Block, Deadline, Described, Details, Genesis, Opening, Order, Past, Request, UpTo, Wait};
+use crate::ledger::{
+    Bank, Block, Deadline, Described, Details, Genesis, Leg, Opening, Order, Past, Request, UpTo, Wait,
+};
 use crate::node::testing::{Recorder, Sent, node};
 use crate::paxos::roles::RoleMessage::Apply;
 use crate::types::{Amount, Height, UnitTable};
@@ -85,4 +87,29 @@ async fn u5_a_transfer_that_waits_for_its_turn_while_its_unit_arrives_is_left_un
     ledger.tell(Apply(Arc::new(block), Urgency::Now));
     let answers = answers(&recorder).await;
     assert!(matches!(answers[..], [(20, Answer::Busy), (21, Answer::Approved(_))]), "{answers:?}");
+}
+
+fn single_leg(id: u128, from: &str, to: &str) -> Order {
+    Order::Legs { legs: vec![Leg::plain(request(id, from, to), Deadline::NEVER)], together: false }
+}
+
+#[actix_rt::test]
+async fn sales_that_wait_together_share_a_record_and_no_later_order_overtakes_them() {
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger_of(&recorder, &genesis(), None);
+    for tag in [10, 20, 30] {
+        ledger.do_send(checked(&recorder, tag, single_leg(tag.into(), "A", "B"), 1));
+    }
+    let sent = recorder.take().await;
+    assert!(
+        matches!(&sent[..], [Sent::Persist(records)] if records.len() == 1),
+        "no answer before the write: {sent:?}"
+    );
+    recorder.confirm_all_writes();
+    assert_eq!(answers(&recorder).await, [(10, approved(1)), (20, approved(2)), (30, approved(3))]);
+
+    let opening = Opening { id: 50.into(), account: "new@A".parse().unwrap(), wait: Wait::Local };
+    ledger.do_send(checked(&recorder, 40, single_leg(40, "A", "B"), 1));
+    ledger.do_send(checked(&recorder, 50, Order::Open(opening), 1));
+    assert_eq!(answers(&recorder).await, [(40, approved(4)), (50, approved(5))]);
 }
