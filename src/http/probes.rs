@@ -57,7 +57,7 @@ pub(super) async fn get_caught_up(server_state: web::Data<ServerState>) -> HttpR
     readiness(status.and_then(|status| server_state.catching_up.is_over(&status).then_some(()).ok_or("catching_up")))
 }
 
-/// Checks that the node is ready, and has caught up unless it lacks a majority for 5 seconds.
+/// Checks the same as `/readyz/caught-up`, but also passes after 5 seconds without a majority.
 #[utoipa::path(
     tag = "monitoring",
     responses(
