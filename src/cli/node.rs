@@ -348,7 +348,7 @@ async fn until_signal(
     let Ok(status) = server.status().await else {
         return Err(CommandFailure::damage("the node ended without reporting a reason"));
     };
-    let Status { node, state, height, tip, reason, .. } = status;
+    let Status { node, state, mut height, mut tip, reason, .. } = status;
     info!("{signal}: stopping; a second signal ends this process at once");
     let stopped = async {
         // HTTP requests in progress still get their answers.
@@ -356,6 +356,11 @@ async fn until_signal(
             http.stop(true).await;
         }
         server.drain_site().await;
+        // A shop settles its last sales while it drains.
+        if let Ok(drained) = server.status().await {
+            height = drained.height;
+            tip = drained.tip;
+        }
         server.stop().await
     };
     tokio::select! {

@@ -72,7 +72,7 @@ fn nodes_are_killed_revived_cut_off_and_heard_again_as_a_script_says() {
         "  B→C 200    refused: 80 can be spent after block 3, not heard: C",
         "  C→B 200    refused: 30 can be spent after block 4",
         "  The cut is healed: all nodes hear each other.",
-        "  The chains agree: each two as far as both go, all of these up to height 4.",
+        "  The chains agree, and all of them reach height 4.",
     ];
     assert_eq!(rest, expected, "{stdout}");
     let first_round = [

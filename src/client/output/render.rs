@@ -131,7 +131,7 @@ pub fn replays_text(replays: &BTreeMap<NodeId, Replay>) -> String {
         }
         _ => {
             let common = common_height(replays);
-            format!("The chains agree: each two as far as both go, all of these up to height {common}.")
+            format!("The chains agree, and all of them reach height {common}.")
         }
     });
     lines.join("\n")
