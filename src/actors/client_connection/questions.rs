@@ -11,7 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use super::caller::Reads;
 use super::patience::{PATIENCE, SEARCH, await_reply};
-use super::traces::TraceScope;
+use super::search::TraceScope;
 use super::units::{CallerUnits, ReplyEncoder};
 use super::{Service, failure, stopped, within};
 use crate::actors::advice::{join_reasons, store_error_text};

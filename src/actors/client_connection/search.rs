@@ -22,6 +22,16 @@ const SEARCHES_MAX: usize = 2;
 /// Number of blocks in a span.
 const SPAN_BLOCKS: u64 = 256;
 
+/// The uses of an id that a client asks for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum TraceScope {
+    All,
+    /// Approved holds. Without `in_chain`, only those that this home remembers.
+    Holds {
+        in_chain: bool,
+    },
+}
+
 /// State that all searches of a node share.
 pub struct ChainSearches {
     permits: Semaphore,

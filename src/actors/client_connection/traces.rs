@@ -9,23 +9,13 @@ use tokio::time::timeout;
 use super::caller::Reads;
 use super::patience::{PATIENCE, SEARCH, await_reply, timed_out};
 use super::questions::Answerer;
-use super::search::traces_in;
+use super::search::{TraceScope, traces_in};
 use super::{Service, stopped};
 use crate::actors::message::{ReadHoldTrace, ReadTrace};
 use crate::ledger::{Approval, Found, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, PaymentPart, Verdict};
 use crate::store::Head;
 use crate::types::TransferId;
 use crate::wire::client::{Failure, ORDERS, ReplyBody, client_protocol_for};
-
-/// The uses of an id that a client asks for.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum TraceScope {
-    All,
-    /// Approved holds. Without `in_chain`, only those that this home remembers.
-    Holds {
-        in_chain: bool,
-    },
-}
 
 impl Answerer {
     /// Looks up an id, and the refunds of its payment.
