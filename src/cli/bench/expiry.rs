@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::stream::iter;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use serde_json::json;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::accounts::{GIFT_BALANCE, GIFT_PREFIX, LoadAccounts};
 use super::bank::{BankSettings, LocalBank};
@@ -110,11 +110,17 @@ impl DueBank<'_> {
         callers.measure(target, sleep(bench.seconds())).await;
         let (before, _) = callers.stop().await?;
 
-        let mut result = Ok(());
+        let mut took = Ok(Duration::ZERO);
+        let timed_work = async {
+            let began = Instant::now();
+            took = work.await.map(|()| began.elapsed());
+            // Little work may be done before a single sale is.
+            sleep_until(began + bench.seconds()).await;
+        };
         let callers = Callers::start(bench, target, Wait::Local, size);
-        let (_, _, took) = callers.measure(target, async { result = work.await }).await;
+        callers.measure(target, timed_work).await;
         let (during, _) = callers.stop().await?;
-        result?;
+        let took = took?;
 
         let p99 = |tally: &Tally| Duration::from_nanos(tally.calls.value_at_quantile(0.99));
         let ratio = p99(&during).div_duration_f64(p99(&before));
