@@ -24,7 +24,8 @@ async fn a_chain_of_two_shops_sells_lends_and_lets_a_card_expire() {
 
     let payments = script.lines().filter(|line| line.starts_with("python3 till.py"));
     let shown: Vec<_> = payments.map(|line| line.rsplit("# ").next().unwrap()).collect();
-    let answers: Vec<_> = printed.lines().filter(|line| !line.is_empty() && !line.contains(' ')).collect();
+    let is_code = |line: &&str| line.starts_with(char::is_lowercase) && !line.contains(' ');
+    let answers: Vec<_> = printed.lines().filter(is_code).collect();
     assert_eq!(answers, shown, "{printed}");
     assert!(printed.contains("can spend 45.50 EUR") && printed.contains("is owed 4.00 EUR"), "{printed}");
 }

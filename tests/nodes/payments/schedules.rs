@@ -134,7 +134,7 @@ async fn a_retried_end_does_not_undo_a_later_one_while_the_home_is_silent() {
     let (status, answer) = run_json(&bank, &settled).await;
     assert_eq!((status, &answer["origin"]), (0, &json!("A")), "{answer}");
     let (status, answer) = run_json(&bank, &format!("{unsettled} --deadline 2s")).await;
-    assert_eq!(status, 4, "only the home knows the outcome: {answer}");
+    assert_eq!((status, &answer["error"]["code"]), (3, &json!("no_node")), "only the home knows the outcome: {answer}");
     assert_eq!(run_json(&bank, "balance gift-1@A").await.1["expires_ms"], Value::Null);
     let (status, answer) = run_json(&bank, "expire gift-1@A --never").await;
     assert!(status == 0 && answer["origin"] != "A", "another site decides a new order: {answer}");

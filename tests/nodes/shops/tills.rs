@@ -222,7 +222,8 @@ async fn a_token_names_the_site_and_short_forms_have_the_rights_of_long_ones() {
 
     // The till at C may read neither the payee nor the second payer.
     let by_admin = async |command: &str, reference: &str| -> Value {
-        let arguments = [command, "card-1@A,A", "sales@B", "105", "--reference", reference, "--wait=settled", "--json"];
+        let arguments =
+            [command, "card-1@A,A", "sales@B", "105", "--reference", reference, "--wait=settled", "--output=json"];
         serde_json::from_slice(&secured.paxbank("admin", &arguments).await.stdout).unwrap()
     };
     let hidden = json!({ "outcome": "not_sent", "reason/code": "hidden_payers" });

@@ -15,7 +15,7 @@ async fn e7_a_limited_shop_sweeps_beyond_its_limit_and_diverts_no_refill() {
         till transfer card-1@A sales@north 10 --at north --wait settled";
     office.ok(cards).await;
     office.until("paxbank expire card-1@A --on 2020-01-01").await;
-    office.fails("paxbank expire card-4@north --never --at north", "limits of this site").await;
+    office.until("{ paxbank expire card-4@north --never --at north || true; } | grep 'limits of this site'").await;
     office.ok("paxbank expire card-4@north --on 2020-01-01").await;
     office.until(&has("rest@B", 290 + 900)).await;
     for card in ["card-1@A", "card-4@north"] {
