@@ -125,8 +125,10 @@ impl Client {
             }
             let left = until.saturating_duration_since(Instant::now());
             let (node, response) = match (self.ask(wanted, true, left, |_| greeting(None)).await, not_ready) {
-                // The error of a node that was reached explains more than that of an unreachable one.
-                (Err(ClientError::NoNode(_)), Some(node)) => return Err(self.not_ready(node).await),
+                // An earlier answer explains more than an unreachable node, or a last try that the deadline cuts off.
+                (Err(ClientError::NoNode(_) | ClientError::Late(_)), Some(node)) => {
+                    return Err(self.not_ready(node).await);
+                }
                 (asked, _) => asked?,
             };
             let ReplyBody::Welcome(welcome) = response else { return Err(self.unexpected_response(node, "its unit")) };
