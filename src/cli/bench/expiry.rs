@@ -107,7 +107,7 @@ impl DueBank<'_> {
         let Self { bench, target, accounts, .. } = self;
         let size = bench.sizes(Workload::Expiry)[0];
         let callers = Callers::start(bench, target, Wait::Local, size);
-        callers.measure(target, sleep(bench.seconds())).await;
+        callers.measure(target, async { sleep(bench.seconds()).await }).await;
         let (before, _) = callers.stop().await?;
 
         let mut took = Ok(Duration::ZERO);
