@@ -12,6 +12,8 @@ use crate::cli::{self, Finished, Output, say};
 /// The measurements so far.
 pub(super) struct BenchReport {
     output: Output,
+    /// True once the head of a table is printed. Workloads that report in sentences have none.
+    has_head: bool,
     measured: Vec<Value>,
 }
 
@@ -40,28 +42,7 @@ pub(super) struct Measured<'a> {
 
 impl BenchReport {
     pub(super) fn begin(output: Output) -> Self {
-        if output == Output::Human {
-            say(&format!(
-                "{:<9} {:<7} {:>12} {:>12} {:>9} {:>9} {:>9} {:>9} {:>7} {:>7} {:>8} {:>7} {:>7} {:>7} {:>9} {:>6}",
-                "workload",
-                "store",
-                "batch×calls",
-                "transfers/s",
-                "p50",
-                "p99",
-                "p99.9",
-                "max",
-                "nodes",
-                "callers",
-                "memory",
-                "syncs",
-                "disk B",
-                "wire B",
-                "floor",
-                "ratio"
-            ));
-        }
-        Self { output, measured: Vec::new() }
+        Self { output, has_head: false, measured: Vec::new() }
     }
 
     /// Begins a comparison with TigerBeetle.
@@ -70,7 +51,7 @@ impl BenchReport {
             let heads = ["workload", "batch×calls", "transfers/s", "TigerBeetle", "ratio"];
             say(&format!("{:<9} {:>12} {:>12} {:>12} {:>7}", heads[0], heads[1], heads[2], heads[3], heads[4]));
         }
-        Self { output, measured: Vec::new() }
+        Self { output, has_head: true, measured: Vec::new() }
     }
 
     /// Adds the result of a load.
@@ -86,6 +67,10 @@ impl BenchReport {
         let nodes_cpu = nodes.cpu.as_secs_f64() / seconds;
         let callers_cpu = own_cpu.as_secs_f64() / seconds;
         if self.output == Output::Human {
+            if !self.has_head {
+                say(&head_of_loads());
+                self.has_head = true;
+            }
             say(&format!(
                 "{:<9} {:<7} {:>12} {:>12} {:>9} {:>9} {:>9} {:>9} {:>6.0}% {:>6.0}% {:>8} {:>7.4} {:>7.0} {:>7.0} {:>9} {:>6.2}",
                 workload,
@@ -161,6 +146,28 @@ impl BenchReport {
     pub(super) fn end(self) -> Finished {
         cli::Report { human: String::new(), json: json!({ "measured": self.measured }) }.into()
     }
+}
+
+fn head_of_loads() -> String {
+    format!(
+        "{:<9} {:<7} {:>12} {:>12} {:>9} {:>9} {:>9} {:>9} {:>7} {:>7} {:>8} {:>7} {:>7} {:>7} {:>9} {:>6}",
+        "workload",
+        "store",
+        "batch×calls",
+        "transfers/s",
+        "p50",
+        "p99",
+        "p99.9",
+        "max",
+        "nodes",
+        "callers",
+        "memory",
+        "syncs",
+        "disk B",
+        "wire B",
+        "floor",
+        "ratio",
+    )
 }
 
 fn call_micros(calls: &Histogram<u64>) -> Value {
