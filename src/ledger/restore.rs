@@ -29,11 +29,26 @@ pub(crate) struct SurvivingLog {
     pub(crate) extras: Extras,
 }
 
+impl SurvivingLog {
+    /// Returns the entries after `watermark`, in groups that were approved together. Most groups have one entry.
+    fn groups_after(&self, watermark: Seq) -> VecDeque<&[Entry]> {
+        let mut rest = &self.entries[self.entries.partition_point(|entry| entry.seq <= watermark)..];
+        let mut groups = VecDeque::new();
+        while let Some(first) = rest.first() {
+            let together = self.extras.details(first.seq).map_or(0, |details| details.together as usize);
+            let (group, behind) = rest.split_at(together.clamp(1, rest.len()));
+            groups.push_back(group);
+            rest = behind;
+        }
+        groups
+    }
+}
+
 /// Content of the new bank, and what is missing in it.
 pub(crate) struct Restored {
     pub(crate) balances: BTreeMap<AccountId, Amount>,
-    /// Unsettled entries of the old bank that could be applied.
-    pub(crate) added: Vec<Entry>,
+    /// Unsettled entries of the old bank that could be applied, in the order of each log.
+    pub(crate) applied: Vec<Entry>,
     /// Holds, debts and states of the old bank. The new one begins without them.
     pub(crate) encumbrances: Encumbrances,
     /// Unsettled entries that could not be applied, because an earlier entry is missing.
@@ -62,7 +77,7 @@ impl Restored {
         let behind = newest.values().filter(|log| log.height < bank.height());
         let mut restored = Self {
             balances: bank.balances().sorted().map(|(account, amount)| (account, *amount)).collect(),
-            added: Vec::new(),
+            applied: Vec::new(),
             encumbrances: bank.marks().clone(),
             unfit: Vec::new(),
             without_store: bank.nodes().filter(|node| !newest.contains_key(node)).collect(),
@@ -70,38 +85,60 @@ impl Restored {
             renamed: BTreeMap::new(),
             parked: BTreeMap::new(),
         };
-        let is_unsettled = |entry: &Entry| entry.seq > bank.watermark(entry.origin);
-        let unsettled = newest.values().map(|log| log.entries.iter().copied().filter(is_unsettled).collect());
-        restored.add(unsettled.collect());
+        let unsettled = newest.values().map(|log| log.groups_after(bank.watermark(log.node)));
+        restored.apply_logs(unsettled.collect());
         let event = |entry: &Entry| AccountEvent::of(&entry.operation, newest[&entry.origin].extras.details(entry.seq));
-        restored.added.iter().filter_map(event).for_each(|event| restored.encumbrances.apply(event));
+        restored.applied.iter().filter_map(event).for_each(|event| restored.encumbrances.apply(event));
         restored
     }
 
-    /// Applies the entries of each log in their order. An entry may wait for another log, which opens an account or
+    /// Applies the groups of each log in their order. A group may wait for another log, which opens an account or
     /// sends money.
-    fn add(&mut self, mut logs: Vec<VecDeque<Entry>>) {
+    fn apply_logs(&mut self, mut logs: Vec<VecDeque<&[Entry]>>) {
+        let mut skipped = Vec::new();
         loop {
-            let before = self.added.len();
+            let before = self.applied.len();
             for log in &mut logs {
-                let fits = log.iter().take_while(|entry| apply(&mut self.balances, entry.operation.action)).count();
-                self.added.extend(log.drain(..fits));
-            }
-            if self.added.len() == before {
-                // No log can go on. Give up one entry, so that those behind it get their turn.
-                match logs.iter_mut().find_map(VecDeque::pop_front) {
-                    Some(entry) => self.unfit.push(entry),
-                    None => return,
+                while log.front().is_some_and(|group| self.apply_group(group)) {
+                    log.pop_front();
                 }
             }
+            if self.applied.len() == before {
+                // No log can go on. Skip one group, so that those behind it get their turn.
+                let Some(group) = logs.iter_mut().find_map(VecDeque::pop_front) else { break };
+                skipped.push(group);
+            }
         }
+        // A skipped group may have waited for money that was behind a skipped group of another log.
+        loop {
+            let before = skipped.len();
+            skipped.retain(|group| !self.apply_group(group));
+            if skipped.len() == before {
+                break;
+            }
+        }
+        self.unfit = skipped.concat();
+        self.applied.sort_by_key(|entry| (entry.origin, entry.seq));
+    }
+
+    /// Applies all entries of a group and returns true, or applies none (L6).
+    fn apply_group(&mut self, group: &[Entry]) -> bool {
+        let accounts = group.iter().flat_map(|entry| entry.operation.action.accounts());
+        let mut trial = BTreeMap::new();
+        trial.extend(accounts.filter_map(|account| self.balances.get_key_value(account)));
+        let fits = group.iter().all(|entry| apply(&mut trial, entry.operation.action));
+        if fits {
+            self.balances.extend(trial);
+            self.applied.extend(group);
+        }
+        fits
     }
 
     /// Returns how many approvals the balances include. Holds and states of accounts are not in the new bank.
-    pub(crate) fn applied_count(&self) -> usize {
+    pub(crate) fn booked_count(&self) -> usize {
         let is_booked =
             |entry: &&Entry| matches!(entry.operation.action, Action::Open { .. } | Action::Transfer { .. });
-        self.added.iter().filter(is_booked).count()
+        self.applied.iter().filter(is_booked).count()
     }
 
     /// Merges remote parts into their accounts, and moves the accounts of nodes that had left to the nodes that served

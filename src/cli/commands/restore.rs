@@ -144,7 +144,8 @@ impl Restore {
         )))
     }
 
-    fn keep_balances(self) -> Result<Finished, CommandFailure> {
+    /// Reads and verifies all sources. One address can hold the stores of several nodes.
+    fn read_sources(&self) -> Result<Vec<RestoreSource>, CommandFailure> {
         let mut sources = Vec::new();
         for name in &self.sources {
             if let Some(address) = self.store_address(name)? {
@@ -158,6 +159,12 @@ impl Restore {
                 sources.push(RestoreSource { name: name.clone(), genesis, hashes, bank, log: None });
             }
         }
+        Ok(sources)
+    }
+
+    /// Writes the genesis of a new bank that begins with the balances of the old one.
+    fn keep_balances(self) -> Result<Finished, CommandFailure> {
+        let sources = self.read_sources()?;
         let longest = sources.iter().max_by_key(|source| source.hashes.len());
         let longest = longest.ok_or_else(|| CommandFailure::usage("no source holds anything"))?;
         check_sources_agree(&sources, longest)?;
@@ -168,6 +175,7 @@ impl Restore {
         restored.rehome_accounts(bank, &bank.nodes().chain(self.with).collect());
         restored.park_accounts(&founders);
         let sites: BTreeSet<_> = bank.nodes().filter(|node| !founders.contains(node)).collect();
+        // From here on, amounts are shown in the units of that bank.
         bank.units().speak();
         let genesis = Genesis::with_units(founders, restored.balances.clone(), bank.units());
         let genesis = genesis.map_err(|error| CommandFailure::damage(error.to_string()))?;
@@ -245,13 +253,13 @@ fn restore(sources: &[RestoreSource], bank: &Bank) -> Restored {
 /// Returns remarks for the operator: where the balances come from, and what is missing.
 fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
     let mut remarks = vec![format!(
-        "It continues the bank {}, after its block {} ({}).",
+        "Its balances are those of the bank {}, after its block {} ({}).",
         longest.genesis.cluster(),
         longest.bank.height(),
         longest.bank.tip()
     )];
-    if restored.applied_count() > 0 {
-        remarks.push(format!("Approvals that no block holds, and that are in it: {}.", restored.applied_count()));
+    if restored.booked_count() > 0 {
+        remarks.push(format!("Approvals that no block holds, and that are in it: {}.", restored.booked_count()));
     }
     if !restored.renamed.is_empty() {
         remarks.push(format!(
@@ -310,7 +318,7 @@ fn lost_schedules(bank: &Bank) -> Option<String> {
     let rules = bank.expiry_rules().len();
     let ends = bank.schedules().ends.names().filter(|account| bank.expires_ms(*account).is_some()).count();
     let refills = bank.schedules().refills.entries().filter(|(_, refill)| !refill.is_stopped).count();
-    (rules + refills > 0).then(|| {
+    (rules + ends + refills > 0).then(|| {
         format!(
             "Not in it: expiry rules ({rules}), ends of accounts ({ends}) and refills ({refills}). No account of the new \
              bank expires or is refilled. To keep them, restore with --continue."
@@ -324,11 +332,15 @@ fn toml(remarks: &[String], restored: &Restored, genesis: &Genesis) -> String {
         text += &format!("# {remark}\n");
     }
     text += &format!("\n{}", beginning(genesis.nodes(), genesis.units()));
-    let before: BTreeMap<_, _> =
-        restored.renamed.iter().chain(&restored.parked).map(|(before, now)| (now, before)).collect();
+    let mut old_names: BTreeMap<_, _> = restored.renamed.iter().map(|(old, new)| (new, old)).collect();
+    for (site_account, parked) in &restored.parked {
+        // An account may be renamed first, and then parked.
+        let old = old_names.remove(site_account).unwrap_or(site_account);
+        old_names.insert(parked, old);
+    }
     for (account, amount) in genesis.opening() {
-        let before = before.get(account).map(|before| format!(" # {before}")).unwrap_or_default();
-        let _ = writeln!(text, "\"{account}\" = {}{before}", genesis.units().of(*account).digits(*amount));
+        let comment = old_names.get(account).map(|old| format!(" # {old}")).unwrap_or_default();
+        let _ = writeln!(text, "\"{account}\" = {}{comment}", genesis.units().of(*account).digits(*amount));
     }
     text
 }
@@ -343,7 +355,7 @@ fn report(longest: &RestoreSource, restored: &Restored, genesis: &Genesis, file:
     let mut json = json!({
         "file": file, "cluster": genesis.id(), "continues": longest.genesis.cluster(), "height": longest.bank.height(),
         "tip": longest.bank.tip(), "accounts": genesis.balances().len(),
-        "added": restored.applied_count(), "unfit": restored.unfit.len(), "without_store": restored.without_store,
+        "added": restored.booked_count(), "unfit": restored.unfit.len(), "without_store": restored.without_store,
         "behind": restored.behind,
         "renamed": restored.renamed.iter().map(|(before, now)| (before.to_string(), json!(now))).collect::<serde_json::Map<_, _>>(),
     });

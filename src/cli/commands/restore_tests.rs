@@ -35,7 +35,7 @@ fn unsettled_approvals_are_applied_once_if_the_balances_allow_it() {
     let restored = restore(&[newer, old, b, source(None)], &bank);
     let balances: Vec<_> = restored.balances.values().map(|amount| amount.units()).collect();
     assert_eq!(balances, [70, 100, 30, 100], "A, B, x@B, C");
-    assert_eq!((restored.added.len(), restored.unfit.len()), (2, 1));
+    assert_eq!((restored.applied.len(), restored.unfit.len()), (2, 1));
     assert_eq!(restored.without_store, ["C".parse().unwrap()].into());
     let longest = source(None);
     let genesis = Genesis::new(longest.genesis.nodes().iter().copied(), restored.balances.clone()).unwrap();
@@ -44,6 +44,31 @@ fn unsettled_approvals_are_applied_once_if_the_balances_allow_it() {
     let read = crate::cli::files::genesis_file::parse("genesis.toml".as_ref(), &text).unwrap();
     assert_eq!(read, genesis);
     assert_eq!(longest.bank.height(), Height(0));
+}
+
+fn balances_of(restored: &Restored) -> Vec<u64> {
+    restored.balances.values().map(|amount| amount.units()).collect()
+}
+
+#[test]
+fn l6_a_group_that_needs_a_lost_credit_is_left_out_whole() {
+    let log = [pay("A", "B", 60), pay("A", "C", 60), pay("A", "B", 1), pay("A", "C", 2)];
+    let mut a = source(Some(("A", (1..).zip(log).map(|(seq, action)| entry("A", seq, action)).collect())));
+    for first in [Seq(1), Seq(3)] {
+        a.log.as_mut().unwrap().extras.put(first, Details { together: 2, ..Details::default() });
+    }
+    let restored = restore(&[a], &source(None).bank);
+    assert_eq!(balances_of(&restored), [97, 101, 102]);
+    assert_eq!(restored.unfit.iter().map(|entry| entry.seq).collect::<Vec<_>>(), [Seq(1), Seq(2)]);
+}
+
+#[test]
+fn an_approval_is_kept_if_its_money_stands_behind_a_lost_approval_of_another_log() {
+    let a = source(Some(("A", vec![entry("A", 1, pay("A", "C", 120))])));
+    let b = source(Some(("B", vec![entry("B", 1, pay("B", "C", 500)), entry("B", 2, pay("B", "A", 20))])));
+    let restored = restore(&[a, b], &source(None).bank);
+    assert_eq!(balances_of(&restored), [0, 80, 220]);
+    assert_eq!(restored.unfit, [entry("B", 1, pay("B", "C", 500))]);
 }
 
 #[test]
@@ -61,7 +86,7 @@ fn accounts_of_a_removed_node_move_to_its_heir_under_unused_names() {
     }
     gone.bank = bank.clone();
     let mut restored = restore(&[gone], &bank);
-    assert!(restored.added.is_empty(), "what it had not settled was given up");
+    assert!(restored.applied.is_empty(), "what it had not settled was given up");
     restored.rehome_accounts(&bank, &["A", "B", "D"].map(node).into());
     let balances: BTreeMap<_, _> =
         restored.balances.iter().map(|(account, amount)| (account.to_string(), amount.units())).collect();
