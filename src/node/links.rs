@@ -16,6 +16,7 @@ use crate::actors::message::Outgoing;
 use crate::actors::neighbours::Neighbours;
 use crate::ledger::Change;
 use crate::paxos::handshake::Link;
+use crate::paxos::message::Clocks;
 use crate::paxos::roles::ToLink;
 use crate::types::{Epoch, NodeId};
 
@@ -35,6 +36,8 @@ struct Growth {
     /// The link of which new ones are copies. It is never connected, but gets each block that the others get, so that
     /// a copy of it is up to date.
     template: Link,
+    /// The last clocks that the links got. A new link gets them at once, or its shop would have to guess the time (D7).
+    clocks: Arc<Clocks>,
 }
 
 /// Starts the actors of links.
@@ -63,7 +66,7 @@ impl LinkStarter {
 
 impl Links {
     pub(super) fn new(by_peer: BTreeMap<NodeId, Addr<PeerLinkActor>>, growth: Option<(LinkStarter, Link)>) -> Self {
-        let growth = growth.map(|(starter, template)| Growth { starter, template });
+        let growth = growth.map(|(starter, template)| Growth { starter, template, clocks: Arc::default() });
         Self(Arc::new(Mutex::new(LinkTable { by_peer, growth })))
     }
 
@@ -95,17 +98,19 @@ impl Links {
     pub(super) fn broadcast(&self, message: &ToLink, neighbours: impl FnOnce() -> Arc<dyn Neighbours>) {
         let LinkTable { by_peer, growth } = &mut *self.table();
         by_peer.values().for_each(|link| link.do_send(message.clone()));
-        let Some(Growth { starter, template }) = growth else { return };
+        let Some(Growth { starter, template, clocks }) = growth else { return };
         // Without a connection, the template returns no effects.
         let block = match message {
             ToLink::Applied(block) => block,
             ToLink::Admitted => return drop(template.admit()),
+            ToLink::Clocks(newer) => return clocks.clone_from(newer),
             _ => return,
         };
         drop(template.on_applied(block));
         if let (Some(addition), Some(network)) = (block.change().and_then(Change::added_site), &starter.shop_network) {
             let site = addition.node;
             let link = starter.run(Context::new(), neighbours(), site, template.copy_for(site));
+            link.do_send(ToLink::Clocks(clocks.clone()));
             network.do_send(ToShopNetwork::LinkAdded(Box::new(AddedLink {
                 from: starter.me,
                 epoch: starter.epoch,

@@ -20,7 +20,9 @@ async fn a_chain_of_two_shops_sells_lends_and_lets_a_card_expire() {
 
     let output = shell(&format!("{PRELUDE}{script}"), directory.path(), &[]).await;
     let printed = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{printed}{}", String::from_utf8_lossy(&output.stderr));
+    let remarks = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}{remarks}");
+    assert!(!remarks.contains("guess of the time"), "a shop that has just joined knows the voter's clock: {remarks}");
 
     let payments = script.lines().filter(|line| line.starts_with("python3 till.py"));
     let shown: Vec<_> = payments.map(|line| line.rsplit("# ").next().unwrap()).collect();
