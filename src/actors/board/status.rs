@@ -129,7 +129,7 @@ impl Board {
                 let rule = if *state == State::Zombie {
                     "no majority can be reached to learn which blocks it missed: nothing is decided until then"
                 } else {
-                    "no majority can be reached: nothing is settled, and only what the balance covers is approved"
+                    "no majority can be reached: nothing is settled, and only money at this site can be spent or advanced"
                 };
                 Some(format!("{rule}{}", self.missing("; not reached: ", peers_up)))
             }

@@ -60,13 +60,7 @@ fn check_redb_file(path: &Path, findings: &mut CheckResults) {
             let message =
                 format!("intact, node {} of bank {}, height {}", audit.node, audit.genesis.cluster(), bank.height());
             findings.ok(&subject, message);
-            let named = RedbStore::open(path).and_then(|mut store| opened_by_clients(&mut store, &audit));
-            for account in named.unwrap_or_default() {
-                let message = format!("{account} is what {} can spend of {}", account.home(), account.whole());
-                let advice = "whoever may spend that account may spend this one: if it belongs to somebody else, pay it out to \
-                              an account with another name";
-                findings.warning(&subject, message, advice);
-            }
+            warn_of_accounts_named_like_parts(&subject, path, &audit, findings);
         }
         Err(found) => match *found {
             // A running node has locked its store. It checks the store itself whenever it reads.
@@ -76,6 +70,22 @@ fn check_redb_file(path: &Path, findings: &mut CheckResults) {
             (StoreError::Unused, text) => findings.warning(&subject, text, None),
             (_, text) => findings.problem(&subject, text, None),
         },
+    }
+}
+
+fn warn_of_accounts_named_like_parts(subject: &str, path: &Path, audit: &Audit, findings: &mut CheckResults) {
+    let accounts = match RedbStore::open(path).and_then(|mut store| opened_by_clients(&mut store, audit)) {
+        Ok(accounts) => accounts,
+        Err(error) => {
+            let message = format!("the names of its accounts were not checked: {}", store_error_text(&error));
+            return findings.warning(subject, message, None);
+        }
+    };
+    for account in accounts {
+        let message = format!("{account} is what {} can spend of {}", account.home(), account.whole());
+        let advice = "whoever may spend that account may spend this one: if it belongs to somebody else, pay it out to an \
+                      account with another name";
+        findings.warning(subject, message, advice);
     }
 }
 

@@ -44,22 +44,25 @@ impl Denomination {
 
     /// Fails if amounts of this denomination cannot be amounts in `unit`.
     pub(super) fn check(&self, unit: Unit) -> Result<(), String> {
-        let fits = match unit.is_none() {
-            true => self.is_cents,
-            false => {
-                self.unit.as_ref().is_none_or(|name| is_name_of(unit, name)) && (!self.is_cents || unit.decimals() >= 2)
-            }
-        };
-        if fits {
-            return Ok(());
-        }
         if unit.is_none() {
+            // A bank without a unit counts whole numbers of the smallest unit, so only cents fit.
+            if self.is_cents {
+                return Ok(());
+            }
             return Err(format!(
                 "the amounts are in {self}, and the bank has no unit; give it one first, or write whole numbers of the \
                  smallest unit and name no unit"
             ));
         }
-        Err(format!("the amounts are in {self}, and this account counts in {unit}; use one file for each unit"))
+        if self.unit.as_ref().is_some_and(|name| !is_name_of(unit, name)) {
+            return Err(format!(
+                "the amounts are in {self}, and this account counts in {unit}; use one file for each unit"
+            ));
+        }
+        if self.is_cents && unit.decimals() < 2 {
+            return Err(format!("the amounts are in {self}, and this account counts in {unit}, which has no cents"));
+        }
+        Ok(())
     }
 }
 
@@ -86,10 +89,16 @@ impl fmt::Display for Denomination {
 
 /// Returns true if people write this name or sign for a unit.
 pub(super) fn is_name_of(unit: Unit, name: &str) -> bool {
-    let is_sign = |sign: &str| !sign.contains(|c: char| c.is_ascii_digit()) && unit.read(&format!("1 {sign}")).is_ok();
-    name.eq_ignore_ascii_case(unit.name()) || !unit.is_none() && is_sign(sign_of(name).unwrap_or(name))
+    name.eq_ignore_ascii_case(unit.name()) || is_sign_of(unit, sign_of(name).unwrap_or(name))
 }
 
+/// Returns true if an amount of this unit may be written with this sign, as in `1 €`.
+fn is_sign_of(unit: Unit, sign: &str) -> bool {
+    let has_digit = sign.contains(|c: char| c.is_ascii_digit());
+    !unit.is_none() && !has_digit && unit.read(&format!("1 {sign}")).is_ok()
+}
+
+/// Returns the sign of a currency whose name is spelled out.
 fn sign_of(spelled: &str) -> Option<&'static str> {
     SPELLED.iter().find(|(name, _)| name.eq_ignore_ascii_case(spelled)).map(|(_, sign)| *sign)
 }
@@ -100,12 +109,14 @@ fn is_cents(word: &str) -> bool {
 
 /// Returns true for a unit of the bank, and for any currency.
 fn is_unit(word: &str) -> bool {
-    // Three capitals may also be NET or VAT.
-    let is_code = word.len() == 3 && word.bytes().all(|byte| byte.is_ascii_uppercase());
-    sign_of(word).is_some()
-        || is_currency(word) && !is_code
-        || word.to_ascii_uppercase().parse::<Unit>().is_ok()
-        || UnitTable::spoken(|units| units.iter().any(|unit| unit.name().eq_ignore_ascii_case(word)))
+    let is_spelled_currency = sign_of(word).is_some();
+    // `is_currency` takes any three capitals, such as NET or VAT. A unit parses only from the code of a real currency.
+    let has_form_of_code = word.len() == 3 && word.bytes().all(|byte| byte.is_ascii_uppercase());
+    let is_sign = is_currency(word) && !has_form_of_code;
+    let is_known_code = word.to_ascii_uppercase().parse::<Unit>().is_ok();
+    // The command has read the bank's units before it reads a file.
+    let is_unit_of_bank = UnitTable::spoken(|units| units.iter().any(|unit| unit.name().eq_ignore_ascii_case(word)));
+    is_spelled_currency || is_sign || is_known_code || is_unit_of_bank
 }
 
 #[cfg(test)]
@@ -128,5 +139,13 @@ mod tests {
             let (found, denomination) = Denomination::split(title);
             assert_eq!((found.trim(), &*denomination.map_or(String::new(), |found| found.to_string())), (name, counts));
         }
+    }
+
+    #[test]
+    fn cents_do_not_fit_a_unit_without_decimals() {
+        let cents: Denomination = "cents".parse().unwrap();
+        assert_eq!(cents.check("EUR:2".parse().unwrap()), Ok(()));
+        let error = cents.check("JPY:0".parse().unwrap()).unwrap_err();
+        assert!(error.ends_with("JPY:0, which has no cents"), "{error}");
     }
 }

@@ -61,7 +61,7 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
         }
         Cause::NotOpen => format!("{} is frozen or closed; reopen it, or choose another account", named_in(reason)),
         Cause::RefundElsewhere => format!(
-            "only {} can refund this payment now; refund it there, or here when the line to it is back (from format level 6 on)",
+            "only {} can refund this payment now; refund it there, or here when the line to it is back",
             named_in(reason)
         ),
         Cause::AccountExpired => match reason {
