@@ -81,8 +81,8 @@ pub(super) struct ReportResponse {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     guessed_time: Vec<NodeId>,
-    /// Present if that node lacks blocks, or a link to a site that has not stopped with everything settled since the
-    /// period began.
+    /// Present if entries may be missing: the node lacks blocks, or cannot reach a site that may have unsettled entries
+    /// of the period.
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<GapsJson>,
     /// The lines that have a balance or a payment, ordered by unit and then by name.
@@ -93,7 +93,7 @@ pub(super) struct ReportResponse {
 
 /// Sums up all accounts for a period: balance before, credits, debits, balance after.
 ///
-/// The report has the accounts that the caller may read. The timeout is for each part that the node sums up.
+/// The report has the accounts that the caller may read. The timeout is for each page that the node sums up.
 /// Transfers between the sites of an account are left out.
 #[utoipa::path(
     tag = "accounts",

@@ -80,7 +80,7 @@ pub(super) struct TurnoverResponse {
 #[derive(Serialize, ToSchema)]
 #[schema(as = TurnoverLine)]
 struct TurnoverLineJson {
-    /// Beginning of the hour, the day, or the whole period.
+    /// Beginning of the line's hour or day, or of the whole period. Hours count from the `from_ms` of the request.
     from_ms: u64,
     /// In a line by site: the home of the accounts.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -126,7 +126,7 @@ pub(super) async fn get_turnover(
     let client = caller.client().await?;
     let FromNode { node, told: page } = client.turnover(&query, params.1.within_ms.0).await?;
     let units = client.units(params.1.within_ms.0).await?;
-    // The word with which the names of its accounts begin identifies a further unit. The bank's own has none.
+    // A further unit is identified by the prefix of its accounts' names. The bank's own unit has none.
     let json = |period: usize, site, word: Option<UnitWord>, sums: Turnover| {
         let further = units.further().iter().find(|further| Some(further.word) == word);
         let from_ms = query.edges_ms[period];

@@ -44,7 +44,7 @@ pub enum Value {
     Adopted(Arc<Block>),
     /// A new block from the collected logs.
     Built(Arc<Block>),
-    /// Everything is settled, so nothing is proposed.
+    /// No entry can be settled now, so nothing is proposed.
     Nothing,
     /// Too few of the PROMISEs count.
     Undecided,
@@ -157,7 +157,7 @@ pub fn compose(
 
 /// Composes a block without a collection, from the node's own log and the logs that others offered. `log` begins after
 /// the node's watermark.
-pub fn compose_unasked(
+pub fn compose_offered(
     bank: &Bank,
     offered: &BTreeMap<NodeId, Arc<LogOffer>>,
     log: &[Operation],
@@ -268,6 +268,7 @@ fn try_build(
             let delta = trial.finish(&block);
             (Value::Built(Arc::new(block)), Some(delta))
         }
+        // There are no runs.
         Err(_) => (Value::Nothing, None),
     };
     Ok((Composition { value, excluded: BTreeMap::new(), rejected, left_out }, delta))
@@ -276,21 +277,21 @@ fn try_build(
 /// Returns how many operations of each offer the block takes.
 ///
 /// Each origin has an equal part of the block. Unused room goes to the others in turn, beginning with another origin at
-/// each height (R4).
+/// each height (R4). A group counts whole or not at all (L6).
 fn quotas(bank: &Bank, offers: &[Offer<'_>], block_bytes_max: usize) -> Vec<usize> {
     let nodes: BTreeSet<_> = bank.nodes().collect();
     let capacity = (block_bytes_max / OPERATION_BYTES_MAX).max(nodes.len());
-    let quota = capacity / nodes.len();
-    let mut quotas: Vec<_> = offers.iter().map(|offer| offer.count_fitting(quota)).collect();
-    let taken: usize = offers.iter().zip(&quotas).map(|(offer, quota)| offer.room(*quota)).sum();
-    let mut room = capacity.saturating_sub(taken);
+    let room_of_each = capacity / nodes.len();
+    let mut counts: Vec<_> = offers.iter().map(|offer| offer.count_fitting(room_of_each)).collect();
+    let taken: usize = offers.iter().zip(&counts).map(|(offer, count)| offer.room(*count)).sum();
+    let mut unused = capacity.saturating_sub(taken);
     let start = usize::try_from(bank.height().next().0 % nodes.len() as u64).unwrap_or(0);
     for index in (0..offers.len()).cycle().skip(start).take(offers.len()) {
-        let before = offers[index].room(quotas[index]);
-        quotas[index] = offers[index].count_fitting(before + room).max(quotas[index]);
-        room = (before + room).saturating_sub(offers[index].room(quotas[index]));
+        let room = offers[index].room(counts[index]) + unused;
+        counts[index] = offers[index].count_fitting(room).max(counts[index]);
+        unused = room.saturating_sub(offers[index].room(counts[index]));
     }
-    quotas
+    counts
 }
 
 #[cfg(test)]

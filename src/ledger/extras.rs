@@ -141,6 +141,11 @@ impl Extras {
         self.add(count, time_ms);
     }
 
+    /// Gives the unknown time 0 to those of `count` entries that have none, unless no entry has a time.
+    pub(crate) fn pad_to(&mut self, count: usize) {
+        self.push(count, 0, 0);
+    }
+
     fn add(&mut self, count: usize, time_ms: u64) {
         let Ok(count @ 1..) = u32::try_from(count) else { return };
         self.timed += count as usize;

@@ -8,7 +8,8 @@
 //! store. So missing data is always detected (R13).
 //!
 //! A checkpoint is a saved state of the bank. It is stored in *parts*, one in each write. A *stream* is a sequence of
-//! numbered records, whose beginning can be *trimmed* off. A *field* is a single named value.
+//! numbered records, whose beginning can be *trimmed* off. A *field* is a single named value. The field
+//! *slot* holds the Acceptor's vote.
 
 mod unwritten;
 
@@ -172,7 +173,7 @@ struct WriteDraft {
     log: Option<(Seq, Vec<Vec<Operation>>)>,
     extras: Extras,
     refused: Vec<(u64, Vec<Refusal>)>,
-    slot: VoteChange,
+    vote: VoteChange,
     horizons: Vec<(Option<AccountId>, Horizon)>,
     fields: BTreeMap<String, Option<Payload>>,
 }
@@ -212,7 +213,7 @@ impl Journal {
     /// Returns true if a checkpoint is not completely written. Each write contains one part of it, even if there are no
     /// other records.
     pub fn is_saving(&self) -> bool {
-        !self.unwritten.current.parts.is_empty()
+        self.unwritten.has_parts()
     }
 
     /// Returns the head that the store holds when the last write is durable.
@@ -251,11 +252,12 @@ impl Journal {
         match record {
             Record::Log { first, operations } => self.add_log(first, operations, draft),
             Record::Extras { first, extras } => {
-                let begin = draft.log.as_ref().map_or(first, |(begin, _)| *begin);
-                let before = first.0 - begin.0;
+                // This record directly follows the `Log` record of its entries, so they are the last ones so far.
+                let first_of_write = draft.log.as_ref().map_or(first, |(first, _)| *first);
+                let offset_in_write = first.0 - first_of_write.0;
                 let count = self.head.log_last.next().0 - first.0;
                 let to_usize = |entries| usize::try_from(entries).unwrap_or(usize::MAX);
-                draft.extras.append(to_usize(before), to_usize(count), extras);
+                draft.extras.append(to_usize(offset_in_write), to_usize(count), extras);
             }
             Record::Block(block) => self.add_block(block, draft),
             Record::Promise(ballot) => self.raise_promise(ballot),
@@ -264,7 +266,7 @@ impl Journal {
                 // A vote is obsolete if the block of its height is already applied (R8).
                 if slot.block.height() > self.head.height {
                     self.head.accepted = Some(StoredVote::of(&slot));
-                    draft.slot = VoteChange::Store(slot);
+                    draft.vote = VoteChange::Store(slot);
                 }
             }
             Record::Refused { number, refusals } => {
@@ -318,7 +320,7 @@ impl Journal {
         self.head.tip = block.hash();
         match block.change() {
             Some(Change::Level(level)) => self.head.level = self.head.level.max(*level),
-            // The log of the lost store ends here, and the log of this store begins.
+            // The log of the lost store ends here. This store skips all seqs that the lost one may have used.
             Some(change) if change.ends_store_of(self.me) => {
                 self.head.log_last = watermark_after(Seq(self.head.log_first.0 - 1));
                 self.head.log_first = self.head.log_last.next();
@@ -328,7 +330,7 @@ impl Journal {
         // A vote for a later height stays.
         if self.head.accepted.is_some_and(|accepted| accepted.height <= block.height()) {
             self.head.accepted = None;
-            draft.slot = VoteChange::Delete;
+            draft.vote = VoteChange::Delete;
         }
         draft.blocks.push(block);
     }
@@ -346,7 +348,7 @@ impl Journal {
     /// Turns `draft` into one write: appends, the next part of a checkpoint, trims, and the new head. `before` is the
     /// head that the store has until this write.
     fn build_plan(&mut self, before: &Head, draft: WriteDraft) -> Plan {
-        let WriteDraft { blocks, log, mut extras, refused, slot, horizons, mut fields } = draft;
+        let WriteDraft { blocks, log, mut extras, refused, vote, horizons, mut fields } = draft;
         let mut appends = Vec::new();
         for block in blocks {
             let id = block.height().0;
@@ -356,7 +358,8 @@ impl Journal {
         }
         // Entries and refusals that the same write would trim are not written.
         if let (Some((first, groups)), Some(id)) = (log, self.head.last_log_record()) {
-            extras.push(groups.iter().map(Vec::len).sum(), 0, 0);
+            extras.pad_to(groups.iter().map(Vec::len).sum());
+            // Entries that wait for a higher format level than the chain's get a record that older releases refuse.
             let bytes = match record::is_log_ahead(&groups, &extras, self.head.level) {
                 true => Payload::Encoded(record::log_ahead(&Stream::Log.key(id), first, &groups, &extras)),
                 false => Payload::Log(first, groups, extras),
@@ -372,16 +375,13 @@ impl Journal {
             }
         }
         let mut trims = Vec::new();
-        if let Some(part) = self.unwritten.current.parts.pop_front() {
+        if let Some(part) = self.unwritten.take_part() {
             let height = part.at.height;
             appends.push(self.append_part(part));
-            let Unwritten { current, first, next } = &mut self.unwritten;
-            if current.complete && current.parts.is_empty() {
-                let last = self.head.state_last;
-                self.head.saved = Some(Saved { height, first: *first, last });
-                trims.push((Stream::State, *first));
-                *current = std::mem::take(next);
-                *first = last + 1;
+            let last = self.head.state_last;
+            if let Some(first) = self.unwritten.finish_if_written(last) {
+                self.head.saved = Some(Saved { height, first, last });
+                trims.push((Stream::State, first));
             }
         }
         if self.head.log_first != before.log_first {
@@ -390,7 +390,7 @@ impl Journal {
         if self.head.refused_first != before.refused_first {
             trims.push((Stream::Refused, self.head.refused_first));
         }
-        fields.extend(match slot {
+        fields.extend(match vote {
             VoteChange::Keep => None,
             VoteChange::Store(slot) => Some((field::SLOT.to_owned(), Some(Payload::Slot(slot)))),
             VoteChange::Delete => Some((field::SLOT.to_owned(), None)),

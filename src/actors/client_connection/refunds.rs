@@ -5,8 +5,9 @@
 //! - [`Service::settlement_for_refunds`] asks for a settlement if the payment is unknown here, because it may be in the
 //!   log of another site (R15, A4).
 //!
-//! A *leg* is one payment or refund of an order, with a *part* for each of the customer's accounts. A leg `is_alone` if
-//! this site may decide it without the others.
+//! A refund runs against its sale: its `from` is the shop's account, and its `to` is the customer's, which was the
+//! *payer* of the sale. A *leg* is one payment or refund of an order. Its `parts` are one request for each of the
+//! customer's accounts. A leg `is_alone` if this site may decide it without the others.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,9 +26,9 @@ impl Service {
     /// Rewrites each refund so that it names the accounts of its payment: the replaced account that has paid, and the
     /// shop's account that was paid.
     pub(super) async fn find_sales(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
-        let is_as_sent = |part: &Described| part.details.replaces.is_none() && part.details.paid_to.is_none();
-        let is_open = |leg: &&mut Leg| leg.payment.details.refund_of.is_some() && leg.parts().all(is_as_sent);
-        let refunds: Vec<_> = legs.iter_mut().filter(is_open).collect();
+        let is_unresolved = |part: &Described| part.details.replaces.is_none() && part.details.paid_to.is_none();
+        let needs_search = |leg: &&mut Leg| leg.payment.details.refund_of.is_some() && leg.parts().all(is_unresolved);
+        let refunds: Vec<_> = legs.iter_mut().filter(needs_search).collect();
         let (height, pairs) = self.ports.replacements.send(ReadReplacements).await.map_err(|_| stopped())?;
         let mut unsettled = Replacements::default();
         pairs.into_iter().for_each(|(old, new)| unsettled.add(old, new));
@@ -35,9 +36,10 @@ impl Service {
         let question = |reply_to| Question::Payers(queries, unsettled, reply_to);
         let mut answers = self.ask_for_order(index, question, Some(height)).await?.into_iter();
         for leg in refunds {
+            // Each part has one answer: the account that it names, and the accounts that this one has replaced.
             let mut payers: Vec<_> = answers.by_ref().take(leg.parts().count()).collect();
-            for of_payee in &mut payers {
-                self.add_own_sales(&leg.payment, of_payee).await?;
+            for possible_payers in &mut payers {
+                self.add_own_sales(&leg.payment, possible_payers).await?;
             }
             assign_payers(leg, &payers);
             if leg.parts().any(|part| part.details.paid_to.is_some()) {
@@ -49,15 +51,15 @@ impl Service {
 
     /// Adds the payments that this node has approved, and that its index may lack.
     async fn add_own_sales(&self, refund: &Described, payers: &mut [PossiblePayer]) -> Result<(), Failure> {
-        let own = refund.request.from;
-        let is_as_named = matches!(payers, [only] if only.payee.is_none_or(|payee| payee == own));
-        let Some(id) = refund.details.refund_of.filter(|_| !is_as_named) else { return Ok(()) };
+        let shop = refund.request.from;
+        let has_no_choice = matches!(payers, [only] if only.payee.is_none_or(|payee| payee == shop));
+        let Some(id) = refund.details.refund_of.filter(|_| !has_no_choice) else { return Ok(()) };
         let ids = payers.iter().map(|payer| (id, self.own_part_of(payer.account))).collect();
         let (_, found) = self.ports.recall.send(Recall(ids)).await.map_err(|_| stopped())?;
         for (payer, found) in payers.iter_mut().zip(found) {
             let approved = found.filter(|found| matches!(found.verdict, Verdict::Approved(_)));
-            if approved.is_some_and(|found| found.to == own && found.amount > Amount::ZERO) {
-                payer.payee = Some(own);
+            if approved.is_some_and(|found| found.to == shop && found.amount > Amount::ZERO) {
+                payer.payee = Some(shop);
             }
         }
         Ok(())
@@ -72,15 +74,16 @@ impl Service {
         let Some(until) = self.first_deadline_of_unknown(legs).await? else { return Ok(None) };
         let left = Duration::from_millis(until.0.saturating_sub(self.ports.steady.now().0));
         if legs.iter().any(|leg| leg.manner.is_alone) {
-            // The Ledger refuses for good, by what it knows (A2).
+            // Waits briefly, and leaves half of the time for the decision. If the settlement fails, the Ledger decides
+            // by what it knows, and its refusal is final (A2).
             let within = Duration::from_millis(PATIENCE_MS).min(left / 2);
             return Ok((!self.is_cut_off().await?).then_some(AwaitedSettlement { within, optional_from: Deadline(0) }));
         }
         let within = match until {
             Deadline::NEVER => SETTLED_WITHIN,
+            // The wait ends just after the deadline, so that the Ledger's refusal is final (R10).
             _ => left.min(WITHIN_MAX) + Duration::from_millis(1),
         };
-        // The Ledger refuses for good because of the deadline (R10).
         Ok(Some(AwaitedSettlement { within, optional_from: until }))
     }
 
@@ -128,7 +131,8 @@ fn assign_payers(leg: &mut Leg, payers: &[Vec<PossiblePayer>]) {
     let mut parts = Vec::new();
     for (named, payers) in leg.parts().zip(payers) {
         let count = parts.len();
-        for &PossiblePayer { account, payee } in payers.iter().filter(|payer| payer.payee.is_some()) {
+        let has_paid = |payer: &&PossiblePayer| payer.payee.is_some();
+        for &PossiblePayer { account, payee } in payers.iter().filter(has_paid) {
             let mut part = named.clone();
             part.details.replaces = (account != named.request.to).then(|| account.into());
             part.details.paid_to = payee.filter(|payee| *payee != named.request.from).map(Box::new);
@@ -136,10 +140,11 @@ fn assign_payers(leg: &mut Leg, payers: &[Vec<PossiblePayer>]) {
             parts.extend(gets_part.then_some(part));
         }
         if parts.len() == count {
+            // None of them is known to have paid. The Ledger decides the part as it was sent.
             parts.push(named.clone());
         }
     }
-    // A hold and its charge have one entry.
+    // A refund that is held, or paid out of a hold, is a single entry, so it goes to the first payer only.
     let mut parts = parts.into_iter().take(if leg.payment.details.has_terms() { 1 } else { usize::MAX });
     if let Some(first) = parts.next() {
         leg.payment = first;

@@ -47,6 +47,7 @@ impl<V> AccountsBuilder<V> {
         rows.dedup_by(|later, earlier| {
             let is_same = packer.compare(&later.0, &earlier.0).is_eq();
             if is_same {
+                // `dedup_by` keeps the earlier row, so the later value moves there.
                 std::mem::swap(later, earlier);
             }
             is_same

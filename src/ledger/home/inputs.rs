@@ -1,6 +1,9 @@
 //! What a node tells its home besides orders and blocks: the time, its settings, and news about limited sites.
 //!
-//! Each input goes to the concern that keeps it. None makes an entry or an answer.
+//! Each input goes to the field of [`Home`] that owns it. None makes an entry or an answer.
+//!
+//! An *allowance* is what a limited site may still spend. Its *backlog* is the entries that wait for more allowance. A
+//! [`Lack`] is the request of a site for money from other sites.
 
 use std::collections::{BTreeMap, BTreeSet};
 

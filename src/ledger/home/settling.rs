@@ -1,8 +1,9 @@
 //! The ledger's part in Paxos rounds: it offers its log, composes blocks, and checks blocks of other nodes (R4, R5). It
 //! also proposes changes of the bank itself (R14, R16).
 //!
-//! A *horizon* is the last id that a lost store, or a node that leaves, may have decided. A *raise* is the block that
-//! lifts the format level of the chain. A [`Delta`] is the effect of a checked block on the balances.
+//! A *raise* is the block that lifts the format level of the chain. A [`Delta`] is the effect of a checked block on the
+//! balances. A change that gives up a store has a *horizon*, the last id that this store may have decided. The home that
+//! takes over executes no unknown id up to there.
 
 mod apply;
 pub(super) mod saving;
@@ -12,10 +13,12 @@ use std::sync::Arc;
 
 use super::limited::AllowedLogs;
 use super::{Home, Mode};
-use crate::ledger::compose::{compose, compose_unasked};
+use crate::ledger::compose::{compose, compose_offered};
 use crate::ledger::entry::OPERATION_BYTES_MAX;
 use crate::ledger::ignored_in_eq::IgnoredInEq;
-use crate::ledger::{Block, BlockFault, Change, Composition, Delta, LogOffer, Logs, Removal, Replacement, Value};
+use crate::ledger::{
+    Block, BlockFault, Candidate, Change, Composition, Delta, LogOffer, Logs, Removal, Replacement, Value,
+};
 use crate::types::{Hash, NodeId};
 
 /// Work on the next block that need not be repeated when it is applied.
@@ -41,13 +44,13 @@ impl Home {
         self.local.book.offer(self.local.log_first(), (self.limits.block_bytes_max / OPERATION_BYTES_MAX).max(1))
     }
 
-    /// Checks a proposed block against this node's state.
+    /// Checks a proposed block against this node's state, before the Acceptor votes for it.
     pub fn check(&mut self, block: &Block) -> Result<(), BlockFault> {
         // The result of an earlier check is still valid, because each applied block removes it.
         if !self.next_block.checked.0.as_ref().is_some_and(|delta| delta.is_for_block(block)) {
             self.next_block.checked.0 = Some(self.local.bank.check(block)?);
         }
-        self.record_vote(block);
+        self.note_own_removal(block);
         Ok(())
     }
 
@@ -55,7 +58,8 @@ impl Home {
     pub fn compose(&mut self, logs: &Logs) -> Composition {
         let AllowedLogs { logs, cut } = self.limited.cut_to_limits(&self.local, &mut self.links, logs);
         let mut composition = self.compose_from(&logs);
-        // These sites count as not heard. `rejected` would stop them, and `left_out` would delay all refusals (R9).
+        // These sites count as not heard. `rejected` would stop them, and `left_out` would delay all refusals (R9). The
+        // Proposer reads only who is excluded, and not the fault.
         composition.excluded.extend(cut.into_iter().map(|origin| (origin, BlockFault::UnknownOrigin { origin })));
         composition
     }
@@ -65,33 +69,45 @@ impl Home {
         if matches!(self.local.mode, Mode::Outdated { .. }) {
             return self.compose_nothing(logs);
         }
+        // The log of this home, or of a node that withholds its own, may have entries that need a higher level.
         let raise = self.local.missing_level().or_else(|| self.local.level_for_withheld(logs)).map(Change::Level);
+        match logs {
+            Logs::Collected(candidates) => self.compose_collected(candidates, raise),
+            Logs::Offered(offered) => self.compose_offered(offered, raise.is_some()),
+        }
+    }
+
+    /// Composes a block without a collection. Such a block has only entries, and never a change.
+    fn compose_offered(&mut self, offered: &BTreeMap<NodeId, Arc<LogOffer>>, waits_for_raise: bool) -> Composition {
         let (log, own) = self.local.book.whole_log(self.local.me);
-        let log = if raise.is_some() { &[] } else { log };
-        let block_bytes_max = self.limits.block_bytes_max;
-        let (composition, delta) = match logs {
-            Logs::Collected(candidates) => {
-                compose(&self.local.bank, candidates, Some(own), self.local.voters, block_bytes_max)
-            }
-            Logs::Offered(offered) => compose_unasked(&self.local.bank, offered, log, own, block_bytes_max),
-        };
+        let log = if waits_for_raise { &[] } else { log };
+        let (composition, delta) = compose_offered(&self.local.bank, offered, log, own, self.limits.block_bytes_max);
         self.next_block.checked.0 = delta;
-        if let (Logs::Offered(_), Value::Built(block)) = (logs, &composition.value) {
+        if let Value::Built(block) = &composition.value {
             self.next_block.composed.0 = Some(block.hash());
         }
-        // The log of this home, or the change that an operator has requested, waits for the raise.
-        let waiting = raise.is_some().then_some(self.local.me);
-        match (logs, raise.or_else(|| self.change_to_propose())) {
+        composition
+    }
+
+    /// Composes a block from the PROMISEs of a collection. A raise comes before an operator's change, and both come
+    /// before entries.
+    fn compose_collected(&mut self, promised: &BTreeMap<NodeId, Arc<Candidate>>, raise: Option<Change>) -> Composition {
+        let (_, own) = self.local.book.whole_log(self.local.me);
+        let block_bytes_max = self.limits.block_bytes_max;
+        let (composition, delta) = compose(&self.local.bank, promised, Some(own), self.local.voters, block_bytes_max);
+        self.next_block.checked.0 = delta;
+        // This home may have withheld its log from its own PROMISE.
+        let own_left_out = raise.is_some().then_some(self.local.me);
+        match raise.or_else(|| self.change_to_propose()) {
+            None => composition,
             // V1: voters that are switched off would stop the bank.
-            (Logs::Collected(promised), Some(Change::Voters(new))) if !new.has_majority_among(promised.keys()) => {
-                composition
-            }
-            (Logs::Collected(candidates), Some(change)) => {
+            Some(Change::Voters(new)) if !new.has_majority_among(promised.keys()) => composition,
+            Some(change) => {
                 let has_entries = |log: &LogOffer| log.truncated || !log.operations.is_empty();
-                let origins = candidates.iter().filter(|(_, candidate)| has_entries(&candidate.log));
-                self.compose_change(composition, change, origins.map(|(node, _)| *node).chain(waiting).collect())
+                let origins = promised.iter().filter(|(_, candidate)| has_entries(&candidate.log));
+                let left_out = origins.map(|(node, _)| *node).chain(own_left_out).collect();
+                self.compose_change(composition, change, left_out)
             }
-            _ => composition,
         }
     }
 
@@ -122,15 +138,19 @@ impl Home {
         // The change may conflict with an earlier change by another node.
         let Ok(delta) = self.local.bank.check(&block) else { return composition };
         self.next_block.checked.0 = Some(delta);
-        self.record_vote(&block);
+        self.note_own_removal(&block);
         Composition { value: Value::Built(Arc::new(block)), left_out, ..composition }
     }
 
     /// Returns the change that an operator waits for, if the chain does not contain it yet.
     fn change_to_propose(&self) -> Option<Change> {
         let change = self.membership.requested_change()?;
+        self.is_missing_in_chain(change).then(|| self.with_present_values(change.clone()))
+    }
+
+    fn is_missing_in_chain(&self, change: &Change) -> bool {
         let bank = &self.local.bank;
-        let is_missing = match change {
+        match change {
             Change::Level(level) => *level > bank.level(),
             Change::Replace(to) => bank.members().store_of(to.node) != Some(to.incarnation),
             Change::Add(new) => !bank.watermarks().contains_key(&new.node),
@@ -142,8 +162,11 @@ impl Home {
             Change::FurtherUnit(further) => !bank.units().further().contains(further),
             // A later rule may have replaced this one. It must not come back once its operator has the answer.
             Change::Expiry(rule) => self.is_change_awaited() && !bank.expiry_rules().contains(rule),
-        };
-        let mut change = change.clone();
+        }
+    }
+
+    /// Fills in the fields of a change that depend on the moment of its proposal.
+    fn with_present_values(&self, mut change: Change) -> Change {
         match &mut change {
             Change::Replace(Replacement { node, horizon, .. }) => {
                 *horizon = self.clock.horizon_for_new_store(&self.local, &self.limited, *node)
@@ -151,7 +174,7 @@ impl Home {
             Change::Remove(Removal { node, horizon, .. }) => {
                 *horizon = self.clock.horizon_for_heir(&self.local, &self.limited, &self.memory, *node)
             }
-            Change::Supply(supply) => supply.before = bank.totals().of(supply.to),
+            Change::Supply(supply) => supply.before = self.local.bank.totals().of(supply.to),
             Change::Level(_)
             | Change::Add(_)
             | Change::Voters(_)
@@ -160,6 +183,6 @@ impl Home {
             | Change::FurtherUnit(_)
             | Change::Expiry(_) => {}
         }
-        is_missing.then_some(change)
+        change
     }
 }

@@ -7,12 +7,12 @@ use crate::types::Height;
 
 /// The unwritten parts of one checkpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct UnwrittenCheckpoint {
-    pub(super) parts: VecDeque<Checkpoint>,
+struct UnwrittenCheckpoint {
+    parts: VecDeque<Checkpoint>,
     /// The height of the checkpoint's state, or `None` if no part has arrived.
     height: Option<Height>,
     /// True if no more parts will arrive.
-    pub(super) complete: bool,
+    complete: bool,
 }
 
 impl UnwrittenCheckpoint {
@@ -32,12 +32,12 @@ impl UnwrittenCheckpoint {
 /// Queue of checkpoints. Each write of the journal contains one part.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Unwritten {
-    pub(super) current: UnwrittenCheckpoint,
+    current: UnwrittenCheckpoint,
     /// Number of the current checkpoint's first part.
-    pub(super) first: u64,
+    first: u64,
     /// The newest checkpoint that arrived since. It does not replace the current one: if writes are large, a new
     /// checkpoint always arrives before the last one is written, and none would ever be completed.
-    pub(super) next: UnwrittenCheckpoint,
+    next: UnwrittenCheckpoint,
 }
 
 impl Unwritten {
@@ -50,5 +50,25 @@ impl Unwritten {
             // The last part of this checkpoint also trims the parts of an earlier, incomplete one.
             self.first = number;
         }
+    }
+
+    /// Returns true if a part waits to be written.
+    pub(super) fn has_parts(&self) -> bool {
+        !self.current.parts.is_empty()
+    }
+
+    /// Removes and returns the next part to write.
+    pub(super) fn take_part(&mut self) -> Option<Checkpoint> {
+        self.current.parts.pop_front()
+    }
+
+    /// Turns to the next checkpoint if the part with the number `last` has completed the current one. Returns the number
+    /// of the completed checkpoint's first part.
+    pub(super) fn finish_if_written(&mut self, last: u64) -> Option<u64> {
+        if !self.current.complete || self.has_parts() {
+            return None;
+        }
+        self.current = std::mem::take(&mut self.next);
+        Some(std::mem::replace(&mut self.first, last + 1))
     }
 }

@@ -3,6 +3,17 @@
 //! A home of an older release speaks an older *version* of the client protocol, and lacks the later calls. So each
 //! request names the lowest version that it needs, with the advice for a home that is too old. A *leg* is one payment,
 //! hold or refund.
+//!
+//! | version | constants | a home takes |
+//! |---|---|---|
+//! | 4 | `TAKES_DETAILS` | references, notes and refunds |
+//! | 5 | `TAKES_HOLDS` | holds, groups, and states of accounts |
+//! | 6 | `PAYS_UP_TO` | a payment up to a price |
+//! | 7 | `DECIDES_ALONE`, `BALANCES`, `READS_EXTENDED` | a payment that it decides alone; several payers; long names |
+//! | 8 | `ORDERS` | legs with any options in one call; a reference with any request |
+//! | 9 | `SCHEDULES` | ends and refills |
+//!
+//! A leg is *simple* if it has one payer and a fixed price, and *ordinary* if it has no other option either.
 
 use std::borrow::Cow;
 
@@ -118,38 +129,46 @@ pub(in crate::client) struct LegRequest<'a> {
     pub(in crate::client) tells_balance: bool,
 }
 
+impl LegRequest<'_> {
+    /// Returns the version that an ordinary leg needs for its group or its details.
+    fn version_of_ordinary(&self, details: &Details) -> (u32, &'static str) {
+        if self.is_together() {
+            (TAKES_HOLDS, "it cannot make payments together; run a later version of paxbank there")
+        } else if details.has_terms() {
+            (TAKES_HOLDS, "it does not support holds; run a later version of paxbank there")
+        } else if !details.is_empty() {
+            (TAKES_DETAILS, "it does not support references, notes and refunds; run a later version of paxbank there")
+        } else {
+            (Self::VERSION, Self::TOO_OLD)
+        }
+    }
+
+    /// Returns the version that any other leg needs. Older homes take its options only for a single payment.
+    fn version_of_options(&self, details: &Details) -> (u32, &'static str) {
+        let leg = self.leg;
+        let is_refund_up_to = leg.manner.pays_part && leg.is_refund();
+        if self.is_together() || details.has_terms() || is_refund_up_to {
+            (ORDERS, "it does not support these options together; run a later version of paxbank there")
+        } else if leg.is_simple() && leg.manner == Manner::UP_TO {
+            (PAYS_UP_TO, "it cannot pay up to a price; run a later version of paxbank there")
+        } else if leg.is_simple() && leg.manner.is_alone {
+            (DECIDES_ALONE, "it cannot decide alone; run a later version of paxbank there")
+        } else {
+            (BALANCES, "it cannot choose the payers or the price; run a later version of paxbank there")
+        }
+    }
+}
+
 impl ClientOrder for LegRequest<'_> {
     const PER_CALL_MAX: usize = TRANSFERS_MAX;
 
     fn version_of_call(&self) -> (u32, &'static str) {
         let leg = self.leg;
-        let details = &*details_for(CLIENT_PROTOCOL_VERSION, self.leg);
-        match leg.manner {
-            _ if leg.payment.details.reference_kind == ReferenceKind::Hold => {
-                (ORDERS, "it does not support references of holds; run a later version of paxbank there")
-            }
-            _ if leg.is_ordinary() => match (self.is_together(), details) {
-                (true, _) => (TAKES_HOLDS, "it cannot make payments together; run a later version of paxbank there"),
-                (_, details) if details.has_terms() => {
-                    (TAKES_HOLDS, "it does not support holds; run a later version of paxbank there")
-                }
-                (_, details) if details.is_empty() => (Self::VERSION, Self::TOO_OLD),
-                _ => (
-                    TAKES_DETAILS,
-                    "it does not support references, notes and refunds; run a later version of paxbank there",
-                ),
-            },
-            manner if self.is_together() || details.has_terms() || manner.pays_part && leg.is_refund() => {
-                (ORDERS, "it does not support these options together; run a later version of paxbank there")
-            }
-            Manner::UP_TO if leg.is_simple() => {
-                (PAYS_UP_TO, "it cannot pay up to a price; run a later version of paxbank there")
-            }
-            Manner { is_alone: true, .. } if leg.is_simple() => {
-                (DECIDES_ALONE, "it cannot decide alone; run a later version of paxbank there")
-            }
-            _ => (BALANCES, "it cannot choose the payers or the price; run a later version of paxbank there"),
+        if leg.payment.details.reference_kind == ReferenceKind::Hold {
+            return (ORDERS, "it does not support references of holds; run a later version of paxbank there");
         }
+        let details = &*details_for(CLIENT_PROTOCOL_VERSION, leg);
+        if leg.is_ordinary() { self.version_of_ordinary(details) } else { self.version_of_options(details) }
     }
 
     fn id(&self) -> TransferId {
@@ -170,11 +189,12 @@ impl ClientOrder for LegRequest<'_> {
 
     fn call_len(orders: impl Iterator<Item = Self>, version: u32) -> usize {
         let mut transfers = 0;
-        let mut are_plain = true;
+        // A call has room for more transfers if none of them has details.
+        let mut are_bare = true;
         let fits = |Self { leg, .. }: &Self| {
             transfers += 1 + leg.others.len();
-            are_plain &= leg.is_ordinary() && leg.payment.details.is_empty();
-            let transfers_max = if are_plain { TRANSFERS_MAX } else { DESCRIBED_MAX };
+            are_bare &= leg.is_ordinary() && leg.payment.details.is_empty();
+            let transfers_max = if are_bare { TRANSFERS_MAX } else { DESCRIBED_MAX };
             transfers <= transfers_max && (version >= ORDERS || leg.is_ordinary())
         };
         // An older home takes any other leg in a call of its own.
@@ -183,30 +203,36 @@ impl ClientOrder for LegRequest<'_> {
 
     fn ask(orders: &[Self], terms: Terms) -> CallBody {
         let Terms { wait, within_ms, version, .. } = terms;
-        let until_ms = terms.until_ms.unwrap_or(u64::MAX);
-        let legs = || orders.iter().map(|order| order.leg);
         // A single leg is not a group. It may be left over from a group whose other legs have been answered.
         let together = orders[0].is_together() && orders.len() > 1;
         let balance = orders[0].tells_balance && version >= ORDERS;
-        if balance || !legs().all(CheckedLeg::is_ordinary) {
-            let legs = legs().map(CheckedLeg::for_call).collect();
-            return match version {
-                ORDERS.. => CallBody::Order { wait, within_ms, until_ms, legs, together, balance },
-                _ => call_of_older_home(orders[0].leg, terms),
-            };
+        if !balance && orders.iter().all(|order| order.leg.is_ordinary()) {
+            return call_of_ordinary_legs(orders, together, terms);
         }
-        let mut transfers = Vec::with_capacity(orders.len());
-        legs().for_each(|leg| transfers.extend(leg.transfers()));
-        let mut details: Vec<_> = (0..).zip(legs().map(|leg| details_for(version, leg).into_owned())).collect();
-        // The details of the first leg carry the size of a group, so they stay even if they are empty.
-        details.retain(|(index, one)| (together && *index == 0) || !one.is_empty());
-        match details.first_mut() {
-            Some((_, first)) if together => first.together = u32::try_from(transfers.len()).unwrap_or(u32::MAX),
-            Some(_) => {}
-            None => return Transfer::ask(&transfers, terms),
+        if version < ORDERS {
+            // `call_len` has given this leg a call of its own.
+            return call_of_older_home(orders[0].leg, terms);
         }
-        CallBody::Pay { wait, within_ms, until_ms, transfers, details }
+        let until_ms = terms.until_ms.unwrap_or(u64::MAX);
+        let legs = orders.iter().map(|order| order.leg.for_call()).collect();
+        CallBody::Order { wait, within_ms, until_ms, legs, together, balance }
     }
+}
+
+/// Returns the call for ordinary legs: their transfers, and the details of those that have any.
+fn call_of_ordinary_legs(orders: &[LegRequest<'_>], together: bool, terms: Terms) -> CallBody {
+    let Terms { wait, within_ms, version, .. } = terms;
+    let legs = || orders.iter().map(|order| order.leg);
+    let mut transfers = Vec::with_capacity(orders.len());
+    legs().for_each(|leg| transfers.extend(leg.transfers()));
+    let mut details: Vec<_> = (0..).zip(legs().map(|leg| details_for(version, leg).into_owned())).collect();
+    // The details of the first leg carry the size of a group, so they stay even if they are empty.
+    details.retain(|(index, one)| (together && *index == 0) || !one.is_empty());
+    let Some((_, first)) = details.first_mut() else { return Transfer::ask(&transfers, terms) };
+    if together {
+        first.together = u32::try_from(transfers.len()).unwrap_or(u32::MAX);
+    }
+    CallBody::Pay { wait, within_ms, until_ms: terms.until_ms.unwrap_or(u64::MAX), transfers, details }
 }
 
 /// Returns the details of a leg without the keys that a home of this version does not know (K5).
@@ -253,15 +279,14 @@ impl ClientOrder for AccountRequest<'_> {
     const PER_CALL_MAX: usize = 1;
 
     fn version_of_call(&self) -> (u32, &'static str) {
-        match self.state {
-            _ if self.schedule.is_some() => {
-                (SCHEDULES, "it does not support ends and refills; run a later version of paxbank there")
-            }
-            _ if self.successor.is_some() => {
-                (ORDERS, "it cannot replace accounts; run a later version of paxbank there")
-            }
-            Some(_) => (TAKES_HOLDS, "it does not support frozen accounts; run a later version of paxbank there"),
-            None => (Self::VERSION, Self::TOO_OLD),
+        if self.schedule.is_some() {
+            (SCHEDULES, "it does not support ends and refills; run a later version of paxbank there")
+        } else if self.successor.is_some() {
+            (ORDERS, "it cannot replace accounts; run a later version of paxbank there")
+        } else if self.state.is_some() {
+            (TAKES_HOLDS, "it does not support frozen accounts; run a later version of paxbank there")
+        } else {
+            (Self::VERSION, Self::TOO_OLD)
         }
     }
 
@@ -285,13 +310,14 @@ impl ClientOrder for AccountRequest<'_> {
         }
         // An older home gets the request without its reference (K5).
         let reference = reference.filter(|_| version >= ORDERS);
-        // Only `Account` can name a successor. An empty reference stands for none.
-        match (reference.or(successor.map(|_| "")), state) {
-            (Some(reference), _) => {
-                CallBody::Account { id, account, state, reference: reference.into(), successor, wait, within_ms }
-            }
-            (None, Some(state)) => CallBody::Set { id, account, state, wait, within_ms },
-            (None, None) => CallBody::Open { id, account, wait, within_ms },
+        if reference.is_some() || successor.is_some() {
+            // An empty reference stands for none.
+            let reference = reference.unwrap_or_default().into();
+            return CallBody::Account { id, account, state, reference, successor, wait, within_ms };
+        }
+        match state {
+            Some(state) => CallBody::Set { id, account, state, wait, within_ms },
+            None => CallBody::Open { id, account, wait, within_ms },
         }
     }
 }
