@@ -1,4 +1,8 @@
 //! `paxbank node`: runs one node of a bank until a signal arrives.
+//!
+//! The node starts again within its process when it is *outdated*: the bank has other nodes now, or has admitted a new
+//! store for it. A *comeback* is such a restart of a shop whose bank was lost and restored (B8). The shop gets a new
+//! store, and its `Repeater` makes the approvals again that the restored bank lacks.
 
 mod access;
 mod comeback;
@@ -82,18 +86,17 @@ impl RunNode {
             match ended? {
                 NodeEnd::Stopped(report) => return Ok(report),
                 // The actors and sockets of the node have ended with the system.
-                NodeEnd::Outdated { ports: [peers, clients], http, met, admitted, keep_alive: given } => {
+                NodeEnd::Outdated { ports, met, admitted, keep_alive: until_restarted } => {
                     if let (Some(admitted), Some(mut comeback)) = (&admitted, flags.comeback()?) {
-                        comeback.begin(flags.origin()?.cluster(), admitted.genesis.cluster())?;
+                        let lost_bank = flags.origin()?.cluster();
+                        comeback.begin(lost_bank, admitted.genesis.cluster())?;
                     }
                     previous.admitted = admitted;
-                    keep_alive = Some(given);
+                    keep_alive = Some(until_restarted);
                     previous.met.extend(met);
                     previous.was_running = true;
                     info!(node = %flags.id, "the bank has changed: starting again");
-                    flags.peer_listen = Some(at_port(flags.peer_listen(), peers));
-                    flags.client_listen = at_port(&flags.client_listen, clients);
-                    flags.http_listen = flags.http_listen.zip(http).map(|(at, port)| at_port(&at, port));
+                    flags.keep_ports(ports);
                 }
             }
         }
@@ -116,20 +119,25 @@ enum NodeEnd {
     Stopped(Report),
     /// The bank has other nodes now, or has admitted this node's store. The node starts again in the same process.
     Outdated {
-        /// The ports for peers and for clients.
-        ports: [u16; 2],
-        /// The port for HTTP.
-        http: Option<u16>,
+        ports: BoundPorts,
         /// Nodes that connected, and knew this node with another store.
         met: BTreeSet<NodeId>,
+        /// The store to create for a restored bank.
         admitted: Option<Box<AdmittedStore>>,
         /// Signs of life for the supervisor until the node serves clients again.
         keep_alive: KeepAlive,
     },
 }
 
-/// Returns the address with another port. If the system has chosen a port, the node keeps it after a restart, because
-/// others know it.
+/// The ports on which a running node listens.
+#[derive(Clone, Copy)]
+struct BoundPorts {
+    peers: u16,
+    clients: u16,
+    http: Option<u16>,
+}
+
+/// Returns the address with another port.
 fn at_port(listen: &str, port: u16) -> String {
     listen.rsplit_once(':').map_or_else(|| listen.to_owned(), |(host, _)| format!("{host}:{port}"))
 }
@@ -145,7 +153,8 @@ async fn serve(
     // Signals during the start also end the node.
     let mut signals = Signals::new()?;
     let id = flags.id;
-    let can_return = matches!(flags.store(), Ok(StoreAddress::Redb(_)));
+    // Only a shop with an embedded store can make a comeback.
+    let can_come_back = matches!(flags.store(), Ok(StoreAddress::Redb(_)));
     let mut start = Box::pin(start(flags.clone(), previous));
     let (server, http) = tokio::select! {
         biased;
@@ -165,17 +174,20 @@ async fn serve(
         },
     };
     drop(keep_alive);
-    until_signal(server, http, can_return, signals, exit_at_once).await
+    until_signal(server, http, can_come_back, signals, exit_at_once).await
 }
 
+/// Binds the ports, opens and prepares the store, and starts the node and its HTTP server.
 async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Option<Served>), CommandFailure> {
     flags.check_addresses()?;
     let peers = flags.peers()?;
     let origin = flags.origin()?;
     let store = flags.store()?;
+
     // Listen first. A second process of the same node fails here, before it takes the store from the first one.
     let mut peer_listeners = listen(flags.peer_listen(), "--peer-listen").await?;
     let mut client_listeners = listen(&flags.client_listen, "--client-listen").await?;
+    // An unfinished comeback may have to move the old store aside, so it resumes before the store is opened.
     let repeater = flags.comeback()?.map(Comeback::resume).transpose()?.flatten();
     let access = flags.load_access()?;
     flags.dial_out |= access.as_ref().is_some_and(|access| access.now().identity().is_limited());
@@ -187,19 +199,21 @@ async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, O
     let peer_listener = peer_listeners.remove(0);
     let client_listener = client_listeners.remove(0);
     let client_address = (!flags.dial_out).then(|| flags.advertised(&client_listener)).transpose()?;
+
     let address = flags.redis.log_in(store).map_err(CommandFailure::usage)?;
     let id = flags.id;
     let cluster = origin.cluster();
     let configured_bank = origin.describe();
-    let cannot_start = |error: &StoreError| add_configured_bank(cannot_start(error), error, &configured_bank);
-    let disk = address.directory().cloned();
+    let store_failure = |error: &StoreError| add_configured_bank(cannot_start(error), error, &configured_bank);
+    let directory = address.directory().cloned();
     let mut store =
-        open_store(&address, &flags, cluster, previous.was_running).await.map_err(|error| cannot_start(&error))?;
+        open_store(&address, &flags, cluster, previous.was_running).await.map_err(|error| store_failure(&error))?;
     if let Some(admitted) = previous.admitted {
-        origin::create_admitted(&mut *store, id, *admitted).await.map_err(|error| cannot_start(&error))?;
+        origin::create_admitted(&mut *store, id, *admitted).await.map_err(|error| store_failure(&error))?;
     }
-    let genesis = origin.prepare(&mut *store, &flags, access.as_ref(), cannot_start).await?;
+    let genesis = origin.prepare(&mut *store, &flags, access.as_ref(), store_failure).await?;
     flags.check_floats(&genesis)?;
+
     let has_no_address = |node: &&NodeId| !flags.dial_out && **node != id && !peers.contains_key(node);
     let without_address = genesis.nodes().iter().filter(has_no_address).copied().collect();
     let kept = flags.kept_settings()?;
@@ -227,7 +241,7 @@ async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, O
         clients: client_listeners,
         others,
         access: access.clone(),
-        room: disk.clone().map(watch_free_space),
+        room: directory.clone().map(watch_free_space),
         floats: flags.floats,
         kept_names: flags.kept_names.into_iter().collect(),
         voter_addresses,
@@ -236,10 +250,13 @@ async fn start(mut flags: NodeFlags, previous: PreviousRun) -> Result<(Server, O
         own_client: repeater.as_ref().map(Repeater::own_client),
         keeper: kept.map(KeptSettings::start_keeper).transpose()?,
     };
-    let server = Server::start_at(config, more, Entropy::from_os()).await.map_err(|error| cannot_start(&error))?;
+
+    let server = Server::start_at(config, more, Entropy::from_os()).await.map_err(|error| store_failure(&error))?;
     warn_of_missing_peers(&server, without_address);
-    repeater.map(|repeater| repeater.start(&server, access.as_ref())).transpose()?;
-    let http = http.map(|sockets| sockets.serve(&server, access, disk.into_iter().collect())).transpose()?;
+    if let Some(repeater) = repeater {
+        repeater.start(&server, access.as_ref())?;
+    }
+    let http = http.map(|sockets| sockets.serve(&server, access, directory.into_iter().collect())).transpose()?;
     Ok((server, http))
 }
 
@@ -277,12 +294,19 @@ fn warn_of_missing_peers(server: &Server, mut without_address: Vec<NodeId>) {
     }
     without_address.retain(|node| server.node().summary().nodes.contains(node));
     if !without_address.is_empty() {
-        let nowhere = nodes_text(&without_address);
-        warn!("no --peer says where {nowhere} is: this node waits for it to connect, if it has not left the bank");
+        let names = nodes_text(&without_address);
+        warn!("no --peer says where {names} is: this node waits for it to connect, if it has not left the bank");
     }
 }
 
 impl NodeFlags {
+    /// Makes the next start use the same ports. The system may have chosen them, and others know them by now.
+    fn keep_ports(&mut self, ports: BoundPorts) {
+        self.peer_listen = Some(at_port(self.peer_listen(), ports.peers));
+        self.client_listen = at_port(&self.client_listen, ports.clients);
+        self.http_listen = self.http_listen.take().zip(ports.http).map(|(at, port)| at_port(&at, port));
+    }
+
     /// Returns the facts about the bank that these settings add to the genesis. `named` are the peers with an address.
     fn others<'a>(&self, genesis: &Genesis, named: impl Iterator<Item = &'a NodeId>, met: BTreeSet<NodeId>) -> Others {
         let names = named.copied().filter(|peer| self.dial_out || !genesis.nodes().contains(peer)).collect();
@@ -292,6 +316,7 @@ impl NodeFlags {
         Others { never_came, no_new_bank, dials_out, ..Others::new(names, met, LISTEN_FIRST) }
     }
 
+    /// Returns the address that the node announces to clients.
     fn advertised(&self, listener: &TcpListener) -> Result<String, CommandFailure> {
         if let Some(address) = &self.client_advertise {
             return Ok(address.clone());
@@ -307,11 +332,12 @@ impl NodeFlags {
 }
 
 /// Waits until the node has to start again: with links to further nodes, or with a new store in a restored bank.
-async fn until_outdated(server: &Server, can_return: bool) -> (BTreeSet<NodeId>, Option<Box<AdmittedStore>>) {
+/// Returns the fields `met` and `admitted` of [`NodeEnd::Outdated`].
+async fn until_outdated(server: &Server, can_come_back: bool) -> (BTreeSet<NodeId>, Option<Box<AdmittedStore>>) {
     tokio::select! {
         biased;
         met = server.let_in() => (met, None),
-        Some(admitted) = server.returned(), if can_return => (BTreeSet::new(), Some(admitted.into())),
+        Some(admitted) = server.returned(), if can_come_back => (BTreeSet::new(), Some(admitted.into())),
     }
 }
 
@@ -323,25 +349,28 @@ async fn until_outdated(server: &Server, can_return: bool) -> (BTreeSet<NodeId>,
 async fn until_signal(
     server: Server,
     http: Option<Served>,
-    can_return: bool,
+    can_come_back: bool,
     mut signals: Signals,
     exit_at_once: &Cell<bool>,
 ) -> Result<NodeEnd, CommandFailure> {
     let supervisor = Supervisor::of_environment();
-    let signal = tokio::select! {
+    let cause = tokio::select! {
         biased;
         signal = signals.next() => signal,
         never = supervisor.watch(&server) => match never {},
         () = server.overtaken() => "another process of this node took over",
-        (met, admitted) = until_outdated(&server, can_return) => {
+        (met, admitted) = until_outdated(&server, can_come_back) => {
             let keep_alive = supervisor.starting_again();
-            let ports = [server.peer_address().port(), server.client_address().port()];
-            let at = http.as_ref().map(|http| http.address().port());
+            let ports = BoundPorts {
+                peers: server.peer_address().port(),
+                clients: server.client_address().port(),
+                http: http.as_ref().map(|http| http.address().port()),
+            };
             if let Some(http) = http {
                 http.stop(false).await;
             }
             server.stop_to_start_again().await;
-            return Ok(NodeEnd::Outdated { ports, http: at, met, admitted, keep_alive });
+            return Ok(NodeEnd::Outdated { ports, met, admitted, keep_alive });
         }
     };
     supervisor.stopping();
@@ -349,7 +378,7 @@ async fn until_signal(
         return Err(CommandFailure::damage("the node ended without reporting a reason"));
     };
     let Status { node, state, mut height, mut tip, reason, .. } = status;
-    info!("{signal}: stopping; a second signal ends this process at once");
+    info!("{cause}: stopping; a second signal ends this process at once");
     let stopped = async {
         // HTTP requests in progress still get their answers.
         if let Some(http) = http {

@@ -1,5 +1,7 @@
 //! Lists of accounts and of payments, in pages. A page names the point at which the next one begins. That point is the
 //! same at every node, and new accounts and payments do not move it.
+//!
+//! "Version" is the first version of the client protocol that has a field.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -34,13 +36,13 @@ pub struct AccountsQuery {
     pub count: u64,
     /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
     pub seen: Height,
-    /// A part of `NAME@NODE`. Case does not matter. Nodes before version 9 ignore it, so the client applies it, too.
+    /// Text within `NAME@NODE`. Case does not matter. Nodes before version 9 ignore it, so the client applies it, too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub contains: Option<Box<str>>,
     /// The state of the accounts. The client applies this condition to the pages of the node.
     #[serde(skip)]
     pub state: Option<AccountState>,
-    /// Only accounts that have not expired yet, and will have at this time. The client applies this condition, too.
+    /// Only accounts that have not expired yet, and will have at this time. Only the client applies this condition.
     #[serde(skip)]
     pub expires_before_ms: Option<u64>,
 }
@@ -101,7 +103,7 @@ pub struct ListedAccount {
     /// The sum of its open holds.
     pub held: Amount,
     /// The sum of its open advances. Version 8.
-    #[serde(default, skip_serializing_if = "is_nothing")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub owed: Amount,
     /// The first moment at which it has expired, in milliseconds since 1970. Version 9.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -114,7 +116,7 @@ pub struct ListedAccount {
     pub refill: Option<Refill>,
 }
 
-fn is_nothing(amount: &Amount) -> bool {
+fn is_zero(amount: &Amount) -> bool {
     *amount == Amount::ZERO
 }
 
@@ -154,7 +156,7 @@ pub struct PaymentsQuery {
     pub payee: Option<AccountId>,
     /// The whole reference, in any spelling that looks the same.
     pub reference: Option<Box<str>>,
-    /// A part of the note. Case does not matter.
+    /// Text within the note. Case does not matter.
     pub note: Option<Box<str>>,
     /// The smallest amount.
     pub min_amount: Amount,
@@ -344,7 +346,8 @@ impl FromStr for PaymentCursor {
         let mut number = || parts.next().and_then(|text| text.parse().ok()).ok_or(CursorError);
         let height = Height(number()?);
         let position = number()?;
-        Ok(CursorRecord(height, position, parts.next().map(str::parse).transpose().map_err(|_| CursorError)?).into())
+        let node = parts.next().map(str::parse).transpose().map_err(|_| CursorError)?;
+        Ok(CursorRecord(height, position, node).into())
     }
 }
 

@@ -40,20 +40,10 @@ impl Handler<ReadStatus> for Board {
     fn handle(&mut self, _: ReadStatus, _: &mut Context<Self>) -> Self::Result {
         let longest = self.heights.values().max().copied().unwrap_or_default();
         let behind = longest.0.saturating_sub(self.status.height.0);
-        let index = self.index_health.as_ref().filter(|_| self.status.state == State::Ready);
-        let troubles = || join_reasons([self.trouble(), index.and_then(IndexHealth::trouble)]);
-        let reason = self.status.reason.clone().or_else(|| join_reasons([troubles(), self.remark.clone()]));
-        let readable_levels = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
-        // The level of the chain is known to the store, and not to the Board.
-        let mut levels = Levels::new(LEVEL_FIRST, readable_levels.chain([(self.status.node, LEVEL_NEWEST)]).collect());
-        levels.voters.clone_from(&self.voters);
-        if let Some(totals) = &self.money {
-            levels.set_totals(totals);
-        }
         MessageResult(Status {
             behind,
-            reason,
-            levels: Some(levels),
+            reason: self.status_reason(),
+            levels: Some(self.format_levels()),
             peers: self.peers(),
             access: self.access(),
             ..self.status.clone()
@@ -62,20 +52,45 @@ impl Handler<ReadStatus> for Board {
 }
 
 impl Board {
-    /// Returns the part of the status about access, which also carries `peers_at` and the warning of a filling disk.
-    /// Returns `None` if there is nothing to report.
+    /// Returns the reason that the status already has, or else the troubles of the node and its index, and the remark.
+    fn status_reason(&self) -> Option<String> {
+        if let Some(reason) = &self.status.reason {
+            return Some(reason.clone());
+        }
+        let index = self.index_health.as_ref().filter(|_| self.status.state == State::Ready);
+        let troubles = join_reasons([self.trouble(), index.and_then(IndexHealth::trouble)]);
+        join_reasons([troubles, self.remark.clone()])
+    }
+
+    /// Returns the format level that each node can read. `Levels` also carries the voters and the totals of money.
+    fn format_levels(&self) -> Levels {
+        let readable_levels = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
+        // `LEVEL_FIRST` is a placeholder for the level of the chain, which the store knows and the Board does not.
+        let mut levels = Levels::new(LEVEL_FIRST, readable_levels.chain([(self.status.node, LEVEL_NEWEST)]).collect());
+        levels.voters.clone_from(&self.voters);
+        if let Some(totals) = &self.money {
+            levels.set_totals(totals);
+        }
+        levels
+    }
+
+    /// Returns the status of access control, or `None` if there is nothing to report.
+    ///
+    /// `AccessStatus` also carries unrelated facts: the address for peers, the sites that wait for their limits,
+    /// guessed times, the risk of beginning the bank again (V7), and the warning of a filling disk.
     fn access(&self) -> Option<AccessStatus> {
         let mut status = AccessStatus::default();
         match &self.access {
             Some(access) => status = access.now().status(),
+            // Without access control, every machine that reaches the node can do everything.
             None => status.open = self.is_reachable,
         }
-        status.peers_at = self.peers_at.clone().filter(|_| !self.is_founder || self.voters.contains(&self.status.node));
+        let is_added_or_named_voter = !self.is_founder || self.voters.contains(&self.status.node);
+        status.peers_at = self.peers_at.clone().filter(|_| is_added_or_named_voter);
         status.waiting.clone_from(&self.waiting_sites);
         status.guesses.clone_from(&self.time.saved.guesses);
         status.may_begin_anew = self.founds_alone && !self.no_new_bank;
-        let troubles = status.trouble.into_iter().chain(self.room.low_space_warning());
-        status.trouble = troubles.reduce(|one, other| format!("{one}; {other}"));
+        status.trouble = join_reasons([status.trouble, self.room.low_space_warning()]);
         Some(status).filter(|status| *status != AccessStatus::default())
     }
 
@@ -108,7 +123,7 @@ impl Board {
         }
     }
 
-    /// Returns the reason why a node that has not stopped does less than its state promises.
+    /// Returns the most urgent problem of a running node, as a text for the operator.
     fn trouble(&self) -> Option<String> {
         let Status { state, peers_up, .. } = &self.status;
         if let Some(heir) = self.status.heirs.get(&self.status.node) {
@@ -139,17 +154,7 @@ impl Board {
                     .to_owned(),
             ),
             State::Ready if self.begins_alone && self.status.homes.len() > 1 && self.voters.is_empty() => {
-                let Status { node, homes, .. } = &self.status;
-                let others = homes
-                    .keys()
-                    .filter(|other| *other != node)
-                    .map(|other| format!(" {}", option("peer", format!("{other}=HOST:PORT"))));
-                Some(format!(
-                    "its settings name no other node: if it lost its store, it would begin the bank again, and its customers' money would be \
-                     spent twice; add to them: {}{}",
-                    option("founders", node),
-                    others.collect::<String>()
-                ))
+                Some(self.advice_to_name_peers())
             }
             State::Ready if has_vote && self.peers_at.as_deref().is_some_and(is_dial_out) => {
                 Some("it has a vote, and no node can dial it: leave out --dial-out, or name other voters".to_owned())
@@ -157,6 +162,21 @@ impl Board {
             // The warning comes before the disk is full.
             _ => self.room.critical_space_warning(),
         }
+    }
+
+    /// Returns the advice for a node whose settings name no peer, although its bank has further nodes.
+    fn advice_to_name_peers(&self) -> String {
+        let Status { node, homes, .. } = &self.status;
+        let others = homes
+            .keys()
+            .filter(|other| *other != node)
+            .map(|other| format!(" {}", option("peer", format!("{other}=HOST:PORT"))));
+        format!(
+            "its settings name no other node: if it lost its store, it would begin the bank again, and its customers' \
+             money would be spent twice; add to them: {}{}",
+            option("founders", node),
+            others.collect::<String>()
+        )
     }
 
     /// Lists the peers that are not among `present`, each with the reason, after a heading. Empty if none is missing.

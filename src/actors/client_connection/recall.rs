@@ -28,8 +28,9 @@ impl Service {
                 (if cannot_write { Condition::CannotWrite } else { condition }, found)
             }
         };
-        let known = found.into_iter().map(|found| found.filter(|found| reads.may_recall(found)));
-        let known = known.map(|found| found.as_ref().map_or(Known::New, Known::of)).collect();
+        // A request that the client may not recall is reported as new.
+        let visible = found.into_iter().map(|found| found.filter(|found| reads.may_recall(found)));
+        let known = visible.map(|found| found.as_ref().map_or(Known::New, Known::of)).collect();
         Ok(ReplyBody::Recalled { condition, peers_up, voters, known })
     }
 }

@@ -53,16 +53,19 @@ enum Decider {
 
 /// Results of the measured payments.
 struct PaymentTally {
+    /// Latencies of the approved payments, in nanoseconds.
     answers: Histogram<u64>,
     refused: u64,
 }
 
+/// The shops at all sites, which the simulated customers share.
 struct Shop {
     by: Decider,
     /// For each site, a client that only uses the site's node, and the account of the shop there.
     sites: Vec<(Client, AccountId)>,
     redis: Option<PathBuf>,
-    counts: RefCell<Option<PaymentTally>>,
+    /// `None` outside the measured time.
+    tally: RefCell<Option<PaymentTally>>,
 }
 
 pub(super) async fn customers(bench: &RunBench, report: &mut BenchReport) -> Result<(), CommandFailure> {
@@ -83,13 +86,14 @@ pub(super) async fn customers(bench: &RunBench, report: &mut BenchReport) -> Res
         let settings =
             BankSettings { accounts: LoadAccounts::FEW, store, round_trip: ROUND_TRIP, ..bench.bank_settings(sites) };
         let bank = LocalBank::start(settings).await?;
-        let tally = shop(bench, &bank, by).await?;
+        let tally = measure(bench, &bank, by).await?;
         report_tally(report, by, sites, &tally);
     }
     Ok(())
 }
 
-async fn shop(bench: &RunBench, bank: &LocalBank, by: Decider) -> Result<PaymentTally, CommandFailure> {
+/// Opens the customers' accounts, lets them shop for a month as a warm-up, and then measures their payments.
+async fn measure(bench: &RunBench, bank: &LocalBank, by: Decider) -> Result<PaymentTally, CommandFailure> {
     let site = |index| Ok((bank.client_of(index)?, AccountId::of_node(bank.id(index))));
     let sites = (0..bank.len()).map(site).collect::<Result<Vec<_>, CommandFailure>>()?;
     let (client, treasury) = sites[0].clone();
@@ -101,15 +105,15 @@ async fn shop(bench: &RunBench, bank: &LocalBank, by: Decider) -> Result<Payment
     for opened in join_all(opened).await {
         opened?;
     }
-    let shop = Rc::new(Shop { by, sites, redis: bank.redis_socket(), counts: RefCell::new(None) });
+    let shop = Rc::new(Shop { by, sites, redis: bank.redis_socket(), tally: RefCell::new(None) });
     let mut entropy = Entropy::from_seed(1);
     let customers: Vec<_> =
         accounts.into_iter().map(|account| spawn_local(run_customer(shop.clone(), account, entropy.split()))).collect();
     sleep(PAUSE * PAYMENTS_A_MONTH).await;
     let answers = super::load::latency_histogram();
-    *shop.counts.borrow_mut() = Some(PaymentTally { answers, refused: 0 });
+    *shop.tally.borrow_mut() = Some(PaymentTally { answers, refused: 0 });
     sleep(bench.seconds()).await;
-    let tally = shop.counts.borrow_mut().take();
+    let tally = shop.tally.borrow_mut().take();
     for customer in customers {
         match customer.is_finished() {
             true => {
@@ -135,8 +139,8 @@ async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) 
     let mut payments_left_here = exponential(&mut entropy, STAYS_AT_HOME);
     // Customers begin at different days of the month.
     let mut day_of_month = u32::try_from(entropy.below(PAYMENTS_A_MONTH.into())).unwrap_or_default();
-    let first = WAGE * u64::from(PAYMENTS_A_MONTH - day_of_month) / u64::from(PAYMENTS_A_MONTH);
-    shop.pay_wage(account, first, &mut redis).await?;
+    let rest_of_wage = WAGE * u64::from(PAYMENTS_A_MONTH - day_of_month) / u64::from(PAYMENTS_A_MONTH);
+    shop.pay_wage(account, rest_of_wage, &mut redis).await?;
     sleep(PAUSE.mul_f64(fraction(&mut entropy))).await;
     loop {
         day_of_month += 1;
@@ -154,7 +158,7 @@ async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) 
         let began = Instant::now();
         let approved = shop.pay(account, site_index, price(&mut entropy), &mut redis).await?;
         let took = began.elapsed();
-        if let Some(tally) = shop.counts.borrow_mut().as_mut() {
+        if let Some(tally) = shop.tally.borrow_mut().as_mut() {
             match approved {
                 true => tally.answers.saturating_record(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX)),
                 false => tally.refused += 1,
@@ -164,12 +168,13 @@ async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) 
     }
 }
 
+/// A customer's connection to the Redis; `None` if the bank decides.
 type Redis = Option<BufReader<UnixStream>>;
 
 impl Shop {
     async fn pay_wage(&self, account: AccountId, amount: u64, redis: &mut Redis) -> Result<(), CommandFailure> {
         if redis.is_some() {
-            return count(redis, &format!("INCRBY {account} {amount}\r\n")).await.map(drop);
+            return change_counter(redis, &format!("INCRBY {account} {amount}\r\n")).await.map(drop);
         }
         let (client, treasury) = &self.sites[0];
         let payment = Payment::new(client.new_id(), *treasury, account, Amount::new(amount));
@@ -187,12 +192,12 @@ impl Shop {
         redis: &mut Redis,
     ) -> Result<bool, CommandFailure> {
         let (client, shop) = &self.sites[if self.by == Decider::Sites { site_index } else { 0 }];
-        let way = if self.by == Decider::Sites || site_index == 0 { Duration::ZERO } else { ROUND_TRIP / 2 };
-        sleep(way).await;
+        let one_way = if self.by == Decider::Sites || site_index == 0 { Duration::ZERO } else { ROUND_TRIP / 2 };
+        sleep(one_way).await;
         let approved = if redis.is_some() {
-            let covers = count(redis, &format!("DECRBY {account} {amount}\r\n")).await? >= 0;
+            let covers = change_counter(redis, &format!("DECRBY {account} {amount}\r\n")).await? >= 0;
             if !covers {
-                count(redis, &format!("INCRBY {account} {amount}\r\n")).await?;
+                change_counter(redis, &format!("INCRBY {account} {amount}\r\n")).await?;
             }
             covers
         } else {
@@ -200,13 +205,13 @@ impl Shop {
             let payment = Payment::new(client.new_id_for(from), from, *shop, Amount::new(amount));
             matches!(client.pay(&payment, Wait::Local, TIMEOUT).await?.outcome, Outcome::Approved(_))
         };
-        sleep(way).await;
+        sleep(one_way).await;
         Ok(approved)
     }
 }
 
 /// Changes a counter in the Redis, and returns its new value.
-async fn count(redis: &mut Redis, command: &str) -> Result<i64, CommandFailure> {
+async fn change_counter(redis: &mut Redis, command: &str) -> Result<i64, CommandFailure> {
     let Some(stream) = redis else { return Ok(0) };
     stream.write_all(command.as_bytes()).await.map_err(redis_failure)?;
     let mut line = String::new();

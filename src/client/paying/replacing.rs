@@ -1,7 +1,6 @@
 //! Replaces a hold by another one, to extend, raise or lower it (L10).
 //!
-//! A *site* is a node at which an account can pay. The site that keeps the old hold gets a group of two requests: the
-//! release, and the new hold.
+//! The site that keeps the old hold gets a group of two legs: the release, and the new hold.
 
 use std::time::Duration;
 
@@ -25,24 +24,13 @@ impl Client {
         delivery: Delivery,
     ) -> BoxFuture<'a, Result<Receipt, ClientError>> {
         Box::pin(async move {
-            let Payment { id, from, to, ref details, .. } = hold.payment;
-            // A retry under a new id must be recognized by both legs (L7).
-            let reference = details.reference.clone().filter(|_| !details.reference_kind.is_payment());
-            let named = Details { reference, ..Details::default() }.naming(ReferenceKind::Release);
-            let payment = Payment::new(release_id(id), from, to, Amount::ZERO).with(named).out_of(old);
-            let manner = Manner { pays_part: false, ..hold.manner };
-            let mut release = CheckedLeg { payment, price: Price::Fixed, manner, ..hold.clone() };
-            if let Some(payers) = &hold.old_payers {
-                release.payment.from = payers.first();
-                release.others = payers.others().to_vec();
-                release = release.at_site_of(from);
-            }
-            let group = [release, hold.clone()];
+            let group = [release_leg(old, hold), hold.clone()];
             let mut receipts = self.deliver_as_named(&group, Delivery { together: true, ..delivery }).await;
-            let mut next = || receipts.pop().unwrap_or_else(|| Ok(interrupted(id)));
-            match next()? {
-                // The release has the real cause.
-                Receipt { cause: Some(Cause::Together), .. } => next(),
+            // The receipts are taken from the end: first the new hold's, then the release's.
+            let mut pop_receipt = || receipts.pop().unwrap_or_else(|| Ok(interrupted(hold.payment.id)));
+            match pop_receipt()? {
+                // The hold was refused only because the release was, so the release has the real cause.
+                Receipt { cause: Some(Cause::Together), .. } => pop_receipt(),
                 receipt => Ok(receipt),
             }
         })
@@ -56,17 +44,17 @@ impl Client {
         within: Duration,
     ) -> Result<Details, ClientError> {
         let Payment { to, details, .. } = hold.payment.clone();
-        let mut of_old = Details::default();
+        let mut old_details = Details::default();
         // Only the payers that have money in the old hold know it.
         for payer in hold.payers() {
-            of_old = self.details_of_hold(old, payer.whole(), to, within).await?;
-            if of_old.until_ms.is_some() {
+            old_details = self.details_of_hold(old, payer.whole(), to, within).await?;
+            if old_details.until_ms.is_some() {
                 break;
             }
         }
         // The site refuses a replacement for a hold that does not exist, whatever its end time is.
-        let until_ms = details.until_ms.or(of_old.until_ms).unwrap_or_else(|| default_end(wall_clock_ms()));
-        Ok(Details { note: details.note.or(of_old.note), ..details }.held_until(until_ms))
+        let until_ms = details.until_ms.or(old_details.until_ms).unwrap_or_else(|| default_end(wall_clock_ms()));
+        Ok(Details { note: details.note.or(old_details.note), ..details }.held_until(until_ms))
     }
 
     /// Returns the end time and the note of a hold that may have ended, or no details if there is no such hold.
@@ -83,11 +71,33 @@ impl Client {
             return Ok(Details { note: hold.note, ..Details::default() }.held_until(hold.until_ms));
         }
         let findings = self.find_from(id, from, within).await?;
-        match (findings.found.into_iter().find(is_approved_hold), findings.not_heard.into_values().next()) {
+        let approved = findings.found.into_iter().find(is_approved_hold);
+        let first_error = findings.not_heard.into_values().next();
+        match (approved, first_error) {
+            // A site that was not heard may have the hold.
             (None, Some(error)) => Err(ClientError::of(error)),
             (found, _) => Ok(found.and_then(|found| found.details).unwrap_or_default()),
         }
     }
+}
+
+/// Returns the leg that releases `old` before `hold` replaces it. A release is a payment of zero out of a hold.
+fn release_leg(old: TransferId, hold: &CheckedLeg) -> CheckedLeg {
+    let Payment { id, from, to, ref details, .. } = hold.payment;
+    // The release repeats the hold's reference, so that both legs recognize a retry under a new id (L7). On a hold, a
+    // reference of the kind `Payment` is only a text, and identifies no retry (K2).
+    let reference = details.reference.clone().filter(|_| !details.reference_kind.is_payment());
+    let release_details = Details { reference, ..Details::default() }.naming(ReferenceKind::Release);
+    let payment = Payment::new(release_id(id), from, to, Amount::ZERO).with(release_details).out_of(old);
+    let manner = Manner { pays_part: false, ..hold.manner };
+    let mut release = CheckedLeg { payment, price: Price::Fixed, manner, ..hold.clone() };
+    // The release names all payers of the old hold, also those that the new one lacks.
+    if let Some(payers) = &hold.old_payers {
+        release.payment.from = payers.first();
+        release.others = payers.others().to_vec();
+        release = release.at_site_of(from);
+    }
+    release
 }
 
 /// Returns the id of the release that goes with a new hold. A repeated request has the same one, in any process.

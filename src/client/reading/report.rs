@@ -100,7 +100,8 @@ impl Client {
         page_within: Duration,
     ) -> Result<FromNode<PeriodReport>, ClientError> {
         let node = self.node_for_report(query, page_within).await?;
-        // The status comes first, so that the sums have all entries of the sites that it calls closed.
+        // A site that has stopped with everything settled is no gap. The status is read first, so that the sums have
+        // all entries of such a site.
         let status = self.status_of(node, page_within).await?;
         let tally = match self.tally_pages(node, query, page_within).await {
             Ok(tally) => tally,
@@ -148,11 +149,11 @@ impl Client {
         let mut tally = PeriodTally::default();
         loop {
             let until = moment_after(Instant::now(), page_within);
-            let page =
-                match self.try_for(node, until, until, CallBody::Report(call)).await.map_err(|(error, _)| error)? {
-                    ReplyBody::Report(page) if page.lines.iter().all(|(_, sums)| sums.is_plausible()) => page,
-                    _ => return Err(self.unexpected_response(node, "a report")),
-                };
+            let reply = self.try_for(node, until, until, CallBody::Report(call)).await.map_err(|(error, _)| error)?;
+            let page = match reply {
+                ReplyBody::Report(page) if page.lines.iter().all(|(_, sums)| sums.is_plausible()) => page,
+                _ => return Err(self.unexpected_response(node, "a report")),
+            };
             self.record_height_of(node, page.height);
             tally.add_page(&page);
             match page.next {

@@ -49,14 +49,14 @@ impl Link {
             |node: NodeId| self.own.nodes.contains(&node) || self.peer_members_height > self.members.changed();
         let is_valid = |ballot: Ballot| ballot.round <= ROUND_MAX && is_node(ballot.node);
         // The node that must own the ballot of a message, and the fault if another one does.
-        let of_peer = Some((self.peer, "a ballot of another node"));
-        let of_own = Some((self.own.node, "an answer to another node's ballot"));
+        let owned_by_peer = Some((self.peer, "a ballot of another node"));
+        let owned_by_this_node = Some((self.own.node, "an answer to another node's ballot"));
         let (ballot, promised, expected_owner) = match message {
             Message::Prepare(Prepare { ballot, .. })
             | Message::Accept(Accept { ballot, .. })
-            | Message::Idle(Idle { ballot, .. }) => (ballot, None, of_peer),
-            Message::Promise(Promise { ballot, .. }) => (ballot, None, of_own),
-            Message::Nack(Nack { ballot, promised, .. }) => (ballot, *promised, of_own),
+            | Message::Idle(Idle { ballot, .. }) => (ballot, None, owned_by_peer),
+            Message::Promise(Promise { ballot, .. }) => (ballot, None, owned_by_this_node),
+            Message::Nack(Nack { ballot, promised, .. }) => (ballot, *promised, owned_by_this_node),
             Message::Accepted(Accepted { ballot, .. }) => (ballot, None, None),
             Message::Hello(_)
             | Message::Refused(_)
@@ -70,12 +70,14 @@ impl Link {
         if !is_valid(*ballot) || !promised.is_none_or(is_valid) {
             return Some("an impossible ballot");
         }
-        expected_owner.filter(|(node, _)| ballot.node != *node).map(|(_, what)| what)
+        let (owner, fault) = expected_owner?;
+        (ballot.node != owner).then_some(fault)
     }
 
-    /// Remembers what the message shows of the peer's durable state. A COMMIT, a PROMISE and an outbid show no height,
-    /// because the chosen block below may not be durable yet at their sender (R3). A vote is written after the block
-    /// below it.
+    /// Remembers what the message shows of the peer's durable state.
+    ///
+    /// A vote is written after the block below it, so it proves that this block is durable. The height of a COMMIT, a
+    /// PROMISE or a NACK of the kind `Outbid` proves nothing: the sender may not have written that block yet (R3).
     pub(super) fn record_peer_state(&mut self, message: &Message) {
         let known = &mut self.known;
         let below = |height: Height| Height(height.0.saturating_sub(1));

@@ -1,5 +1,7 @@
 //! The messages between the roles of a node, and who receives which. No IO.
 //!
+//! A *core* has the rules of a role: it takes a message, and returns actions for its actor to perform.
+//!
 //! - [`RoleMessage`]: everything that one role can tell others.
 //! - [`route()`]: turns a message into [`Mail`] for each role that receives it.
 //! - [`ToAcceptor`], [`ToLearner`] and so on: the mailbox of each role. A core takes its mail with `handle`.

@@ -26,7 +26,7 @@ impl ReferenceFilter {
     /// Shares the current filters of the index, or none if it is closed.
     pub(super) fn publish(&self, index: Option<&ChainIndex>) {
         let mut filters = index.map(|index| Filters { height: index.height, all: index.keys.filters() });
-        // The old filters are freed after the lock.
+        // A swap, so that the old filters are freed after the lock is released.
         std::mem::swap(&mut *self.0.write().unwrap_or_else(PoisonError::into_inner), &mut filters);
     }
 
@@ -49,9 +49,14 @@ impl ReferenceFilter {
 /// `None` for other requests, such as refunds.
 fn only_key(Described { request, details, .. }: &Described) -> Option<KeyHash> {
     if details.reference.is_none() && details.refund_of.is_none() {
+        // Without a reference, the only possible key is that of the order.
         let (key, _) = details.keys(request.amount).next()?;
         return Some(SearchKey::Row(hash_of(request.from, &key)).hash());
     }
     let is_sale = details.refund_of.is_none() && details.reference_kind.is_payment();
-    Some(SearchKey::Use(request.from, &details.reference_key().filter(|_| is_sale)?).hash())
+    if !is_sale {
+        return None;
+    }
+    let reference = details.reference_key()?;
+    Some(SearchKey::Use(request.from, &reference).hash())
 }

@@ -56,7 +56,8 @@ pub enum CallBody {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         details: Vec<(u32, Details)>,
     },
-    /// The earlier form of [`CallBody::Order`] with one leg up to a price. It waits for no settlement. Version 6.
+    /// The earlier form of [`CallBody::Order`] with one leg, whose payer pays as much of a price as it has. It waits
+    /// for no settlement. Version 6.
     #[doc(hidden)]
     PayUpTo {
         /// Waiting time in milliseconds, as for transfers.
@@ -232,7 +233,7 @@ pub enum CallBody {
     },
     /// Adds a unit besides the bank's own, once and for ever. Answered by [`ReplyBody::Settled`](super::ReplyBody::Settled). Version 6.
     FurtherUnit {
-        /// The unit, and the word of its accounts.
+        /// The unit, and the word with which the names of its accounts begin.
         further: FurtherUnit,
         /// Time limit in milliseconds.
         within_ms: u64,
@@ -250,7 +251,7 @@ pub enum CallBody {
     Members,
     /// Lists the last messages that the node has sent to others. Answered by [`ReplyBody::Sent`](super::ReplyBody::Sent). Version 4.
     Sent {
-        /// Greatest number that the client knows. The reply has later messages.
+        /// Number of the last message that the client knows. The reply has later messages.
         after: u64,
     },
     /// Gives a node a new store in place of its lost one. Answered by [`ReplyBody::Replaced`](super::ReplyBody::Replaced) when the chain has the change.
@@ -389,7 +390,7 @@ pub enum CallBody {
         /// The account.
         account: AccountId,
     },
-    /// Adds an expiry rule, or replaces the one with the same beginning. Answered by
+    /// Adds an expiry rule, or replaces the one with the same prefix. Answered by
     /// [`ReplyBody::Settled`](super::ReplyBody::Settled). Version 9.
     Expiry {
         /// The rule.
@@ -401,7 +402,7 @@ pub enum CallBody {
     Schedule {
         /// Id of the request.
         id: TransferId,
-        /// The account. Any other site than its home can change the end, and gets the name of its own part.
+        /// The account. A site other than its home can change the end, too: the call then names the part at that site.
         account: AccountId,
         /// The change.
         schedule: Schedule,

@@ -31,8 +31,9 @@ fn noted_total(paid: &Referred) -> Option<Amount> {
     total.parse().ok().or_else(|| Unit::of(paid.from).read_with(total, Some(DecimalMark::Point)).ok())
 }
 
-/// Returns the result of a line whose amounts the home chooses, if its reference was used for another payment.
-fn used_otherwise(line: &TransferLine, paid: &Referred) -> End {
+/// Returns the result of a line whose reference was used for another payment. Only for *balancing* lines, whose amounts
+/// the home chooses, such as refills.
+fn reference_conflict(line: &TransferLine, paid: &Referred) -> End {
     let Referred { id, from, to, amount, .. } = paid;
     let unit = Unit::of(paid.from);
     let reference = printable(line.details.reference.as_deref().unwrap_or_default());
@@ -61,7 +62,7 @@ impl Homes {
             let from = line.triplet.from;
             let reference = printable(reference);
             let end = match self.paid_for(line).await {
-                Ok(Some(paid)) if line.balancing.is_some() => used_otherwise(line, &paid),
+                Ok(Some(paid)) if line.balancing.is_some() => reference_conflict(line, &paid),
                 Ok(Some(paid)) => self.compare_with_paid(&line.triplet, &paid).await,
                 Ok(None) if self.approval(id, from).await.is_some() => {
                     End::conflict(format!("it was paid before, for another reference, with the id {id}"))
@@ -83,7 +84,7 @@ impl Homes {
                 && let Ok(Some(paid)) = self.paid_for(line).await
                 && noted_total(&paid).is_some_and(|total| total != line.triplet.amount)
             {
-                slice.end(index, used_otherwise(line, &paid));
+                slice.end(index, reference_conflict(line, &paid));
             }
         }
     }
@@ -124,16 +125,16 @@ impl Homes {
             _ => String::new(),
         };
         let too_much = net_amount.and_then(|net_amount| net_amount.checked_sub(line.amount)).filter(|_| *to == line.to);
-        let more = match too_much {
-            Some(more) if more > Amount::ZERO => {
+        let advice = match too_much {
+            Some(excess) if excess > Amount::ZERO => {
                 // The command has the amount as users type it.
-                let sum = unit.show(more);
-                let typed = unit.typed(more);
+                let sum = unit.show(excess);
+                let typed = unit.typed(excess);
                 let refund = paxbank("transfer").arg(to).arg(from).arg(typed).option("for", id);
                 format!("; take {sum} back with --for {id}: {refund}")
             }
             _ => format!(", with the id {id}; nothing more is paid for this reference"),
         };
-        End::conflict(format!("paid as {}{whom}{back}{more}", unit.show(*amount)))
+        End::conflict(format!("paid as {}{whom}{back}{advice}", unit.show(*amount)))
     }
 }

@@ -61,12 +61,13 @@ impl Client {
         self.nodes(deadline).await?;
         let voters = self.directory.voters();
         let survey = self.survey_of(voters.iter().copied()).await;
+        // `false` sorts first, so this prefers a voter that can decide.
         let voter = voters.into_iter().min_by_key(|voter| !survey.can_decide(*voter, Ability::Log));
         let ask = |within| CallBody::ShutOut { node, heir, within_ms: millis(within) };
         let (contact, response) = self.change(voter.unwrap_or(heir), &BTreeSet::new(), until, ask).await?;
-        let ReplyBody::ShutOut(left) = response else { return Err(self.unexpected_response(contact, "a removal")) };
-        self.wait_until_serving_after_loss(heir, left.height, until).await?;
-        Ok(FromNode { node: contact, told: left })
+        let ReplyBody::ShutOut(remains) = response else { return Err(self.unexpected_response(contact, "a removal")) };
+        self.wait_until_serving_after_loss(heir, remains.height, until).await?;
+        Ok(FromNode { node: contact, told: remains })
     }
 
     /// Like [`Client::remove`], for a caller that has seen whether the node `runs`.
@@ -81,39 +82,46 @@ impl Client {
     ) -> Result<(FromNode<Height>, Departure), ClientError> {
         self.check_clocks().await?;
         let until = moment_after(Instant::now(), deadline);
-        let left = || until.saturating_duration_since(Instant::now());
+        let time_left = || until.saturating_duration_since(Instant::now());
         let mut departure = Departure::Earlier;
-        let heard = loop {
-            let is_last = left() <= POLL_INTERVAL;
+        let removed_at = loop {
+            let is_last_poll = time_left() <= POLL_INTERVAL;
             // All nodes restart after the change, so none may answer for a moment.
             let report = self.status().await.unwrap_or_default();
             runs |= report.is_running(node);
-            match self.member_seen_by_peer(node, &report, left()).await {
+            match self.member_seen_by_peer(node, &report, time_left()).await {
                 // Done: another node reports that the node has left, with this heir.
-                Ok((contact, Some(MemberStatus { heir: Some(now), .. }))) if now == heir => {
+                Ok((contact, Some(MemberStatus { heir: Some(its_heir), .. }))) if its_heir == heir => {
                     break FromNode { node: contact, told: self.seen() };
                 }
-                Err(error) if is_last && runs => return Err(self.explain_stay(node, error).await),
-                Err(error) if is_last => return Err(error),
+                Err(error) if is_last_poll && runs => return Err(self.explain_stay(node, error).await),
+                Err(error) if is_last_poll => return Err(error),
                 // Only another node can remove a node that is off, and none has answered. Poll again.
                 Err(_) if !runs => {}
-                seen => {
-                    // Another node is also asked about a node that has left, because that one decides nothing.
-                    let contact = seen.ok().filter(|_| !runs || report.has_left(node)).map(|(contact, _)| contact);
+                // The removal is not confirmed yet, so ask for it.
+                answer => {
+                    // A running node removes itself. The peer is asked instead if the node is off, or has already left
+                    // and so decides nothing.
+                    let contact = match answer {
+                        Ok((peer, _)) if !runs || report.has_left(node) => peer,
+                        _ => node,
+                    };
                     if !report.has_left(node) {
                         check_can_leave(node, &report)?;
                         departure = if runs { Departure::InOrder } else { Departure::Lost };
                     }
-                    self.ask_for_removal(contact.unwrap_or(node), node, heir, until).await?;
+                    self.ask_for_removal(contact, node, heir, until).await?;
                 }
             }
-            sleep(POLL_INTERVAL.min(left())).await;
+            sleep(POLL_INTERVAL.min(time_left())).await;
         };
         match departure {
-            Departure::InOrder => self.wait_until_serving(heir, heard.told, until).await?,
-            Departure::Lost | Departure::Earlier => self.wait_until_serving_after_loss(heir, heard.told, until).await?,
+            Departure::InOrder => self.wait_until_serving(heir, removed_at.told, until).await?,
+            Departure::Lost | Departure::Earlier => {
+                self.wait_until_serving_after_loss(heir, removed_at.told, until).await?
+            }
         }
-        Ok((heard, departure))
+        Ok((removed_at, departure))
     }
 
     /// Asks `contact` to remove `node`. Returns an error only if a retry cannot help, or if the time is over. All nodes
@@ -125,7 +133,7 @@ impl Client {
         heir: NodeId,
         until: Instant,
     ) -> Result<(), ClientError> {
-        // An upgrade does not wait for a node that is off.
+        // The removal may have to raise the format level first. That must not wait for a node that is off.
         let without = if contact == node { BTreeSet::new() } else { [node].into() };
         let ask = |within| CallBody::Remove { node, heir, within_ms: millis(within) };
         match self.change(contact, &without, until, ask).await {
@@ -164,7 +172,8 @@ impl Client {
 /// Advice for a node that answers, and may never be able to leave by itself.
 const GIVE_UP: &str = "To give up its unsettled approvals, end its process, and ask again";
 
-/// Fails if entries of the node wait, or if it has stopped for good. It settles nothing then, but its store may be intact.
+/// Fails if the node cannot settle its log, although its store may be intact: its entries wait for its limits, or it
+/// has stopped for good.
 fn check_can_leave(node: NodeId, report: &StatusReport) -> Result<(), ClientError> {
     // A site that runs would only ask to be stopped. Among voters of 0.6.0, only the proposer knows of these entries.
     if report.allowance_of(node).is_some_and(|allowance| allowance.waiting > 0) {
