@@ -193,7 +193,7 @@ impl Shop {
     ) -> Result<bool, CommandFailure> {
         let (client, shop) = &self.sites[if self.by == Decider::Sites { site_index } else { 0 }];
         let one_way = if self.by == Decider::Sites || site_index == 0 { Duration::ZERO } else { ROUND_TRIP / 2 };
-        sleep(one_way).await;
+        travel(one_way).await;
         let approved = if redis.is_some() {
             let covers = change_counter(redis, &format!("DECRBY {account} {amount}\r\n")).await? >= 0;
             if !covers {
@@ -205,8 +205,15 @@ impl Shop {
             let payment = Payment::new(client.new_id_for(from), from, *shop, Amount::new(amount));
             matches!(client.pay(&payment, Wait::Local, TIMEOUT).await?.outcome, Outcome::Approved(_))
         };
-        sleep(one_way).await;
+        travel(one_way).await;
         Ok(approved)
+    }
+}
+
+/// Waits for the way between two sites. A timer of zero would wait for the next millisecond.
+async fn travel(one_way: Duration) {
+    if !one_way.is_zero() {
+        sleep(one_way).await;
     }
 }
 
