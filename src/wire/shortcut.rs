@@ -13,6 +13,10 @@ use tokio::sync::{mpsc, oneshot};
 use super::client::{CallFrame, Failure, TransferOutcome};
 use crate::types::FurtherUnit;
 
+/// Number of gathered requests at which they leave at once. The node then decides them while the client's thread reads
+/// the next ones. Otherwise all callers would move in one convoy, and each thread would idle while the other works.
+const GATHERED_MAX: usize = 8;
+
 /// The two ends of a connection, by which its node recognizes it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SocketEnds {
@@ -29,7 +33,7 @@ impl SocketEnds {
 /// An order on its way to the node.
 #[cfg_attr(not(feature = "node"), expect(dead_code, reason = "only a node reads it"))]
 pub(crate) struct DirectOrder {
-    pub(crate) call: CallFrame,
+    pub(crate) call: Box<CallFrame>,
     pub(crate) reply_to: oneshot::Sender<DirectReply>,
 }
 
@@ -64,23 +68,31 @@ impl ShortcutEntrance {
 
     /// Sends an order, unless the connection has ended. The reply is an error if it ends before the answer.
     ///
-    /// The order leaves when the other tasks that are ready have run. So all requests that have arrived wake the node
-    /// once, and share a write.
+    /// The order leaves when the other tasks that are ready have run, or with [`GATHERED_MAX`] requests. So requests
+    /// that arrive together share a wake-up of the node.
     pub(crate) fn send(self: &Arc<Self>, call: CallFrame) -> Option<oneshot::Receiver<DirectReply>> {
         if self.to_node.is_closed() {
             return None;
         }
+        let requests = call.ask.row().route.requests_len().unwrap_or(1);
         let (reply_to, reply) = oneshot::channel();
         let mut gathered = self.gathered();
-        gathered.push(DirectOrder { call, reply_to });
-        if gathered.len() == 1 {
+        let earlier = gathered.len();
+        gathered.push(DirectOrder { call: Box::new(call), reply_to });
+        if earlier + requests >= GATHERED_MAX {
+            self.hand_over(&mut gathered);
+        } else if earlier == 0 {
             let entrance = self.clone();
-            drop(tokio::spawn(async move {
-                let orders = std::mem::take(&mut *entrance.gathered());
-                drop(entrance.to_node.send(orders));
-            }));
+            drop(tokio::spawn(async move { entrance.hand_over(&mut entrance.gathered()) }));
         }
         Some(reply)
+    }
+
+    fn hand_over(&self, gathered: &mut Vec<DirectOrder>) {
+        if !gathered.is_empty() {
+            // If the connection has ended, the dropped orders fail their replies.
+            drop(self.to_node.send(std::mem::take(gathered)));
+        }
     }
 
     fn gathered(&self) -> MutexGuard<'_, Vec<DirectOrder>> {
@@ -91,7 +103,9 @@ impl ShortcutEntrance {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::client::CallBody;
+    use crate::ledger::Wait;
+    use crate::types::Amount;
+    use crate::wire::client::{CallBody, Transfer};
 
     #[tokio::test]
     async fn orders_of_one_turn_arrive_together_and_none_waits_for_a_node_that_has_ended() {
@@ -106,5 +120,24 @@ mod tests {
         drop(shortcut);
         assert!(under_way.await.is_err());
         assert!(send(5).is_none(), "the client knows that this order was not sent");
+    }
+
+    #[tokio::test]
+    async fn many_orders_and_a_batch_do_not_wait_for_the_end_of_the_turn() {
+        let address = SocketAddr::from(([127, 0, 0, 1], 1));
+        let (entrance, mut shortcut) = ShortcutEntrance::open(SocketEnds { client: address, node: address });
+        let send = |count| {
+            let transfer = || Transfer(1.into(), "A".parse().unwrap(), "B".parse().unwrap(), Amount::new(1));
+            let transfers = std::iter::repeat_with(transfer).take(count).collect();
+            entrance.send(CallFrame::new(0, CallBody::Transfers { wait: Wait::Local, within_ms: 1, transfers }, None))
+        };
+        let _replies = [1; GATHERED_MAX + 1].map(send);
+        assert_eq!(shortcut.orders.try_recv().unwrap().len(), GATHERED_MAX);
+        assert!(shortcut.orders.try_recv().is_err());
+
+        let _reply = send(100);
+        let orders = shortcut.orders.try_recv().unwrap();
+        let sizes: Vec<_> = orders.iter().map(|order| order.call.ask.row().route.requests_len()).collect();
+        assert_eq!(sizes, [Some(1), Some(100)], "the batch does not overtake the last sale");
     }
 }

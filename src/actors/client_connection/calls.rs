@@ -48,7 +48,7 @@ impl Handler<Shortcut> for ClientConnection {
         let handled = orders.into_actor(self).map(|(DirectOrder { call, reply_to }, room), actor, ctx| {
             let path = ReplyPath { tag: call.tag, room: Some(room), direct: Some(reply_to) };
             // A closing connection loses these calls, like those in its socket.
-            if !actor.closing && !actor.handle_call(call, path, ctx) {
+            if !actor.closing && !actor.handle_call(*call, path, ctx) {
                 actor.close(ctx);
             }
         });
