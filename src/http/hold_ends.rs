@@ -66,7 +66,7 @@ pub(super) async fn charge_hold(
 ) -> Result<HttpResponse, Problem> {
     let NewCharge { amount, unit, reference, note, id, at } = charge.0;
     let charge = NewPayment { amount: Some(amount), unit, reference, note, id, at, ..NewPayment::default() };
-    pay(caller, &request, waiting.into_inner(), NewPayment { from_hold: Some(*hold), ..charge }).await
+    pay(caller, &request, waiting.into_inner(), Box::new(NewPayment { from_hold: Some(*hold), ..charge })).await
 }
 
 /// A hold that takes the place of another one.

@@ -21,7 +21,7 @@ use super::units::check_unambiguous;
 use super::waiting::{SettleParams, Within};
 use crate::client::json::{self, HoldJson, OutcomeCode, OutcomeJson};
 use crate::client::keys::reference_for;
-use crate::client::{CheckedLeg, Client, Details, FromNode, OneLeg};
+use crate::client::{CheckedLeg, Client, Delivery, Details, FromNode, OneLeg};
 use crate::ledger::{Action, Manner, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, ShortList, ShortName, TransferId};
 use crate::wire::client::{FailureCode, HOLDS_TOLD_MAX};
@@ -223,7 +223,10 @@ async fn id_for_key(client: &Client, key: &str, hold: &OneLeg, within: Duration)
     let mut record = OneLeg { site: hold.site, manner, ..OneLeg::new(from.into(), to.into(), Amount::ZERO) };
     record.add_texts(Details::new(&reference_for(key, "hold"), "", None));
     let outcome = match sendable(&record, client.check_leg(&record, within).await, client)? {
-        Ok(leg) => send_checked(client, &CheckedLeg { is_record: true, ..leg }, false, Wait::Local, within).await?,
+        Ok(leg) => {
+            let mut leg = CheckedLeg { is_record: true, ..leg };
+            send_checked(client, &mut leg, false, Delivery::new(Wait::Local, within)).await?
+        }
         Err(outcome) => outcome,
     };
     let id = id_at(outcome.id, 0);

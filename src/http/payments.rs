@@ -49,19 +49,19 @@ pub(super) async fn make_transfer(
     caller: HttpCaller,
     request: HttpRequest,
     waiting: web::Query<WaitParams>,
-    payment: Body<NewPayment>,
+    payment: Body<Box<NewPayment>>,
 ) -> Result<HttpResponse, Problem> {
     pay(caller, &request, waiting.into_inner(), payment.0).await
 }
 
-/// Makes a single payment, charge or refund.
+/// Makes a single payment, charge or refund. The payment is boxed, because each future on its way would copy it.
 pub(super) async fn pay(
     caller: HttpCaller,
     request: &HttpRequest,
     WaitParams { wait, within_ms }: WaitParams,
-    mut payment: NewPayment,
+    mut payment: Box<NewPayment>,
 ) -> Result<HttpResponse, Problem> {
-    let NewPayment { id, refund_of, from_hold, .. } = payment;
+    let NewPayment { id, refund_of, from_hold, .. } = *payment;
     let key = match (Key::of(request)?, from_hold) {
         (Some(Key::Id(key)), Some(hold)) if key == hold || payment.is_short() => Key::as_reference(request)?,
         (key, _) => key,
@@ -73,7 +73,7 @@ pub(super) async fn pay(
     let is_sale = id.or(refund_of).or(from_hold).is_none() && payment.of.is_none() && !matches!(key, Some(Key::Id(_)));
     let readings = KeyReadings::new(request, key)?;
     let pay = move |client: Borrowed| async move {
-        let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Payment, within).await;
+        let key = readings.choose(&client, std::slice::from_ref(&*payment), KeyUse::Payment, within).await;
         let unit = payment.unit.take();
         let outcome = match payment.into_leg(key.as_ref(), &client) {
             Ok(ref mut leg) => match complete(&client, leg, key.as_ref(), unit.as_deref(), within).await? {
@@ -102,9 +102,9 @@ pub(super) async fn send(
     wait: Wait,
     until: Instant,
 ) -> Result<Box<OutcomeJson>, Problem> {
-    let left = || until.saturating_duration_since(Instant::now());
-    match sendable(asked, client.check_leg(asked, left()).await, client)? {
-        Ok(leg) => send_checked(client, &leg, asked.id.is_some(), wait, left()).await,
+    let delivery = Delivery::ending_at(wait, until);
+    match sendable(asked, client.check_leg(asked, delivery.left()).await, client)? {
+        Ok(ref mut leg) => send_checked(client, leg, asked.id.is_some(), delivery).await,
         Err(outcome) => Ok(outcome),
     }
 }
@@ -112,16 +112,12 @@ pub(super) async fn send(
 /// Like [`send`], for a leg that is checked.
 pub(super) async fn send_checked(
     client: &Client,
-    leg: &CheckedLeg,
-    has_own_id: bool,
-    wait: Wait,
-    within: Duration,
+    leg: &mut CheckedLeg,
+    is_id_given: bool,
+    delivery: Delivery,
 ) -> Result<Box<OutcomeJson>, Problem> {
-    let send = |id, left| async move {
-        let renewed = (id != leg.id()).then(|| Box::new(leg.with_id(id)));
-        client.send_one(renewed.as_deref().unwrap_or(leg), Delivery::new(wait, left)).await
-    };
-    let mut outcome = send_until_decided(client, (leg.id(), has_own_id), asked(leg), wait, within, send).await?;
+    let result = client.send_checked(leg, is_id_given, delivery).await;
+    let mut outcome = outcome_of_order(leg.id(), asked(leg), delivery.wait, &result)?;
     outcome.keep_to_leg(leg);
     Ok(outcome)
 }
@@ -144,9 +140,20 @@ pub(super) async fn send_until_decided<F: Future<Output = Result<Receipt, Client
     send: impl Fn(TransferId, Duration) -> F,
 ) -> Result<Box<OutcomeJson>, Problem> {
     let id = Cell::new(id);
-    match client.send_with_valid_id(&id, is_given, asked.0, within, send, |_| {}).await {
-        Err(error @ ClientError::NoNode(_)) => Err(Problem::no_home(asked.0.account(), &error)),
-        result => Ok(outcome_of_receipt(id.get(), asked, wait, &result)?),
+    let result = client.send_with_valid_id(&id, is_given, asked.0, within, send, |_| {}).await;
+    outcome_of_order(id.get(), asked, wait, &result)
+}
+
+/// Like [`outcome_of_receipt`], for a request that is an order of its own.
+fn outcome_of_order(
+    id: TransferId,
+    asked: AskedAction<'_>,
+    wait: Wait,
+    result: &Result<Receipt, ClientError>,
+) -> Result<Box<OutcomeJson>, Problem> {
+    match result {
+        Err(error @ ClientError::NoNode(_)) => Err(Problem::no_home(asked.0.account(), error)),
+        _ => Ok(outcome_of_receipt(id, asked, wait, result)?),
     }
 }
 

@@ -68,5 +68,5 @@ pub(super) async fn refund_payment(
     let NewRefund { of, reference, amount, unit, note, id, at, to_at, up_to } = refund.0;
     let refund =
         NewPayment { of: Some(of), reference, amount, unit, note, id, at, to_at, up_to, ..NewPayment::default() };
-    pay(caller, &request, waiting.into_inner(), refund).await
+    pay(caller, &request, waiting.into_inner(), Box::new(refund)).await
 }

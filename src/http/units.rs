@@ -23,11 +23,15 @@ pub(super) async fn check_unambiguous(
     if !amounts.any(|amount| amount.has_point) {
         return Ok(());
     }
-    let units = Box::pin(caller.client().await?.units(UNIT_WITHIN)).await?;
+    let units = Box::pin(read_units(caller)).await?;
     let Some(unit) = units.iter().find(|unit| unit.decimals() > 0) else { return Ok(()) };
     let message =
         format!("an amount with a point could be a sum in {}; send whole numbers of its smallest part", unit.name());
     Err(Problem::usage(message))
+}
+
+async fn read_units(caller: &HttpCaller) -> Result<UnitTable, Problem> {
+    Ok(caller.client().await?.units(UNIT_WITHIN).await?)
 }
 
 /// Checks that the payer of each leg counts in the unit beside it. A home that knows newer units than `client` then

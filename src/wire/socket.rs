@@ -123,7 +123,7 @@ impl WriteHalf {
         }
     }
 
-    /// Returns true if all written bytes have left this process.
+    /// Returns true if all written bytes have left this process, or never will because the connection has failed.
     pub fn is_flushed(&self) -> bool {
         match self {
             Self::Plain(_) | Self::Simulated(_) => true,

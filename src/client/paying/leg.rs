@@ -256,6 +256,7 @@ impl CheckedLeg {
     }
 
     /// Returns the same leg under another id.
+    #[cfg(feature = "cli")]
     pub(crate) fn with_id(&self, id: TransferId) -> Self {
         Self { payment: Payment { id, ..self.payment.clone() }, ..self.clone() }
     }

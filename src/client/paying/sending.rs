@@ -61,17 +61,8 @@ impl Legs for OneLeg {
         if client.may_expand(std::slice::from_ref(&order.legs)) {
             client.expand(asked.to_mut(), delivery.left()).await;
         }
-        let leg = client.check_leg(&asked, delivery.left()).await?;
-        let mut id = leg.id();
-        let mut ids_left = if order.legs.id.is_some() { 1 } else { IDS_MAX };
-        loop {
-            let result = client.send_one(&leg.with_id(id), delivery).await;
-            ids_left -= 1;
-            if ids_left == 0 || !is_time_rejected(&result, delivery.left()) {
-                return Ok(client.resolve_request(result?, id, leg.action(), delivery.left()).await?);
-            }
-            (id, _) = client.renew_id(id).await;
-        }
+        let mut leg = client.check_leg(&asked, delivery.left()).await?;
+        Ok(client.send_checked(&mut leg, order.legs.id.is_some(), delivery).await?)
     }
 }
 
@@ -103,11 +94,8 @@ impl Legs for ManyLegs {
         let mut results = client.send_legs(&legs, Delivery { together: *together, ..delivery }).await;
         for (leg, result) in legs.iter().zip(&mut results) {
             // Each search may read the whole chain, so none begins after the deadline.
-            if let Ok(receipt) = result
-                && has_expired(receipt)
-                && !delivery.left().is_zero()
-            {
-                *result = client.resolve_request(receipt.clone(), leg.id(), leg.action(), delivery.left()).await;
+            if result.as_ref().is_ok_and(has_expired) && !delivery.left().is_zero() {
+                client.resolve_request(result, leg.id(), leg.action(), delivery.left()).await;
             }
         }
         Ok(results)
@@ -128,11 +116,11 @@ impl Legs for AccountChange {
         let mut id = order.legs.id.unwrap_or_else(|| client.new_id_for(order.legs.account));
         let mut ids_left = if order.legs.id.is_some() { 1 } else { IDS_MAX };
         loop {
-            let result = client.try_change(order, id, order.wait, delivery.left()).await;
+            let mut result = client.try_change(order, id, order.wait, delivery.left()).await;
             ids_left -= 1;
             if ids_left == 0 || !is_time_rejected(&result, delivery.left()) {
-                let receipt = client.resolve_request(result?, id, order.action(), delivery.left()).await?;
-                return Ok(Receipt { amount: None, ..receipt });
+                client.resolve_request(&mut result, id, order.action(), delivery.left()).await;
+                return Ok(Receipt { amount: None, ..result? });
             }
             (id, _) = client.renew_id(id).await;
         }
@@ -201,7 +189,11 @@ pub(crate) struct Delivery {
 impl Delivery {
     /// Returns the terms of independent legs whose deadline begins now.
     pub(crate) fn new(wait: Wait, deadline: Duration) -> Self {
-        let until = moment_after(Instant::now(), deadline);
+        Self::ending_at(wait, moment_after(Instant::now(), deadline))
+    }
+
+    /// Returns the terms of independent legs whose deadline ends at `until`.
+    pub(crate) fn ending_at(wait: Wait, until: Instant) -> Self {
         Self { wait, until, is_enforced: true, together: false, has_new_ids: false, tells_balance: false }
     }
 
@@ -329,6 +321,27 @@ impl Client {
         self.find_two_homes(&payers, within).await.map_or(Ok(()), |[one, other]| Err(OrderError::Homes(one, other)))
     }
 
+    /// Like [`Client::send_one`]. If the home rejects the time in the id, the leg gets a new id and is sent again,
+    /// unless the caller has given the id.
+    pub(crate) async fn send_checked(
+        &self,
+        leg: &mut CheckedLeg,
+        is_id_given: bool,
+        delivery: Delivery,
+    ) -> Result<Receipt, ClientError> {
+        let mut ids_left = if is_id_given { 1 } else { IDS_MAX };
+        loop {
+            let mut result = self.send_one(leg, delivery).await;
+            let left = delivery.left();
+            ids_left -= 1;
+            if ids_left == 0 || !is_time_rejected(&result, left) {
+                self.resolve_request(&mut result, leg.id(), leg.action(), left).await;
+                return result;
+            }
+            (leg.payment.id, _) = self.renew_id(leg.id()).await;
+        }
+    }
+
     /// Sends a leg that is an order of its own. The receipt of a payment has the balance of its payers.
     pub(crate) async fn send_one(&self, leg: &CheckedLeg, delivery: Delivery) -> Result<Receipt, ClientError> {
         let tells_balance = !leg.payment.details.is_hold(leg.payment.amount) && !leg.is_record;
@@ -422,10 +435,11 @@ impl Client {
         let mut ids_left = if given { 1 } else { IDS_MAX };
         let left = || within.saturating_sub(began.elapsed());
         loop {
-            let result = send(id.get(), left()).await;
+            let mut result = send(id.get(), left()).await;
             ids_left -= 1;
             if ids_left == 0 || !is_time_rejected(&result, left()) {
-                return self.resolve_request(result?, id.get(), order, left()).await;
+                self.resolve_request(&mut result, id.get(), order, left()).await;
+                return result;
             }
             let (renewed, clocks) = self.renew_id(id.get()).await;
             report_clocks(&clocks);
@@ -444,20 +458,25 @@ impl Client {
         })
     }
 
-    /// Finds the outcome of a request whose site has forgotten its id. Returns any other receipt unchanged.
+    /// Finds the outcome of a request if its site has forgotten the id, and adds the amount to an approval.
     async fn resolve_request(
         &self,
-        mut receipt: Receipt,
+        result: &mut Result<Receipt, ClientError>,
         id: TransferId,
         asked: Action,
         within: Duration,
-    ) -> Result<Receipt, ClientError> {
-        let payer = receipt.payer.unwrap_or(asked.account());
-        if has_expired(&receipt) {
-            receipt = self.resolve_if_expired(receipt, id, payer, Some(asked), within).await?;
+    ) {
+        if let Ok(receipt) = result
+            && has_expired(receipt)
+        {
+            let payer = receipt.payer.unwrap_or(asked.account());
+            *result = self.resolve_if_expired(receipt.clone(), id, payer, Some(asked), within).await;
         }
-        let amount = matches!(asked, Action::Transfer { .. } | Action::Hold { .. }).then(|| asked.parts().2);
-        Ok(Receipt { amount: receipt.amount.or(amount.filter(|_| receipt.is_approved())), ..receipt })
+        if let (Ok(receipt), Action::Transfer { amount, .. } | Action::Hold { amount, .. }) = (result, asked)
+            && receipt.is_approved()
+        {
+            receipt.amount.get_or_insert(amount);
+        }
     }
 }
 
