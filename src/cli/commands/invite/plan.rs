@@ -1,4 +1,7 @@
 //! The changes that `paxbank invite` makes for one shop. A flag that is not given changes nothing.
+//!
+//! A plan covers the shop's *identity* (its key and certificate), its *invitation* (the file with which its node
+//! starts), and the *access file* (the limits, rights and settings that it gets from the voters).
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -45,7 +48,7 @@ pub(super) struct TillToken {
     pub(super) file: PathBuf,
 }
 
-/// The flags of the command, and all that exists before it.
+/// The flags of the command, and the state of the bank and of the access file before it runs.
 pub(super) struct Planner<'a> {
     pub(super) flags: &'a Invite,
     pub(super) bank: &'a InvitingBank,
@@ -74,6 +77,7 @@ impl Planner<'_> {
         Identity::read(&self.flags.folder.join(format!("{shop}.pem"))).ok()
     }
 
+    /// Returns the changes for a shop. Flags override its earlier invitation, which overrides the defaults.
     pub(super) fn plan(&self, shop: NodeId, hosts: &[String]) -> Result<ShopPlan, String> {
         let Self { flags, bank, .. } = self;
         let invitation = Invitation::read(&flags.folder, shop)?;
@@ -83,11 +87,15 @@ impl Planner<'_> {
         let http_listen = flags.http_listen.as_ref().or(earlier("http-listen"));
         let listens_elsewhere =
             earlier("client-listen").is_some_and(|at| at != client_listen || http_listen != earlier("http-listen"));
+
+        // For each unit, `--advance` overrides the float of the access file, which overrides that of the invitation.
         let invited_floats: Vec<Float> = invitation.values("advance").iter().flat_map(|text| text.parse()).collect();
-        let floats = override_floats(&invited_floats, &settings.floats);
-        let named_floats = flags.advance.iter().map(|limit| float(shop, limit, &floats, &bank.units));
+        let current_floats = override_floats(&invited_floats, &settings.floats);
+        let named_floats =
+            flags.advance.iter().map(|limit| float_with_limit(shop, limit, &current_floats, &bank.units));
         let named_floats = named_floats.collect::<Result<Vec<_>, _>>().map_err(|why| format!("--advance: {why}"))?;
-        let floats = float_texts(&floats, &named_floats);
+        let floats = float_texts(&current_floats, &named_floats);
+
         let voters = self.voter_addresses(&invitation)?;
         let text = invitation.text_with(&[
             ("id", json!(shop)),
@@ -117,7 +125,10 @@ impl Planner<'_> {
         let Invite { limits, all, .. } = self.flags;
         let was_unlimited = exists && self.identity_of(shop).is_some_and(|own| !own.is_limited());
         let has_limits = limits.names_a_limit() || self.access.restrictions.sites.contains_key(&shop);
-        !limits.unlimited && (!was_unlimited || has_limits && !all)
+        // Only a command that names the shop takes a full node's key away. `--all` never does.
+        let loses_full_key = has_limits && !all;
+        let keeps_full_key = was_unlimited && !loses_full_key;
+        !limits.unlimited && !keeps_full_key
     }
 
     /// Returns the addresses for the invitation: those of the flags, else its own, else those that the voters report.
@@ -141,7 +152,8 @@ impl Planner<'_> {
         named_floats: &[Float],
     ) -> Vec<NewValue> {
         let mut values = Vec::new();
-        // A float in the access file would override that of the invitation.
+        // Release 0.6.0 rejects these settings, so add none while it may read the file. Floats that the file already
+        // has must still be updated, because they override those of the invitation.
         if !self.bank.takes_new_keys() && before.floats.is_empty() {
             return values;
         }
@@ -149,8 +161,8 @@ impl Planner<'_> {
         if named_floats.iter().any(|float| !before.floats.contains(float)) {
             values.push(NewValue::new(&section, "advance", json!(float_texts(&before.floats, named_floats))));
         }
-        // Earlier addresses stay, because the voter may not have moved yet. The box may have an older invitation than
-        // head office, so it gets an address even if that file has it.
+        // Earlier addresses stay, because the voter may not have moved yet. An address is added even if the
+        // invitation has it, because the shop may run with an older copy of that file.
         let text = |(voter, at): &(NodeId, String)| format!("{voter}={at}");
         let peers = with_all(before.peers.iter().map(text).collect(), self.flags.peers.iter().map(text).collect());
         if exists && peers.len() > before.peers.len() {
@@ -168,7 +180,8 @@ impl Planner<'_> {
         }
         plan.values.splice(..0, limits.site_values(shop, before, &self.bank.units)?);
         let till = Till { shop, cards: limits.parts(before) };
-        if self.access.rights.clients.keys().any(|client| client.as_str() == till.name()) {
+        let has_till = self.access.rights.clients.keys().any(|client| client.as_str() == till.name());
+        if has_till {
             plan.values.extend(before.into_iter().flat_map(|before| till.changed_lists(self.access_table, before)));
         } else if !all {
             let token = plan.token.insert(TillToken { secret: new_token()?, file: format!("{shop}.token").into() });
@@ -178,17 +191,19 @@ impl Planner<'_> {
     }
 }
 
-/// Returns the float that lends up to `limit`: the one that the shop has in that unit, or else `float@SHOP`, with the word
-/// of a further unit before it.
-fn float(shop: NodeId, limit: &str, floats: &[Float], units: &UnitTable) -> Result<Float, String> {
-    let name = limit.trim_matches(|c: char| !c.is_ascii_alphabetic());
-    let further = units.further().iter().find(|further| further.unit.name().eq_ignore_ascii_case(name));
-    let usual = further.map_or_else(|| "float".to_owned(), |further| format!("{}-float", further.word.as_str()));
-    let usual = AccountId::new(&usual, shop).map_err(|error| error.to_string())?;
+/// Returns a float that lends up to `limit`, an amount that may name its unit.
+///
+/// The shop keeps its float account in that unit. If it has none, the account is `float@SHOP` for the main unit, and
+/// `WORD-float@SHOP` for a further unit.
+fn float_with_limit(shop: NodeId, limit: &str, floats: &[Float], units: &UnitTable) -> Result<Float, String> {
+    let unit_name = limit.trim_matches(|c: char| !c.is_ascii_alphabetic());
+    let further = units.further().iter().find(|further| further.unit.name().eq_ignore_ascii_case(unit_name));
+    let usual_name = further.map_or_else(|| "float".to_owned(), |further| format!("{}-float", further.word.as_str()));
+    let usual = AccountId::new(&usual_name, shop).map_err(|error| error.to_string())?;
     let account = floats.iter().map(Float::account).find(|own| units.is_one_unit(*own, usual)).unwrap_or(usual);
     let read = |limit: &str| format!("{account}={limit}").parse::<Float>().map_err(|error| error.to_string());
     let amount = read(limit)?.limit(units).map_err(|error| error.to_string())?;
-    // In the settings of a node, a comma separates floats.
+    // In the settings of a node, a comma separates floats. So a limit with a comma is formatted anew.
     if limit.contains(',') { read(&units.of(account).typed(amount)) } else { read(limit) }
 }
 

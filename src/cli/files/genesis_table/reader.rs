@@ -1,4 +1,7 @@
 //! Reads a table of accounts from top to bottom, and checks what only a whole column shows.
+//!
+//! The file often comes from a spreadsheet. It may have several tables, each below its own header, and rows of sums,
+//! which must not become accounts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
@@ -27,7 +30,7 @@ pub(super) struct TableReader<'a> {
     /// Notices names that a spreadsheet has changed.
     names: Identifiers,
     balances: Amounts,
-    /// Notices an unknown column that may have the right balances.
+    /// Notices if the balances may be in another column, whose heading is unknown.
     rivals: RivalColumns,
     /// Notices rows that are sums of other rows, and no accounts.
     sums: SumRows,
@@ -74,7 +77,7 @@ impl<'a> TableReader<'a> {
                 Ok(None) => Ok(()),
                 Ok(Some(row)) => match undecoded {
                     Some(undecoded) if !row.account.text.is_ascii() => return Err(undecoded.into()),
-                    _ => self.add(line, &row),
+                    _ => self.add_row(line, &row),
                 },
                 Err(what) => Err(what),
             };
@@ -93,8 +96,9 @@ impl<'a> TableReader<'a> {
         Ok(())
     }
 
+    /// Reads a row as a header. Returns `None` if it is another kind of row.
     fn header_in(&self, text: &str) -> Option<Result<Header<GenesisColumnKind>, String>> {
-        // The texts of an account may have words such as card and value.
+        // A row with an amount is no header, even if it has words of headings, such as "card" and "value".
         if self.header.as_ref().is_some_and(|header| header.has_amount(text)) {
             return None;
         }
@@ -114,43 +118,58 @@ impl<'a> TableReader<'a> {
         Ok(())
     }
 
-    fn add(&mut self, line: u64, row: &AccountCells<'_>) -> Result<(), String> {
+    /// Adds the account of a row, unless the row is a sum. `finish` judges sums that only the whole column shows.
+    fn add_row(&mut self, line: u64, row: &AccountCells<'_>) -> Result<(), String> {
         let written = &*row.account.text;
         let amount = without_apostrophe(&row.balance.text);
         let label = SumLabel::of(written);
         if label == SumLabel::Certain {
-            self.sums.add(line, written, label, Amount::ZERO, false);
+            let has_home = false;
+            self.sums.add(line, written, label, Amount::ZERO, has_home);
             return Ok(());
         }
-        let (account, name) = account(row, self.nodes, self.home).map_err(|what| {
-            let is_sum = Unit::spoken().read(amount).is_ok_and(|balance| self.sums.is_sum_of_all(balance, false));
+        let (account, changed_name) = account(row, self.nodes, self.home).map_err(|what| {
+            // An invalid name may be the label of a sum, which needs other advice.
+            let is_sum = Unit::spoken().read(amount).is_ok_and(|balance| self.is_sum_of_rows_above(balance));
             if is_sum || label == SumLabel::Likely { sum_message("above") } else { what }
         })?;
         let unit = Unit::of(account);
         let currency = row.currency.as_ref().map_or("", |cell| &cell.text);
         self.balances.check_unit(unit, currency).map_err(|what| format!("{account}: {what}"))?;
         let balance = self.balances.read(line, unit, amount).map_err(|error| format!("{account}: {error}"))?;
-        // Below the cards, a row of sums may have their count.
-        let first = row.first.as_ref().map(|cell| SumLabel::of(&cell.text));
-        let is_sum = first == Some(SumLabel::Certain)
-            || first == Some(SumLabel::Likely) && self.sums.is_sum_of_all(balance, false);
-        if is_sum && label != SumLabel::Denied {
+        if self.has_sum_label_in_first_cell(row, balance) && label != SumLabel::Denied {
             return Err(sum_message("above"));
         }
         self.add_name(line, written, account)?;
         self.rivals.add(&row.cells, balance, |text| self.balances.read_other(unit, text));
-        self.sums.add(line, written, label, balance, row.home.is_some() || written.contains('@'));
+        let has_home = row.home.is_some() || written.contains('@');
+        self.sums.add(line, written, label, balance, has_home);
         let (_, total) = self.table.totals.entry(unit.name().to_owned()).or_insert((unit, Amount::ZERO));
         let too_much = || format!("the balances add up to more than {}, the most that fits", u64::MAX);
         *total = total.checked_add(balance).ok_or_else(too_much)?;
         self.table.accounts.push((account, balance));
-        if let Some(name) = name {
+        if let Some(name) = changed_name {
             self.table.renamed.insert(account, Renamed { line, written: written.to_owned(), account, name });
         }
         if let Some(note) = &row.note {
             self.table.notes.insert(account, note_without_mark(&note.text).to_owned());
         }
         self.add_schedule(line, account, row)
+    }
+
+    /// Returns true if the first cell marks a row as a sum. The account column of such a row may have the number of
+    /// accounts, which looks like a valid name.
+    fn has_sum_label_in_first_cell(&self, row: &AccountCells<'_>, balance: Amount) -> bool {
+        match row.first.as_ref().map(|cell| SumLabel::of(&cell.text)) {
+            Some(SumLabel::Certain) => true,
+            Some(SumLabel::Likely) => self.is_sum_of_rows_above(balance),
+            _ => false,
+        }
+    }
+
+    fn is_sum_of_rows_above(&self, balance: Amount) -> bool {
+        let has_home = false;
+        self.sums.is_sum_of_all(balance, has_home)
     }
 
     fn add_schedule(&mut self, line: u64, account: AccountId, row: &AccountCells<'_>) -> Result<(), String> {
@@ -188,6 +207,7 @@ impl<'a> TableReader<'a> {
         if !written.contains('@') {
             self.names.add(line, written)?;
         }
+        // A long number that ends in zeros is doubtful: a spreadsheet may have rounded it.
         if let Some(number) = self.names.doubtful().last().filter(|number| number.line == line) {
             self.table.doubtful.push((number.clone(), account));
         }
@@ -220,6 +240,7 @@ impl<'a> TableReader<'a> {
         if let Some((line, what)) = mistake {
             return Err(TableError { line, what });
         }
+        // A later row may have shown that the column has kept all its digits.
         if self.names.doubtful().is_empty() {
             self.table.doubtful.clear();
         }

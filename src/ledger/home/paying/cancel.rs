@@ -24,27 +24,36 @@ impl Home {
         if !self.local.is_home_of(account) {
             return step.actions.reply(ticket, self.not_home(account));
         }
+        // A refusal stores the account's name, which may need a higher format level.
         if !self.is_ready() || !self.local.can_withdraw(&account) {
             return step.actions.reply(ticket, Answer::NotReady);
         }
-        // The lost store has approved this id, so it is too late to cancel it (R19).
+        // This site approved the id before it lost its store, and is repeating that request. So it is too late to
+        // cancel it (R19).
         if self.repetitions.repeated_ms(account, id).is_some() {
             return step.actions.reply(ticket, Answer::Pending);
         }
+        // Clients of version 0.1.0 know no `Cause`, and show this reason instead.
         let reason = self.local.legacy_reason(account);
         let cause = Some(Cause::Cancelled);
         let grounds = Grounds { reason, cause };
+
+        // The id is pending: refuse its order, and answer this client together with those that wait for it.
         if let Some((number, leg)) = self.pending.find(account, id)
             && let Some(PendingOrder { order, mut waiters, .. }) = self.pending.remove(number)
         {
             waiters.push(Waiter { ticket, leg, wait: Wait::Local, gets_balance: false, gets_payee_balance: false });
             return self.refuse_order(step, &order.legs, &waiters, leg, grounds, &Split::default());
         }
+
+        // The id may be decided, expired or too far ahead. `owner` is `None` if the chain lacks the account.
         let owner = self.local.own_place(account).map(|_| account);
         let known = self.memory.look_up_id(self.local.bank.balances(), owner, (id, account));
         if let Some(earlier) = self.recognize_id(id, owner, known) {
             return self.reply_earlier(step, ticket, Wait::Local, earlier, None);
         }
+
+        // The id is new. Its refusal has no request to record, so `Action::Open` stands in and names the account.
         if self.is_paused() {
             return self.reply_paused(step, ticket);
         }
