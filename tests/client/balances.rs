@@ -1,12 +1,14 @@
-//! Tests of a balance whose sites answer from different chains (S12).
+//! Tests of a balance whose sites answer from different chains (S12), or not at all (A7).
+
+use std::time::Duration;
 
 use paxos_banking::ledger::{AccountState, PartBalance, WholeBalance};
-use paxos_banking::types::{AccountId, Amount, Height, Seq};
-use paxos_banking::wire::client::{CLIENT_PROTOCOL_NEWEST, CallBody, ReplyBody, Welcome};
+use paxos_banking::types::{AccountId, Amount, Height, NodeId, Seq};
+use paxos_banking::wire::client::{CLIENT_PROTOCOL_NEWEST, CallBody, ReadLevel, ReplyBody, Welcome};
 use serde_json::json;
 
 use crate::commands::json_of;
-use crate::node::{Act, Bank, Node, node};
+use crate::node::{Act, Bank, Node, client, node, status};
 
 /// The height of a chain, and what it has of the card at A, B and C. Each block has entries of all sites.
 type Chain = (u64, [u64; 3]);
@@ -57,4 +59,42 @@ async fn s12_sites_are_asked_again_if_a_block_has_changed_the_card_between_their
 async fn s12_a_gift_never_counts_twice_if_the_sites_stay_on_different_chains() {
     let (before, after_gift) = ((5, [50, 30, 20]), (6, [10, 70, 20]));
     assert_eq!(balance([&[before], &[after_gift], &[before]]).await, json!([100, 70]));
+}
+
+/// Reads the card at C while its home is silent. C reports a link to the home in so many statuses, and then none.
+async fn read_beside_silent_home(mut statuses_with_link: u32, deadline: Duration) -> NodeId {
+    let mut bank = Bank::new().await;
+    let card: AccountId = "card@A".parse().unwrap();
+    let welcome = |name| Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome(name) };
+    let [home_welcome, welcome] = ["A", "C"].map(welcome);
+    let _home = bank.start_as("A", home_welcome, |_| Vec::new());
+    let own_site = bank.start_bare("C", move |call| {
+        let reply = match call.ask {
+            CallBody::Hello { .. } => ReplyBody::Welcome(welcome.clone()),
+            CallBody::Status => {
+                let mut status = status(node("C"), &welcome);
+                status.peers_up.extend((statuses_with_link > 0).then(|| node("A")));
+                statuses_with_link = statuses_with_link.saturating_sub(1);
+                ReplyBody::Status(status)
+            }
+            _ => {
+                assert_eq!(statuses_with_link, 0, "a home with a link may only be slow");
+                let part = PartBalance::new(card, node("A"), Amount::new(50), Amount::ZERO, Seq(1));
+                let balance = WholeBalance::new(card, Height(1), AccountState::Open, vec![part]);
+                ReplyBody::WholeBalance { balance, peers_up: [].into() }
+            }
+        };
+        vec![Act::Send(reply)]
+    });
+    client([&own_site.address]).whole_balance(card, ReadLevel::Local, deadline).await.unwrap().node
+}
+
+#[tokio::test]
+async fn a7_the_own_site_answers_once_it_has_noticed_the_silent_line() {
+    assert_eq!(read_beside_silent_home(3, Duration::from_secs(20)).await, node("C"));
+}
+
+#[tokio::test]
+async fn a7_a_short_deadline_leaves_time_for_the_own_site() {
+    assert_eq!(read_beside_silent_home(0, Duration::from_secs(1)).await, node("C"));
 }

@@ -87,7 +87,7 @@ impl Client {
     ) -> Result<FromNode<WholeBalance>, ClientError> {
         let ask = |read, within| CallBody::WholeBalance { account, read, seen: self.seen(), within_ms: millis(within) };
         // A fresh read waits for a settlement, which may take longer.
-        let head_start = if read == ReadLevel::Fresh { deadline } else { SITES_WITHIN };
+        let head_start = if read == ReadLevel::Fresh { deadline } else { head_start_within(deadline) };
         let (node, first, peers_up) =
             match self.ask_first_or_own_site(account.home(), head_start, deadline, |within| ask(read, within)).await {
                 Ok((node, ReplyBody::WholeBalance { balance, peers_up })) => (node, balance, peers_up),
@@ -157,7 +157,8 @@ impl Client {
     ) -> Result<FromNode<HoldPage>, ClientError> {
         let count = count.max(1);
         let ask = |_| CallBody::HoldPage { account, after, count: count as u64, seen: self.seen() };
-        let (node, first, peers_up) = match self.ask_first_or_own_site(first, SITES_WITHIN, deadline, ask).await {
+        let head_start = head_start_within(deadline);
+        let (node, first, peers_up) = match self.ask_first_or_own_site(first, head_start, deadline, ask).await {
             Ok((node, ReplyBody::HoldPage { page, peers_up })) => (node, page, peers_up),
             Ok((node, _)) => return Err(self.unexpected_response(node, "holds")),
             Err(error) if is_too_old(&error) => {
@@ -200,4 +201,9 @@ impl Client {
         let answers = sites.into_iter().map(|site| timeout(within, self.ask(Some(site), false, within, &ask)));
         join_all(answers).await.into_iter().flatten().flatten().collect()
     }
+}
+
+/// Returns the time for which the home is asked alone. The client's own site keeps at least half of the deadline.
+fn head_start_within(deadline: Duration) -> Duration {
+    SITES_WITHIN.min(deadline / 2)
 }

@@ -16,6 +16,9 @@ use crate::wire::client::{CallBody, ReplyBody, STATEMENT_PAGE_MAX, StatementQuer
 /// Time for which the preferred node is asked alone. A client may reach a node to which its site has no link.
 const HEAD_START: Duration = Duration::from_millis(250);
 
+/// Pause between two looks at the links of a node, which needs some seconds to notice that a line is silent.
+const LINKS_POLL: Duration = Duration::from_millis(250);
+
 /// The first page of a statement, with the entries that its site has approved since.
 pub(crate) struct SiteStatement {
     pub(crate) settled: FromNode<StatementPage>,
@@ -94,6 +97,7 @@ impl Client {
         pending().await
     }
 
+    /// Asks `node` as soon as it has no link to `silent`.
     async fn ask_if_without_link(
         &self,
         node: NodeId,
@@ -104,11 +108,17 @@ impl Client {
         if node == silent {
             return None;
         }
-        let Ok(ReplyBody::Status(status)) = self.try_once(node, until, CallBody::Status).await else { return None };
-        if status.peers_up.contains(&silent) {
-            return None;
+        while let Ok(ReplyBody::Status(status)) = self.try_once(node, until, CallBody::Status).await {
+            if !status.peers_up.contains(&silent) {
+                return Some(FromNode { node, told: self.try_once(node, until, ask).await.ok()? });
+            }
+            // A call that times out would close a sound connection.
+            if Instant::now() + 2 * LINKS_POLL > until {
+                break;
+            }
+            sleep(LINKS_POLL).await;
         }
-        Some(FromNode { node, told: self.try_once(node, until, ask).await.ok()? })
+        None
     }
 
     /// Returns a page of a statement from the client's own site, even if the client has seen a longer chain.
