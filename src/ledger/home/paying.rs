@@ -15,7 +15,6 @@ pub(super) mod attempt;
 pub(super) mod bill;
 mod cancel;
 pub(super) mod conclude;
-mod due;
 pub(super) mod earlier;
 pub(super) mod known_ids;
 mod obstacles;
