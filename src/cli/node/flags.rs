@@ -204,7 +204,7 @@ fn kept_name(text: &str) -> Result<String, String> {
     account.map(|account| account.name().to_owned()).map_err(wrong)
 }
 
-fn float(text: &str) -> Result<Float, String> {
+pub(in crate::cli) fn float(text: &str) -> Result<Float, String> {
     // Commas separate floats, so the decimals of 20,00 arrive by themselves.
     if text.trim().starts_with(|c: char| c.is_ascii_digit()) && !text.contains('=') {
         return Err("a float is ACCOUNT=LIMIT, with a point before the decimals, such as float@C=20.00".to_owned());

@@ -1,0 +1,184 @@
+//! Starts a node from its flags: first its ports, then its store, then its actors and its HTTP server.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::net::TcpListener;
+use tokio::time::{Instant, sleep};
+use tracing::{info, warn};
+
+use super::comeback::{Comeback, Repeater};
+use super::flags::{Excused, NodeFlags, not_reachable};
+use super::http::Served;
+use super::kept::KeptSettings;
+use super::room::watch_free_space;
+use super::sockets::{listen, local_address, warn_if_exposed};
+use super::store_advice::{add_configured_bank, cannot_start, warn_of_another_store};
+use super::{PreviousRun, origin};
+use crate::actors::network::NetworkTiming;
+use crate::cli::CommandFailure;
+use crate::ledger::Genesis;
+use crate::node::server::{MoreListeners, Server, ServerConfig};
+use crate::node::{NodeConfig, Others, Timing};
+use crate::store::{Disk, STORE_WAIT, Store, StoreAddress, StoreError, patiently};
+use crate::types::entropy::Entropy;
+use crate::types::{Hash, NodeId, nodes_text};
+
+/// Time that a node waits for other nodes at its start.
+///
+/// If it was the first node of its bank and has lost its store, the nodes that were added later connect within this
+/// time. They try twice a second.
+const LISTEN_FIRST: Duration = Duration::from_secs(1);
+
+/// A duration that no process reaches.
+const NEVER: Duration = Duration::from_secs(100 * 365 * 24 * 3_600);
+
+/// Binds the ports, opens and prepares the store, and starts the node and its HTTP server.
+pub(super) async fn start(
+    mut flags: NodeFlags,
+    previous: PreviousRun,
+) -> Result<(Server, Option<Served>), CommandFailure> {
+    flags.check_addresses()?;
+    let peers = flags.peers()?;
+    let origin = flags.origin()?;
+    let store = flags.store()?;
+
+    // Listen first. A second process of the same node fails here, before it takes the store from the first one.
+    let mut peer_listeners = listen(flags.peer_listen(), "--peer-listen").await?;
+    let mut client_listeners = listen(&flags.client_listen, "--client-listen").await?;
+    // An unfinished comeback may have to move the old store aside, so it resumes before the store is opened.
+    let repeater = flags.comeback()?.map(Comeback::resume).transpose()?.flatten();
+    let access = flags.load_access()?;
+    flags.dial_out |= access.as_ref().is_some_and(|access| access.now().identity().is_limited());
+    let http = flags.http_sockets(access.as_ref()).await?;
+    if access.is_none() {
+        warn_if_exposed(&peer_listeners)?;
+        warn_if_exposed(&client_listeners)?;
+    }
+    let peer_listener = peer_listeners.remove(0);
+    let client_listener = client_listeners.remove(0);
+    let client_address = (!flags.dial_out).then(|| flags.advertised(&client_listener)).transpose()?;
+
+    let address = flags.redis.log_in(store).map_err(CommandFailure::usage)?;
+    let id = flags.id;
+    let cluster = origin.cluster();
+    let configured_bank = origin.describe();
+    let store_failure = |error: &StoreError| add_configured_bank(cannot_start(error), error, &configured_bank);
+    let directory = address.directory().cloned();
+    let mut store =
+        open_store(&address, &flags, cluster, previous.was_running).await.map_err(|error| store_failure(&error))?;
+    if let Some(admitted) = previous.admitted {
+        origin::create_admitted(&mut *store, id, *admitted).await.map_err(|error| store_failure(&error))?;
+    }
+    let genesis = origin.prepare(&mut *store, &flags, access.as_ref(), store_failure).await?;
+    flags.check_floats(&genesis)?;
+
+    let has_no_address = |node: &&NodeId| !flags.dial_out && **node != id && !peers.contains_key(node);
+    let without_address = genesis.nodes().iter().filter(has_no_address).copied().collect();
+    let kept = flags.kept_settings()?;
+    let voter_addresses = kept.as_ref().map(KeptSettings::addresses).unwrap_or_default();
+    let others = flags.others(&genesis, peers.keys().chain(voter_addresses.keys()), previous.met);
+    let config = ServerConfig {
+        node: flags.node_config(genesis, client_address),
+        store,
+        peer_listener,
+        client_listener,
+        peers,
+        network: NetworkTiming::default(),
+    };
+    let more = MoreListeners {
+        peers: peer_listeners,
+        clients: client_listeners,
+        others,
+        access: access.clone(),
+        room: directory.clone().map(watch_free_space),
+        floats: flags.floats,
+        kept_names: flags.kept_names.into_iter().collect(),
+        voter_addresses,
+        voter_aliases: kept.as_ref().map(KeptSettings::aliases).unwrap_or_default(),
+        sets_process_time: true,
+        own_client: repeater.as_ref().map(Repeater::own_client),
+        keeper: kept.map(KeptSettings::start_keeper).transpose()?,
+    };
+
+    let server = Server::start_at(config, more, Entropy::from_os()).await.map_err(|error| store_failure(&error))?;
+    warn_of_missing_peers(&server, without_address);
+    if let Some(repeater) = repeater {
+        repeater.start(&server, access.as_ref())?;
+    }
+    let http = http.map(|sockets| sockets.serve(&server, access, directory.into_iter().collect())).transpose()?;
+    Ok((server, http))
+}
+
+/// Opens the store of a node. Waits until the node's previous run in this process has closed it.
+async fn open_store(
+    address: &StoreAddress,
+    flags: &NodeFlags,
+    cluster: Hash,
+    was_running: bool,
+) -> Result<Box<dyn Store>, StoreError> {
+    let id = flags.id;
+    // Opening an embedded store reads and checks all of it, so a separate check would read it twice.
+    if !matches!(address, StoreAddress::Redb(_)) {
+        patiently(STORE_WAIT, || address.check(id, cluster)).await?;
+    }
+    warn_of_another_store(address, id);
+    let open = || address.open_with_replicas(id, &Disk::new(), flags.redis_replicas);
+    let mut store = patiently(STORE_WAIT, open).await;
+    let mut logged = Instant::now();
+    while was_running && matches!(store, Err(StoreError::Locked { .. })) {
+        if logged.elapsed() >= STORE_WAIT {
+            logged = Instant::now();
+            info!("waiting for the store to be closed: its disk is slow, or another process has it");
+        }
+        sleep(Duration::from_millis(20)).await;
+        store = patiently(STORE_WAIT, open).await;
+    }
+    store
+}
+
+/// Warns if the node has no peers, or must wait until peers without a configured address connect.
+fn warn_of_missing_peers(server: &Server, mut without_address: Vec<NodeId>) {
+    if server.node().links().is_empty() {
+        warn!("a bank of one node: its chain has no replica; name the others with --peer, or add some");
+    }
+    without_address.retain(|node| server.node().summary().nodes.contains(node));
+    if !without_address.is_empty() {
+        let names = nodes_text(&without_address);
+        warn!("no --peer says where {names} is: this node waits for it to connect, if it has not left the bank");
+    }
+}
+
+impl NodeFlags {
+    fn node_config(&self, genesis: Genesis, client_address: Option<String>) -> NodeConfig {
+        let mut timing = Timing::default();
+        if self.wait_for_peers {
+            timing.reconcile.give_up = NEVER;
+        }
+        let force_admission = self.force_admission == Excused::Few;
+        NodeConfig { force_admission, timing, client_address, ..NodeConfig::new(self.id, genesis) }
+    }
+
+    /// Returns the facts about the bank that these settings add to the genesis. `named` are the peers with an address.
+    fn others<'a>(&self, genesis: &Genesis, named: impl Iterator<Item = &'a NodeId>, met: BTreeSet<NodeId>) -> Others {
+        let names = named.copied().filter(|peer| self.dial_out || !genesis.nodes().contains(peer)).collect();
+        let never_came = self.never_came();
+        let no_new_bank = self.no_new_bank;
+        let dials_out = self.dial_out;
+        Others { never_came, no_new_bank, dials_out, ..Others::new(names, met, LISTEN_FIRST) }
+    }
+
+    /// Returns the address that the node announces to clients.
+    fn advertised(&self, listener: &TcpListener) -> Result<String, CommandFailure> {
+        if let Some(address) = &self.client_advertise {
+            return Ok(address.clone());
+        }
+        let at = local_address(listener)?;
+        if at.ip().is_unspecified() {
+            return Err(not_reachable(at));
+        }
+        // Keep a host name, so that clients resolve it. Replace port 0 by the port that the system has chosen.
+        let host = self.client_listen.rsplit_once(':').map_or(self.client_listen.as_str(), |(host, _)| host);
+        Ok(format!("{host}:{}", at.port()))
+    }
+}
