@@ -76,6 +76,7 @@ pub use output::recorded::{balance_line, outcome_line, receipt_line};
 pub use output::render;
 #[doc(hidden)]
 pub use paying::cancelling::{Decision, decision};
+pub(crate) use paying::delivery::Delivery;
 pub use paying::hold_state::HoldState;
 #[cfg(feature = "http")]
 pub(crate) use paying::keys;
@@ -86,7 +87,6 @@ pub use paying::order::{AccountChange, ManyLegs, Order};
 pub use paying::payments::Payment;
 pub use paying::receipt::Receipt;
 pub use paying::schedules::Sweep;
-pub(crate) use paying::sending::Delivery;
 pub use paying::sending::Legs;
 #[cfg(feature = "cli")]
 pub(crate) use paying::transfers::AccountRequest;

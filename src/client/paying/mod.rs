@@ -4,23 +4,22 @@
 //! retries them, and `receipt.rs` has the result.
 
 pub(super) mod cancelling;
+mod checking;
+pub(super) mod delivery;
 mod forgotten;
 mod hold_ends;
 pub(super) mod hold_state;
 pub(super) mod holds;
 pub(crate) mod keys;
+pub(super) mod leg;
+pub(super) mod order;
 mod payer_lists;
 pub(super) mod payments;
 pub(super) mod receipt;
 pub(super) mod refunds;
 mod replacing;
 pub(super) mod schedules;
+pub(super) mod sending;
 mod states;
 mod successors;
 pub(super) mod transfers;
-
-pub(super) mod sending;
-
-pub(super) mod leg;
-
-pub(super) mod order;

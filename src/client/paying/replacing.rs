@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
+use super::delivery::Delivery;
 use super::holds::{LOOKUP_WITHIN, default_end, is_approved_hold};
 use super::leg::CheckedLeg;
 use super::payments::interrupted;
-use super::sending::Delivery;
 use crate::client::{Client, ClientError, Details, Payment, Receipt};
 use crate::ledger::{Cause, Manner, Price, ReferenceKind};
 use crate::types::{AccountId, Amount, Hasher, TransferId};

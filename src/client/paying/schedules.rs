@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::sending::Delivery;
+use super::delivery::Delivery;
 use super::transfers::AccountRequest;
 use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
 use crate::client::{Client, ClientError, Outcome, Receipt};

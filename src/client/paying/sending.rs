@@ -1,6 +1,6 @@
 //! Sends an order. All orders take the same steps:
 //!
-//! 1. `short` gives the legs their long forms. This file checks them, and completes those of holds.
+//! 1. `short` gives the legs their long forms. `checking.rs` checks them, and completes those of holds.
 //! 2. `routing.rs` chooses the site of each leg that several sites could decide.
 //! 3. `transfers.rs` sends the legs to their sites, and retries.
 //! 4. This file completes the receipts: with the refunds of earlier payments, and with what the sites have forgotten.
@@ -13,20 +13,18 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::BoxFuture;
 use tokio::time::{Instant, timeout};
 
 use super::cancelling::has_expired;
+use super::delivery::Delivery;
 use super::keys::reference_for;
 use super::leg::{CheckedLeg, OneLeg, OrderError};
 use super::order::{AccountChange, ManyLegs, Order};
 use super::payments::interrupted;
 use super::schedules::change_of_schedule;
-use super::transfers::AccountRequest;
-use super::transfers::LegRequest;
-use crate::client::{Client, ClientError, ClockLead, Receipt, moment_after};
-use crate::ledger::exclusions::REPLACED_HOLD_AMONG_LEGS;
-use crate::ledger::extras::TOGETHER_MAX;
+use super::transfers::{AccountRequest, LegRequest};
+use crate::client::{Client, ClientError, ClockLead, Receipt};
 use crate::ledger::{Action, Details, Opening, SiteError, Wait};
 use crate::types::{NodeId, ShortName, TransferId};
 
@@ -170,50 +168,6 @@ impl Client {
     }
 }
 
-/// The terms on which legs are sent.
-#[derive(Clone, Copy)]
-pub(crate) struct Delivery {
-    pub(crate) wait: Wait,
-    pub(crate) until: Instant,
-    /// True if the sites refuse what they have not decided by then. Otherwise they may decide later, and the caller looks
-    /// up expired ids itself.
-    pub(crate) is_enforced: bool,
-    /// True if all legs are made, or none.
-    pub(crate) together: bool,
-    /// True if no site has seen the ids, although this client has not generated them.
-    pub(crate) has_new_ids: bool,
-    /// True if receipts have the balance of the payers.
-    pub(in crate::client) tells_balance: bool,
-}
-
-impl Delivery {
-    /// Returns the terms of independent legs whose deadline begins now.
-    pub(crate) fn new(wait: Wait, deadline: Duration) -> Self {
-        Self::ending_at(wait, moment_after(Instant::now(), deadline))
-    }
-
-    /// Returns the terms of independent legs whose deadline ends at `until`.
-    pub(crate) fn ending_at(wait: Wait, until: Instant) -> Self {
-        Self { wait, until, is_enforced: true, together: false, has_new_ids: false, tells_balance: false }
-    }
-
-    /// Returns the same terms for a group, or for independent legs.
-    #[cfg(feature = "cli")]
-    pub(crate) fn together(self, together: bool) -> Self {
-        Self { together, ..self }
-    }
-
-    /// Returns the same terms without a deadline for the sites.
-    #[cfg(feature = "cli")]
-    pub(crate) fn without_deadline(self, has_new_ids: bool) -> Self {
-        Self { is_enforced: false, has_new_ids, ..self }
-    }
-
-    pub(crate) fn left(self) -> Duration {
-        self.until.saturating_duration_since(Instant::now())
-    }
-}
-
 impl Client {
     /// Makes an order by its deadline, or never.
     ///
@@ -229,96 +183,6 @@ impl Client {
     /// [`ClientError`], with the same meaning.
     pub async fn send<L: Legs>(&self, order: &Order<L>) -> Result<L::Receipts, OrderError> {
         L::send(order, self).await
-    }
-
-    /// Checks a leg that is an order of its own.
-    pub(crate) async fn check_leg(&self, leg: &OneLeg, within: Duration) -> Result<CheckedLeg, OrderError> {
-        if !needs_bank(leg) {
-            return leg.check(|payer| self.new_id_for(payer));
-        }
-        self.check_leg_with_bank(leg, within).await
-    }
-
-    fn check_leg_with_bank<'a>(
-        &'a self,
-        leg: &'a OneLeg,
-        within: Duration,
-    ) -> BoxFuture<'a, Result<CheckedLeg, OrderError>> {
-        Box::pin(async move {
-            let leg = &*self.with_payers_of_hold(leg, within).await;
-            self.complete_leg(leg, leg.check(|payer| self.new_id_for(payer))?, false, within).await
-        })
-    }
-
-    /// Checks the legs of a batch or a group.
-    pub(crate) async fn check_legs(
-        &self,
-        legs: &[OneLeg],
-        together: bool,
-        within: Duration,
-    ) -> Vec<Result<CheckedLeg, OrderError>> {
-        let is_group_alone = together && legs.iter().any(|leg| leg.manner.is_alone);
-        let check = |leg: &OneLeg| match leg {
-            OneLeg { instead_of: Some(_), .. } => Err(OrderError::Excluded(REPLACED_HOLD_AMONG_LEGS.to_string())),
-            OneLeg { manner, site, from, .. } if is_group_alone && !manner.is_alone => {
-                let manner = manner.alone();
-                let site = site.or(Some(from.first().home()));
-                OneLeg { manner, site, ..leg.clone() }.check(|payer| self.new_id_for(payer))
-            }
-            _ => leg.check(|payer| self.new_id_for(payer)),
-        };
-        let mut checked: Vec<_> = legs.iter().map(check).collect();
-        let incomplete = legs.iter().zip(&mut checked).filter(|(leg, _)| needs_bank(leg));
-        let completions = incomplete.map(|(leg, result)| async move {
-            if let Ok(checked) = result {
-                *result = self.complete_leg(leg, checked.clone(), together, within).await;
-            }
-        });
-        join_all(completions.collect::<Vec<_>>()).await;
-        checked
-    }
-
-    /// Adds what only the bank knows: the default end of a hold, and in a group the site of the hold that a leg ends.
-    /// Checks that one node can decide for all payers.
-    async fn complete_leg(
-        &self,
-        asked: &OneLeg,
-        mut leg: CheckedLeg,
-        is_in_group: bool,
-        within: Duration,
-    ) -> Result<CheckedLeg, OrderError> {
-        let from = leg.payment.from;
-        let to = leg.payment.to;
-        if let Some(old) = leg.instead_of {
-            if !asked.knows_hold {
-                leg.payment.details = self.details_instead_of(old, &leg, within).await?;
-                leg.old_payers = self.payers_if_lacking(old, asked, within / 2).await?.map(Box::new);
-            }
-        } else if asked.is_hold && leg.payment.details.until_ms.is_none() {
-            leg.payment.details = leg.payment.details.held_until(self.end_of_hold(asked.id, from, within).await);
-        }
-        let ended_hold = leg.payment.details.from_hold.or(leg.instead_of).filter(|_| asked.site.is_none());
-        match ended_hold {
-            Some(hold) if is_in_group => {
-                let site = self.site_of_hold(hold, asked.id, from, to, within).await?;
-                Ok(site.and_then(|site| from.at(site).ok()).map_or(leg.clone(), |part| leg.at_site_of(part)))
-            }
-            // The site of the hold is found later.
-            Some(_) => Ok(leg),
-            None => match self.find_two_homes(&leg.payers().collect::<Vec<_>>(), within).await {
-                Some([one, other]) => Err(OrderError::Homes(one, other)),
-                None => Ok(leg),
-            },
-        }
-    }
-
-    /// Checks that one node can make these legs together.
-    pub(crate) async fn check_group(&self, legs: &[CheckedLeg], within: Duration) -> Result<(), OrderError> {
-        if legs.iter().map(|leg| leg.transfers().count()).sum::<usize>() > TOGETHER_MAX {
-            return Err(OrderError::GroupTooLarge);
-        }
-        let payers: Vec<_> = legs.iter().flat_map(CheckedLeg::payers).collect();
-        self.find_two_homes(&payers, within).await.map_or(Ok(()), |[one, other]| Err(OrderError::Homes(one, other)))
     }
 
     /// Like [`Client::send_one`]. If the home rejects the time in the id, the leg gets a new id and is sent again,
@@ -478,12 +342,6 @@ impl Client {
             receipt.amount.get_or_insert(amount);
         }
     }
-}
-
-/// Returns true if the check of a leg may have to ask the bank.
-fn needs_bank(leg: &OneLeg) -> bool {
-    let concerns_hold = leg.is_hold || leg.instead_of.is_some() || leg.details.from_hold.is_some();
-    leg.fault.is_none() && (concerns_hold || !leg.from.others().is_empty())
 }
 
 /// Returns true if a home has rejected the time in an id. One that is only not ready is asked until the deadline.

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::BalancingPayment;
+use crate::client::paying::delivery::Delivery;
 use crate::client::paying::leg::CheckedLeg;
-use crate::client::paying::sending::Delivery;
 use crate::client::{Client, ClientError, NodeError, OrderError, Outcome, Payment, Receipt, Transfer};
 use crate::ledger::{Request, Wait};
 use crate::types::TransferId;

@@ -1,0 +1,109 @@
+//! Checks the legs of an order before any is sent. Most checks need only the leg. Holds and lists of payers also need
+//! facts from the bank.
+
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, join_all};
+
+use super::leg::{CheckedLeg, OneLeg, OrderError};
+use crate::client::Client;
+use crate::ledger::exclusions::REPLACED_HOLD_AMONG_LEGS;
+use crate::ledger::extras::TOGETHER_MAX;
+
+impl Client {
+    /// Checks a leg that is an order of its own.
+    pub(crate) async fn check_leg(&self, leg: &OneLeg, within: Duration) -> Result<CheckedLeg, OrderError> {
+        if !needs_bank(leg) {
+            return leg.check(|payer| self.new_id_for(payer));
+        }
+        self.check_leg_with_bank(leg, within).await
+    }
+
+    fn check_leg_with_bank<'a>(
+        &'a self,
+        leg: &'a OneLeg,
+        within: Duration,
+    ) -> BoxFuture<'a, Result<CheckedLeg, OrderError>> {
+        Box::pin(async move {
+            let leg = &*self.with_payers_of_hold(leg, within).await;
+            self.complete_leg(leg, leg.check(|payer| self.new_id_for(payer))?, false, within).await
+        })
+    }
+
+    /// Checks the legs of a batch or a group.
+    pub(crate) async fn check_legs(
+        &self,
+        legs: &[OneLeg],
+        together: bool,
+        within: Duration,
+    ) -> Vec<Result<CheckedLeg, OrderError>> {
+        let is_group_alone = together && legs.iter().any(|leg| leg.manner.is_alone);
+        let check = |leg: &OneLeg| match leg {
+            OneLeg { instead_of: Some(_), .. } => Err(OrderError::Excluded(REPLACED_HOLD_AMONG_LEGS.to_string())),
+            OneLeg { manner, site, from, .. } if is_group_alone && !manner.is_alone => {
+                let manner = manner.alone();
+                let site = site.or(Some(from.first().home()));
+                OneLeg { manner, site, ..leg.clone() }.check(|payer| self.new_id_for(payer))
+            }
+            _ => leg.check(|payer| self.new_id_for(payer)),
+        };
+        let mut checked: Vec<_> = legs.iter().map(check).collect();
+        let incomplete = legs.iter().zip(&mut checked).filter(|(leg, _)| needs_bank(leg));
+        let completions = incomplete.map(|(leg, result)| async move {
+            if let Ok(checked) = result {
+                *result = self.complete_leg(leg, checked.clone(), together, within).await;
+            }
+        });
+        join_all(completions.collect::<Vec<_>>()).await;
+        checked
+    }
+
+    /// Adds what only the bank knows: the default end of a hold, and in a group the site of the hold that a leg ends.
+    /// Checks that one node can decide for all payers.
+    async fn complete_leg(
+        &self,
+        asked: &OneLeg,
+        mut leg: CheckedLeg,
+        is_in_group: bool,
+        within: Duration,
+    ) -> Result<CheckedLeg, OrderError> {
+        let from = leg.payment.from;
+        let to = leg.payment.to;
+        if let Some(old) = leg.instead_of {
+            if !asked.knows_hold {
+                leg.payment.details = self.details_instead_of(old, &leg, within).await?;
+                leg.old_payers = self.payers_if_lacking(old, asked, within / 2).await?.map(Box::new);
+            }
+        } else if asked.is_hold && leg.payment.details.until_ms.is_none() {
+            leg.payment.details = leg.payment.details.held_until(self.end_of_hold(asked.id, from, within).await);
+        }
+        let ended_hold = leg.payment.details.from_hold.or(leg.instead_of).filter(|_| asked.site.is_none());
+        match ended_hold {
+            Some(hold) if is_in_group => {
+                let site = self.site_of_hold(hold, asked.id, from, to, within).await?;
+                Ok(site.and_then(|site| from.at(site).ok()).map_or(leg.clone(), |part| leg.at_site_of(part)))
+            }
+            // The site of the hold is found later.
+            Some(_) => Ok(leg),
+            None => match self.find_two_homes(&leg.payers().collect::<Vec<_>>(), within).await {
+                Some([one, other]) => Err(OrderError::Homes(one, other)),
+                None => Ok(leg),
+            },
+        }
+    }
+
+    /// Checks that one node can make these legs together.
+    pub(crate) async fn check_group(&self, legs: &[CheckedLeg], within: Duration) -> Result<(), OrderError> {
+        if legs.iter().map(|leg| leg.transfers().count()).sum::<usize>() > TOGETHER_MAX {
+            return Err(OrderError::GroupTooLarge);
+        }
+        let payers: Vec<_> = legs.iter().flat_map(CheckedLeg::payers).collect();
+        self.find_two_homes(&payers, within).await.map_or(Ok(()), |[one, other]| Err(OrderError::Homes(one, other)))
+    }
+}
+
+/// Returns true if the check of a leg may have to ask the bank.
+fn needs_bank(leg: &OneLeg) -> bool {
+    let concerns_hold = leg.is_hold || leg.instead_of.is_some() || leg.details.from_hold.is_some();
+    leg.fault.is_none() && (concerns_hold || !leg.from.others().is_empty())
+}

@@ -1,0 +1,52 @@
+//! The deadline and the other terms that all steps of sending an order share.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::client::moment_after;
+use crate::ledger::Wait;
+
+/// The terms on which legs are sent.
+#[derive(Clone, Copy)]
+pub(crate) struct Delivery {
+    pub(crate) wait: Wait,
+    pub(crate) until: Instant,
+    /// True if the sites refuse what they have not decided by then. Otherwise they may decide later, and the caller looks
+    /// up expired ids itself.
+    pub(crate) is_enforced: bool,
+    /// True if all legs are made, or none.
+    pub(crate) together: bool,
+    /// True if no site has seen the ids, although this client has not generated them.
+    pub(crate) has_new_ids: bool,
+    /// True if receipts have the balance of the payers.
+    pub(in crate::client) tells_balance: bool,
+}
+
+impl Delivery {
+    /// Returns the terms of independent legs whose deadline begins now.
+    pub(crate) fn new(wait: Wait, deadline: Duration) -> Self {
+        Self::ending_at(wait, moment_after(Instant::now(), deadline))
+    }
+
+    /// Returns the terms of independent legs whose deadline ends at `until`.
+    pub(crate) fn ending_at(wait: Wait, until: Instant) -> Self {
+        Self { wait, until, is_enforced: true, together: false, has_new_ids: false, tells_balance: false }
+    }
+
+    /// Returns the same terms for a group, or for independent legs.
+    #[cfg(feature = "cli")]
+    pub(crate) fn together(self, together: bool) -> Self {
+        Self { together, ..self }
+    }
+
+    /// Returns the same terms without a deadline for the sites.
+    #[cfg(feature = "cli")]
+    pub(crate) fn without_deadline(self, has_new_ids: bool) -> Self {
+        Self { is_enforced: false, has_new_ids, ..self }
+    }
+
+    pub(crate) fn left(self) -> Duration {
+        self.until.saturating_duration_since(Instant::now())
+    }
+}
