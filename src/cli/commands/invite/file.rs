@@ -43,9 +43,14 @@ impl Invitation {
         !self.earlier.text.is_empty()
     }
 
-    /// Returns the values of a key.
-    pub(super) fn values(&self, key: &str) -> &[String] {
-        self.settings.get(key).map_or(&[], Vec::as_slice)
+    /// Returns the value of a key that has a single one.
+    pub(super) fn value(&self, key: &str) -> Option<&String> {
+        self.settings.get(key)?.first()
+    }
+
+    /// Parses the list under a key. One text may have several values with commas between them, as a flag may.
+    pub(super) fn list<T>(&self, key: &str, parse: fn(&str) -> Result<T, String>) -> Result<Vec<T>, String> {
+        self.settings.get(key).into_iter().flatten().flat_map(|text| text.split(',')).map(parse).collect()
     }
 
     /// Returns the checked text with those settings that are not null, without the identity. Keeps all other lines.

@@ -18,7 +18,7 @@ use crate::cli::certs::WantedIdentity;
 use crate::cli::certs::token::new_token;
 use crate::cli::files::access_file::{AccessFile, SETTINGS};
 use crate::cli::files::toml_edit::NewValue;
-use crate::cli::node::flags::peer;
+use crate::cli::node::flags::{float, peer};
 use crate::cli::node::kept::FROM_VOTERS;
 use crate::ledger::Float;
 use crate::types::{AccountId, NodeId, UnitTable};
@@ -82,14 +82,14 @@ impl Planner<'_> {
         let Self { flags, bank, .. } = self;
         let invitation = Invitation::read(&flags.folder, shop)?;
         let settings = self.access.restrictions.settings.get(&shop).cloned().unwrap_or_default();
-        let earlier = |key| invitation.values(key).first();
+        let earlier = |key| invitation.value(key);
         let client_listen = flags.client_listen.as_ref().or(earlier("client-listen")).map_or(CLIENT_LISTEN, |at| at);
         let http_listen = flags.http_listen.as_ref().or(earlier("http-listen"));
         let listens_elsewhere =
             earlier("client-listen").is_some_and(|at| at != client_listen || http_listen != earlier("http-listen"));
 
         // For each unit, `--advance` overrides the float of the access file, which overrides that of the invitation.
-        let invited_floats: Vec<Float> = invitation.values("advance").iter().flat_map(|text| text.parse()).collect();
+        let invited_floats = invitation.list("advance", float)?;
         let current_floats = override_floats(&invited_floats, &settings.floats);
         let named_floats =
             flags.advance.iter().map(|limit| float_with_limit(shop, limit, &current_floats, &bank.units));
@@ -134,7 +134,7 @@ impl Planner<'_> {
     /// Returns the addresses for the invitation: those of the flags, else its own, else those that the voters report.
     fn voter_addresses(&self, invitation: &Invitation) -> Result<BTreeMap<NodeId, String>, String> {
         let mut addresses = self.bank.addresses.clone();
-        let invited = invitation.values("peer").iter().flat_map(|text| peer(text));
+        let invited = invitation.list("peer", peer)?.into_iter();
         addresses.extend(invited.filter(|(voter, _)| self.bank.voters.contains(voter)));
         addresses.extend(self.flags.peers.iter().cloned());
         match addresses.is_empty() {

@@ -46,6 +46,16 @@ async fn an_invitation_starts_or_is_not_written() {
 }
 
 #[tokio::test]
+async fn a_later_invitation_keeps_values_that_share_one_text() {
+    let office = Office::start().await;
+    office.ok("paxbank invite keys south").await;
+    office.ok(r#"sed -i 's/^peer = .*/peer = ["A=127.0.0.1:7101,B=127.0.0.1:7102"]/' south.toml"#).await;
+    office.ok("paxbank config --config south.toml; paxbank invite keys south").await;
+    let invitation = office.text("south.toml");
+    assert!(invitation.contains("\"A=127.0.0.1:7101\""), "{invitation}");
+}
+
+#[tokio::test]
 async fn files_from_windows_are_read_and_keep_their_form() {
     let office = Office::start().await;
     office.save("marked.token", format!("\u{feff}{}\r\n", office.text("north.token").trim()));
