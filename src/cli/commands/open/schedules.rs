@@ -55,6 +55,10 @@ impl ScheduleReader<'_> {
         if let Some(ScheduleCells { account, .. }) = rows.iter().filter(has_date).find(has_no_rule) {
             remark(format_args!("accounts such as {account} get no end: first give them a rule, with paxbank expiry"));
         }
+        let lacks_total = |row: &&ScheduleCells| row.refill_every.is_some() && row.refill_to.is_none();
+        if let Some(ScheduleCells { account, .. }) = rows.iter().find(lacks_total) {
+            remark(format_args!("accounts such as {account} get no refill: give their total in the column refill to"));
+        }
         let now_ms = wall_clock_ms();
         let end_ms = |account| schedules.get(&account)?.end?.ms();
         let expired = table.take_balances(|account| end_ms(account).is_some_and(|end_ms| end_ms <= now_ms));

@@ -189,7 +189,9 @@ impl<'a> TableReader<'a> {
             refill_from: filled(GenesisColumnKind::RefillFrom),
             refill_start: filled(GenesisColumnKind::RefillStart),
         };
-        self.table.schedules.extend((cells.expires.is_some() || cells.refill_to.is_some()).then_some(cells));
+        if cells.expires.is_some() || cells.refill_to.is_some() || cells.refill_every.is_some() {
+            self.table.schedules.push(cells);
+        }
         Ok(())
     }
 

@@ -64,6 +64,9 @@ async fn cards_move_in_with_their_ends_and_refills_and_a_later_run_undoes_no_cha
                  gift-1,25,2099-03-31,,\ngift-2,30,2020-01-01,,\ngift-3,35,,,\nplan-1,10,,100,yearly";
     let (_, remarks) = open(&bank, table, "--dry-run").await;
     assert!(remarks.contains("gift-1@A get no end: first give them a rule"), "{remarks}");
+    assert!(!remarks.contains("no refill"), "{remarks}");
+    let (_, remarks) = open(&bank, "card,balance,refill every\nplan-2,10,monthly", "--dry-run").await;
+    assert!(remarks.contains("plan-2@A get no refill: give their total"), "{remarks}");
     run_all(&bank, &["expiry --for gift-* --rest-to A --after 3y --zone Europe/Berlin"]).await;
     let (answer, remarks) = open(&bank, table, "").await;
     assert_eq!([&answer["opened"], &answer["paid"], &answer["failed"]], [4, 70, 0], "{answer}");
