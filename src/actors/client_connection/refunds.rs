@@ -140,7 +140,7 @@ fn assign_payers(leg: &mut Leg, payers: &[Vec<PossiblePayer>]) {
             parts.extend(gets_part.then_some(part));
         }
         if parts.len() == count {
-            // None of them is known to have paid. The Ledger decides the part as it was sent.
+            // No possible payer is known to have paid, so the Ledger decides the part as it was sent.
             parts.push(named.clone());
         }
     }

@@ -175,7 +175,8 @@ const GIVE_UP: &str = "To give up its unsettled approvals, end its process, and 
 /// Fails if the node cannot settle its log, although its store may be intact: its entries wait for its limits, or it
 /// has stopped for good.
 fn check_can_leave(node: NodeId, report: &StatusReport) -> Result<(), ClientError> {
-    // A site that runs would only ask to be stopped. Among voters of 0.6.0, only the proposer knows of these entries.
+    // The client checks this itself, because the node that it asks may not know of these entries: among voters of
+    // 0.6.0, only the proposer does.
     if report.allowance_of(node).is_some_and(|allowance| allowance.waiting > 0) {
         return Err(failed(node, FailureCode::BadCall, entries_wait(node)));
     }

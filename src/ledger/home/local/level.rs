@@ -69,7 +69,7 @@ impl LocalBank {
     }
 
     /// Returns true if the format level has room for the name of an account. Without room, the home decides no
-    /// request with it, except as [`Self::can_withdraw`] allows (N2).
+    /// request with it, except as [`Self::can_cancel_or_reopen`] allows (N2).
     #[inline]
     pub(in crate::ledger::home) fn can_name(&self, account: &AccountId) -> bool {
         self.level() >= LEVEL_FIFTH || !account.is_extended()
@@ -79,7 +79,7 @@ impl LocalBank {
     ///
     /// If the level has no room for the name, the result is a refusal, which enters no block. Only the store must be
     /// free of it, as long as the operator may go back to an older program.
-    pub(in crate::ledger::home) fn can_withdraw(&self, account: &AccountId) -> bool {
+    pub(in crate::ledger::home) fn can_cancel_or_reopen(&self, account: &AccountId) -> bool {
         self.can_name(account) || self.raise.may_rise_to >= LEVEL_FIFTH
     }
 

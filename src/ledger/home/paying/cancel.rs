@@ -25,7 +25,7 @@ impl Home {
             return step.actions.reply(ticket, self.not_home(account));
         }
         // A refusal stores the account's name, which may need a higher format level.
-        if !self.is_ready() || !self.local.can_withdraw(&account) {
+        if !self.is_ready() || !self.local.can_cancel_or_reopen(&account) {
             return step.actions.reply(ticket, Answer::NotReady);
         }
         // This site approved the id before it lost its store, and is repeating that request. So it is too late to
