@@ -1,4 +1,8 @@
 //! Changes of the database in one transaction.
+//!
+//! The database has *fields* (values by name), *streams* (records by number, such as the chain), and the state of the
+//! write-ahead log. Blocks after the genesis belong in a separate *blocks file*, whose committed end is stored here.
+//! Older programs kept all blocks in the database. Those move to the file in portions, the oldest first.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +16,10 @@ use crate::store::{StoreError, Stream};
 
 /// The open tables of one write transaction.
 pub(super) struct Tables<'a> {
+    /// Name of the database in error messages.
     name: &'a str,
     fields: Table<'a, &'static str, &'static [u8]>,
+    /// The [`WalState`] and the [`BlocksFileEnd`].
     wal: Table<'a, &'static str, &'static [u8]>,
     streams: BTreeMap<Stream, Table<'a, u64, &'static [u8]>>,
 }
@@ -53,8 +59,8 @@ impl<'a> Tables<'a> {
 
     /// Stores the length of the blocks file. Call `set_wal_state` afterwards: its format tells older programs that this
     /// file exists.
-    fn set_blocks_file_end(&mut self, settled: &BlocksFileEnd) -> Result<(), StoreError> {
-        let bytes = record::encode(BlocksFileEnd::KEY, Kind::WalState, settled);
+    fn set_blocks_file_end(&mut self, file_end: &BlocksFileEnd) -> Result<(), StoreError> {
+        let bytes = record::encode(BlocksFileEnd::KEY, Kind::WalState, file_end);
         self.wal.insert(BlocksFileEnd::KEY, bytes.as_slice()).map(drop).map_err(self.failed())
     }
 
@@ -79,30 +85,32 @@ impl<'a> Tables<'a> {
     /// Applies a segment: the changes of consecutive writes. Its blocks go to the blocks file, if there is one.
     pub(super) fn fold(&mut self, segment: &Segment, blocks: Option<&BlocksFile>) -> Result<(), StoreError> {
         segment.trims.iter().try_for_each(|(stream, first_kept)| self.trim(*stream, *first_kept))?;
-        let settled = match blocks {
+        let file_end = match blocks {
             Some(file) => self.append_to_blocks_file(segment, file)?,
             None => self.blocks_file_end()?,
         };
         for ((stream, id), bytes) in &segment.appends {
-            // The genesis stays in the database.
-            if *stream != Stream::Chain || *id == 0 || *id > settled.height {
+            // The id of a block is its height. The genesis, block 0, stays in the database.
+            let is_in_blocks_file = *stream == Stream::Chain && *id != 0 && *id <= file_end.height;
+            if !is_in_blocks_file {
                 self.append(*stream, *id, bytes)?;
             }
         }
         segment.fields.iter().try_for_each(|(name, value)| self.set_field(name, value.as_deref()))
     }
 
+    /// Appends the blocks of a segment to the file, if they come next. Returns the end of the file afterwards.
     fn append_to_blocks_file(&mut self, segment: &Segment, file: &BlocksFile) -> Result<BlocksFileEnd, StoreError> {
-        let settled = self.blocks_file_end()?;
-        if self.last_block()? > settled.height {
-            // Blocks from an older program have to move first.
-            return Ok(settled);
+        let file_end = self.blocks_file_end()?;
+        if self.last_block()? > file_end.height {
+            // The file must have no gap. New blocks go to the database until those of an older program have moved.
+            return Ok(file_end);
         }
-        let appended = file.append(settled, segment.records(Stream::Chain, settled.height + 1, u64::MAX))?;
-        if appended != settled {
-            self.set_blocks_file_end(&appended)?;
+        let new_end = file.append(file_end, segment.records(Stream::Chain, file_end.height + 1, u64::MAX))?;
+        if new_end != file_end {
+            self.set_blocks_file_end(&new_end)?;
         }
-        Ok(appended)
+        Ok(new_end)
     }
 
     /// Returns the height of the last block in the database.
@@ -112,14 +120,16 @@ impl<'a> Tables<'a> {
         Ok(last.map_or(0, |(id, _)| id.value()))
     }
 
-    /// Removes the blocks that were moved to the blocks file. Returns true if others are left.
-    pub(super) fn remove_moved_blocks(&mut self, appended: &BlocksFileEnd) -> Result<bool, StoreError> {
-        if *appended == self.blocks_file_end()? {
+    /// Stores the new end of the blocks file, and removes the blocks up to there from the database.
+    ///
+    /// Returns true if the move should go on: the file has grown, and the database has further blocks.
+    pub(super) fn remove_moved_blocks(&mut self, new_end: &BlocksFileEnd) -> Result<bool, StoreError> {
+        if *new_end == self.blocks_file_end()? {
             return Ok(false);
         }
-        self.set_blocks_file_end(appended)?;
+        self.set_blocks_file_end(new_end)?;
         let failed = self.failed();
-        self.stream(Stream::Chain).retain_in::<u64, _>(1..=appended.height, |_, _| false).map_err(failed)?;
-        Ok(self.last_block()? > appended.height)
+        self.stream(Stream::Chain).retain_in::<u64, _>(1..=new_end.height, |_, _| false).map_err(failed)?;
+        Ok(self.last_block()? > new_end.height)
     }
 }

@@ -136,22 +136,27 @@ impl RunFile {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let shown = shown(&self.file);
+        // FILE.run-id has the id of an unfinished run. A run with another id would pay its lines again.
         let id_file = KeptId::of(&self.file, &shown).filter(|_| !self.dry_run);
         if let Some(id_file) = &id_file {
             id_file.check_can_begin(self.run_id)?;
         }
         // The units of the bank determine how the amounts are read.
         client.units_for_parsing(within).await?;
+        // A table from `paxbank members lost` is recognized by its header, and is replayed instead.
         let peeked = approvals::peek(opened(&self.file)?);
         let (has_lost_approvals, input) =
             peeked.map_err(|error| CommandFailure::usage(format!("{shown} cannot be read: {error}")))?;
         if has_lost_approvals {
             return self.replay(&client, input, &shown, output).await;
         }
-        if let Some(till) = client.till(within).await?.filter(|_| self.history.is_none()) {
+        // `--history` excludes `--at` and `--alone`, which are the defaults of a till, and lists of payers.
+        let has_history = self.history.is_some();
+        if let Some(till) = client.till(within).await?.filter(|_| !has_history) {
             self.flags.decide_at(till.site);
         }
-        let options = self.flags.table_options(self.table, self.history.is_none());
+        let allows_lists = !has_history;
+        let options = self.flags.table_options(self.table, allows_lists);
         let mut checked = Checked::read(input, &shown, options, self.flags.clone())?;
         let mut nodes = client.nodes(within).await?;
         // Accounts keep the name of a home that has left the bank.
@@ -159,6 +164,7 @@ impl RunFile {
         checked.check_homes(&nodes).map_err(|error| CommandFailure::usage(format!("{shown}, {error}")))?;
         let records_details = may_hold_details(&client).await;
         checked.check_recordable(records_details, &shown)?;
+        // A spreadsheet rounds long numbers. With a rounded reference, an earlier payment would be made again.
         checked.check_round_numbers(&client, within, &shown).await?;
         if self.dry_run {
             let preview = Preview::new(output, self.flags, checked.columns());
@@ -170,7 +176,8 @@ impl RunFile {
         }
         let history =
             self.history.as_deref().map(|file| HistoryWriter::new(file, self.run_id.is_some())).transpose()?;
-        let (run, before) = match self.run_id {
+        // If a home has forgotten an id, its payment is searched for in the blocks after this height.
+        let (run, height_before_run) = match self.run_id {
             Some(run) => (run, Height(0)),
             // Existing blocks cannot have entries of a run that begins now.
             None => (new_id(&client).await, client.seen()),
@@ -183,7 +190,7 @@ impl RunFile {
         // A file in which each line has a reference can be begun anew at any time, so its run id need not be kept.
         let id_file = id_file.filter(|_| !checked.is_paid_once());
         let mut lines = checked.into_lines(ids, records_details)?;
-        let together = if self.together { Some(together::all(&client, &mut lines, within).await?) } else { None };
+        let group = if self.together { Some(together::all(&client, &mut lines, within).await?) } else { None };
         let signals = Signals::new()?;
         if let Some(id_file) = &id_file {
             id_file.keep(run)?;
@@ -193,16 +200,16 @@ impl RunFile {
         remark(format_args!("run {run}; after an interruption, go on with --run-id {run}"));
         let began = Instant::now();
         let mut results = Results::new(run, output, progress(total, "transfers"), history, id_file);
-        let forgotten = ForgottenPayments::new(&client, ids, within, before);
-        if let Some(lines) = together {
-            let are_paid =
-                together::send(&client, &lines, &forgotten, within, self.run_id.is_none(), &mut results).await?;
+        let forgotten = ForgottenPayments::new(&client, ids, within, height_before_run);
+        let is_new_run = self.run_id.is_none();
+        if let Some(lines) = group {
+            let are_paid = together::send(&client, &lines, &forgotten, within, is_new_run, &mut results).await?;
             let finished = results.finish(total, began.elapsed().as_secs_f64());
             // A refused group ends with status 1, unless the summary has a higher one.
             let status = finished.status.max(if are_paid { 0 } else { 1 });
             return Ok(Finished { status, ..finished });
         }
-        let homes = Homes { client, within, forgotten, is_new_run: self.run_id.is_none() };
+        let homes = Homes { client, within, forgotten, is_new_run };
         if let Err(error) = Sender::new(&homes, ids, lines, self.window.get()).send(signals, &mut results).await {
             remark(format_args!("the rest of the lines cannot be read back from the temporary files: {error}"));
         }
@@ -237,6 +244,7 @@ async fn new_id(client: &Client) -> TransferId {
     TransferId::from_parts(wall_clock_ms().saturating_add_signed(lead), client.new_id().into())
 }
 
+/// Opens a file for reading, or stdin for `-`.
 pub(super) fn opened(file: &Path) -> Result<Box<dyn Read>, CommandFailure> {
     if file.as_os_str() == "-" {
         return Ok(Box::new(std::io::stdin().lock()));

@@ -1,7 +1,11 @@
-//! The spans that a report passes in one step, and the figures at their ends.
+//! Finds the spans that end with an entry, so that a report can skip their entries.
 //!
-//! A *span* summarizes consecutive entries of an account. The file has those of 16 entries, of 256, and so on. The
-//! newest entries of each account are in *open* spans, which are kept in memory.
+//! A *span* summarizes consecutive entries of an account. The index file has spans of 16 entries (level 1), of 256
+//! (level 2), and so on, each stored after its last entry. The newest entries of an account do not fill a span yet.
+//! They are in *open* spans, which are kept in memory.
+//!
+//! A report walks back through the entries of an account. If it skips a span, it computes the span's sums from the
+//! [`SpanEnd`] before the span and the one after it.
 
 use std::io;
 
@@ -11,10 +15,11 @@ use crate::store::index::book::ChainIndex;
 use crate::store::index::past::{Cursor, EntryLocation};
 use crate::store::index::row::{PlainRun, Row, SPAN};
 
-/// An account after an entry with which spans end.
+/// The state of an account after the last entry of a span.
 #[derive(Default)]
 pub(super) struct SpanEnd {
     pub(super) balance: i128,
+    /// The unbroken series of ordinary credits and debits up to the entry: its length, and the sum of its credits.
     pub(super) run: PlainRun,
     /// The spans that end with the entry, the widest first.
     pub(super) spans: Vec<EntrySpan>,
@@ -35,16 +40,22 @@ impl ChainIndex {
         self.genesis.balances().nth(account as usize).map_or(0, |(_, balance)| balance.units().into())
     }
 
-    /// Returns `None` if no span ends with this entry. The entry number 0 stands for the beginning of the account.
+    /// Returns the state of an account after the entry at the cursor, or `None` if no span ends with that entry.
+    ///
+    /// The entry number 0 stands for the beginning of the account.
     pub(super) fn span_end(&self, Cursor { account, at }: Cursor) -> io::Result<Option<SpanEnd>> {
         if at.number == 0 {
             return Ok(Some(SpanEnd { balance: self.opening_balance(account), ..SpanEnd::default() }));
         }
-        let (_, newest) = self.accounts.nth(account as usize).ok_or_else(unreadable)?;
-        let mut end = (newest.entries() == at.number).then(|| open_spans(account, newest));
+        let (_, current) = self.accounts.nth(account as usize).ok_or_else(unreadable)?;
+        // Open spans end with the newest entry, and stored spans with every 16th. An entry can be both.
+        let is_newest = current.entries() == at.number;
+        let mut end = is_newest.then(|| open_spans(account, current));
         if at.number.is_multiple_of(SPAN) {
-            let rows = self.read_entry(at.position, true)?;
+            let with_spans = true;
+            let rows = self.read_entry(at.position, with_spans)?;
             let end = end.get_or_insert_default();
+            // Payer and payee share the row of a transfer. Each has a side in it, with its new balance.
             let side = match rows.entry() {
                 Row::Transfer { sides: [debit, _], .. } if debit.account == account => debit,
                 Row::Transfer { sides: [_, side], .. } | Row::Supply { side, .. } => side,
@@ -61,13 +72,14 @@ impl ChainIndex {
     }
 }
 
-/// Returns the entries of an account since its last span of level 2, and those since its last one of level 1.
-fn open_spans(number: u32, account: &Account) -> SpanEnd {
+/// Returns the current state of an account, with its open spans of level 2 and level 1.
+fn open_spans(account_number: u32, account: &Account) -> SpanEnd {
     let entries = account.entries();
-    let narrow = account.open_span(number, 1);
-    let wide = account.open_span(number, 2);
+    let narrow = account.open_span(account_number, 1);
+    let wide = account.open_span(account_number, 2);
+    // `span.entries()` is the size of a full span. At a multiple of that size, the open span is empty.
     let spans = [wide, narrow].into_iter().filter(|span| !entries.is_multiple_of(span.entries()));
-    // The open span of level 2 lacks the times of the one of level 1.
+    // The wide span covers the entries of the narrow one, but gets their times only when the narrow one is full.
     let spans = spans.map(|span| EntrySpan {
         before: EntryLocation { number: entries - entries % span.entries(), position: span.before },
         earliest_ms: span.earliest_ms.min(narrow.earliest_ms),
