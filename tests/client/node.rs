@@ -245,6 +245,7 @@ pub fn approved(origin: &str, seq: u64, height: Option<u64>) -> Answer {
 pub fn all(call: &Call, answer: &Answer) -> Act {
     let count = match &call.ask {
         CallBody::Transfers { transfers, .. } | CallBody::Pay { transfers, .. } => transfers.len(),
+        CallBody::Order { legs, .. } => legs.len(),
         CallBody::Open { .. } => 1,
         _ => panic!("transfers or an opening are expected, not {call:?}"),
     };

@@ -153,6 +153,62 @@ async fn r10_lines_that_are_paid_together_go_on_after_their_ids_have_expired() {
     }
 }
 
+#[tokio::test]
+async fn r10_a_group_skips_the_ids_that_have_expired_for_a_later_payer_of_a_line() {
+    let horizon = TransferId::from_parts(ID.parse::<TransferId>().unwrap().unix_ms() + 100_000, 0);
+    let has_expired = move |Transfer(id, from, ..): &Transfer| *id <= horizon && from.to_string() == "second@A";
+    let mut bank = Bank::new().await;
+    let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome("A") };
+    let home = bank.start_as("A", welcome, move |call| match &call.ask {
+        CallBody::Order { legs, .. } if legs[0].transfers.iter().any(has_expired) => vec![all(call, &Answer::Expired)],
+        CallBody::Order { .. } => vec![all(call, &approved("A", 1, None))],
+        // Probes for expired ids.
+        CallBody::Transfers { transfers, .. } | CallBody::Pay { transfers, .. } => {
+            let unknown = |account| Answer::Refused(Reason::UnknownAccount { height: Height(0), account });
+            let answer = |probe: &Transfer| if has_expired(probe) { Answer::Expired } else { unknown(probe.2) };
+            let outcomes = (0..).zip(transfers).map(|(index, probe)| Outcome::new(index, answer(probe)));
+            vec![Act::Send(ReplyBody::Outcomes(outcomes.collect()))]
+        }
+        CallBody::Trace { .. } => vec![Act::Send(ReplyBody::Traces { height: Height(0), traces: Vec::new() })],
+        _ => vec![nothing_paid(call)],
+    });
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("order.csv");
+    std::fs::write(&file, "from,to,amount\n\"first@A,second@A\",B,1\nx@A,B,2\n").unwrap();
+    let run = ["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID, "--together"];
+    let (status, reply) = json_of(&run).await;
+    assert_eq!((status, &reply["approved"]), (0, &json!(2)), "{reply}");
+    let attempts = home.calls.lock().unwrap().iter().filter(|ask| matches!(ask, CallBody::Order { .. })).count();
+    assert_eq!(attempts, 3, "two steps are tried, and the first valid one is searched for");
+}
+
+#[cfg(unix)]
+#[tokio::test]
+async fn a_signal_ends_the_wait_for_a_group_and_the_run_keeps_its_id() {
+    let mut bank = Bank::new().await;
+    let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome("A") };
+    let (arrived, mut arrivals) = tokio::sync::mpsc::unbounded_channel();
+    let home = bank.start_as("A", welcome, move |call| {
+        let CallBody::Pay { .. } = call.ask else { return vec![nothing_paid(call)] };
+        arrived.send(()).unwrap();
+        Vec::new()
+    });
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("order.csv");
+    std::fs::write(&file, "from,to,amount\nA,B,1\nx@A,B,2\n").unwrap();
+    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
+    command.arg("run").arg(&file).args(["--nodes", &home.address, "--together", "--deadline=60s", "--output=json"]);
+    let child = command.stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap();
+    tokio::time::timeout(std::time::Duration::from_secs(60), arrivals.recv()).await.unwrap();
+    let process = child.id().unwrap().to_string();
+    assert!(std::process::Command::new("kill").args(["-s", "INT", &process]).status().unwrap().success());
+    let output = child.wait_with_output().await.unwrap();
+    let reply: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!((output.status.code(), &reply["unknown"]), (Some(4), &json!(2)), "{reply}");
+    assert_eq!(reply["transfers"][0]["reason"]["code"], "interrupted");
+    assert!(directory.path().join("order.csv.run-id").exists());
+}
+
 /// So two consecutive runs use the same id for a line, unless the id of the first run has expired.
 #[tokio::test]
 async fn r10_each_line_is_sent_under_the_smallest_of_its_ids_that_has_not_expired() {

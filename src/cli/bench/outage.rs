@@ -40,7 +40,6 @@ const DEBTS_AT_ONCE: usize = 1_000;
 struct Outage {
     /// True while the site is cut off.
     is_on: bool,
-    /// True once the site has noticed that.
     /// True once the site has noticed that it is cut off.
     is_known: bool,
     /// Number of *covered* purchases, for which the customer's money and the limit of the advance suffice, and of those

@@ -95,20 +95,20 @@ impl ForgottenPayments {
 
     /// Returns the approval of a line that was already paid, or else its first id that is not known to have expired.
     pub(super) fn next(&self, line: &TransferLine) -> Result<Next, SearchError> {
+        self.at(self.first_valid_step(line), line)
+    }
+
+    fn first_valid_step(&self, line: &TransferLine) -> u64 {
         // A home executes no payment whose id has expired for one of its payers.
         let expired = line.triplets().filter_map(|triplet| self.expired.borrow().get(&triplet.from).copied()).max();
-        let step = expired.map_or(0, |expired| self.ids.step_above(line.key, expired));
-        self.at(step, line)
+        expired.map_or(0, |expired| self.ids.step_above(line.key, expired))
     }
 
     /// Like [`Self::next`], for lines that are paid together. They share one step: the smallest at which none of their
     /// ids has expired. A home executes no group that has an expired id, so two groups of one run are never both
     /// executed.
     pub(super) fn next_together(&self, lines: &[TransferLine]) -> Result<Vec<Next>, SearchError> {
-        let expired = self.expired.borrow();
-        let step_of =
-            |line: &TransferLine| expired.get(&line.triplet.from).map_or(0, |id| self.ids.step_above(line.key, *id));
-        let step = lines.iter().map(step_of).max().unwrap_or_default();
+        let step = lines.iter().map(|line| self.first_valid_step(line)).max().unwrap_or_default();
         lines.iter().map(|line| self.at(step, line)).collect()
     }
 

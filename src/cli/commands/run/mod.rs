@@ -56,6 +56,7 @@ use results::Results;
 pub(super) use rounded::DoubtfulPayment;
 use sender::Sender;
 use slice::Homes;
+use together::LineGroup;
 
 const EXAMPLES: &str = "Examples:
   paxbank run transfers.txt
@@ -201,15 +202,14 @@ impl RunFile {
         let began = Instant::now();
         let mut results = Results::new(run, output, progress(total, "transfers"), history, id_file);
         let forgotten = ForgottenPayments::new(&client, ids, within, height_before_run);
-        let is_new_run = self.run_id.is_none();
+        let homes = Homes { client, within, forgotten, is_new_run: self.run_id.is_none() };
         if let Some(lines) = group {
-            let are_paid = together::send(&client, &lines, &forgotten, within, is_new_run, &mut results).await?;
+            let are_paid = LineGroup::new(&homes, &lines).send(signals, &mut results).await?;
             let finished = results.finish(total, began.elapsed().as_secs_f64());
             // A refused group ends with status 1, unless the summary has a higher one.
             let status = finished.status.max(if are_paid { 0 } else { 1 });
             return Ok(Finished { status, ..finished });
         }
-        let homes = Homes { client, within, forgotten, is_new_run };
         if let Err(error) = Sender::new(&homes, ids, lines, self.window.get()).send(signals, &mut results).await {
             remark(format_args!("the rest of the lines cannot be read back from the temporary files: {error}"));
         }

@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use super::book::CallTimes;
 use super::end::{End, has_expired};
-use super::forgotten::{ForgottenPayments, Next};
+use super::forgotten::Next;
 use super::lines::{TransferLine, TransferLines};
 use super::results::Results;
 use super::sender::ResultSink as _;
+use super::slice::Homes;
 use crate::cli::CommandFailure;
 use crate::cli::files::triplets::Triplet;
+use crate::cli::signals::Signals;
 use crate::client::{Client, ClientError, Delivery, OrderError, Transfer};
 use crate::ledger::Wait;
 use crate::ledger::extras::TOGETHER_MAX;
@@ -43,63 +45,81 @@ pub(super) async fn all(
     Ok(lines)
 }
 
-/// Pays the lines in one call, and reports the result of each. Returns false if they are refused.
-///
-/// A home that got a new store, or forgot ids, answers that they have expired. Then the chain shows whether the lines
-/// were paid. If not, they are sent with their next ids.
-///
-/// `has_new_ids` is true if no site can have seen the first ids, because the run is not a resumed one.
-pub(super) async fn send(
-    client: &Client,
-    lines: &[TransferLine],
-    forgotten: &ForgottenPayments,
-    within: Duration,
-    mut has_new_ids: bool,
-    results: &mut Results,
-) -> Result<bool, CommandFailure> {
-    let mut ids: Vec<TransferId> = lines.iter().map(|line| forgotten.first_id(line)).collect();
-    let (ids, ends) = loop {
-        let legs: Vec<_> = lines.iter().zip(&ids).map(|(line, id)| line.leg(*id)).collect();
-        let mut delivery = Delivery::new(Wait::Local, within).together(true);
-        delivery.has_new_ids = has_new_ids;
-        // Only the ids of the first attempt count as new.
-        has_new_ids = false;
-        let replies = client.send_legs(&legs, delivery).await;
-        // The usual case: no id has expired, so the replies are the results.
-        if !replies.iter().any(has_expired) {
-            if replies.iter().any(|reply| matches!(reply, Err(ClientError::Conflict(_)))) {
-                check_references(client, lines, within).await?;
-            }
-            break (ids, lines.iter().zip(replies).map(|(line, reply)| End::of_line(line, reply)).collect::<Vec<_>>());
-        }
-        // Search the chain and the log of the home: each line was either paid earlier, or gets its next id.
-        let learned = forgotten.learn(legs.iter().map(|leg| (leg.payment.from, leg.id()))).await;
-        let next = match learned {
-            // All ids that the clock of the home allows have expired, so the group cannot be sent now.
-            Ok(payers_without_id) if !payers_without_id.is_empty() => {
-                break (ids, lines.iter().map(|line| End::without_id(line.triplet.from.home())).collect());
-            }
-            Ok(_) => forgotten.next_together(lines),
-            Err(error) => Err(error),
-        };
-        let next = match next {
-            Ok(next) => next,
-            Err(error) => break (ids, vec![End::forgotten(&error.to_string()); lines.len()]),
-        };
-        // If any line was paid, the group must not be sent again. Otherwise the loop retries with the next ids.
-        let is_any_paid = next.iter().any(|next| matches!(next, Next::Paid(..)));
-        let (next_ids, ends) = next.into_iter().map(id_and_end_in_paid_group).unzip();
-        ids = next_ids;
-        if is_any_paid {
-            break (ids, ends);
-        }
-    };
-    let are_refused = ends.iter().any(End::is_refused);
-    for ((line, id), end) in lines.iter().zip(ids).zip(&ends) {
-        let Triplet { from, to, amount } = line.triplet;
-        results.record(Transfer(id, from, to, amount), line.balancing.as_deref(), end, CallTimes::default());
+/// The lines of a file that are paid together.
+pub(super) struct LineGroup<'a> {
+    homes: &'a Homes,
+    lines: &'a [TransferLine],
+    /// The ids of the lines in the latest attempt.
+    ids: Vec<TransferId>,
+}
+
+impl<'a> LineGroup<'a> {
+    pub(super) fn new(homes: &'a Homes, lines: &'a [TransferLine]) -> Self {
+        let ids = lines.iter().map(|line| homes.forgotten.first_id(line)).collect();
+        Self { homes, lines, ids }
     }
-    Ok(!are_refused)
+
+    /// Pays the lines, and reports the result of each. Returns false if they are refused. After a signal, reports at
+    /// once that the outcome is unknown.
+    pub(super) async fn send(mut self, mut signals: Signals, results: &mut Results) -> Result<bool, CommandFailure> {
+        let lines = self.lines;
+        let ends = tokio::select! {
+            biased;
+            ends = self.pay() => ends?,
+            _ = signals.next() => vec![End::UnderWay; lines.len()],
+        };
+        for ((line, id), end) in lines.iter().zip(self.ids).zip(&ends) {
+            let Triplet { from, to, amount } = line.triplet;
+            results.record(Transfer(id, from, to, amount), line.balancing.as_deref(), end, CallTimes::default());
+        }
+        Ok(!ends.iter().any(End::is_refused))
+    }
+
+    /// Sends the lines in one call, and returns the result of each.
+    ///
+    /// A home that got a new store, or forgot ids, answers that they have expired. Then its chain and its log show
+    /// whether the lines were paid. If not, they are sent with their next ids.
+    async fn pay(&mut self) -> Result<Vec<End>, CommandFailure> {
+        let Homes { client, within, forgotten, is_new_run } = self.homes;
+        let lines = self.lines;
+        // No site can have seen the first ids of a new run.
+        let mut has_new_ids = *is_new_run;
+        loop {
+            let legs: Vec<_> = lines.iter().zip(&self.ids).map(|(line, id)| line.leg(*id)).collect();
+            let mut delivery = Delivery::new(Wait::Local, *within).together(true);
+            delivery.has_new_ids = has_new_ids;
+            let replies = client.send_legs(&legs, delivery).await;
+            // The usual case: no id has expired, so the replies are the results.
+            if !replies.iter().any(has_expired) {
+                if replies.iter().any(|reply| matches!(reply, Err(ClientError::Conflict(_)))) {
+                    check_references(client, lines, *within).await?;
+                }
+                return Ok(lines.iter().zip(replies).map(|(line, reply)| End::of_line(line, reply)).collect());
+            }
+            // The home does not say for which payer an id has expired. Any one is enough to stop the whole group.
+            let ids_of_payers = legs.iter().flat_map(|leg| leg.payers().map(|payer| (payer, leg.id())));
+            let next = match forgotten.learn(ids_of_payers).await {
+                // All ids that the clock of the home allows have expired, so the group cannot be sent now.
+                Ok(payers_without_id) if !payers_without_id.is_empty() => {
+                    return Ok(lines.iter().map(|line| End::without_id(line.triplet.from.home())).collect());
+                }
+                Ok(_) => forgotten.next_together(lines),
+                Err(error) => Err(error),
+            };
+            let next = match next {
+                Ok(next) => next,
+                Err(error) => return Ok(vec![End::forgotten(&error.to_string()); lines.len()]),
+            };
+            // If any line was paid, the group must not be sent again.
+            let is_any_paid = next.iter().any(|next| matches!(next, Next::Paid(..)));
+            let (next_ids, ends) = next.into_iter().map(id_and_end_in_paid_group).unzip();
+            self.ids = next_ids;
+            if is_any_paid {
+                return Ok(ends);
+            }
+            has_new_ids = false;
+        }
+    }
 }
 
 /// Returns the id of a line, and the result that the line has if its group was paid earlier.
