@@ -210,7 +210,8 @@ impl IndexActor {
         if !follows {
             return;
         }
-        if self.is_due || self.entries >= BATCH_ENTRIES {
+        // A question may arrive before the last block that it waits for.
+        if self.is_due || !self.waiting.is_empty() || self.entries >= BATCH_ENTRIES {
             self.is_due = false;
             self.is_busy = true;
             self.entries = 0;

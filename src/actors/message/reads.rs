@@ -158,7 +158,7 @@ pub struct ReadClock;
 pub struct ClockView {
     /// The time in milliseconds since 1970, or `None` if the node has no clock.
     pub now_ms: Option<u64>,
-    /// A message for the operator if the node recently rejected ids because they were too far ahead of its clock.
+    /// The Ledger's warning for the operator, such as that it has rejected ids that were far ahead of its clock.
     pub trouble: Option<String>,
 }
 
