@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use paxos_banking::ledger::{Block, Genesis};
 use paxos_banking::types::Height;
-use paxos_banking::wire::client::{Call, CallBody, FailureCode, GenesisPage, ReplyBody};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, GenesisPage, ReplyBody, State, Status};
 use serde_json::json;
 
 use crate::commands::{json_of, paxbank, text_of};
@@ -43,6 +43,33 @@ fn files(directory: &Path) -> Vec<String> {
         directory.read_dir().unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
     names.sort();
     names
+}
+
+#[tokio::test]
+async fn an_export_waits_for_a_ready_node_and_keeps_the_old_file_without_one() {
+    for (unready_answers, deadline, exit_status, lines) in [(usize::MAX, "2s", 3, 1), (2, "60s", 0, 6)] {
+        let blocks = chain(5);
+        let mut bank = Bank::new().await;
+        let welcome = bank.welcome("A");
+        let genesis = bank.genesis.clone();
+        let mut unready = 0..unready_answers;
+        let node = bank.start_bare("A", move |call| match call.ask {
+            CallBody::Status if unready.next().is_some() => {
+                vec![Act::Send(ReplyBody::Status(Status { state: State::Zombie, ..status(welcome.node, &welcome) }))]
+            }
+            _ => answer(&welcome, &genesis, &blocks, call),
+        });
+        bank.close("B");
+        bank.close("C");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("bank.jsonl");
+        std::fs::write(&path, "yesterday\n").unwrap();
+        let export = ["export", path.to_str().unwrap(), "--force", "--nodes", &node.address, "--deadline", deadline];
+        let (status, value) = json_of(&export).await;
+        let text = std::fs::read_to_string(&path).unwrap();
+        assert_eq!((status, text.lines().count()), (exit_status, lines), "{value}");
+        assert_eq!(text == "yesterday\n", exit_status == 3);
+    }
 }
 
 #[tokio::test]

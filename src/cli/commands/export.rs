@@ -17,7 +17,7 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, Report, remark, say};
 use crate::client::json::export::{block_line, genesis_line};
-use crate::client::{Client, State, Status, StatusReport};
+use crate::client::{Client, State, StatusReport};
 use crate::ledger::{Genesis, LEVEL_FIRST, Lineage, Replay};
 use crate::store::durable::sync_name;
 use crate::types::Height;
@@ -147,8 +147,7 @@ impl Export {
     ) -> Result<ExportedChain, CommandFailure> {
         let within = self.deadline.deadline;
         let genesis = client.genesis(None, within).await?.told;
-        let report = client.status().await?;
-        let (last, level) = longest(&report);
+        let ExportGoal { report, last, level } = ExportGoal::ask(client, within).await?;
         // Counts the entries that the nodes have approved and that the exported blocks lack.
         let mut approved = ApprovalCounts::new(genesis.nodes(), &report);
         write(&genesis_line(&genesis, last, level))?;
@@ -190,11 +189,31 @@ impl Export {
     }
 }
 
-/// Returns the height and the format level of the longest chain among the ready nodes.
-fn longest(report: &StatusReport) -> (Height, u8) {
-    let ready = report.believed().filter(|status| status.state == State::Ready);
-    let level = |status: &Status| status.levels.as_ref().map_or(LEVEL_FIRST, |levels| levels.chain);
-    ready.map(|status| (status.height, level(status))).max().unwrap_or((Height(0), LEVEL_FIRST))
+/// The end of the longest chain among the ready nodes, and the state of all nodes at that moment.
+struct ExportGoal {
+    last: Height,
+    level: u8,
+    report: StatusReport,
+}
+
+impl ExportGoal {
+    /// Waits until a node is ready. Any other node may lack blocks, and a short export could replace a good backup.
+    async fn ask(client: &Client, within: Duration) -> Result<Self, CommandFailure> {
+        let began = Instant::now();
+        loop {
+            let report = client.status().await?;
+            let ready = report.believed().filter(|status| status.state == State::Ready);
+            if let Some(longest) = ready.max_by_key(|status| status.height) {
+                let level = longest.levels.as_ref().map_or(LEVEL_FIRST, |levels| levels.chain);
+                return Ok(Self { last: longest.height, level, report });
+            }
+            if began.elapsed() >= within {
+                let message = "no node is ready, so nothing was written; paxbank doctor says why".to_owned();
+                return Err(CommandFailure { code: "not_ready", status: 3, message });
+            }
+            sleep(PAUSE_MAX.min(within / 4)).await;
+        }
+    }
 }
 
 fn block_unavailable(height: Height) -> CommandFailure {
@@ -253,11 +272,11 @@ impl<'a> PartialFile<'a> {
     }
 
     pub(super) fn finish(mut self) -> Result<(), CommandFailure> {
+        let on_disk = self.writer.flush().and_then(|()| self.writer.get_ref().sync_all());
+        on_disk.map_err(|error| write_error(self.file, &error))?;
         // Another process may have created the file meanwhile.
         check_destination(self.file, self.force)?;
-        let on_disk = self.writer.flush().and_then(|()| self.writer.get_ref().sync_all());
-        let named =
-            on_disk.and_then(|()| std::fs::rename(&self.partial, self.file)).and_then(|()| sync_name(self.file));
+        let named = std::fs::rename(&self.partial, self.file).and_then(|()| sync_name(self.file));
         named.map_err(|error| write_error(self.file, &error))
     }
 }
