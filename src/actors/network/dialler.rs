@@ -72,6 +72,8 @@ pub(super) struct Dialler {
 impl Dialler {
     pub(super) async fn run(mut self) {
         let mut failures = 0;
+        // The node whose turn is first dials at once, and backs off after each failure. The other node is a fallback:
+        // it checks at a fixed interval whether it has to dial.
         let is_first = matches!(self.turn, Turn::First | Turn::FirstUnlessLinked);
         for attempt in 0.. {
             if !is_first {
@@ -79,14 +81,17 @@ impl Dialler {
             }
             let Ok(mut addresses) = self.network.send(ReadAddresses(self.peer, self.turn)).await else { return };
             if addresses.is_empty() {
+                // There is nothing to dial now. A fallback has its pause at the top of the loop.
                 sleep(if is_first { self.timing.retry_max } else { Duration::ZERO }).await;
                 continue;
             }
+            // The peer's addresses are tried in turn.
             self.address = addresses.swap_remove(attempt % addresses.len());
             let began = Instant::now();
-            let ended = self.dial().await.err().unwrap_or(Ended::Replaced);
+            let ended = self.dial_and_exchange().await.err().unwrap_or(Ended::Replaced);
             match &ended {
                 Ended::Stopping => return,
+                // The peer belongs to a bank that was restored from a backup of this one.
                 Ended::RefusedByPeer(refusal) if refusal.starts_with(RESTORED) => {
                     self.network.do_send(MetRestored(self.peer, refusal.clone()));
                 }
@@ -103,11 +108,13 @@ impl Dialler {
             let what = brief(&format!("at {}: {ended}; retrying", self.address), REASON_MAX);
             let who = self.peer.to_string();
             self.network.do_send(ConnectionReport { who, what: Some(what), serious, dialled: true });
+            // Jitter: a random pause between half of the delay and all of it.
             sleep(self.entropy.upper_half(delay)).await;
         }
     }
 
-    async fn dial(&self) -> Result<(), Ended> {
+    /// Connects, and exchanges messages until the connection ends. Always returns `Err`, with the reason for the end.
+    async fn dial_and_exchange(&self) -> Result<(), Ended> {
         let opened = match &self.access {
             None => self.open(None).await?,
             Some(access) => match self.open(Some(access)).await {

@@ -1,4 +1,7 @@
 //! Copies the state of a home into the parts of a checkpoint, some rows at a time.
+//!
+//! Here a *part* is a piece of a checkpoint with a limited number of rows, so that no write is long. A *row* is an item
+//! in any of its lists, such as one balance or one hold.
 
 use super::{Checkpoint, CheckpointAt};
 use crate::ledger::accounts::{Accounts, Place};
@@ -9,22 +12,27 @@ use crate::types::{AccountId, Amount, Height, Seq};
 
 /// A checkpoint that is being made.
 ///
-/// It copies the state of the bank at once, without the names of the accounts. It adds these and the remembered entries
-/// bit by bit while further blocks are applied. An account keeps its position. Settled entries do not change until they
-/// are forgotten, and a horizon shows which are.
+/// The home applies further blocks meanwhile, so all that a block can change is copied at the start. Two things are
+/// safe to read later, bit by bit:
+///
+/// - The names of the accounts, because an account keeps its position in its table.
+/// - The settled entries that the home remembers, because they never change. If the home forgets one meanwhile, the
+///   horizon of its account covers its id.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Saving {
     /// The full parts.
     parts: Vec<Checkpoint>,
-    last: Checkpoint,
-    /// The number of rows in the last part.
+    /// The part that is being filled.
+    current: Checkpoint,
+    /// The number of rows in the current part.
     rows: usize,
     rows_max: usize,
     amounts: CopiedTable<Amount>,
     ends: CopiedTable<EndRecord>,
     refills: CopiedTable<Refill>,
-    /// The rows that follow the balances, until they are in parts.
-    marks: Option<Checkpoint>,
+    /// The holds, debts and other lists that were copied whole at the start. `None` once they are in parts.
+    other_rows: Option<Checkpoint>,
+    /// The position among the remembered entries at which copying continues.
     walk: Walk,
     is_complete: bool,
 }
@@ -56,6 +64,8 @@ impl<V: Clone> CopiedTable<V> {
 
 impl Saving {
     /// Begins a checkpoint of this state. See [`Checkpoint::parts`].
+    ///
+    /// The checkpoint lists the home's entries up to `tail_seq`. The blocks above the height `tail` hold later ones.
     pub(in crate::ledger) fn new(
         bank: &Bank,
         memory: &Memory,
@@ -78,7 +88,7 @@ impl Saving {
             holds_unknown_up_to: (bank.level() >= LEVEL_WITH_UNIT).then(|| memory.holds_unknown_up_to()),
             further_units: bank.totals().further().collect(),
         };
-        let marks = Checkpoint {
+        let other_rows = Checkpoint {
             settled: settled_at.up_to(tail_seq).collect(),
             holds: bank.marks().holds().map(|(id, held)| (id, held.clone())).collect(),
             states: bank.marks().states().collect(),
@@ -89,13 +99,13 @@ impl Saving {
         };
         Self {
             parts: Vec::new(),
-            last: Checkpoint::empty(at),
+            current: Checkpoint::empty(at),
             rows: 0,
             rows_max,
             amounts: CopiedTable::of(bank.balances()),
             ends: CopiedTable::of(&bank.schedules().ends),
             refills: CopiedTable::of(&bank.schedules().refills),
-            marks: Some(marks),
+            other_rows: Some(other_rows),
             walk: Walk::default(),
             is_complete: false,
         }
@@ -105,11 +115,11 @@ impl Saving {
     pub(in crate::ledger) fn copy_rows(&mut self, bank: &Bank, memory: &Memory, rows: usize) {
         for _ in 0..rows {
             if let Some(balance) = self.amounts.next_row(bank.balances()) {
-                self.next_row().balances.push(balance);
+                self.reserve_row().balances.push(balance);
             } else if let Some(end) = self.ends.next_row(&bank.schedules().ends) {
-                self.next_row().ends.push(end);
+                self.reserve_row().ends.push(end);
             } else if let Some(refill) = self.refills.next_row(&bank.schedules().refills) {
-                self.next_row().refills.push(refill);
+                self.reserve_row().refills.push(refill);
             } else {
                 break;
             }
@@ -117,18 +127,19 @@ impl Saving {
         if !(self.amounts.is_done() && self.ends.is_done() && self.refills.is_done()) {
             return;
         }
-        if let Some(Checkpoint { settled, holds, states, debts, successors, expiry_rules, .. }) = self.marks.take() {
-            expiry_rules.into_iter().for_each(|rule| self.next_row().expiry_rules.push(rule));
-            settled.into_iter().for_each(|block| self.next_row().settled.push(block));
-            holds.into_iter().for_each(|hold| self.next_row().holds.push(hold));
-            states.into_iter().for_each(|state| self.next_row().states.push(state));
-            debts.into_iter().for_each(|debt| self.next_row().debts.push(debt));
-            successors.into_iter().for_each(|pair| self.next_row().successors.push(pair));
+        if let Some(Checkpoint { settled, holds, states, debts, successors, expiry_rules, .. }) = self.other_rows.take()
+        {
+            expiry_rules.into_iter().for_each(|rule| self.reserve_row().expiry_rules.push(rule));
+            settled.into_iter().for_each(|block| self.reserve_row().settled.push(block));
+            holds.into_iter().for_each(|hold| self.reserve_row().holds.push(hold));
+            states.into_iter().for_each(|state| self.reserve_row().states.push(state));
+            debts.into_iter().for_each(|debt| self.reserve_row().debts.push(debt));
+            successors.into_iter().for_each(|pair| self.reserve_row().successors.push(pair));
         }
         let mut walk = std::mem::take(&mut self.walk);
-        let tail_seq = self.last.at.tail_seq;
+        let tail_seq = self.current.at.tail_seq;
         self.is_complete = memory.walk_approvals(bank.balances(), &mut walk, tail_seq, rows, |seq, operation, hold| {
-            let part = self.next_row();
+            let part = self.reserve_row();
             part.approvals.push((seq, operation));
             part.ended_holds.extend(hold.map(|hold| (seq, hold)));
         });
@@ -148,18 +159,18 @@ impl Saving {
         std::mem::take(&mut self.parts)
     }
 
-    /// Returns the part for the next row.
-    fn next_row(&mut self) -> &mut Checkpoint {
+    /// Counts one more row, and returns the part to add it to. Begins a new part if the current one is full.
+    fn reserve_row(&mut self) -> &mut Checkpoint {
         if self.rows == self.rows_max {
             self.end_part();
         }
         self.rows += 1;
-        &mut self.last
+        &mut self.current
     }
 
     fn end_part(&mut self) {
-        let next = Checkpoint::empty(self.last.at.clone());
-        self.parts.push(std::mem::replace(&mut self.last, next));
+        let next = Checkpoint::empty(self.current.at.clone());
+        self.parts.push(std::mem::replace(&mut self.current, next));
         self.rows = 0;
     }
 }

@@ -5,6 +5,9 @@
 //!
 //! A row is *labelled* if its name has a word for a sum, and *plain* otherwise. A *code* is a name such as a card
 //! number, among which a word stands out.
+//!
+//! There are two checks. Each labelled row is compared with the plain rows around it (`is_sum`). The last row needs no
+//! label: if its amount is the sum of rows above it, its name is compared with theirs (`judge_by_name`).
 
 use std::collections::BTreeSet;
 
@@ -22,17 +25,17 @@ const LINES_SHOWN: usize = 20;
 pub(super) struct SumRows {
     /// The rows whose names have a word for a sum.
     labelled: Vec<LabelledRow>,
-    /// The other rows.
+    /// The plain rows.
     plain: Group,
-    /// The other rows after the last labelled one.
-    group: Group,
+    /// The plain rows after the last labelled one.
+    since_label: Group,
     /// Number of plain rows whose names are codes.
     codes: u64,
     /// The first different amounts of plain rows.
     amounts: BTreeSet<u128>,
     /// All rows, labelled or not.
     all: Group,
-    /// The rows whose amount is not a subtotal, which is the sum of `since_subtotal` at that point.
+    /// All rows except subtotals. A *subtotal* has the sum of the rows since the previous one, whatever its name is.
     without_subtotals: Group,
     /// The rows after the last subtotal.
     since_subtotal: Group,
@@ -57,7 +60,7 @@ struct LabelledRow {
     label: SumLabel,
     amount: u128,
     /// True if the name is written as that of an account: `total-fitness`, `Soma@A`.
-    is_typed: bool,
+    has_account_form: bool,
     /// The plain rows between this row and the labelled one above it.
     group: Group,
     /// All plain rows above it.
@@ -72,6 +75,7 @@ struct LastRow {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SumVerdict {
     Sum,
+    /// Only the amount suggests a sum, which may be a coincidence.
     Unclear,
 }
 
@@ -104,14 +108,15 @@ impl SumRows {
             self.since_subtotal.add(amount);
         }
         if label.has_sum_word() {
-            let is_typed = name.contains('@') || !name.contains(char::is_whitespace) && name.contains(['-', '_', '.']);
-            let group = std::mem::take(&mut self.group);
+            let has_account_form =
+                name.contains('@') || !name.contains(char::is_whitespace) && name.contains(['-', '_', '.']);
+            let group = std::mem::take(&mut self.since_label);
             let above = self.plain;
-            self.labelled.push(LabelledRow { line, label, amount, is_typed, group, above });
+            self.labelled.push(LabelledRow { line, label, amount, has_account_form, group, above });
             return;
         }
         self.plain.add(amount);
-        self.group.add(amount);
+        self.since_label.add(amount);
         self.codes += u64::from(form.is_code);
         if self.amounts.len() < DIFFERENT_AMOUNTS_MIN && amount > 0 {
             self.amounts.insert(amount);
@@ -136,6 +141,7 @@ impl SumRows {
         let is_alike = (form.is_code && self.codes > 0) || has_same_prefix;
         let stands_out = (self.are_codes() && !name.contains('@')) || (previous.has_home && !form.has_home);
         match label {
+            // An apostrophe before the name says that the row is an account.
             SumLabel::Denied => None,
             SumLabel::None if is_alike => None,
             SumLabel::None if !stands_out && self.amounts.len() < DIFFERENT_AMOUNTS_MIN => Some(SumVerdict::Unclear),
@@ -152,15 +158,19 @@ impl SumRows {
     fn is_sum(&self, row: &LabelledRow, below: Group) -> bool {
         let LabelledRow { label, amount, group, above, .. } = *row;
         let is_exact = [group, above, below].iter().any(|rows| rows.adds_up_to(amount));
+        // A formula that misses a row is not exact, but usually still exceeds each row that it adds up.
         let is_large = match group.rows {
             0 => false,
             1 => amount == group.sum && amount > 0,
             _ => amount > group.largest,
         };
-        let stands_out = self.are_codes() && !row.is_typed;
+        let stands_out = self.are_codes() && !row.has_account_form;
         match label {
+            // `Subtotal` needs no evidence.
             SumLabel::Certain => true,
+            // `Berlin Total` needs one sign of a sum.
             SumLabel::Likely => is_exact || is_large || stands_out,
+            // `Total Fitness` may be a customer, so it needs an exact sum, or both an unusual name and a large amount.
             _ => {
                 let may_sum_rows_below = group.rows == 0 && amount > below.largest;
                 is_exact || (stands_out && (is_large || may_sum_rows_below))
@@ -170,7 +180,8 @@ impl SumRows {
 
     /// Returns the first row that is a sum, and a message that names all of them.
     pub(super) fn mistake(&self) -> Option<(u64, String)> {
-        let below = self.labelled.iter().skip(1).map(|next| next.group).chain([self.group]);
+        // The plain rows below a labelled row are the group of the next one, or else the end of the table.
+        let below = self.labelled.iter().skip(1).map(|next| next.group).chain([self.since_label]);
         let sums = self.labelled.iter().zip(below).filter(|(row, below)| self.is_sum(row, *below));
         let mut lines: BTreeSet<u64> = sums.map(|(row, _)| row.line).chain(self.last_line(SumVerdict::Sum)).collect();
         let first = lines.pop_first()?;

@@ -29,6 +29,7 @@ pub(crate) struct Identifiers {
     noun: &'static str,
     has_whole_numbers: bool,
     has_empty_cells: bool,
+    /// True if a value has the form `Day` or `Other`, so the column is not one of whole numbers.
     has_others: bool,
     /// The first value such as 7.0, which is a version or the number 7.
     decimal: Option<Suspect>,
@@ -47,9 +48,12 @@ type Suspect = (u64, String);
 /// The form of a value, which shows whether a spreadsheet has changed it.
 #[derive(Debug, PartialEq)]
 enum Form {
+    /// A value that is rejected whatever else the column has.
     Changed(SpreadsheetChange),
     WholeNumber,
+    /// One digit with a fraction of zeros, such as 7.0. The column decides.
     Decimal(SpreadsheetChange),
+    /// Groups of three digits that people also type, such as 5.711. The column decides.
     Grouped(SpreadsheetChange),
     /// Three numbers that may be a day. True if that is the first of a month: read with the day first, and read with
     /// the month first.
@@ -111,7 +115,7 @@ impl Identifiers {
             Form::Grouped(change) => self.grouped = self.grouped.take().or_else(|| Some(suspect(change))),
             Form::Day(is_first) => {
                 self.day = self.day.take().or_else(|| Some(suspect(A_DAY)));
-                self.are_firsts = [0, 1].map(|order| self.are_firsts[order] && is_first[order]);
+                self.are_firsts = [0, 1].map(|day_position| self.are_firsts[day_position] && is_first[day_position]);
                 self.has_others = true;
             }
             Form::Other => self.has_others = true,
@@ -156,6 +160,7 @@ fn form(text: &str) -> Form {
         return Form::Other;
     }
     if text.bytes().all(|byte| byte.is_ascii_digit()) {
+        // One or two zeros after the kept digits may be chance. `LongNumbers` judges those by their column.
         let is_rounded = text.len() > DIGITS_KEPT + 2 && may_be_rounded(text);
         return if is_rounded { Form::Changed(ROUNDING) } else { Form::WholeNumber };
     }
@@ -177,11 +182,11 @@ fn is_shortened(text: &str) -> bool {
 }
 
 /// Reads a number with a fraction, or with something between its thousands.
-// The parts are the runs of digits: 5.711,00 has 5, 711 and 00. `between` has the characters between them.
 fn number(text: &str) -> Option<Form> {
-    let is_between = |c: char| matches!(c, '.' | ',' | '\'' | '’') || c.is_whitespace();
-    let between: Vec<char> = text.chars().filter(|c| !c.is_ascii_digit()).collect();
-    let parts: Vec<&str> = text.split(is_between).collect();
+    let is_separator = |c: char| matches!(c, '.' | ',' | '\'' | '’') || c.is_whitespace();
+    let separators: Vec<char> = text.chars().filter(|c| !c.is_ascii_digit()).collect();
+    // The runs of digits: 5.711,00 has 5, 711 and 00.
+    let parts: Vec<&str> = text.split(is_separator).collect();
     let is_number = parts.iter().all(|part| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit()));
     let first = *parts.first()?;
     let last = *parts.last()?;
@@ -189,22 +194,27 @@ fn number(text: &str) -> Option<Form> {
     if !is_number || parts.len() < 2 || first.starts_with('0') {
         return None;
     }
-    let has_zeros = last.bytes().all(|byte| byte == b'0') && matches!(between.last(), Some('.' | ','));
+    let has_zero_fraction = last.bytes().all(|byte| byte == b'0') && matches!(separators.last(), Some('.' | ','));
     let are_thousands = |parts: &[&str]| first.len() <= 3 && parts.iter().skip(1).all(|part| part.len() == 3);
-    let is_one_sign = |between: &[char]| between.iter().all(|c| *c == between[0]);
-    let rest = &parts[..parts.len() - 1];
-    let signs = &between[..between.len() - 1];
+    let are_same = |separators: &[char]| separators.iter().all(|c| *c == separators[0]);
+    let whole_parts = &parts[..parts.len() - 1];
+    let (decimal_separator, thousands_separators) = separators.split_last()?;
+    let is_grouped_before_fraction = || {
+        are_thousands(whole_parts)
+            && are_same(thousands_separators)
+            && !thousands_separators.contains(decimal_separator)
+    };
     // The number ends in `.0` or `,00`, after plain digits or after thousands with another separator.
-    let is_whole_with_decimals = has_zeros
-        && (rest.len() == 1 || (are_thousands(rest) && is_one_sign(signs) && !signs.contains(&between[signs.len()])));
-    Some(if are_thousands(&parts) && is_one_sign(&between) {
+    let is_whole_with_decimals = has_zero_fraction && (whole_parts.len() == 1 || is_grouped_before_fraction());
+    Some(if are_thousands(&parts) && are_same(&separators) {
         let change = SpreadsheetChange { what: "put something between the digits of", before: Some(parts.concat()) };
         // People type such values too: versions have points, and a comma may separate two numbers.
-        let is_typed = matches!(between[0], '.' | ' ') || between[..] == [','] && first.len() == 3;
+        let is_typed = matches!(separators[0], '.' | ' ') || (separators[..] == [','] && first.len() == 3);
         if is_typed { Form::Grouped(change) } else { Form::Changed(change) }
     } else if is_whole_with_decimals {
-        let change = SpreadsheetChange { what: "made a decimal number of", before: Some(rest.concat()) };
-        if rest.concat().len() == 1 { Form::Decimal(change) } else { Form::Changed(change) }
+        let change = SpreadsheetChange { what: "made a decimal number of", before: Some(whole_parts.concat()) };
+        // 7.0 may be a version, but 5711.0 hardly is.
+        if whole_parts.concat().len() == 1 { Form::Decimal(change) } else { Form::Changed(change) }
     } else {
         Form::Other
     })
@@ -220,8 +230,10 @@ fn day(text: &str) -> Option<Form> {
     }
     if let Some([first, second, year]) = numbers(text) {
         let is_day = (1900..2100).contains(&year) && (1..=31).contains(&first) && (1..=31).contains(&second);
+        // The locale is unknown, so either number may be the month.
         let is_day = is_day && first.min(second) <= 12;
         let is_first = [first == 1 && second <= 12, second == 1 && first <= 12].map(|is_first| is_first && is_day);
+        // With slashes or hyphens, the value may be a number in a series, such as 3/12/2026. The column decides.
         return Some(match text.contains('.') {
             true if is_day => Form::Changed(A_DAY),
             true => Form::Other,
@@ -229,8 +241,8 @@ fn day(text: &str) -> Option<Form> {
         });
     }
     let plain = deunicode(text);
-    let is_between = |c: char| matches!(c, '-' | '/' | '.' | ' ');
-    let parts: Vec<&str> = plain.split(is_between).filter(|part| !part.is_empty()).collect();
+    let is_separator = |c: char| matches!(c, '-' | '/' | '.' | ' ');
+    let parts: Vec<&str> = plain.split(is_separator).filter(|part| !part.is_empty()).collect();
     // In small letters, a month with a blank is a word.
     let is_month = |part: &str| {
         let is_word = part.starts_with(|c: char| c.is_ascii_lowercase()) && plain.contains(' ');
