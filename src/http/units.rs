@@ -34,13 +34,17 @@ async fn read_units(caller: &HttpCaller) -> Result<UnitTable, Problem> {
     Ok(caller.client().await?.units(UNIT_WITHIN).await?)
 }
 
-/// Checks that the payer of each leg counts in the unit beside it. A home that knows newer units than `client` then
-/// rejects payments in those.
+/// Checks that each leg's payer counts in the unit that the request names. `named` pairs each such name with its leg.
+///
+/// The bank may have a unit that `client` does not know yet. So [`Client::units_for_parsing`] records which units this
+/// check has used, and the home rejects a later call of `client` with an account in a newer unit (U5).
 pub(super) async fn check_units(client: &Client, named: &[(&str, &OneLeg)]) -> Result<(), Problem> {
     if named.is_empty() {
         return Ok(());
     }
+    // Returns the first payer that counts in another unit than the named one, and its actual unit.
     let first_misnamed = |units: &UnitTable| {
+        // A leg with a fault is not sent anyway.
         let payers = named.iter().filter(|(_, leg)| leg.fault.is_none()).map(|(name, leg)| (name, leg.from.first()));
         let mut misnamed = payers.filter(|(name, from)| !name.eq_ignore_ascii_case(units.of(*from).name()));
         misnamed.next().map(|(_, from)| (from, units.of(from)))
@@ -48,7 +52,7 @@ pub(super) async fn check_units(client: &Client, named: &[(&str, &OneLeg)]) -> R
     if first_misnamed(&Box::pin(client.units_for_parsing(UNIT_WITHIN)).await?).is_none() {
         return Ok(());
     }
-    // The caller may know a unit that this client has not heard of yet.
+    // The caller may know a unit that this client has not heard of yet. Ask a node, and check again.
     client.expect_new_units();
     let Some((from, unit)) = first_misnamed(&Box::pin(client.units_for_parsing(UNIT_WITHIN)).await?) else {
         return Ok(());

@@ -5,6 +5,9 @@
 //!
 //! An *order* is a request of any of these kinds, and a *call* is one message to a home. The home's *answer* to an
 //! order may be temporary, such as `Busy`. The *outcome* is what the caller gets in the end, in a *receipt*.
+//!
+//! A home that *enforces* the deadline refuses the orders that it has not decided by then. The client keeps asking such
+//! a home a little longer, so that it gets a decision instead of an unknown outcome.
 
 mod clock;
 mod orders;
@@ -32,11 +35,12 @@ pub(in crate::client) use orders::{Cancelling, ClientOrder, LegRequest, Terms};
 /// The state of a request that is not decided yet.
 #[derive(Clone, Copy, Default)]
 struct OpenRequest {
-    /// True if the home may have received the request.
+    /// True if the home may have received the request. Without a decision, its outcome is then unknown.
     sent: bool,
     /// True if the home has rejected an attempt because it was not ready. It has not processed that attempt.
     turned_away: bool,
-    /// True if the home may have decided the request, because an answer is missing or was not final.
+    /// True if the home may have decided the request, because an answer is missing or was not final. Unlike `sent`,
+    /// this is not set by the answer `Busy`, which says that nothing was decided.
     undecided: bool,
 }
 
@@ -47,7 +51,7 @@ const NOT_READY: &str = "it is not ready yet, nothing is decided";
 const PAST_DEADLINE: Duration = Duration::from_secs(5);
 
 /// Time after the deadline in which a home may answer that a request is approved, but not settled.
-const SOON_AFTER: Duration = Duration::from_millis(50);
+const UNSETTLED_ANSWER_WITHIN: Duration = Duration::from_millis(50);
 
 /// The requests for one home.
 struct RequestQueue<'a, T> {
@@ -55,7 +59,9 @@ struct RequestQueue<'a, T> {
     home: NodeId,
     wait: Wait,
     orders: &'a [T],
+    /// The time that the caller allows for all attempts together.
     deadline: Duration,
+    /// The moment at which `deadline` runs out, or at which the client has given up.
     until: Instant,
     /// True if the home should also enforce the deadline.
     wants_enforcement: bool,
@@ -76,7 +82,7 @@ struct RequestQueue<'a, T> {
     /// The next pauses, after an attempt has failed.
     delays: Option<Box<dyn Iterator<Item = Duration> + Send>>,
     /// Error of the last attempt.
-    last: Option<Arc<NodeError>>,
+    last_error: Option<Arc<NodeError>>,
     /// True if the home's clock may explain why it has rejected requests.
     needs_clock_check: bool,
     /// True if the home has reported that it is ready. Before that, it rejects ids without checking if it knows them.
@@ -96,6 +102,8 @@ impl Client {
         wants_enforcement: bool,
     ) -> Vec<Result<Receipt, ClientError>> {
         let Some(home) = orders.first().map(T::home) else { return Vec::new() };
+        // `clocks` counts the uses of each id that this client has generated. At the first use, no earlier one can have
+        // paid, which `handle_expired` relies on.
         let clocks = &self.directory.clocks;
         orders.iter().for_each(|order| clocks.begin(order.id()));
         let began = Instant::now();
@@ -145,7 +153,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             deadline,
             until: moment_after(began, deadline),
             wants_enforcement,
-            // Normally set when a call is sent. With a deadline of zero, `end` would then leave no time for that call.
+            // Normally set when a call is sent. With a deadline of zero, the client would stop before that call.
             is_enforced: wants_enforcement && deadline.is_zero(),
             waiting: (0..orders.len()).collect(),
             open: vec![OpenRequest::default(); orders.len()],
@@ -154,7 +162,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             per_call: usize::MAX,
             resume: began,
             delays: None,
-            last: None,
+            last_error: None,
             needs_clock_check: false,
             was_ready: false,
             reported: Height(0),
@@ -166,7 +174,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     }
 
     /// Returns the time at which the client stops asking.
-    fn end(&self) -> Instant {
+    fn asking_ends_at(&self) -> Instant {
         if self.is_enforced { self.until + PAST_DEADLINE } else { self.until }
     }
 
@@ -246,13 +254,13 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 let chunk = self.waiting.drain(..count).collect();
                 in_flight.push(self.submit(connection, chunk));
             }
-            let is_over = Instant::now() >= self.end();
+            let is_over = Instant::now() >= self.asking_ends_at();
             if in_flight.is_empty() && (is_over || self.waiting.is_empty()) {
                 break;
             }
             // Wait for the result of a call, or for the end of the pause before a retry.
             let has_room = in_flight.len() < self.client.options.calls_in_flight;
-            let resume = self.resume.min(self.end());
+            let resume = self.resume.min(self.asking_ends_at());
             tokio::select! {
                 biased;
                 Some((chunk, batch)) = in_flight.next() => self.handle_batch(chunk, batch),
@@ -275,18 +283,18 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
 
     fn may_send(&self) -> bool {
         let now = Instant::now();
-        !self.waiting.is_empty() && now >= self.resume && now < self.end()
+        !self.waiting.is_empty() && now >= self.resume && now < self.asking_ends_at()
     }
 
     /// Returns a connection with the home, or `None` if there is none now.
     async fn connection(&mut self) -> Option<Arc<NodeConnection>> {
-        match self.client.directory.connection(Some(self.home), self.end()).await {
+        match self.client.directory.connection(Some(self.home), self.asking_ends_at()).await {
             Ok(connection) => Some(connection),
             Err(missing) => {
                 if missing.is_permanent {
                     self.give_up(missing.error);
                 } else {
-                    self.last = Some(missing.error);
+                    self.last_error = Some(missing.error);
                     self.pause();
                 }
                 None
@@ -302,7 +310,8 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     ) -> impl Future<Output = (Vec<usize>, BatchResult)> + use<'a, T> {
         self.is_enforced = self.wants_enforcement && connection.protocol_version() >= KEEPS_DEADLINES;
         let orders: Vec<T> = chunk.iter().map(|index| self.orders[*index]).collect();
-        let soon = self.end().min(Instant::now() + connection.attempt_limit(self.client.options.try_within));
+        let attempt_until =
+            self.asking_ends_at().min(Instant::now() + connection.attempt_limit(self.client.options.try_within));
         let wait = self.wait;
         let until = self.until;
         let is_enforced = self.is_enforced;
@@ -313,11 +322,11 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             let until_ms = if is_enforced { Some(connection.deadline(until).await) } else { None };
             let ask = |within: Duration| {
                 // If a request is approved, but not settled by the deadline, the home reports that soon afterwards.
-                let left = until.saturating_duration_since(Instant::now()) + SOON_AFTER;
+                let left = until.saturating_duration_since(Instant::now()) + UNSETTLED_ANSWER_WITHIN;
                 let within = if is_enforced && wait == Wait::Settled { within.min(left) } else { within };
                 T::ask(&orders, Terms { wait, within_ms: millis(within), until_ms, version, are_approved })
             };
-            let batch = connection.submit(client, soon, orders.len(), ask).await;
+            let batch = connection.submit(client, attempt_until, orders.len(), ask).await;
             (chunk, batch)
         }
     }
@@ -325,6 +334,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     /// Processes the result of one call.
     fn handle_batch(&mut self, chunk: Vec<usize>, batch: BatchResult) {
         let BatchResult { answers, sent, error } = batch;
+        // The home's rejection of the whole call, if sending the same call again cannot help.
         let final_failure = error.as_ref().filter(|error| match &***error {
             NodeError::Failed { failure, .. } => !failure.code.may_be_retried(),
             _ => false,
@@ -339,7 +349,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         let mut retry_reason = None;
         for (index, answer) in chunk.into_iter().zip(answers) {
             match (answer, final_failure) {
-                (Some(answer), _) => match self.decide(index, answer) {
+                (Some(answer), _) => match self.handle_answer(index, answer) {
                     Ok(()) => continue,
                     Err(why) => retry_reason = Some(why),
                 },
@@ -357,9 +367,9 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             }
             to_retry.push(index);
         }
-        self.last = error
+        self.last_error = error
             .or_else(|| retry_reason.map(|(code, why)| NodeError::undecided(self.home, code, why)))
-            .or(self.last.take());
+            .or(self.last_error.take());
         if to_retry.is_empty() {
             self.delays = None;
         } else {
@@ -372,7 +382,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     }
 
     /// Processes one answer. Returns an error with the reason if the answer is not a decision.
-    fn decide(&mut self, index: usize, home_answer: HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
+    fn handle_answer(&mut self, index: usize, home_answer: HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
         let HomeAnswer { answer, cause, paid, split } = home_answer;
         let split = split.map(|split| *split).unwrap_or_default();
         let id = self.orders[index].id();
@@ -389,6 +399,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         let result = match answer {
             Answer::Approved(approval) => {
                 self.record_height(approval.height.unwrap_or_default());
+                // If a part at another site has already used the order's reference, the entry is that site's.
                 let origin =
                     split.used_by.map_or(approval.origin, |part| self.client.directory.serving_node(part.home()));
                 Ok(Outcome::Approved(Approval { origin, ..approval }))
@@ -410,7 +421,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 Ok(Outcome::Refused(reason))
             }
             Answer::Conflict => Err(ClientError::Conflict(id)),
-            Answer::Expired => self.decide_expired(index, id),
+            Answer::Expired => self.handle_expired(index, id),
             Answer::Busy => {
                 return self.keep_for_retry(index, FailureCode::Busy, "it is overloaded, nothing is decided");
             }
@@ -441,7 +452,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     }
 
     /// Returns the result of an order whose id is older than the memory of its home.
-    fn decide_expired(&mut self, index: usize, id: TransferId) -> Result<Outcome, ClientError> {
+    fn handle_expired(&mut self, index: usize, id: TransferId) -> Result<Outcome, ClientError> {
         // This client sent the id for the first time, and no earlier attempt can have been decided.
         if !self.open[index].undecided && self.client.directory.clocks.is_first(id) {
             self.client.directory.clocks.record_rejection(self.home);
@@ -456,7 +467,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         Ok(approved.unwrap_or(Outcome::Unknown(Unknown { id, why: Why::Expired })))
     }
 
-    /// Records that the home has received the request, and returns the error with which `decide` asks for a retry.
+    /// Records that the home has received the request, and returns the error with which `handle_answer` asks to retry.
     fn keep_for_retry(
         &mut self,
         index: usize,
@@ -482,7 +493,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
 
     /// Stops sending because of an error that a retry does not resolve.
     fn give_up(&mut self, error: Arc<NodeError>) {
-        self.last = Some(error);
+        self.last_error = Some(error);
         self.until = Instant::now();
         self.is_enforced = false;
     }
@@ -504,7 +515,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         match self.unsettled.remove(&index) {
             Some(receipt) => Ok(receipt),
             None if sent => {
-                let why = Why::Deadline { within: self.deadline, last: self.last.clone() };
+                let why = Why::Deadline { within: self.deadline, last: self.last_error.clone() };
                 Ok(Outcome::Unknown(Unknown { id: self.orders[index].id(), why }).into())
             }
             // The home accepted nothing before it became unreachable, so the outcome is certain.
@@ -512,7 +523,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 Err(self.not_ready(&format!("{NOT_READY}; its status shows why, try again once it is ready")))
             }
             None => {
-                let error = self.last.clone().unwrap_or_else(|| Arc::new(NodeError::Silent { node: self.home }));
+                let error = self.last_error.clone().unwrap_or_else(|| Arc::new(NodeError::Silent { node: self.home }));
                 Err(match ClientError::of(error.clone()) {
                     // The request was never sent, for example because the home was busy with others.
                     ClientError::Late(_) | ClientError::Failed(_) => ClientError::NotReady(error),

@@ -25,7 +25,10 @@ pub enum RoleStep<T> {
 }
 
 impl Acceptor {
-    /// Handles a message. The caller passes a request to the Ledger, which returns it as [`ToAcceptor::Examined`].
+    /// Handles a message.
+    ///
+    /// Ignores [`ToAcceptor::Request`]: a promise needs this node's log, and a vote needs a check of the block. So the
+    /// caller passes a PREPARE or ACCEPT to the Ledger first, which returns it as [`ToAcceptor::Examined`].
     pub fn handle(&mut self, message: ToAcceptor) -> Vec<Effect<AcceptorAction>> {
         let before = self.progress();
         let effects = self.dispatch(message);
@@ -44,6 +47,7 @@ impl Acceptor {
                 return self.on_accept(from, accept, verdict);
             }
             ToAcceptor::Applied(height) => return self.on_applied(height),
+            // The node halts if the peer has seen a promise or a vote that this store has lost (R13).
             ToAcceptor::Witness(peer, known) => return self.witness(peer, known.promised, known.accepted),
             ToAcceptor::Idle(idle) => self.on_idle(idle.ballot),
             ToAcceptor::Admitted => self.admit(),
@@ -54,12 +58,14 @@ impl Acceptor {
 }
 
 impl AcceptorAction {
-    /// Returns the message to send, or the vote to watch.
+    /// Returns the message to send, or the ballot and height of a vote. The caller starts a timer for that vote, and
+    /// asks for a round if its outcome stays unknown.
     pub fn into_step(self) -> RoleStep<(Ballot, Height)> {
         RoleStep::Send(match self {
             Self::Send(to, message) => RoleMessage::Transmit(to, message),
             Self::Overtaken(ballot, height) => RoleMessage::Overtaken(ballot, height),
             Self::Gap(height) => RoleMessage::Gap(height),
+            // The node's height has changed, so the Ledger examines the request again, as if it had just arrived.
             Self::AskAgain(from, message) => RoleMessage::Delivered(from, message),
             Self::Watch(ballot, height) => return RoleStep::Own((ballot, height)),
         })
@@ -147,9 +153,11 @@ impl ProposerAction {
         RoleStep::Send(match self {
             Self::Send(to, message) => RoleMessage::Transmit(to, message),
             Self::Compose(collection, logs) => RoleMessage::Compose { collection, logs },
+            // This node's Acceptor gets the PREPARE as if from the owner of the ballot, and so sends its log there.
             Self::Offer(prepare) => RoleMessage::Delivered(prepare.ballot.node, Message::Prepare(prepare)),
             Self::Proposed(ballot, block) => RoleMessage::Proposed(ballot, block),
             Self::Done(outcome) => RoleMessage::CollectionDone(outcome),
+            // A round for a shop has ended. It needed only some logs, so `None`: no refusal may rest on it (R9).
             Self::Gathered(ticket, height) => RoleMessage::CollectedFor(ticket, height, None),
             Self::Gap(height) => RoleMessage::Gap(height),
             Self::Halt(reason) => RoleMessage::Halt(reason),
@@ -177,7 +185,9 @@ impl Reconcile {
             }
             ToReconcile::Applied(block) => {
                 let mut effects = self.on_applied(block.height(), block.hash());
-                if matches!(block.change(), Some(Change::Replace(new)) if new.incarnation == self.incarnation()) {
+                let admits_this_store =
+                    matches!(block.change(), Some(Change::Replace(new)) if new.incarnation == self.incarnation());
+                if admits_this_store {
                     effects.extend(self.on_named(block.height()));
                 }
                 effects
