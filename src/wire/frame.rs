@@ -96,7 +96,7 @@ pub(crate) async fn read_frame_in_parts(
     let mut frame = Vec::with_capacity(bytes.min(READ_BUFFER_INITIAL_BYTES));
     let mut rest = from.take(bytes as u64);
     while frame.len() < bytes {
-        // The buffer at most doubles with each read, and never exceeds the announced length.
+        // The buffer grows with the bytes that arrive, so an announced length alone takes little memory.
         frame.reserve((bytes - frame.len()).min(frame.len().max(READ_BUFFER_INITIAL_BYTES)));
         let read = timeout(limits.finish, rest.read_buf(&mut frame)).await;
         if read.map_err(|_| FrameError::Slow(limits.finish))?? == 0 {
