@@ -3,6 +3,7 @@
 //! A *party* is a node or a client. Its identity file has its key, its certificate, and the certificates of the
 //! authorities that it trusts. The folder also has the key of the authority, and the access file.
 
+mod issued;
 mod same_key;
 
 use std::collections::BTreeMap;
@@ -25,8 +26,6 @@ pub(in crate::cli) const AUTHORITY: &str = "authority.pem";
 /// The file with the authorities' certificates, for clients with a token, browsers and curl.
 const TRUSTED: &str = "bank.pem";
 pub(in crate::cli) const ACCESS: &str = "access.toml";
-/// The file with a list of all issued certificates. They can be withdrawn even if their files are elsewhere.
-const ISSUED: &str = "issued.txt";
 
 /// Prefix of the line with the hosts in an identity file. `certs renew` reads it.
 const HOSTS: &str = "Hosts: ";
@@ -176,7 +175,8 @@ impl Folder {
 
     /// Creates the identity file of a party. A limited site stays one.
     pub(super) fn issue(&mut self, party: Party, hosts: &[String]) -> Result<Made, String> {
-        self.issue_as(party, self.is_limited(party), hosts)
+        let is_limited = self.is_limited(party) || self.was_issued_as_limited(party)?;
+        self.issue_as(party, is_limited, hosts)
     }
 
     fn is_limited(&self, party: Party) -> bool {
@@ -202,8 +202,7 @@ impl Folder {
         );
         // Add the certificate to the list first, so that it can be withdrawn even if the next write fails.
         let line = format!("{party} {} {}\n", Fingerprint::of(&signed.der), signed.ends);
-        let issued = read(&self.path.join(ISSUED))?.unwrap_or_default();
-        rewrite(&self.path.join(ISSUED), &issued, &format!("{}{line}", issued.text), 0o600)?;
+        self.add_issued(&line)?;
         write(&file, &text, 0o600)?;
         Ok(Made { party, file, ends: signed.ends })
     }
@@ -240,14 +239,7 @@ impl Folder {
         let mut parties = BTreeMap::new();
         let wanted: Vec<PathBuf> = match names.is_empty() {
             false => names.iter().map(|name| self.file(party_name(name))).collect(),
-            true => {
-                let entries = fs::read_dir(&self.path).map_err(|error| format!("{}: {error}", self.path.display()))?;
-                let files = entries.filter_map(|entry| Some(entry.ok()?.path()));
-                let others = [AUTHORITY, TRUSTED].map(|name| self.path.join(name));
-                files
-                    .filter(|file| file.extension().is_some_and(|kind| kind == "pem") && !others.contains(file))
-                    .collect()
-            }
+            true => self.identity_files()?,
         };
         for file in wanted {
             let identity = Identity::read(&file).map_err(|error| error.to_string())?;
@@ -258,6 +250,13 @@ impl Folder {
             parties.insert(party, hosts);
         }
         Ok(parties)
+    }
+
+    fn identity_files(&self) -> Result<Vec<PathBuf>, String> {
+        let entries = fs::read_dir(&self.path).map_err(|error| format!("{}: {error}", self.path.display()))?;
+        let files = entries.filter_map(|entry| Some(entry.ok()?.path()));
+        let others = [AUTHORITY, TRUSTED].map(|name| self.path.join(name));
+        Ok(files.filter(|file| file.extension().is_some_and(|kind| kind == "pem") && !others.contains(file)).collect())
     }
 
     /// Adds new clients to the access file.
@@ -304,24 +303,13 @@ impl Folder {
     /// Withdraws all certificates with these names in the access file. Returns their number, and the names that also
     /// have tokens.
     pub(super) fn withdraw(&mut self, names: &[String]) -> Result<(usize, Vec<String>), String> {
-        let issued = read(&self.path.join(ISSUED))?.unwrap_or_default().text;
         let file = self.access();
         let saved = read(&file)?.ok_or_else(|| format!("{} is missing", file.display()))?;
         let rights = access_file::parse(&file, &saved.text).map_err(|error| error.to_string())?;
         let mut lines = Vec::new();
         for name in names {
             let name = party_name(name);
-            let is_its = |party: &str| party.split_once('/').is_some_and(|(_, of)| of == name);
-            let fingerprints = issued.lines().filter_map(|line| {
-                let mut words = line.split_whitespace();
-                let party = words.next()?;
-                let fingerprint = words.next()?.parse::<Fingerprint>().ok()?;
-                is_its(party).then_some(fingerprint)
-            });
-            let found: Vec<_> = fingerprints.collect();
-            if found.is_empty() {
-                return Err(format!("{} lists no certificate of {name}", self.path.join(ISSUED).display()));
-            }
+            let found = self.issued_to(name)?;
             let new = found.into_iter().filter(|fingerprint| !rights.withdrawn.contains(fingerprint));
             lines.extend(new.map(|fingerprint| format!("{name} {fingerprint}")));
         }
