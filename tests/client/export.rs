@@ -73,6 +73,26 @@ async fn an_export_waits_for_a_ready_node_and_keeps_the_old_file_without_one() {
 }
 
 #[tokio::test]
+async fn a_node_that_is_cut_off_does_not_shorten_a_backup() {
+    let blocks = chain(5);
+    let mut bank = Bank::new().await;
+    let behind = start(&mut bank, "A", &blocks[..4]);
+    let ahead = start(&mut bank, "B", &blocks);
+    bank.close("C");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("bank.jsonl");
+    let export = ["export", path.to_str().unwrap(), "--force", "--nodes", &behind.address];
+    for _ in 0..2 {
+        assert_eq!(json_of(&export).await.1["height"], 5);
+    }
+    let backup = std::fs::read(&path).unwrap();
+    drop(ahead);
+    let (status, value) = json_of(&export).await;
+    assert!(status == 3 && value["error"]["message"].as_str().unwrap().contains("cut off at block 4"), "{value}");
+    assert_eq!(std::fs::read(&path).unwrap(), backup);
+}
+
+#[tokio::test]
 async fn a_chain_is_written_by_one_command_and_read_by_the_other() {
     let blocks = chain(5);
     let mut bank = Bank::new().await;

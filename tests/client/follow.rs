@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use paxos_banking::ledger::Block;
 use paxos_banking::types::Height;
-use paxos_banking::wire::client::{Call, CallBody, ReplyBody};
+use paxos_banking::wire::client::{Call, CallBody, ReplyBody, State};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout};
@@ -78,6 +78,31 @@ async fn blocks_come_in_order_through_the_loss_of_a_node_and_as_the_chain_comman
     let (_, chain) = json_of(&["chain", "--from", "7", "--nodes", &nodes]).await;
     assert_eq!(last, chain["blocks"][0]);
     assert_eq!((following.next().await, following.ended().await), (None, Some(0)));
+}
+
+#[tokio::test]
+async fn a_node_with_an_empty_store_does_not_say_where_the_chain_ends() {
+    let mut bank = Bank::new().await;
+    let blocks = chain(4);
+    let welcome = bank.welcome("A");
+    let mut unready = 0..2;
+    let a = bank.start_bare("A", move |call| match call.ask {
+        CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
+        CallBody::Status => {
+            let mut status = status(welcome.node, &welcome);
+            if unready.next().is_some() {
+                status.state = State::Baby;
+            } else {
+                status.height = Height(3);
+                status.tip = blocks[2].hash();
+            }
+            vec![Act::Send(ReplyBody::Status(status))]
+        }
+        _ => vec![page(&blocks, call)],
+    });
+    bank.close("B");
+    bank.close("C");
+    assert_eq!(Following::start(&["--nodes", &a.address]).heights().await, [4]);
 }
 
 #[tokio::test]

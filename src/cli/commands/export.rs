@@ -3,7 +3,7 @@
 mod follow;
 
 use std::fs::File;
-use std::io::{BufWriter, Seek as _, Write};
+use std::io::{BufRead as _, BufReader, BufWriter, Seek as _, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -12,12 +12,13 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::feed::{ChainFollower, FollowError};
+use super::ready::ReadyBank;
 use super::unsettled::{ApprovalCounts, UnsettledCounts};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, Report, remark, say};
+use crate::client::Client;
 use crate::client::json::export::{block_line, genesis_line};
-use crate::client::{Client, State, StatusReport};
 use crate::ledger::{Genesis, LEVEL_FIRST, Lineage, Replay};
 use crate::store::durable::sync_name;
 use crate::types::Height;
@@ -51,7 +52,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 pub(in crate::cli) struct Export {
     /// The file to write; - is stdout.
     file: PathBuf,
-    /// Overwrite an existing file.
+    /// Overwrite an existing file, unless it has more blocks and the nodes that answer are cut off.
     #[arg(long)]
     force: bool,
     /// Keep the file up to date until Ctrl-C: create it, or continue it, and add each new block.
@@ -81,10 +82,10 @@ impl Export {
                 "the file would be mixed with the one JSON value on stdout; give a file, or omit --output json";
             return Err(CommandFailure::usage(message));
         }
-        let mut signals = Signals::new()?;
         if self.follow {
-            return self.run_follow(client, signals, to_stdout).await;
+            return self.run_follow(client, to_stdout).await;
         }
+        let mut signals = Signals::new()?;
         let written = async {
             if to_stdout {
                 let write = |line: &str| {
@@ -114,16 +115,13 @@ impl Export {
         Ok(report.into())
     }
 
-    async fn run_follow(
-        &self,
-        client: Client,
-        mut signals: Signals,
-        to_stdout: bool,
-    ) -> Result<Finished, CommandFailure> {
+    async fn run_follow(&self, client: Client, to_stdout: bool) -> Result<Finished, CommandFailure> {
         if to_stdout {
             return Err(CommandFailure::usage("--follow needs a file; for stdout, use paxbank follow --from 1"));
         }
         let mut growing = GrowingFile::open(&self.file, &client, self.deadline.deadline).await?;
+        // Until here, a signal ends the process: verifying a long file takes a while, and never yields.
+        let mut signals = Signals::new()?;
         remark(format_args!("{} has blocks up to {}", self.file.display(), growing.replay.height()));
         tokio::select! {
             biased;
@@ -147,9 +145,14 @@ impl Export {
     ) -> Result<ExportedChain, CommandFailure> {
         let within = self.deadline.deadline;
         let genesis = client.genesis(None, within).await?.told;
-        let ExportGoal { report, last, level } = ExportGoal::ask(client, within).await?;
+        let bank = ReadyBank::wait(client, within).await?;
+        let last = bank.longest.height;
+        let level = bank.longest.levels.as_ref().map_or(LEVEL_FIRST, |levels| levels.chain);
+        if self.force && bank.is_cut_off() {
+            check_not_longer(&self.file, last)?;
+        }
         // Counts the entries that the nodes have approved and that the exported blocks lack.
-        let mut approved = ApprovalCounts::new(genesis.nodes(), &report);
+        let mut approved = ApprovalCounts::new(genesis.nodes(), &bank.report);
         write(&genesis_line(&genesis, last, level))?;
         let mut feed = ChainFollower::new(client.clone(), Height(1), Some(genesis.id()));
         let mut replay = Replay::new(&genesis);
@@ -189,31 +192,20 @@ impl Export {
     }
 }
 
-/// The end of the longest chain among the ready nodes, and the state of all nodes at that moment.
-struct ExportGoal {
-    last: Height,
-    level: u8,
-    report: StatusReport,
-}
-
-impl ExportGoal {
-    /// Waits until a node is ready. Any other node may lack blocks, and a short export could replace a good backup.
-    async fn ask(client: &Client, within: Duration) -> Result<Self, CommandFailure> {
-        let began = Instant::now();
-        loop {
-            let report = client.status().await?;
-            let ready = report.believed().filter(|status| status.state == State::Ready);
-            if let Some(longest) = ready.max_by_key(|status| status.height) {
-                let level = longest.levels.as_ref().map_or(LEVEL_FIRST, |levels| levels.chain);
-                return Ok(Self { last: longest.height, level, report });
-            }
-            if began.elapsed() >= within {
-                let message = "no node is ready, so nothing was written; paxbank doctor says why".to_owned();
-                return Err(CommandFailure { code: "not_ready", status: 3, message });
-            }
-            sleep(PAUSE_MAX.min(within / 4)).await;
-        }
+/// Fails if `file` has more blocks than a chain that ends at `last`.
+fn check_not_longer(file: &Path, last: Height) -> Result<(), CommandFailure> {
+    let Ok(old) = File::open(file) else { return Ok(()) };
+    // The first line is the genesis.
+    let blocks = BufReader::new(old).split(b'\n').map_while(Result::ok).skip(1).count();
+    if blocks as u64 <= last.0 {
+        return Ok(());
     }
+    let message = format!(
+        "{} has {blocks} blocks, but the nodes that answer are cut off at block {last}; \
+         try again later, or give another file",
+        file.display()
+    );
+    Err(CommandFailure { code: "no_node", status: 3, message })
 }
 
 fn block_unavailable(height: Height) -> CommandFailure {

@@ -24,11 +24,12 @@ use self::lines::{LinesArgs, LinesSetup, PaymentLines};
 use self::webhook::{Webhook, WebhookArgs, WebhookSetup};
 use super::balance::warn_of_unknown;
 use super::feed::{ChainFollower, FollowError};
+use super::ready::ReadyBank;
 use super::{NodesArgs, parse_duration};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, count, remark, say};
-use crate::client::Client;
 use crate::client::render::block_json;
+use crate::client::{Client, Status};
 use crate::ledger::{Block, Lineage};
 use crate::types::Height;
 
@@ -248,9 +249,7 @@ impl Follow {
                 (Height((first - 1).max(1)), None, Height(first))
             }
             None => {
-                let report = client.status().await?;
-                let ends = report.believed().map(|status| (status.height, status.tip));
-                let (height, tip) = ends.max_by_key(|(height, _)| *height).unwrap_or_default();
+                let Status { height, tip, .. } = ReadyBank::wait(&client, Duration::MAX).await?.longest;
                 let next = Height(height.0.saturating_add(1));
                 (next, Some(tip), next)
             }

@@ -211,7 +211,8 @@ impl Add {
             has_voters = report.voters().is_some();
             let role = if has_voters { " without a vote" } else { "" };
             let source = format!("from node {node} at height {told}");
-            lines.push(match has_voters && !gets_its_limits(&client, new).await {
+            let lacks_limits = async { Ok::<_, CommandFailure>(has_voters && !gets_its_limits(&client, new).await) };
+            lines.push(match unless_interrupted(lacks_limits, INTERRUPTED).await? {
                 true => format!("{new} takes part{role} ({source}), but {NO_LIMITS}: copy the file to them."),
                 false => format!("{new} takes part{role}, and serves customers ({source})."),
             });

@@ -35,6 +35,7 @@ mod members;
 mod open;
 mod outcome;
 mod payments;
+mod ready;
 mod report;
 mod restore;
 mod run;

@@ -9,7 +9,7 @@ use super::Replace;
 use super::returning::bring_back;
 use crate::cli::commands::confirm::confirm;
 use crate::cli::{CommandFailure, Finished, Report};
-use crate::client::Client;
+use crate::client::{Client, State};
 use crate::ledger::members::ENDED_STORE;
 use crate::types::{NodeId, nodes_text};
 
@@ -65,8 +65,12 @@ impl Replace {
 /// Returns the shops that have asked any voter to return.
 async fn waiting_shops(client: &Client) -> Result<BTreeSet<NodeId>, CommandFailure> {
     let report = client.direct_status().await?;
-    let voters = report.believed().filter(|status| !report.is_site(status.node));
-    let asking = voters.flat_map(|status| &status.peers).filter(|(_, peer)| peer.returns).map(|(shop, _)| *shop);
+    let voters = || report.believed().filter(|status| !report.is_site(status.node));
+    if !voters().any(|status| status.state == State::Ready) {
+        let message = "no voter is ready, so it is unknown which shops wait; paxbank doctor says why".to_owned();
+        return Err(CommandFailure { code: "not_ready", status: 3, message });
+    }
+    let asking = voters().flat_map(|status| &status.peers).filter(|(_, peer)| peer.returns).map(|(shop, _)| *shop);
     let has_left = |shop: &NodeId| report.believed().any(|status| status.heirs.contains_key(shop));
     Ok(asking.filter(|shop| report.is_site(*shop) && !has_left(shop)).collect())
 }

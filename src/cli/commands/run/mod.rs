@@ -163,7 +163,7 @@ impl RunFile {
         // Accounts keep the name of a home that has left the bank.
         nodes.extend(client.heirs().into_keys().map(|node| (node, None)));
         checked.check_homes(&nodes).map_err(|error| CommandFailure::usage(format!("{shown}, {error}")))?;
-        let records_details = may_hold_details(&client).await;
+        let records_details = may_hold_details(&client).await?;
         checked.check_recordable(records_details, &shown)?;
         // A spreadsheet rounds long numbers. With a rounded reference, an earlier payment would be made again.
         checked.check_round_numbers(&client, within, &shown).await?;
@@ -219,10 +219,10 @@ impl RunFile {
 
 /// Returns true if any node reports that the chain has room for references and notes, or will have when the first is
 /// used.
-async fn may_hold_details(client: &Client) -> bool {
-    let report = client.status().await.unwrap_or_default();
+async fn may_hold_details(client: &Client) -> Result<bool, CommandFailure> {
+    let report = client.status().await?;
     let mut levels = report.nodes.values().flatten().filter_map(|status| status.levels.as_ref());
-    levels.any(|levels| levels.may_hold(LEVEL_WITH_EXTRAS))
+    Ok(levels.any(|levels| levels.may_hold(LEVEL_WITH_EXTRAS)))
 }
 
 /// Largest difference between clocks without a warning, in milliseconds. Homes accept ids that are this far ahead.
