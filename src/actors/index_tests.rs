@@ -83,18 +83,28 @@ async fn a_question_waits_for_the_blocks_of_its_moment_and_not_for_later_ones() 
 #[allow(clippy::disallowed_methods, reason = "holds the paused clock")]
 async fn a_question_that_overtakes_its_block_does_not_wait_for_the_timer() {
     let mut chain = RandomChain::new(1, 4);
-    let (_directory, index, _) = started(&mut chain, 2).await;
+    let (_directory, index, _) = started(&mut chain, 3).await;
+    let send_question = |durable| {
+        let (reply_to, page) = oneshot::channel();
+        let question = Question::Statement(Statement { query: StatementQuery::new(chain.accounts[0]), reply_to });
+        index.do_send(ReadPast { question, durable });
+        page
+    };
+    // The index takes the first block at once, because `started` has asked a question.
+    index.do_send(Applied(chain.blocks[0].clone()));
+    while send_question(None).await.unwrap().unwrap().height == Height(0) {
+        tokio::task::yield_now().await;
+    }
+
     tokio::time::pause();
     let began = Instant::now();
     // The paused clock stands still while a blocking task runs, so the index's thread can take its time.
     let (_keep_waiting, ended) = std::sync::mpsc::channel::<()>();
     tokio::task::spawn_blocking(move || ended.recv_timeout(Duration::from_secs(30)));
-    index.do_send(Applied(chain.blocks[0].clone()));
-    let (reply_to, page) = oneshot::channel();
-    let question = Question::Statement(Statement { query: StatementQuery::new(chain.accounts[0]), reply_to });
-    index.do_send(ReadPast { question, durable: Some(Height(2)) });
-    index.do_send(Applied(chain.blocks[1].clone()));
-    assert_eq!(page.await.unwrap().unwrap().height, Height(2));
+    index.send(Applied(chain.blocks[1].clone())).await.unwrap();
+    let page = send_question(Some(Height(3)));
+    index.do_send(Applied(chain.blocks[2].clone()));
+    assert_eq!(page.await.unwrap().unwrap().height, Height(3));
     assert_eq!(began.elapsed(), Duration::ZERO);
 }
 

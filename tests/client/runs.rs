@@ -4,7 +4,7 @@
 
 use std::process::Stdio;
 
-use paxos_banking::ledger::{Action, Answer, Operation, Reason};
+use paxos_banking::ledger::{Action, Answer, Operation, PaymentPart, Reason, Split};
 use paxos_banking::types::{Height, Seq, TransferId};
 use paxos_banking::wire::client::{
     CLIENT_PROTOCOL_NEWEST, Call, CallBody, LogEntry, Outcome, ReplyBody, Transfer, Welcome,
@@ -161,7 +161,12 @@ async fn r10_a_group_skips_the_ids_that_have_expired_for_a_later_payer_of_a_line
     let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome("A") };
     let home = bank.start_as("A", welcome, move |call| match &call.ask {
         CallBody::Order { legs, .. } if legs[0].transfers.iter().any(has_expired) => vec![all(call, &Answer::Expired)],
-        CallBody::Order { .. } => vec![all(call, &approved("A", 1, None))],
+        CallBody::Order { legs, .. } => {
+            let Transfer(_, from, to, amount) = legs[0].transfers[0];
+            let mut of_list = Outcome::new(0, approved("A", 1, None));
+            of_list.set_split(Split { parts: vec![PaymentPart::new(from, to, amount)], ..Split::default() });
+            vec![Act::Send(ReplyBody::Outcomes(vec![of_list, Outcome::new(1, approved("A", 2, None))]))]
+        }
         // Probes for expired ids.
         CallBody::Transfers { transfers, .. } | CallBody::Pay { transfers, .. } => {
             let unknown = |account| Answer::Refused(Reason::UnknownAccount { height: Height(0), account });
