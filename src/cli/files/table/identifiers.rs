@@ -51,7 +51,7 @@ enum Form {
     /// A value that is rejected whatever else the column has.
     Changed(SpreadsheetChange),
     WholeNumber,
-    /// One digit with a fraction of zeros, such as 7.0. The column decides.
+    /// A single digit with a fraction of zeros, such as 7.0. The column decides.
     Decimal(SpreadsheetChange),
     /// Groups of three digits that people also type, such as 5.711. The column decides.
     Grouped(SpreadsheetChange),
@@ -160,7 +160,7 @@ fn form(text: &str) -> Form {
         return Form::Other;
     }
     if text.bytes().all(|byte| byte.is_ascii_digit()) {
-        // One or two zeros after the kept digits may be chance. `LongNumbers` judges those by their column.
+        // Up to two zeros after the kept digits may be chance. `LongNumbers` judges those by their column.
         let is_rounded = text.len() > DIGITS_KEPT + 2 && may_be_rounded(text);
         return if is_rounded { Form::Changed(ROUNDING) } else { Form::WholeNumber };
     }
