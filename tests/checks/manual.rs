@@ -142,7 +142,7 @@ fn the_table_of_codes_has_those_of_the_source() {
     assert!(missing.is_empty() && unused.is_empty(), "docs/codes.md lacks {missing:?}, and src lacks {unused:?}");
 }
 
-#[cfg(feature = "http")]
+#[cfg(feature = "system-tests")]
 #[test]
 fn the_generated_pages_are_up_to_date() {
     let arguments = [env!("CARGO_BIN_EXE_paxbank"), "--check"];

@@ -161,8 +161,7 @@ async fn ctrl_c_before_a_node_was_reached_says_that_nothing_was_sent() {
     command.args(["transfer", "A", "B", "5", "--deadline", "60s", "--nodes", &address]).stderr(Stdio::piped());
     let child = command.kill_on_drop(true).spawn().unwrap();
     let _stream = listener.accept().await.unwrap();
-    let process = child.id().unwrap().to_string();
-    assert!(std::process::Command::new("kill").args(["-s", "INT", &process]).status().unwrap().success());
+    crate::common::signal::send("INT", child.id().unwrap());
     let output = child.wait_with_output().await.unwrap();
     let reply = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.code() == Some(3) && reply.contains("nothing was sent"), "{reply}");
@@ -348,8 +347,7 @@ async fn interrupted(arguments: &[&str], signal: &str, home: &Node) -> (i32, Str
     while home.transfers().len() == before {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    let process = child.id().unwrap().to_string();
-    assert!(tokio::process::Command::new("kill").args(["-s", signal, &process]).status().await.unwrap().success());
+    crate::common::signal::send(signal, child.id().unwrap());
     let began = Instant::now();
     let output = child.wait_with_output().await.unwrap();
     assert!(began.elapsed() < Duration::from_secs(20), "it ends at once, not with its deadline");

@@ -249,8 +249,7 @@ async fn an_interrupted_export_leaves_nothing_behind() {
     }
     assert_eq!(files(directory.path()).len(), 1, "it is under way, under another name");
     assert!(!path.exists());
-    let pid = child.id().unwrap().to_string();
-    assert!(std::process::Command::new("kill").args(["-s", "TERM", &pid]).status().unwrap().success());
+    crate::common::signal::send("TERM", child.id().unwrap());
     assert_eq!(child.wait().await.unwrap().code(), Some(130));
     assert_eq!(files(directory.path()), Vec::<String>::new());
 }

@@ -140,8 +140,7 @@ async fn all_nodes_may_be_away_for_a_while_and_one_that_hangs_or_is_behind_is_le
     behind.store(6, Ordering::SeqCst);
     assert_eq!(following.heights().await, [5, 6]);
     assert_eq!(calls_to_drop.load(Ordering::SeqCst), 0);
-    let pid = following.child.id().unwrap().to_string();
-    assert!(std::process::Command::new("kill").args(["-s", "TERM", &pid]).status().unwrap().success());
+    crate::common::signal::send("TERM", following.child.id().unwrap());
     assert_eq!((following.next().await, following.ended().await), (None, Some(0)));
 }
 

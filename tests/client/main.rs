@@ -1,6 +1,9 @@
 //! Tests of the client library and its commands, with scripted nodes over real sockets.
 #![allow(clippy::unwrap_used)]
 
+#[path = "../common/mod.rs"]
+mod common;
+
 mod balances;
 mod bench;
 mod clocks;

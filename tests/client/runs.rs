@@ -205,8 +205,7 @@ async fn a_signal_ends_the_wait_for_a_group_and_the_run_keeps_its_id() {
     command.arg("run").arg(&file).args(["--nodes", &home.address, "--together", "--deadline=60s", "--output=json"]);
     let child = command.stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap();
     tokio::time::timeout(std::time::Duration::from_secs(60), arrivals.recv()).await.unwrap();
-    let process = child.id().unwrap().to_string();
-    assert!(std::process::Command::new("kill").args(["-s", "INT", &process]).status().unwrap().success());
+    crate::common::signal::send("INT", child.id().unwrap());
     let output = child.wait_with_output().await.unwrap();
     let reply: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((output.status.code(), &reply["unknown"]), (Some(4), &json!(2)), "{reply}");

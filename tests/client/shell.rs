@@ -204,8 +204,7 @@ async fn a_signal_ends_a_script_and_the_id_under_way_is_told() {
         while node.transfers().len() == before {
             tokio::time::sleep(std::time::Duration::from_millis(5)).await;
         }
-        let process = child.id().unwrap().to_string();
-        assert!(std::process::Command::new("kill").args(["-s", signal, &process]).status().unwrap().success());
+        crate::common::signal::send(signal, child.id().unwrap());
         let output = child.wait_with_output().await.unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
         let id = node.transfers().last().unwrap()[0].0;

@@ -13,10 +13,10 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use crate::certificates::Authority;
-use crate::process::{NodeProcess, PATIENCE, Place};
-use crate::proxy::{Proxy, Way};
-use crate::redis::RedisServer;
+use super::certificates::Authority;
+use super::process::{NodeProcess, PATIENCE, Place};
+use super::proxy::{Proxy, Way};
+use super::redis::RedisServer;
 
 pub const NAMES: [&str; 3] = ["A", "B", "C"];
 
@@ -76,7 +76,6 @@ impl Bank {
     }
 
     /// Like [`Self::prepared`], with a Redis server for each of these nodes, and files for the others.
-    #[allow(dead_code, reason = "tests/nemesis uses it")]
     pub async fn prepared_on(on_redis: &[&str], opening: u64) -> Self {
         Self::prepared_with(on_redis, None, opening).await
     }
@@ -130,7 +129,6 @@ impl Bank {
     }
 
     /// Returns the arguments of a node whose bank begins with these accounts.
-    #[allow(dead_code, reason = "not all tests use it")]
     pub fn arguments_with(&self, name: &'static str, accounts: &[(&str, u64)]) -> Vec<String> {
         let genesis = self.directory.path().join("genesis.toml");
         let accounts: String = accounts.iter().map(|(account, amount)| format!("\"{account}\" = {amount}\n")).collect();
@@ -201,7 +199,6 @@ impl Bank {
     }
 
     /// Returns the proxy between a node and its clients.
-    #[allow(dead_code, reason = "for tests/nemesis")]
     pub fn client_way(&self, name: &str) -> &Proxy {
         &self.client_ways[name]
     }
@@ -302,7 +299,6 @@ impl Bank {
     }
 
     /// Runs a command that `paxbank` has printed, as a person does who copies it into a shell.
-    #[allow(dead_code, reason = "tests/nemesis does not use it")]
     pub async fn shell(&self, line: &str) -> Output {
         let script = format!("paxbank() {{ \"$0\" \"$@\"; }}; {line}");
         let mut shell = tokio::process::Command::new("sh");

@@ -1,6 +1,5 @@
 //! A disk that is slow, full or fails when a test says so. A preloaded library simulates these faults for a
 //! redis-server or paxbank.
-#![allow(dead_code, reason = "each test program uses a part of it")]
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -1,6 +1,5 @@
 //! A library that is preloaded into nodes. It shifts their clocks and makes their writes fail as if the disk were full.
 //! The tests need no root privileges for this.
-#![allow(dead_code, reason = "each test program uses a part of it")]
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

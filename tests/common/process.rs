@@ -106,7 +106,6 @@ impl NodeProcess {
     }
 
     /// Returns true if the process has ended.
-    #[allow(dead_code, reason = "for tests/nemesis")]
     pub fn has_ended(&mut self) -> bool {
         self.child.try_wait().unwrap().is_some()
     }

@@ -21,13 +21,10 @@ pub enum Way {
     /// Closes all connections, and each new one at once.
     Cut,
     /// Holds the data of the connecting side, and forwards the answers.
-    #[allow(dead_code, reason = "for tests/nemesis")]
     HeldThere,
     /// Holds the answers, and forwards the data of the connecting side.
-    #[allow(dead_code, reason = "for tests/nemesis")]
     HeldBack,
     /// Forwards each frame after this delay.
-    #[allow(dead_code, reason = "for tests/nemesis")]
     Slow(Duration),
 }
 

@@ -2,16 +2,16 @@
 //!
 //! It uses this project's `redis.conf` unless a test sets another configuration. It is independent of any Redis that
 //! already runs on the machine.
-#![allow(dead_code, reason = "each test program uses a part of it")]
 #![allow(clippy::disallowed_methods, reason = "a real server starts in real time")]
 
-use std::io::Write as _;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use super::skip::skip;
 
 const START_MAX: Duration = Duration::from_secs(20);
 /// A configuration file in the server's directory, which replaces the project's.
@@ -74,9 +74,7 @@ impl RedisServer {
     /// Returns `None`, and reports that the test is skipped, if `NEWER_REDIS` does not name such a program.
     pub fn start_newer(configuration: &str) -> Option<Self> {
         let Some(program) = std::env::var("NEWER_REDIS").ok().filter(|program| !program.is_empty()) else {
-            // The test harness would hide the output of `eprintln`.
-            let advice = "export NEWER_REDIS=$(tests/scripts/newer-redis)";
-            drop(writeln!(std::io::stderr(), "SKIPPED: a test needs Redis 7.2 or Valkey; {advice}"));
+            skip("it needs Redis 7.2 or Valkey; run: export NEWER_REDIS=$(tests/scripts/newer-redis)");
             return None;
         };
         Some(Self::start_program((&program, Some(configuration)), false, &[], &[]))

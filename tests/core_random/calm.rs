@@ -12,7 +12,7 @@ use paxos_banking::ledger::{Answer, Genesis, Request, Wait};
 use paxos_banking::paxos::Message;
 use paxos_banking::types::{AccountId, Amount, Height, NodeId};
 
-use super::node::{Event, Node};
+use super::common::core_node::{Event, Node};
 use super::number_from;
 
 pub const NAMES: [&str; 5] = ["A", "B", "C", "D", "E"];

@@ -6,14 +6,15 @@
 //! `CORE_SEEDS=n` sets the number of schedules. `CORE_SEED=s` replays one.
 #![allow(clippy::unwrap_used)]
 
+#[path = "../common/mod.rs"]
+mod common;
+
 mod calm;
-#[path = "../common/core_node.rs"]
-mod node;
 mod shares;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use node::{Event, Node};
+use common::core_node::{Event, Node};
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{Action, Answer, Approval, Entry, Genesis, Opening, Operation, Reason, Request, Wait};
 use paxos_banking::paxos::Message;

@@ -8,10 +8,10 @@ use paxos_banking::wire::client::{CALL_LIMITS, CLIENT_PROTOCOL_VERSION, Call, Ca
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use serde_json::json;
 
+use crate::common::process::PATIENCE;
+use crate::common::raw_client::Client;
 use crate::honest::{Behaviour, HonestClient, with_honest_clients};
 use crate::node::{ACCOUNTS, Node, hostile_count, on_own_thread, open_connections};
-use crate::process::PATIENCE;
-use crate::raw::Client;
 
 const BEHAVIOURS: [Behaviour; 2] = [Behaviour::Steady, Behaviour::Fresh];
 

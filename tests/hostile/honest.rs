@@ -11,8 +11,8 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 
-use crate::bank::account;
-use crate::process::PATIENCE;
+use crate::common::bank::account;
+use crate::common::process::PATIENCE;
 
 /// The time limit of every transfer.
 const DEADLINE: Duration = Duration::from_secs(10);

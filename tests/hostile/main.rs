@@ -4,23 +4,8 @@
 //! waited.
 #![allow(clippy::unwrap_used)]
 
-#[path = "../common/bank.rs"]
-#[allow(dead_code)]
-mod bank;
-#[path = "../common/certificates.rs"]
-#[allow(dead_code)]
-mod certificates;
-#[path = "../common/process.rs"]
-#[allow(dead_code)]
-mod process;
-#[path = "../common/proxy.rs"]
-#[allow(dead_code)]
-mod proxy;
-#[path = "../sockets/bank.rs"]
-#[allow(dead_code)]
-mod raw;
-#[path = "../common/redis.rs"]
-mod redis;
+#[path = "../common/mod.rs"]
+mod common;
 
 mod clients;
 mod honest;

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use crate::process::NodeProcess;
+use crate::common::process::NodeProcess;
 
 /// Two accounts of the node with high balances.
 pub const ACCOUNTS: [&str; 2] = ["x@A", "y@A"];

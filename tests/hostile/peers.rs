@@ -9,7 +9,7 @@ use paxos_banking::paxos::{Hello, KnownOfYou, Message};
 use paxos_banking::types::{Amount, Epoch, Hash, Height, Incarnation};
 use paxos_banking::wire::frame::frame_of;
 
-use crate::bank::{Bank, NAMES, Stores, node};
+use crate::common::bank::{Bank, NAMES, Stores, node};
 use crate::honest::{Behaviour, with_honest_clients};
 use crate::node::{hostile_count, on_own_thread, open_connections};
 use crate::replays::send_to_peer_port;

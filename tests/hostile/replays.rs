@@ -13,11 +13,11 @@ use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::bank::{Bank, Stores, account, node};
+use crate::common::bank::{Bank, Stores, account, node};
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
+use crate::common::raw_client::{Client, transfers};
 use crate::node::{ACCOUNTS, Node};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
-use crate::raw::{Client, transfers};
 
 const LIMITS: FrameLimits = FrameLimits { bytes_max: 32 << 20, idle: PATIENCE, finish: PATIENCE };
 
@@ -33,7 +33,7 @@ async fn replay(node: &Node, frames: &[Vec<u8>], outcomes: usize) -> BTreeMap<(u
             ReplyBody::Outcomes(some) => {
                 for outcome in some {
                     let index = outcome.index();
-                    let answer = match outcome.answer(crate::bank::node("A")).unwrap() {
+                    let answer = match outcome.answer(crate::common::bank::node("A")).unwrap() {
                         Answer::Approved(approval) => Answer::Approved(Approval { height: None, ..approval }),
                         other => other,
                     };

@@ -7,7 +7,7 @@ use std::time::Duration;
 use paxos_banking::entropy::Entropy;
 use tokio::time::{Instant, sleep};
 
-use crate::bank::{Bank, NAMES};
+use crate::common::bank::{Bank, NAMES};
 
 /// Faults that can be injected into a bank.
 pub trait Faults {

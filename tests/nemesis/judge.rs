@@ -10,8 +10,8 @@ use futures_util::FutureExt;
 use paxos_banking::entropy::Entropy;
 use serde_json::Value;
 
-use crate::bank::Bank;
 use crate::clients::{ClientContext, RandomClient, ResultCounts};
+use crate::common::bank::Bank;
 use crate::faults::{Faults, Nemesis};
 
 /// Number of clients.

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use paxos_banking::entropy::Entropy;
 
-use crate::bank::{Bank, NAMES};
+use crate::common::bank::{Bank, NAMES};
+use crate::common::preload::PreloadedLibrary;
+use crate::common::proxy::Way;
 use crate::faults::{Active, Faults, next_node, random_node};
-use crate::preload::PreloadedLibrary;
-use crate::proxy::Way;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {

@@ -9,20 +9,8 @@
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used)]
 
-#[path = "../common/bank.rs"]
-#[allow(dead_code, reason = "a common harness, of which this uses a part")]
-mod bank;
-#[path = "../common/certificates.rs"]
-#[allow(dead_code, reason = "a common harness, of which this uses a part")]
-mod certificates;
-#[path = "../common/process.rs"]
-#[allow(dead_code, reason = "a common harness, of which this uses a part")]
-mod process;
-#[path = "../common/proxy.rs"]
-#[allow(dead_code, reason = "a common harness, of which this uses a part")]
-mod proxy;
-#[path = "../common/redis.rs"]
-mod redis;
+#[path = "../common/mod.rs"]
+mod common;
 
 mod clients;
 mod faults;
@@ -30,17 +18,15 @@ mod judge;
 mod machine;
 mod namespaces;
 mod network;
-#[path = "../common/preload.rs"]
-mod preload;
 mod tills;
 
 use paxos_banking::entropy::Entropy;
 
-use bank::{Bank, NAMES};
+use common::bank::{Bank, NAMES};
+use common::preload::PreloadedLibrary;
+use common::process::Place;
 use judge::{Run, run_under_faults};
 use machine::Machine;
-use preload::PreloadedLibrary;
-use process::Place;
 
 #[tokio::test]
 async fn answers_to_clients_match_the_bank_under_every_fault() {

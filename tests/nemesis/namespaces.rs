@@ -1,7 +1,6 @@
 //! Runs the bank without proxies, with each node in its own network namespace. Packets get lost, but no connection is
 //! closed.
 
-use std::io::{Write as _, stderr};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -9,11 +8,12 @@ use paxos_banking::entropy::Entropy;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::bank::{Bank, NAMES, Stores, node};
+use crate::common::bank::{Bank, NAMES, Stores, node};
+use crate::common::process::PATIENCE;
+use crate::common::skip::skip;
 use crate::faults::{Active, Faults, next_node, random_node};
 use crate::judge::{Run, run_under_faults};
 use crate::network::{Network, Rule};
-use crate::process::PATIENCE;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fault {
@@ -150,11 +150,7 @@ pub fn in_a_network(test: impl AsyncFnOnce(&Network) + Send) {
     let _one = ONE.lock().unwrap_or_else(PoisonError::into_inner);
     let network = match Network::new() {
         Ok(network) => network,
-        // The message is written directly to stderr, because the test harness hides the output of successful tests.
-        Err(missing) => {
-            let skipped = format!("skipped, as network namespaces are not to be had: {missing}\n");
-            return stderr().write_all(skipped.as_bytes()).unwrap();
-        }
+        Err(missing) => return skip(&format!("it needs network namespaces: {missing}")),
     };
     network.inside(|| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();

@@ -8,8 +8,8 @@ use std::process::Command;
 
 use nix::sched::{CloneFlags, setns};
 
-use crate::bank::NAMES;
-use crate::process::Place;
+use crate::common::bank::NAMES;
+use crate::common::process::Place;
 
 /// Directory in which `ip netns` keeps the namespaces.
 const DIRECTORY: &str = "/var/run/netns";

@@ -12,10 +12,10 @@ use paxos_banking::client::{Client, Outcome, Payment, ReadLevel, Unknown};
 use paxos_banking::ledger::{Opening, Wait};
 use paxos_banking::types::{AccountId, Amount};
 
-use crate::bank::{Bank, NAMES, Stores, account, node};
+use crate::common::bank::{Bank, NAMES, Stores, account, node};
+use crate::common::process::PATIENCE;
 use crate::namespaces::in_a_network;
 use crate::network::{Network, Rule};
-use crate::process::PATIENCE;
 
 const STOCK: u64 = 30;
 const TILLS_AT_EACH_SITE: usize = 2;

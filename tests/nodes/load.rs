@@ -12,8 +12,8 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use crate::bank::{Bank, NAMES, account, node};
-use crate::process::PATIENCE;
+use crate::common::bank::{Bank, NAMES, account, node};
+use crate::common::process::PATIENCE;
 
 #[derive(Default)]
 struct Shared {

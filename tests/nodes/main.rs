@@ -1,23 +1,11 @@
 //! Tests of nodes as processes with their own sockets and stores. They are killed, cut off and restarted.
 #![allow(clippy::unwrap_used)]
 
-// The harness.
-#[path = "../common/bank.rs"]
-mod bank;
-#[path = "../common/certificates.rs"]
-mod certificates;
-#[path = "../common/disk.rs"]
-mod disk;
+#[path = "../common/mod.rs"]
+mod common;
+
 mod load;
 mod postgres;
-#[path = "../common/preload.rs"]
-mod preload;
-#[path = "../common/process.rs"]
-mod process;
-#[path = "../common/proxy.rs"]
-mod proxy;
-#[path = "../common/redis.rs"]
-mod redis;
 
 mod access;
 mod books;

@@ -9,7 +9,7 @@ use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use tokio::time::{sleep, timeout};
 
 use crate::advances::{now_ms, start_clock};
-use crate::liar::Liar;
+use crate::common::liar::Liar;
 use crate::limited::limited_chain;
 use crate::network::Set;
 use crate::orders::order;

@@ -9,7 +9,7 @@ use paxos_banking::ledger::{Answer, Change, Removal, Request, SiteAllowance, Sit
 use paxos_banking::types::{AccountId, Amount, Height, NodeId};
 use tokio::time::{sleep, timeout};
 
-use crate::liar::{Liar, moved_by};
+use crate::common::liar::{Liar, moved_by};
 use crate::network::{NetworkQuality, Set};
 use crate::properties;
 use crate::shops::{chain_of, join};

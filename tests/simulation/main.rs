@@ -19,6 +19,9 @@
 //! `docs/internals/protocol.md`.
 #![allow(clippy::unwrap_used)]
 
+#[path = "../common/mod.rs"]
+mod common;
+
 mod advances;
 mod answers;
 mod backlogs;
@@ -34,8 +37,6 @@ mod exact;
 mod far;
 mod faults;
 mod holds;
-#[path = "../common/liar.rs"]
-mod liar;
 mod limited;
 mod lines;
 mod network;

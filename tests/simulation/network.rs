@@ -18,7 +18,7 @@ use paxos_banking::paxos::message::protocol_for;
 use paxos_banking::types::{Epoch, Height, NodeId};
 use tokio::time::Instant;
 
-use crate::liar::{self, Liar};
+use crate::common::liar::{self, Liar};
 use crate::lines::{ArrivalTimes, Lines};
 use crate::record::SharedRecord;
 

@@ -9,8 +9,9 @@ use paxos_banking::store::{ArchivedRedis, StoreAddress, audit};
 use paxos_banking::types::{Amount, Height};
 use paxos_banking::wire::client::{CallBody, ReplyBody};
 
-use crate::bank::{Client, PATIENCE, Plan, Sockets, id, node, transfers};
-use crate::redis::RedisServer;
+use crate::bank::{Plan, Sockets, node};
+use crate::common::raw_client::{Client, PATIENCE, id, transfers};
+use crate::common::redis::RedisServer;
 
 const NAMES: [&str; 3] = ["A", "B", "C"];
 

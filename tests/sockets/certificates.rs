@@ -12,7 +12,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::bank::{PATIENCE, Plan, Sockets, node};
+use crate::bank::{Plan, Sockets, node};
+use crate::common::raw_client::PATIENCE;
 
 /// Creates credentials with the certificate of `name`. Nodes may connect without TLS if `plain_nodes` is set.
 fn credentials(keys: &Path, name: &str, plain_nodes: bool) -> Arc<Credentials> {

@@ -10,7 +10,8 @@ use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use tokio::io::AsyncWriteExt;
 use tokio::task::LocalSet;
 
-use crate::bank::{Client, PATIENCE, Plan, Sockets, account, alone, id, node, three, three_with, transfers};
+use crate::bank::{Plan, Sockets, account, alone, node, three, three_with};
+use crate::common::raw_client::{Client, PATIENCE, id, transfers};
 
 fn approved(seq: u64, height: Option<u64>) -> Answer {
     Answer::Approved(Approval { origin: node("A"), seq: Seq(seq), height: height.map(Height) })

@@ -9,7 +9,8 @@ use paxos_banking::wire::client::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, ReadLevel, ReplyBody,
 };
 
-use crate::bank::{Client, Plan, Sockets, account, node, three, transfers};
+use crate::bank::{Plan, Sockets, account, node, three};
+use crate::common::raw_client::{Client, transfers};
 use crate::peers::{Stranger, cluster, hello};
 
 const UPGRADE: CallBody = CallBody::Upgrade { without: BTreeSet::new(), within_ms: 20_000 };

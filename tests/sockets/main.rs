@@ -1,9 +1,10 @@
 //! Tests of nodes in this process over real sockets, with clients, peers and unknown connections.
 #![allow(clippy::unwrap_used)]
 
-#[path = "../common/redis.rs"]
-mod redis;
+#[path = "../common/mod.rs"]
+mod common;
 
+#[cfg(feature = "system-tests")]
 mod archives;
 mod bank;
 mod certificates;

@@ -14,7 +14,8 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use crate::bank::{Client, PATIENCE, Plan, Sockets, account, id, node};
+use crate::bank::{Plan, Sockets, account, node};
+use crate::common::raw_client::{Client, PATIENCE, id};
 use crate::peers::{Stranger, cluster, hello};
 
 /// The newest protocol versions of releases.

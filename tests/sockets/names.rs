@@ -13,7 +13,8 @@ use paxos_banking::wire::client::{
 };
 use paxos_banking::wire::frame::frame_of;
 
-use crate::bank::{self, PATIENCE, Plan, account, node, three_of};
+use crate::bank::{self, Plan, account, node, three_of};
+use crate::common::raw_client::PATIENCE;
 use crate::units::{client_of_version, open};
 
 /// An account that all releases can name, unlike its shares.

@@ -13,7 +13,8 @@ use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::bank::{Client, PATIENCE, Plan, Sockets, node, three, three_over, transfers};
+use crate::bank::{Plan, Sockets, node, three, three_over};
+use crate::common::raw_client::{Client, PATIENCE, transfers};
 
 /// An unknown connection to a peer port.
 pub struct Stranger(TcpStream);

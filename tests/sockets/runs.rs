@@ -13,7 +13,8 @@ use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
-use crate::bank::{Client as RawClient, PATIENCE, Plan, Sockets, account};
+use crate::bank::{Plan, Sockets, account};
+use crate::common::raw_client::{Client as RawClient, PATIENCE};
 
 const NAMES: [&str; 3] = ["A", "B", "C"];
 const OPENING: u64 = 1_000_000_000;

@@ -11,7 +11,8 @@ use paxos_banking::wire::client::{
 };
 use paxos_banking::wire::frame::{frame_of, read_value};
 
-use crate::bank::{self, Plan, Sockets, account, three, transfers};
+use crate::bank::{self, Plan, Sockets, account, three};
+use crate::common::raw_client::transfers;
 use crate::names::assert_too_old;
 
 const WITHIN: Duration = Duration::from_secs(30);

@@ -12,7 +12,7 @@ use paxos_banking::store::{
 use paxos_banking::types::{Epoch, Seq};
 use redb::{Database, ReadableDatabase, TableDefinition};
 
-use crate::redis_server::RedisServer;
+use crate::common::redis::RedisServer;
 use crate::script::*;
 
 pub struct ArchivedFixture {

@@ -6,7 +6,8 @@ use std::time::Duration;
 use paxos_banking::effect::Record;
 use paxos_banking::store::{Recovered, RedisAddress, RedisStore, Store, StoreError, patiently, recover};
 
-use crate::redis_server::RedisServer;
+use crate::common::redis::RedisServer;
+use crate::common::skip::skip;
 use crate::script::*;
 
 const CONFIGURATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/redis.conf");
@@ -234,8 +235,7 @@ async fn a_node_waits_for_the_rewrite_of_a_log_that_is_switched_on_again() {
 fn r13_writes_wait_for_a_log_that_was_switched_off_between_two_checks() {
     let server = RedisServer::start();
     if !server.log_directory().exists() {
-        // Redis 6.2 does not report changed settings.
-        return;
+        return skip("it needs Redis 7, which reports changed settings");
     }
     let (mut store, Recovered { epoch, mut journal, .. }) = open_and_recover(address(&server)).unwrap();
     store.check_epoch(epoch).unwrap();

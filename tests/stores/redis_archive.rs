@@ -10,7 +10,7 @@ use paxos_banking::types::{Amount, Height};
 use crate::archived_fixture::{
     ArchivedFixture, GrowingChain, fill_and_archive, read_archived, run_check, start_node, tidy,
 };
-use crate::proxy::{Mode, Proxy};
+use crate::common::redis_proxy::{Mode, Proxy};
 use crate::random::Dice;
 use crate::redis_fixture;
 use crate::script::*;

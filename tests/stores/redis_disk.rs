@@ -5,9 +5,9 @@ use paxos_banking::effect::Record;
 use paxos_banking::store::{RedisStore, Store, StoreError, Stream, recover};
 use paxos_banking::types::Seq;
 
-use crate::disk::FaultyDisk;
+use crate::common::disk::FaultyDisk;
+use crate::common::redis::RedisServer;
 use crate::redis_fixture::open;
-use crate::redis_server::RedisServer;
 use crate::script::*;
 
 /// Runs `call` while every sync fails. The server must end, and is restarted on a working disk.

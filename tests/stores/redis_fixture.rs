@@ -6,8 +6,8 @@ use paxos_banking::store::memory::record_key;
 use paxos_banking::store::{RedisStore, Store, StoreError, Stream};
 use redis::{Connection, Pipeline, cmd, pipe};
 
+use crate::common::redis::RedisServer;
 use crate::fixture::StoreFixture;
-use crate::redis_server::RedisServer;
 use crate::script::node;
 
 pub struct RedisFixture {

@@ -8,11 +8,11 @@ use paxos_banking::entropy::Entropy;
 use paxos_banking::store::{Journal, Store, StoreError, Write, recover};
 use paxos_banking::types::Seq;
 
+use crate::common::redis::RedisServer;
+use crate::common::redis_proxy::{Mode, Proxy};
 use crate::fixture::{StoreFixture, dump};
-use crate::proxy::{Mode, Proxy};
 use crate::random::Dice;
 use crate::redis_fixture::{RedisFixture, open};
-use crate::redis_server::RedisServer;
 use crate::script::*;
 
 fn log(first: u64) -> Vec<Record> {

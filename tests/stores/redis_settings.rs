@@ -8,8 +8,8 @@ use paxos_banking::store::{
     Disk, Recovered, RedisAddress, RedisCredentials, RedisStore, Store, StoreAddress, StoreError, patiently, recover,
 };
 
+use crate::common::redis::RedisServer;
 use crate::redis_fixture::RedisFixture;
-use crate::redis_server::RedisServer;
 use crate::script::*;
 
 fn open(address: &str) -> Result<RedisStore, StoreError> {

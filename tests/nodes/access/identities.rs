@@ -13,9 +13,9 @@ use paxos_banking::types::Amount;
 use tempfile::TempDir;
 use tokio::time::{Instant, timeout};
 
-use crate::bank::{Bank, NAMES, Stores, account};
-use crate::certificates::Authority;
-use crate::process::PATIENCE;
+use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::certificates::Authority;
+use crate::common::process::PATIENCE;
 
 /// A bank with certificates, and their folder.
 pub struct SecuredBank {

@@ -2,8 +2,6 @@
 
 pub mod identities;
 mod renewed;
-#[cfg(feature = "http")]
 pub mod rights;
 mod stolen;
-#[cfg(feature = "http")]
 mod told;

@@ -7,8 +7,8 @@ use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::{Instant, timeout};
 
 use crate::access::identities::{SecuredBank, all_secured, write};
-use crate::bank::NAMES;
-use crate::process::PATIENCE;
+use crate::common::bank::NAMES;
+use crate::common::process::PATIENCE;
 
 /// Starts a long-running command of the administrator. Returns the process and its output.
 fn spawn_command(known: &SecuredBank, arguments: &[&str]) -> (Child, Lines<BufReader<ChildStdout>>) {

@@ -10,9 +10,9 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 
 use crate::access::identities::{SecuredBank, all_ready};
-use crate::bank::NAMES;
+use crate::common::bank::NAMES;
+use crate::common::process::PATIENCE;
 use crate::http::requests::Http;
-use crate::process::PATIENCE;
 
 /// The right that a call needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

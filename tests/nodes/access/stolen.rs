@@ -3,8 +3,6 @@
 mod boxes;
 mod due_work;
 mod files;
-#[path = "../../common/liar.rs"]
-mod liar;
 mod settings;
 mod thief;
 mod waiting;
@@ -23,9 +21,9 @@ use tempfile::TempDir;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
-use self::liar::Liar;
 use self::thief::Thief;
-use crate::process::{NodeProcess, PATIENCE, Place};
+use crate::common::liar::Liar;
+use crate::common::process::{NodeProcess, PATIENCE, Place};
 
 const VOTERS: [&str; 3] = ["A", "B", "C"];
 const TOKEN: &str = "pxb_of_the_owner";
@@ -51,7 +49,7 @@ impl Office {
 
     async fn start() -> Self {
         let mut office = Self::with_keys().await;
-        let ports = [(); 7].map(|()| format!("127.0.0.1:{}", crate::redis::free_port()));
+        let ports = [(); 7].map(|()| format!("127.0.0.1:{}", crate::common::redis::free_port()));
         let peers = format!("A={},B={},C={}", ports[0], ports[1], ports[2]);
         for (index, name) in VOTERS.into_iter().enumerate() {
             let flags = format!(

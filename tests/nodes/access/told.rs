@@ -11,9 +11,10 @@ use tokio::time::Instant;
 
 use crate::access::identities::SecuredBank;
 use crate::access::rights::{bank, paxbank, token};
-use crate::bank::account;
+use crate::common::bank::account;
+use crate::common::commands::run_json;
+use crate::common::process::PATIENCE;
 use crate::http::requests::{Http, transfer};
-use crate::process::PATIENCE;
 
 /// Runs a command as this client. Returns its exit status and the JSON value.
 async fn run_json(known: &SecuredBank, client: &str, arguments: &str, lines: &str) -> (i32, Value) {

@@ -10,16 +10,11 @@ use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::ChildStderr;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::bank::{Bank, Stores};
-use crate::disk::FaultyDisk;
+use crate::common::bank::{Bank, Stores};
+use crate::common::commands::{run_json, succeeds};
+use crate::common::disk::FaultyDisk;
+use crate::common::process::PATIENCE;
 use crate::postgres::Postgres;
-use crate::process::PATIENCE;
-use crate::shops::parts::run_json;
-
-async fn run(bank: &Bank, command: &str) {
-    let (status, answer) = run_json(bank, command).await;
-    assert_eq!(status, 0, "{command}: {answer}");
-}
 
 /// Returns the lines of `paxbank follow --payments` with these arguments.
 async fn follow(bank: &Bank, arguments: &[&str]) -> Vec<Value> {
@@ -42,12 +37,12 @@ fn paxbank(bank: &Bank) -> tokio::process::Command {
 async fn the_feed_has_each_payment_once_and_continues_from_any_position() {
     let (bank, directory) = (Bank::start(Stores::Redb, 1_000).await, tempfile::tempdir().unwrap());
     let [file, position] = ["two.csv", "position"].map(|name| directory.path().join(name).display().to_string());
-    run(&bank, "open ann@A --wait settled").await;
-    run(&bank, "transfer A ann@A 50 --wait settled").await;
-    run(&bank, "transfer ann@A B 5 --at B --wait settled").await;
+    succeeds(&bank, "open ann@A --wait settled").await;
+    succeeds(&bank, "transfer A ann@A 50 --wait settled").await;
+    succeeds(&bank, "transfer ann@A B 5 --at B --wait settled").await;
     // These two share a block.
     std::fs::write(&file, "from,to,amount\nA,C,1\nA,C,2\n").unwrap();
-    run(&bank, &format!("run {file} --together")).await;
+    succeeds(&bank, &format!("run {file} --together")).await;
     bank.settled().await;
 
     let all = follow(&bank, &["--from", "1", "--after", "", "--count", "4"]).await;
@@ -203,7 +198,7 @@ async fn pay(bank: &Bank, amounts: std::ops::RangeInclusive<u64>) {
     let file = tempfile::NamedTempFile::new().unwrap();
     let rows: Vec<_> = amounts.map(|amount| format!("A,B,{amount}")).collect();
     std::fs::write(&file, format!("from,to,amount\n{}\n", rows.join("\n"))).unwrap();
-    run(bank, &format!("run {} --window 1000", file.path().display())).await;
+    succeeds(bank, &format!("run {} --window 1000", file.path().display())).await;
     bank.settled().await;
 }
 
@@ -219,7 +214,7 @@ async fn a_table_in_postgresql_has_each_payment_once_across_kills_of_either_side
         let count: u64 = postgres.query("SELECT count(*) FROM payments").await?.trim().parse().unwrap();
         if count >= least { Ok(()) } else { Err(format!("{count} rows instead of {least}")) }
     };
-    run(&bank, &format!("transfer A C 1 --at B --note {NOTE}")).await;
+    succeeds(&bank, &format!("transfer A C 1 --at B --note {NOTE}")).await;
     pay(&bank, 2..=300).await;
     let script = Script::start(&bank, RECIPE, directory, &postgres.environment());
     until(async || has_rows(&postgres, 1).await).await;
@@ -247,7 +242,7 @@ async fn a_table_in_postgresql_has_each_payment_once_across_kills_of_either_side
     postgres.query("BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT").await.unwrap();
     until(async || has_rows(&postgres, 602).await).await;
 
-    run(&bank, "supply 3000500 --at C").await;
+    succeeds(&bank, "supply 3000500 --at C").await;
     let _load = Script::start(&bank, "Balances in PostgreSQL", directory, &postgres.environment());
     let mut expected = String::new();
     for name in ["A", "B", "C"] {
@@ -271,7 +266,7 @@ async fn a_table_in_postgresql_continues_after_a_restore_without_the_rows_above_
     until(async || postgres.query(&recipe(RECIPE, "sql")).await).await;
     let _script = Script::start(&bank, RECIPE, directory, &postgres.environment());
     pay(&bank, 1..=1).await;
-    run(&bank, &format!("export {folder}/backup")).await;
+    succeeds(&bank, &format!("export {folder}/backup")).await;
     pay(&bank, 2..=2).await;
     until(async || has_amounts("1\n2\n").await).await;
 
@@ -286,7 +281,7 @@ async fn a_table_in_postgresql_continues_after_a_restore_without_the_rows_above_
     arguments.splice(opening..opening + 2, ["--restored".to_owned(), format!("{folder}/new")]);
     bank.run_with("A", &arguments).await;
     bank.ready("A").await;
-    run(&bank, "transfer A B 3 --wait settled").await;
+    succeeds(&bank, "transfer A B 3 --wait settled").await;
     reported(directory, &format!("after block {}, the fork", report["fork"]), 1).await;
     let step = recipe("After a restore", "sql").replace("FORK", &report["fork"].to_string());
     postgres.query(&step).await.unwrap();

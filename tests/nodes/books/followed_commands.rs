@@ -7,8 +7,8 @@ use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
-use crate::bank::{Bank, Stores};
-use crate::process::PATIENCE;
+use crate::common::bank::{Bank, Stores};
+use crate::common::process::PATIENCE;
 
 /// A pipeline that outlasts the patience of a test. `timeout` leaves the process group.
 const HANGS: &str = "cat | timeout 200 sh -c 'echo began; sleep 200'";

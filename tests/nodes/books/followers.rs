@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::time::timeout;
 
-use crate::bank::{Bank, NAMES, Stores};
-use crate::process::PATIENCE;
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::process::PATIENCE;
 
 #[tokio::test]
 async fn blocks_are_followed_through_a_kill_of_every_node_and_each_comes_once() {

@@ -3,16 +3,10 @@
 use paxos_banking::ledger::Wait;
 use serde_json::{Value, json};
 
-use crate::bank::Bank;
+use crate::common::bank::Bank;
+use crate::common::commands::{run_json, succeeds};
+use crate::common::proxy::Way;
 use crate::http::requests::{self as http, Http};
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
-
-async fn succeeds(bank: &Bank, command: &str) -> Value {
-    let (status, answer) = run_json(bank, command).await;
-    assert_eq!(status, 0, "{command}: {answer}");
-    answer
-}
 
 fn column(list: &Value, field: &str) -> Value {
     list.as_array().unwrap_or_else(|| panic!("{list}")).iter().map(|element| element[field].clone()).collect()

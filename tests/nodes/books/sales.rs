@@ -6,20 +6,14 @@ use paxos_banking::client::{Client, ClientOptions, PaymentsQuery, ReportQuery};
 use serde_json::{Value, json};
 
 use crate::access::rights;
-use crate::bank::{Bank, node};
+use crate::common::bank::{Bank, node};
+use crate::common::commands::succeeds;
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 use crate::http::requests::{self as http, Http};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
 
 const ALWAYS: &str = "--from 2020-01-01 --to 2099-12-31";
 const ALWAYS_MS: &str = "from_ms=1577836800000&to_ms=4102444800000";
-
-async fn succeeds(bank: &Bank, command: &str) -> Value {
-    let (status, answer) = run_json(bank, command).await;
-    assert_eq!(status, 0, "{command}: {answer}");
-    answer
-}
 
 /// Returns stdout and stderr of a command that must succeed.
 async fn prints(bank: &Bank, command: &str) -> (String, String) {

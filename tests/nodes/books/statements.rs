@@ -8,9 +8,9 @@ use paxos_banking::types::{AccountId, Amount, Height, TransferId};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::bank::{Bank, NAMES, Stores, account, node};
+use crate::common::bank::{Bank, NAMES, Stores, account, node};
+use crate::common::process::PATIENCE;
 use crate::load::Load;
-use crate::process::PATIENCE;
 
 /// The id of a transfer, its credit, its debit, and the balance after it. Statements begin with the newest one.
 type Line = (Option<TransferId>, u64, u64, u64);

@@ -21,9 +21,10 @@ use tokio::process::{Child, ChildStderr, Command};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
-use crate::bank::{Bank, Stores};
-use crate::certificates::Authority;
-use crate::process::PATIENCE;
+use crate::common::bank::{Bank, Stores};
+use crate::common::certificates::Authority;
+use crate::common::commands::succeeds;
+use crate::common::process::PATIENCE;
 
 pub const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYX";
 const ACCEPTED: &str = "200 OK\r\nContent-Length: 2\r\n\r\nok";
@@ -110,11 +111,6 @@ async fn listen() -> (TcpListener, SocketAddr) {
     (listener, address)
 }
 
-async fn run(bank: &Bank, command: &str) {
-    let (code, output) = bank.json(&command.split(' ').collect::<Vec<_>>()).await;
-    assert_eq!(code, 0, "{command}: {output}");
-}
-
 fn payment((_, body): &(String, Value)) -> Value {
     json!([body["data"]["from"], body["data"]["to"], body["data"]["amount"]])
 }
@@ -124,7 +120,7 @@ async fn payments_arrive_signed_in_order_and_at_least_once_through_restarts_of_b
     let (bank, directory) = (Bank::start(Stores::Redb, 1_000).await, tempfile::tempdir().unwrap());
     let ((listener, address), directory) = (listen().await, directory.path());
     let arguments = format!("--position shop --post http://{address}/paid?shop=1");
-    run(&bank, "transfer A B 99 --wait settled").await;
+    succeeds(&bank, "transfer A B 99 --wait settled").await;
     bank.settled().await;
     // A sender that has delivered nothing yet also continues where it was.
     let mut sender = Sender::start(&bank, directory, &arguments, None);
@@ -132,7 +128,7 @@ async fn payments_arrive_signed_in_order_and_at_least_once_through_restarts_of_b
     sender.child.kill().await.unwrap();
     // These three share a block.
     std::fs::write(directory.join("three.csv"), "from,to,amount,reference\nA,B,1,R-1\nA,B,2,R-2\nA,B,3,R-3\n").unwrap();
-    run(&bank, &format!("run {} --together", directory.join("three.csv").display())).await;
+    succeeds(&bank, &format!("run {} --together", directory.join("three.csv").display())).await;
     bank.settled().await;
 
     let mut sender = Sender::start(&bank, directory, &arguments, None);
@@ -157,7 +153,7 @@ async fn payments_arrive_signed_in_order_and_at_least_once_through_restarts_of_b
     sender.child.kill().await.unwrap();
     // An opening, a hold, and the money that site B gets for this account are no payments.
     for command in ["open x@A", "hold A B 7", "transfer A C 4 --at B --wait settled", "transfer C B 5 --wait settled"] {
-        run(&bank, command).await;
+        succeeds(&bank, command).await;
     }
     let sender = Sender::start(&bank, directory, &format!("{arguments} --from 1"), None);
     let mut shop = receiver(&listener).await;
@@ -238,7 +234,7 @@ async fn id_of_next(bank: &Bank, directory: &Path, arguments: &str) -> String {
 
 /// Pays this amount in a block of its own, and returns that block.
 async fn pay(bank: &Bank, amount: u64) -> Block {
-    run(bank, &format!("transfer A B {amount} --wait settled")).await;
+    succeeds(bank, &format!("transfer A B {amount} --wait settled")).await;
     bank.settled().await;
     bank.chain("A").await.pop().unwrap()
 }
@@ -289,8 +285,8 @@ async fn a_rejected_payment_is_skipped_with_the_printed_command(bank: &Bank, dir
     std::fs::write(directory.join("headers"), "Authorization: Bearer s3cret\n").unwrap();
     let (mut sender, listener) = start_both(bank, directory, "--position Ann's --header-file headers").await;
     sender.reports("sending the payments from block").await;
-    run(bank, "transfer A B 4 --reference R-4 --wait settled").await;
-    run(bank, "transfer A B 5 --wait settled").await;
+    succeeds(bank, "transfer A B 4 --reference R-4 --wait settled").await;
+    succeeds(bank, "transfer A B 5 --wait settled").await;
     let mut shop = receiver(&listener).await;
     let (id, _) = shop.request_with("authorization: Bearer s3cret").await;
     shop.respond("422 No\r\nPolicy: a;\n  b\r\nRetry-After: 3600\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")

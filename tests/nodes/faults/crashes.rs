@@ -6,9 +6,9 @@ use paxos_banking::types::{Amount, Height};
 use paxos_banking::wire::client::Transfer;
 use tokio::time::timeout;
 
-use crate::bank::{Bank, NAMES, Stores, account};
+use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::process::PATIENCE;
 use crate::load::Load;
-use crate::process::PATIENCE;
 
 #[tokio::test]
 async fn each_node_is_killed_in_turn_under_load_and_every_acknowledged_transfer_is_there_once() {

@@ -4,16 +4,9 @@
 use paxos_banking::types::TransferId;
 use serde_json::{Value, json};
 
-use crate::bank::{Bank, NAMES, Stores};
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
-
-/// Runs a command that must end with this exit status.
-async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
-    let (actual, answer) = run_json(bank, command).await;
-    assert_eq!(actual, status, "{command}: {answer}");
-    answer
-}
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::commands::ends;
+use crate::common::proxy::Way;
 
 async fn level_at(bank: &Bank, name: &'static str) -> u8 {
     bank.until(name, |status| status.levels.is_some()).await.levels.unwrap().chain

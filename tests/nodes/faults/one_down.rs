@@ -13,10 +13,10 @@ use serde_json::json;
 use tempfile::TempDir;
 use tokio::time::{Instant, timeout};
 
-use crate::bank::{Bank, NAMES, node};
+use crate::common::bank::{Bank, NAMES, node};
+use crate::common::commands::ends;
+use crate::common::process::{NodeProcess, PATIENCE};
 use crate::http::requests::Http;
-use crate::process::{NodeProcess, PATIENCE};
-use crate::shops::cards::ends;
 
 /// The id of the payment or hold in the tested lines.
 const ID: &str = "01MA9YA5B0EGVXXMEXZ9SQDFE9";

@@ -6,9 +6,9 @@ use paxos_banking::client::{Outcome, ReadLevel};
 use paxos_banking::ledger::{Request, Wait};
 use paxos_banking::types::{Amount, Height};
 
-use crate::bank::{Bank, Stores, account, node};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
+use crate::common::bank::{Bank, Stores, account, node};
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 
 #[tokio::test]
 async fn a_minority_that_is_cut_off_approves_alone_settles_nothing_and_catches_up() {

@@ -2,9 +2,9 @@
 
 use tokio::time::Instant;
 
-use crate::bank::{Bank, NAMES, Stores};
-use crate::disk::FaultyDisk;
-use crate::process::{PATIENCE, Place};
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::disk::FaultyDisk;
+use crate::common::process::{PATIENCE, Place};
 
 /// Waits until the doctor warns of exactly these disks. Each has the name of its node and a level.
 async fn wait_for_warnings(bank: &Bank, expected: &[(&str, &str)]) {

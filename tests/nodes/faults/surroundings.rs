@@ -10,9 +10,9 @@ use paxos_banking::ledger::Wait;
 use paxos_banking::types::Amount;
 use tokio::time::timeout;
 
-use crate::bank::{Bank, Stores, account, node};
-use crate::disk::FaultyDisk;
-use crate::process::{NodeProcess, PATIENCE, Place};
+use crate::common::bank::{Bank, Stores, account, node};
+use crate::common::disk::FaultyDisk;
+use crate::common::process::{NodeProcess, PATIENCE, Place};
 
 fn of_one_node(client_listen: &str) -> Vec<String> {
     ["--id", "A", "--store", "memory", "--peer-listen", "127.0.0.1:0", "--client-listen", client_listen]

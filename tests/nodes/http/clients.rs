@@ -9,10 +9,10 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
-use crate::bank::{Bank, Stores};
-use crate::disk::FaultyDisk;
+use crate::common::bank::{Bank, Stores};
+use crate::common::disk::FaultyDisk;
+use crate::common::process::{PATIENCE, Place};
 use crate::http::requests::{Http, bank, transfer};
-use crate::process::{PATIENCE, Place};
 
 /// A time limit that is much shorter than the waiting time of calls and of silent streams.
 const SOON: Duration = Duration::from_secs(10);

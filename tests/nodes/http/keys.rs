@@ -7,10 +7,11 @@ use paxos_banking::ledger::AccountState;
 use paxos_banking::types::Amount;
 use serde_json::{Value, json};
 
-use crate::bank::account;
+use crate::common::bank::account;
+use crate::common::commands::ends;
+use crate::common::proxy::Way;
 use crate::http::requests::{Http, Response, transfer};
-use crate::proxy::Way;
-use crate::shops::cards::{bank, ends};
+use crate::shops::cards::bank;
 
 const UUID: &str = "3f2b8c1e-5a47-4d09-9c6e-71d0a4b5e8f2";
 

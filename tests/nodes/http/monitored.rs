@@ -6,10 +6,10 @@ use paxos_banking::ledger::Wait;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::bank::{Bank, NAMES, Stores};
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 use crate::http::requests::{Http, bank, transfer};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
 
 impl Http {
     /// Waits until a load balancer and Prometheus both see the node in this state. Returns all metrics.

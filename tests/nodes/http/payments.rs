@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::Instant;
 
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 use crate::http::requests::{Http, bank, transfer};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
 
 #[tokio::test]
 async fn an_idempotency_key_that_differs_from_the_id_is_refused() {

@@ -10,8 +10,8 @@ use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::{Instant, timeout};
 
-use crate::bank::{Bank, NAMES, Stores, account};
-use crate::process::PATIENCE;
+use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::process::PATIENCE;
 
 /// The HTTP address of a node, and additional arguments for curl, such as credentials.
 pub struct Http {

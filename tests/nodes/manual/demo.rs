@@ -12,7 +12,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
 
-use crate::process::PATIENCE;
+use crate::common::process::PATIENCE;
 
 /// A running demo. Its script continues as long as its stdin is open.
 pub struct Demo {

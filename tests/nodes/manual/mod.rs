@@ -2,9 +2,6 @@
 
 pub mod demo;
 mod printed_commands;
-#[cfg(feature = "http")]
 mod readme;
-#[cfg(feature = "http")]
 pub mod recipes;
-#[cfg(feature = "http")]
 mod trial;

@@ -2,7 +2,7 @@
 
 use std::process::Output;
 
-use crate::bank::{Bank, Stores};
+use crate::common::bank::{Bank, Stores};
 
 /// Returns the command that follows `lead` in the output.
 fn printed(output: &Output, lead: &str) -> String {

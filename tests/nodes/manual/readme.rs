@@ -6,9 +6,9 @@ use std::process::Stdio;
 use tokio::process::Command;
 use tokio::time::Instant;
 
+use crate::common::process::PATIENCE;
 use crate::manual::demo::Demo;
 use crate::manual::recipes::{blocks_of, shell, words};
-use crate::process::PATIENCE;
 
 const README: &str = include_str!("../../../README.md");
 

@@ -11,9 +11,9 @@ use paxos_banking::client::{Client, ClientOptions};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::bank::{Bank, Stores};
+use crate::common::bank::{Bank, Stores};
+use crate::common::process::PATIENCE;
 use crate::manual::demo::Demo;
-use crate::process::PATIENCE;
 
 /// The two pages whose recipes follow each other in one bank.
 const CARDS: &str = concat!(include_str!("../../../docs/recipes.md"), include_str!("../../../docs/office.md"));

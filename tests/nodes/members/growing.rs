@@ -15,10 +15,10 @@ use paxos_banking::types::{Amount, Height, TransferId};
 use tempfile::TempDir;
 use tokio::time::{Instant, timeout};
 
-use crate::bank::{Bank, NAMES, Stores, account, node};
-use crate::disk::FaultyDisk;
+use crate::common::bank::{Bank, NAMES, Stores, account, node};
+use crate::common::disk::FaultyDisk;
+use crate::common::process::{NodeProcess, PATIENCE, Place};
 use crate::operations::supervised::{next_message, notify_socket};
-use crate::process::{NodeProcess, PATIENCE, Place};
 
 /// A bank that was founded by its first node, A.
 struct Growing {

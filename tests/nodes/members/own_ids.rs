@@ -11,9 +11,9 @@ use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::bank::{Bank, Stores};
-use crate::process::PATIENCE;
-use crate::shops::parts::run_json;
+use crate::common::bank::{Bank, Stores};
+use crate::common::commands::{run_json, succeeds};
+use crate::common::process::PATIENCE;
 
 /// Returns an id as a shop generates it, with a clock that is `ahead_ms` ahead.
 fn own_id(ahead_ms: u64) -> TransferId {
@@ -29,11 +29,6 @@ async fn pay(bank: &Bank, id: TransferId) -> (i32, Value) {
             return (status, answer);
         }
     }
-}
-
-async fn succeeds(bank: &Bank, command: &str) {
-    let (status, answer) = run_json(bank, command).await;
-    assert_eq!(status, 0, "{command}: {answer}");
 }
 
 #[tokio::test]

@@ -5,9 +5,9 @@ use paxos_banking::client::State;
 use paxos_banking::ledger::Wait;
 use serde_json::Value;
 
-use crate::bank::{Bank, Stores, node};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
+use crate::common::bank::{Bank, Stores, node};
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 
 /// Starts a bank in which C was cut off, has paid 5 to B, and was killed.
 async fn bank_with_an_unsettled_sale() -> Bank {

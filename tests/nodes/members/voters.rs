@@ -15,8 +15,8 @@ use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::bank::node;
-use crate::process::{NodeProcess, PATIENCE};
+use crate::common::bank::node;
+use crate::common::process::{NodeProcess, PATIENCE};
 
 /// A bank that A has founded. Each other node is only told where A is.
 struct Shops {

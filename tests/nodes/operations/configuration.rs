@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::bank::{Bank, NAMES, Stores};
-use crate::process::{PATIENCE, fails_to_start};
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::process::{PATIENCE, fails_to_start};
 
 const GENESIS: &str =
     "nodes = [\"A\", \"B\", \"C\"]\n\n[accounts]\nA = 0\n\"alice@A\" = 250\n\"treasury@B\" = 1_000_000\n";
@@ -261,13 +261,12 @@ async fn wrong_files_are_named_with_what_to_do_and_nothing_is_started() {
 #[tokio::test]
 async fn config_rejects_the_http_addresses_that_a_node_rejects() {
     let listens = ["--id", "A", "--peer-listen", "127.0.0.1:7001", "--client-listen", "127.0.0.1:8001"];
-    let with_http = |expected| if cfg!(feature = "http") { expected } else { Some("built without HTTP") };
     for (at, expected) in [
-        ("127.0.0.1:8080", with_http(None)),
-        ("localhost:0", with_http(None)),
-        ("[::1]:8001", with_http(None)),
-        ("0.0.0.0:8080", with_http(Some("whoever reached it could do everything"))),
-        ("[::]:8080", with_http(Some("whoever reached it could do everything"))),
+        ("127.0.0.1:8080", None),
+        ("localhost:0", None),
+        ("[::1]:8001", None),
+        ("0.0.0.0:8080", Some("whoever reached it could do everything")),
+        ("[::]:8080", Some("whoever reached it could do everything")),
         ("127.0.0.1:8001", Some("--client-listen and --http-listen are both 127.0.0.1:8001")),
         ("localhost:7001", Some("--peer-listen and --http-listen overlap")),
     ] {

@@ -10,8 +10,8 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
 use crate::access::identities::SecuredBank;
-use crate::bank::{Bank, NAMES, Stores, account, node};
-use crate::process::PATIENCE;
+use crate::common::bank::{Bank, NAMES, Stores, account, node};
+use crate::common::process::PATIENCE;
 
 async fn hello<T: DeserializeOwned>(stream: &mut TcpStream, forward_to: Option<&str>) -> T {
     let call = json!({ "tag": 7, "ask": { "hello": { "version": 2 } }, "forward_to": forward_to });

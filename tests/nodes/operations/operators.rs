@@ -9,8 +9,8 @@ use paxos_banking::wire::frame::{FrameLimits, read_value, write_frame};
 use serde_json::json;
 use tokio::net::TcpStream;
 
-use crate::bank::{Bank, NAMES, Stores, account};
-use crate::process::{NodeProcess, PATIENCE, fails_to_start, fails_to_start_with};
+use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::process::{NodeProcess, PATIENCE, fails_to_start, fails_to_start_with};
 
 #[tokio::test]
 async fn the_worked_example_through_the_command_line() {
@@ -122,7 +122,7 @@ async fn a_new_bank_waits_for_all_nodes_unless_admission_is_forced() {
     bank.run("A").await;
     bank.run("B").await;
     for (name, peer) in [("A", "B"), ("B", "A")] {
-        let baby = bank.until(name, |status| status.peers_up.contains(&crate::bank::node(peer))).await;
+        let baby = bank.until(name, |status| status.peers_up.contains(&crate::common::bank::node(peer))).await;
         assert_eq!(baby.state, State::Baby, "C has not been heard");
     }
     let (code, reply) = bank.json(&["status"]).await;

@@ -21,9 +21,9 @@ use paxos_banking::client::{Client, ClientOptions, Order, Outcome, ReadLevel, Tr
 use paxos_banking::ledger::Wait;
 use paxos_banking::types::Amount;
 
-use crate::bank::account;
-use crate::process::{NodeProcess, PATIENCE};
-use crate::redis::RedisServer;
+use crate::common::bank::account;
+use crate::common::process::{NodeProcess, PATIENCE};
+use crate::common::redis::RedisServer;
 
 fn unpack(name: &str, to: &Path) {
     let archive = format!("{}/tests/nodes/operations/released/{name}.tar.gz", env!("CARGO_MANIFEST_DIR"));

@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 
-use crate::process::{NodeProcess, PATIENCE, Place};
+use crate::common::process::{NodeProcess, PATIENCE, Place};
 
 /// Creates a socket for messages to systemd, and the environment variables that a node needs to use it.
 pub fn notify_socket(directory: &Path) -> (UnixDatagram, [(String, String); 2]) {

@@ -5,11 +5,11 @@ use std::process::{Command, Stdio};
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::bank::{Bank, NAMES, Stores};
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::commands::run_json;
+use crate::common::process::{PATIENCE, Place};
+use crate::common::proxy::Way;
 use crate::http::requests::{self as http, Http, transfer};
-use crate::process::{PATIENCE, Place};
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
 
 /// A library that puts the wall clock of a process ten days ahead.
 const FAST_CLOCK: &str = "

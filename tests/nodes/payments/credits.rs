@@ -11,18 +11,11 @@ use serde_json::{Value, json};
 
 use crate::access::identities::{SecuredBank, all_ready};
 use crate::access::rights::{paxbank, token};
-use crate::bank::{Bank, NAMES, account};
+use crate::common::bank::{Bank, NAMES, account};
+use crate::common::commands::{ends, run_json};
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 use crate::http::requests::{Http, bank};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
-
-/// Runs a command that must end with this exit status.
-async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
-    let (actual, answer) = run_json(bank, command).await;
-    assert_eq!(actual, status, "{command}: {answer}");
-    answer
-}
 
 /// Returns a bank whose node A serves HTTP, and has these accounts.
 async fn with_accounts(accounts: &[(&str, u64)]) -> Bank {

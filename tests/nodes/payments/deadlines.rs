@@ -8,8 +8,8 @@ use paxos_banking::types::Amount;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::bank::{Bank, Stores, account};
-use crate::proxy::Way;
+use crate::common::bank::{Bank, Stores, account};
+use crate::common::proxy::Way;
 
 #[tokio::test]
 async fn a_cut_off_home_permanently_refuses_a_payment_that_misses_its_deadline() {
@@ -79,7 +79,6 @@ async fn a_payment_that_was_on_its_way_for_too_long_is_refused() {
     assert_eq!(again.code(), Some("too_late"));
 }
 
-#[cfg(feature = "http")]
 mod http {
     use serde_json::Value;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use crate::bank::{Bank, Stores};
+use crate::common::bank::{Bank, Stores};
+use crate::common::commands::run_json;
 use crate::payments::units::assert_prints;
-use crate::shops::parts::run_json;
 
 #[tokio::test]
 async fn u8_a_call_costs_a_fraction_of_a_cent_and_doubtful_amounts_are_rejected() {

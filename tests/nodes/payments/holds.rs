@@ -8,16 +8,10 @@ use paxos_banking::ledger::Wait;
 use paxos_banking::types::Amount;
 use serde_json::{Value, json};
 
-use crate::bank::{Bank, NAMES, Stores, account};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
-
-async fn succeeds(bank: &Bank, command: &str) -> Value {
-    let (status, answer) = run_json(bank, command).await;
-    assert_eq!(status, 0, "{command}: {answer}");
-    answer
-}
+use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::commands::{run_json, succeeds};
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 
 /// Runs a command that must be refused with exit status 1. Returns the code of the reason.
 async fn refused(bank: &Bank, command: &str) -> String {

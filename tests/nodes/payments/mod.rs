@@ -1,7 +1,6 @@
 //! Payments with all their options, and their retries.
 
 mod causes;
-#[cfg(feature = "http")]
 mod credits;
 mod deadlines;
 mod decimals;
@@ -9,10 +8,8 @@ mod holds;
 mod names;
 mod orders;
 mod references;
-#[cfg(feature = "http")]
 mod retries;
 mod schedules;
-#[cfg(feature = "http")]
 mod several_payers;
 mod tables;
 pub mod units;

@@ -2,18 +2,12 @@
 
 use serde_json::{Value, json};
 
-use crate::bank::Bank;
+use crate::common::bank::Bank;
+use crate::common::commands::{run_json, succeeds};
 use crate::http::requests::{self as http, Http};
-use crate::shops::parts::run_json;
 
 /// An account with the longest name.
 const CUSTOMER: &str = "customers:01563e3a-b5d3-d676-4c61-efb99302bd5b@A";
-
-async fn succeed(bank: &Bank, command: &str) -> Value {
-    let (status, answer) = run_json(bank, command).await;
-    assert_eq!(status, 0, "{command}: {answer}");
-    answer
-}
 
 async fn assert_advice(bank: &Bank, command: &str, advice: &str) {
     let (status, answer) = run_json(bank, command).await;
@@ -36,10 +30,10 @@ async fn assert_http_pages_holds(bank: &Bank) {
 #[tokio::test]
 async fn n1_a_uuid_with_a_prefix_pays_at_every_site_and_survives_a_restart() {
     let mut bank = http::bank(100, &["A"]).await;
-    succeed(&bank, &format!("open {CUSTOMER}")).await;
-    succeed(&bank, &format!("transfer A {CUSTOMER} 60 --wait settled")).await;
-    succeed(&bank, &format!("transfer {CUSTOMER} C 10 --at B --wait settled")).await;
-    succeed(&bank, &format!("supply 305 --at {CUSTOMER}")).await;
+    succeeds(&bank, &format!("open {CUSTOMER}")).await;
+    succeeds(&bank, &format!("transfer A {CUSTOMER} 60 --wait settled")).await;
+    succeeds(&bank, &format!("transfer {CUSTOMER} C 10 --at B --wait settled")).await;
+    succeeds(&bank, &format!("supply 305 --at {CUSTOMER}")).await;
     assert_eq!(run_json(&bank, &format!("transfer {CUSTOMER} C 900")).await.0, 1);
     assert_http_pages_holds(&bank).await;
     assert_advice(&bank, &format!("open x{CUSTOMER}"), "47 bytes, 46 are allowed").await;
@@ -48,18 +42,18 @@ async fn n1_a_uuid_with_a_prefix_pays_at_every_site_and_survives_a_restart() {
     }
 
     bank.settled().await;
-    let statement = succeed(&bank, &format!("statement {CUSTOMER}")).await;
+    let statement = succeeds(&bank, &format!("statement {CUSTOMER}")).await;
     assert_eq!(statement["entries"].as_array().unwrap().len(), 4, "{statement}");
     for name in ["A", "B", "C"] {
         bank.kill(name).await;
         bank.run(name).await;
     }
     bank.all_ready().await;
-    assert_eq!(succeed(&bank, &format!("statement {CUSTOMER}")).await["entries"], statement["entries"]);
-    let listed = succeed(&bank, "accounts customers:").await;
+    assert_eq!(succeeds(&bank, &format!("statement {CUSTOMER}")).await["entries"], statement["entries"]);
+    let listed = succeeds(&bank, "accounts customers:").await;
     assert_eq!((&listed["accounts"][0]["account"], &listed["accounts"][0]["total"]), (&json!(CUSTOMER), &json!(55)));
     let file = bank.store_directory("A").join("bank.jsonl").display().to_string();
-    succeed(&bank, &format!("export {file}")).await;
+    succeeds(&bank, &format!("export {file}")).await;
     assert!(std::fs::read_to_string(&file).unwrap().starts_with("{\"format\":8,"));
-    succeed(&bank, &format!("import {file} --compare")).await;
+    succeeds(&bank, &format!("import {file} --compare")).await;
 }

@@ -4,17 +4,10 @@ use paxos_banking::client::{Order, Outcome};
 use paxos_banking::types::{AccountList, Amount};
 use serde_json::{Value, json};
 
-use crate::bank::{Bank, NAMES, Stores, account, node};
+use crate::common::bank::{Bank, NAMES, Stores, account, node};
+use crate::common::commands::succeeds;
+use crate::common::proxy::Way;
 use crate::http::requests::{Http, bank};
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
-
-/// Runs a command that must succeed.
-async fn done(bank: &Bank, command: &str) -> Value {
-    let (status, answer) = run_json(bank, command).await;
-    assert_eq!(status, 0, "{command}: {answer}");
-    answer
-}
 
 /// Returns a bank whose shop C is cut off. It has the money of one and two, and may advance 20 to ann and bob.
 async fn with_shop_cut_off() -> (Bank, Http) {
@@ -39,10 +32,10 @@ async fn totals_when_back<const N: usize>(bank: &Bank, accounts: [&str; N]) -> V
     bank.set_around("C", Way::Open);
     bank.all_ready().await;
     bank.settled().await;
-    done(bank, "verify").await;
+    succeeds(bank, "verify").await;
     let mut totals = Vec::new();
     for account in accounts {
-        totals.push(done(bank, &format!("balance {account}")).await["total"].clone());
+        totals.push(succeeds(bank, &format!("balance {account}")).await["total"].clone());
     }
     totals
 }
@@ -74,17 +67,17 @@ async fn a_shop_that_is_cut_off_decides_batches_groups_holds_and_files_alone_and
         assert_eq!((status, results(&answer["outcomes"])), (200, json!([5, 10])), "{answer}");
     }
 
-    let hold = done(&bank, "hold one@C,two@C C 500 --up-to --at C --alone").await;
+    let hold = succeeds(&bank, "hold one@C,two@C C 500 --up-to --at C --alone").await;
     assert_eq!(hold["amount"], 80, "{hold}");
     let hold = hold["id"].as_str().unwrap();
     let charge = format!("transfer one@C,two@C C 30 --from-hold {hold} --at C --alone --reference stay");
-    let [first, again] = [done(&bank, &charge).await, done(&bank, &charge).await];
+    let [first, again] = [succeeds(&bank, &charge).await, succeeds(&bank, &charge).await];
     assert_eq!((&first["balance"], &again["id"]), (&json!(50), &first["id"]), "{first} {again}");
 
     let file = bank.store_directory("sales.csv");
     std::fs::write(&file, "from,to,amount,reference\n\"one@C,two@C\",C,7,R-1\ntwo@C,C,99,R-2\n").unwrap();
     for _ in 0..2 {
-        let run = done(&bank, &format!("run {} --at C --alone", file.display())).await;
+        let run = succeeds(&bank, &format!("run {} --at C --alone", file.display())).await;
         assert_eq!(results(&run["transfers"]), json!([7, "cut_off"]), "{run}");
     }
     assert_eq!(totals_when_back(&bank, ["one@C", "two@C", "C"]).await, [0, 43, 87]);

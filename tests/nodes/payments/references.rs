@@ -7,8 +7,8 @@ use paxos_banking::ledger::{Cause, Wait};
 use paxos_banking::types::{Amount, Height};
 use serde_json::json;
 
-use crate::bank::{Bank, NAMES, Stores, account};
-use crate::process::PATIENCE;
+use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::process::PATIENCE;
 
 #[tokio::test]
 async fn a_reference_is_paid_once_also_after_all_nodes_were_killed() {

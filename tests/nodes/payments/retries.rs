@@ -9,11 +9,12 @@ use paxos_banking::ledger::{AccountState, Wait};
 use paxos_banking::types::{Amount, TransferId};
 use serde_json::{Value, json};
 
-use crate::bank::{Bank, account, node};
+use crate::common::bank::{Bank, account, node};
+use crate::common::commands::ends;
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 use crate::http::requests::Http;
-use crate::process::PATIENCE;
-use crate::proxy::Way;
-use crate::shops::cards::{bank, ends};
+use crate::shops::cards::bank;
 
 fn id(answer: &Value) -> &str {
     answer["id"].as_str().unwrap()

@@ -7,10 +7,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use crate::bank::{Bank, NAMES, Stores};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::commands::run_json;
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 
 /// 1 April 2099, 00:00 in Berlin.
 const APRIL_2099_MS: u64 = 4_078_677_600_000;
@@ -187,7 +187,6 @@ async fn a_restored_bank_does_the_work_that_is_due_and_pays_no_period_twice() {
     assert_eq!(run_json(&bank, "balance paid@A --read fresh").await.1["total"], 40);
 }
 
-#[cfg(feature = "http")]
 #[tokio::test]
 async fn rules_ends_and_refills_are_set_and_read_over_http() {
     use crate::http::requests::{Http, bank};

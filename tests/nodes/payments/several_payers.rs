@@ -5,20 +5,14 @@ use paxos_banking::client::{ClientError, Order, Outcome};
 use paxos_banking::types::{AccountList, Amount, TransferId};
 use serde_json::{Value, json};
 
-use crate::bank::{Bank, NAMES, Stores, account};
+use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::commands::ends;
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 use crate::http::requests::Http;
-use crate::process::PATIENCE;
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
 
 const PAYERS: [&str; 3] = ["promo@A", "ann@A", "line@A"];
 const LIST: &str = "promo@A,ann@A,line@A";
-
-async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
-    let (actual, answer) = run_json(bank, command).await;
-    assert_eq!(actual, status, "{command}: {answer}");
-    answer
-}
 
 /// Returns a bank with these opening balances, whose node A serves HTTP. B has `flags` besides.
 async fn bank_with(accounts: &[(&str, u64)], flags: &[&str]) -> (Bank, Http) {

@@ -10,8 +10,8 @@ use paxos_banking::ledger::{Action, Block};
 use serde_json::json;
 use tokio::process::Command;
 
-use crate::bank::{Bank, NAMES, Stores, account};
-use crate::proxy::Way;
+use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::proxy::Way;
 
 /// More than are in progress at a time.
 const CARDS: u64 = 270;

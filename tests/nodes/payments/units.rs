@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::bank::{Bank, Stores};
+use crate::common::bank::{Bank, Stores};
+use crate::common::commands::run_json;
 use crate::http::requests::{self as http, Http, Stream};
-use crate::shops::parts::run_json;
 
 #[tokio::test]
 async fn commands_take_amounts_in_the_unit_and_json_keeps_whole_numbers() {

@@ -3,9 +3,9 @@
 use paxos_banking::client::Status;
 use tokio::time::{Instant, timeout};
 
-use crate::bank::{Bank, NAMES, Stores};
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::process::{PATIENCE, fails_to_start};
 use crate::faults::crashes::pay_and_settle;
-use crate::process::{PATIENCE, fails_to_start};
 
 /// The number of transfers. It is greater than the number of entries between two checkpoints.
 const TRANSFERS: usize = 260_000;

@@ -7,11 +7,11 @@ use paxos_banking::client::State;
 use paxos_banking::ledger::Wait;
 use tokio::time::timeout;
 
-use crate::bank::{Bank, NAMES, Stores};
-use crate::disk::FaultyDisk;
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::disk::FaultyDisk;
+use crate::common::process::PATIENCE;
+use crate::common::redis::RedisServer;
 use crate::load::Load;
-use crate::process::PATIENCE;
-use crate::redis::RedisServer;
 
 /// The affected node, the fault of its disk, and the expected message of its Redis.
 type Fault = (&'static str, fn(&FaultyDisk), &'static str);

@@ -6,10 +6,10 @@ use paxos_banking::client::{Outcome, Status};
 use paxos_banking::ledger::{Request, Wait};
 use paxos_banking::types::Amount;
 
-use crate::bank::{Bank, NAMES, Stores, account};
+use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::process::{NodeProcess, PATIENCE, fails_to_start};
+use crate::common::redis::RedisServer;
 use crate::load::Load;
-use crate::process::{NodeProcess, PATIENCE, fails_to_start};
-use crate::redis::RedisServer;
 
 #[tokio::test]
 async fn a_redis_is_killed_and_restarted_under_its_node_and_no_approval_is_lost() {

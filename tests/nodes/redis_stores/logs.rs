@@ -9,7 +9,7 @@ use paxos_banking::client::{Client, State};
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::Wait;
 
-use crate::bank::{Bank, Stores, node};
+use crate::common::bank::{Bank, Stores, node};
 
 /// The files of a log by name.
 type Files = BTreeMap<PathBuf, Vec<u8>>;

@@ -10,11 +10,11 @@ use paxos_banking::types::Amount;
 use tokio::process::Command;
 use tokio::time::Instant;
 
-use crate::bank::{Bank, account, node};
+use crate::common::bank::{Bank, account, node};
+use crate::common::process::{PATIENCE, fails_to_start};
+use crate::common::proxy::{Proxy, Way};
+use crate::common::redis::RedisServer;
 use crate::load::Load;
-use crate::process::{PATIENCE, fails_to_start};
-use crate::proxy::{Proxy, Way};
-use crate::redis::RedisServer;
 
 const PAGE: &str = include_str!("../../../docs/two-machines.md");
 const ALERTS: &str = include_str!("../../../docs/deploy/alerts.yml");

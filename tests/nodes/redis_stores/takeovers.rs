@@ -6,9 +6,9 @@ use std::process::Command;
 use paxos_banking::store::{RedisStore, Store};
 use tokio::time::Instant;
 
-use crate::bank::node;
-use crate::process::{PATIENCE, fails_to_start};
-use crate::redis::RedisServer;
+use crate::common::bank::node;
+use crate::common::process::{PATIENCE, fails_to_start};
+use crate::common::redis::RedisServer;
 use crate::redis_stores::replicas::uninterrupted;
 
 /// Runs `paxbank doctor` for a Redis. Returns its exit status and its output.

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use paxos_banking::ledger::Wait;
 
-use crate::bank::{Bank, NAMES, Stores};
-use crate::certificates::Authority;
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::certificates::Authority;
+use crate::common::process::fails_to_start;
+use crate::common::redis::RedisServer;
 use crate::load::Load;
-use crate::process::fails_to_start;
-use crate::redis::RedisServer;
 use crate::redis_stores::users::{PASSWORD, assert_no_password, assert_serves, password_file, paxbank, single_node};
 
 const HERE: &str = "IP:127.0.0.1";

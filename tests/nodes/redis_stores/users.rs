@@ -8,9 +8,9 @@ use paxos_banking::ledger::Wait;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::bank::{Bank, Stores};
-use crate::process::{NodeProcess, PATIENCE, fails_to_start};
-use crate::redis::RedisServer;
+use crate::common::bank::{Bank, Stores};
+use crate::common::process::{NodeProcess, PATIENCE, fails_to_start};
+use crate::common::redis::RedisServer;
 
 /// A password that must never be printed.
 pub const PASSWORD: &str = "hunter2-correct-horse";

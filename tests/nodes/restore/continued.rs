@@ -18,10 +18,11 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
 use self::shop::{Shop, assert_names_fork, follower};
-use crate::bank::{Bank, NAMES, account};
+use crate::common::bank::{Bank, NAMES, account};
+use crate::common::commands::succeeds;
+use crate::common::process::{NodeProcess, PATIENCE, fails_to_start};
+use crate::common::proxy::Way;
 use crate::http::requests::{Http, bank};
-use crate::process::{NodeProcess, PATIENCE, fails_to_start};
-use crate::proxy::Way;
 use crate::restore::restored::{ids, resume};
 
 fn path(bank: &Bank, name: &str) -> String {
@@ -30,12 +31,6 @@ fn path(bank: &Bank, name: &str) -> String {
 
 async fn paxbank(bank: &Bank, command: &str) -> (i32, Value) {
     bank.json(&command.split(' ').collect::<Vec<_>>()).await
-}
-
-async fn run(bank: &Bank, command: &str) -> Value {
-    let (status, output) = paxbank(bank, command).await;
-    assert_eq!(status, 0, "{command}: {output}");
-    output
 }
 
 async fn assert_fails(bank: &Bank, command: &str, status: i32, text: &str) {
@@ -142,41 +137,41 @@ async fn settled_ids(bank: &Bank) -> BTreeMap<TransferId, Height> {
 
 /// Gives the bank a history. Returns the ids of a paid invoice and of a hold.
 async fn make_history(bank: &Bank) -> [String; 2] {
-    run(bank, "unit PTS:0 --for pts-* --yes").await;
+    succeeds(bank, "unit PTS:0 --for pts-* --yes").await;
     for name in ["card@A", "pts-ann@A", "gone@C"] {
-        run(bank, &format!("open {name} --wait settled")).await;
+        succeeds(bank, &format!("open {name} --wait settled")).await;
     }
-    run(bank, "transfer A card@A 100").await;
-    let invoice = run(bank, "transfer card@A C 30 --reference R-1 --wait settled").await["id"].take();
+    succeeds(bank, "transfer A card@A 100").await;
+    let invoice = succeeds(bank, "transfer card@A C 30 --reference R-1 --wait settled").await["id"].take();
     let invoice = invoice.as_str().unwrap().to_owned();
     bank.settled().await;
-    run(bank, &format!("transfer C card@A 20 --for {invoice}")).await;
-    let hold = run(bank, "hold C A 500 --wait settled").await["id"].as_str().unwrap().to_owned();
-    run(bank, "freeze card@A").await;
-    run(bank, "close gone@C").await;
+    succeeds(bank, &format!("transfer C card@A 20 --for {invoice}")).await;
+    let hold = succeeds(bank, "hold C A 500 --wait settled").await["id"].as_str().unwrap().to_owned();
+    succeeds(bank, "freeze card@A").await;
+    succeeds(bank, "close gone@C").await;
     bank.settled().await;
     [invoice, hold]
 }
 
 async fn assert_history_goes_on(bank: &Bank, [invoice, hold]: [String; 2], statement: &Value) {
-    assert_eq!(run(bank, "statement card@A").await["entries"], *statement);
+    assert_eq!(succeeds(bank, "statement card@A").await["entries"], *statement);
     assert_fails(bank, "transfer card@A C 1", 1, "frozen").await;
     assert_fails(bank, "transfer A gone@C 1", 1, "closed").await;
-    assert!(run(bank, "unit").await.to_string().contains("PTS"));
+    assert!(succeeds(bank, "unit").await.to_string().contains("PTS"));
     assert_fails(bank, &format!("transfer C card@A 11 --for {invoice}"), 1, "refund").await;
-    run(bank, "reopen card@A").await;
-    run(bank, "transfer card@A C 30 --reference R-1").await;
-    assert_eq!(run(bank, "balance card@A").await["spendable"], 90, "the invoice was paid before");
-    run(bank, &format!("transfer C A 500 --from-hold {hold}")).await;
+    succeeds(bank, "reopen card@A").await;
+    succeeds(bank, "transfer card@A C 30 --reference R-1").await;
+    assert_eq!(succeeds(bank, "balance card@A").await["spendable"], 90, "the invoice was paid before");
+    succeeds(bank, &format!("transfer C A 500 --from-hold {hold}")).await;
 }
 
 #[tokio::test]
 async fn b5_a_bank_under_load_loses_two_stores_and_goes_on_with_all_that_was_settled() {
     let (mut bank, shop, load) = (bank(100_000, &[]).await, Shop::open().await, Load::default());
     let history = make_history(&bank).await;
-    let statement = run(&bank, "statement card@A").await["entries"].take();
+    let statement = succeeds(&bank, "statement card@A").await["entries"].take();
     let [export, restored, old] = ["bank.jsonl", "restored.jsonl", "old-C"].map(|name| path(&bank, name));
-    run(&bank, &format!("export {export}")).await;
+    succeeds(&bank, &format!("export {export}")).await;
     // These followers have nothing above the fork. They keep running while the bank is lost and restored.
     let growing = path(&bank, "growing.jsonl");
     let followers = [shop.sender(&bank, "position", 1), follower(&bank, &format!("export --follow {growing}"))];
@@ -195,7 +190,8 @@ async fn b5_a_bank_under_load_loses_two_stores_and_goes_on_with_all_that_was_set
     bank.set_around("B", Way::Open);
 
     let before = files_in(&old);
-    let report = run(&bank, &format!("restore {export} redb:{old} --continue --voters A,B,C --out {restored}")).await;
+    let report =
+        succeeds(&bank, &format!("restore {export} redb:{old} --continue --voters A,B,C --out {restored}")).await;
     assert!(files_in(&old) == before, "the store is unchanged");
     assert!(report["nodes"]["A"]["store_height"].is_null() && report["nodes"]["C"]["last_seq"].is_u64(), "{report}");
     for name in NAMES {
@@ -215,7 +211,7 @@ async fn b5_a_bank_under_load_loses_two_stores_and_goes_on_with_all_that_was_set
     bank.all_ready().await;
     assert_eq!(bank.settled().await, height);
 
-    let last = run(&bank, "transfer B A 7 --wait settled").await;
+    let last = succeeds(&bank, "transfer B A 7 --wait settled").await;
     let received: BTreeSet<_> = shop.until_paid(&last["id"]).await.iter().map(|paid| paid["id"].to_string()).collect();
     let height = json!(bank.settled().await);
     let chain = bank.chain("A").await;
@@ -223,16 +219,16 @@ async fn b5_a_bank_under_load_loses_two_stores_and_goes_on_with_all_that_was_set
     let payments = chain.iter().flat_map(Block::entries).filter(|(entry, ..)| is_payment(&entry.operation.action));
     assert_eq!(received, payments.map(|(entry, ..)| json!(entry.operation.id).to_string()).collect());
     wait_for_export(&bank, &growing, &height).await;
-    assert_eq!(run(&bank, "verify").await["cluster"], report["cluster"]);
-    assert_eq!(run(&bank, &format!("import {export} --compare")).await["nodes"]["A"]["chain"], "longer");
+    assert_eq!(succeeds(&bank, "verify").await["cluster"], report["cluster"]);
+    assert_eq!(succeeds(&bank, &format!("import {export} --compare")).await["nodes"]["A"]["chain"], "longer");
 
     // A voter that loses its disk again does not get its identity back from the file (B3).
     bank.kill("B").await;
     std::fs::remove_dir_all(bank.store_directory("B")).unwrap();
     bank.run_with("B", &arguments(&bank, "B", &format!("--restored {restored}"))).await;
     bank.until("B", |status| status.state == State::Stopped).await;
-    run(&bank, "members replace B --yes").await;
-    run(&bank, "transfer B A 1 --wait settled").await;
+    succeeds(&bank, "members replace B --yes").await;
+    succeeds(&bank, "transfer B A 1 --wait settled").await;
 }
 
 /// Checks that damaged and foreign sources are named, and that nothing is written.
@@ -288,10 +284,10 @@ async fn b6_a_bank_under_load_loses_all_stores_and_followers_learn_where_the_his
         ["bank.jsonl", "growing.jsonl", "restored.jsonl", "rehearsal.jsonl"].map(|name| path(&bank, name));
     let (client, sender) = (bank.client(), shop.sender(&bank, "position", 1));
     let backup = follower(&bank, &format!("export --follow {growing}"));
-    load.around(&client, async { drop(run(&bank, &format!("export {export}")).await) }).await;
+    load.around(&client, async { drop(succeeds(&bank, &format!("export {export}")).await) }).await;
 
     // A rehearsal with the real addresses of the peers disturbs nobody (B2).
-    run(&bank, &format!("restore {export} --continue --voters A --out {rehearsal}")).await;
+    succeeds(&bank, &format!("restore {export} --continue --voters A --out {rehearsal}")).await;
     let mut settings = arguments(&bank, "A", &format!("--restored {rehearsal}"));
     let store = settings.iter().position(|argument| argument == "--store").unwrap();
     settings[store + 1] = format!("redb:{}", path(&bank, "rehearsal"));
@@ -299,7 +295,7 @@ async fn b6_a_bank_under_load_loses_all_stores_and_followers_learn_where_the_his
     understudy.logged("belongs to bank").await;
     drop(understudy);
 
-    let lost = run(&bank, "transfer B C 555 --reference R-9 --wait settled").await;
+    let lost = succeeds(&bank, "transfer B C 555 --reference R-9 --wait settled").await;
     shop.until_paid(&lost["id"]).await;
     wait_for_export(&bank, &growing, &lost["height"]).await;
     let line = bank.paxbank(&["follow", "--payments", "--count", "1", "--from", &lost["height"].to_string()]).await;
@@ -308,7 +304,7 @@ async fn b6_a_bank_under_load_loses_all_stores_and_followers_learn_where_the_his
     let [early, late] = stream_positions(&bank).await;
     load.around(&client, burn(&mut bank)).await;
 
-    let report = run(&bank, &format!("restore {export} --continue --voters A --out {restored}")).await;
+    let report = succeeds(&bank, &format!("restore {export} --continue --voters A --out {restored}")).await;
     let (fork, cluster) = (&report["fork"], report["cluster"].as_str().unwrap());
     assert_bad_sources_are_named(&bank, &export, &restored).await;
     bank.run_with("A", &arguments(&bank, "A", &format!("--restored {restored} --http-listen 127.0.0.1:0"))).await;
@@ -338,14 +334,14 @@ async fn b6_a_bank_under_load_loses_all_stores_and_followers_learn_where_the_his
     // C waits beside it, and has not heard of its new store.
     bank.run_with("C", &arguments(&bank, "C", &format!("--restored {restored}"))).await;
     bank.nodes["C"].logged("the bank was restored, and this site has a new store").await;
-    assert_eq!(run(&bank, "members replace B --yes").await["lost_after"], 0);
+    assert_eq!(succeeds(&bank, "members replace B --yes").await["lost_after"], 0);
     assert_eq!(bank.nodes["B"].log().matches("stopped for good").count(), 1, "only until it was let in");
     bank.kill("C").await;
     let doctor = paxbank(&bank, "doctor").await.1.to_string();
     assert!(doctor.contains("--no-new-bank"), "A alone would begin the bank again from the file: {doctor}");
     assert!(doctor.contains("has not come back since the restore"), "C may still sell into the lost bank: {doctor}");
-    run(&bank, "members remove C --heir A --yes").await;
-    let missing = run(&bank, &format!("members lost --store redb:{}", path(&bank, "old-B"))).await;
+    succeeds(&bank, "members remove C --heir A --yes").await;
+    let missing = succeeds(&bank, &format!("members lost --store redb:{}", path(&bank, "old-B"))).await;
     let (own, of_others): (Vec<_>, Vec<_>) =
         missing["lost"].as_array().unwrap().iter().partition(|entry| entry["origin"] == "B");
     assert!(own.len() == 1 && own[0]["id"] == lost["id"] && of_others.len() >= 10, "{missing}");
@@ -356,10 +352,10 @@ async fn b6_a_bank_under_load_loses_all_stores_and_followers_learn_where_the_his
 
     load.assert_paid_once(&bank, Height(fork.as_u64().unwrap())).await;
     let _sender = shop.sender(&bank, "new-position", fork.as_u64().unwrap() + 1);
-    let mut paid = run(&bank, "transfer B C 555 --reference R-9 --wait settled").await;
+    let mut paid = succeeds(&bank, "transfer B C 555 --reference R-9 --wait settled").await;
     assert_ne!(paid["id"], lost["id"]);
     while paid["height"].as_u64() < lost["height"].as_u64() {
-        paid = run(&bank, "transfer B C 1 --wait settled").await;
+        paid = succeeds(&bank, "transfer B C 1 --wait settled").await;
     }
     shop.until_paid(&paid["id"]).await;
     let after = format!("follow --payments --after {}", line["position"].as_str().unwrap());

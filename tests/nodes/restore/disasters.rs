@@ -8,9 +8,9 @@ use paxos_banking::types::Height;
 use tokio::process::Child;
 use tokio::time::Instant;
 
-use crate::bank::{Bank, NAMES, Stores};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 
 /// Starts a process that keeps an exported file up to date.
 fn start_export(bank: &Bank, file: &str) -> Child {

@@ -4,16 +4,10 @@ mod random;
 
 use serde_json::{Value, json};
 
-use crate::bank::{Bank, NAMES, Stores};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
-
-async fn succeeds(bank: &Bank, command: &str) -> Value {
-    let (status, answer) = run_json(bank, command).await;
-    assert_eq!(status, 0, "{command}: {answer}");
-    answer
-}
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::commands::{run_json, succeeds};
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 
 async fn all_succeed(bank: &Bank, commands: &[&str]) {
     for command in commands {

@@ -3,9 +3,9 @@
 use paxos_banking::client::State;
 use paxos_banking::ledger::Wait;
 
-use crate::bank::{Bank, Stores, node};
-use crate::process::NodeProcess;
-use crate::proxy::Way;
+use crate::common::bank::{Bank, Stores, node};
+use crate::common::process::NodeProcess;
+use crate::common::proxy::Way;
 
 /// Checks that a node has stopped permanently. It must report the reason, serve nothing else, and exit with an error.
 async fn assert_stopped(bank: &mut Bank, name: &'static str, why: &str) {
@@ -43,8 +43,8 @@ async fn a_redis_that_is_emptied_under_a_running_node_stops_it() {
     let short = std::time::Duration::from_secs(1);
     let request = paxos_banking::ledger::Request {
         id: client.new_id(),
-        from: crate::bank::account("C"),
-        to: crate::bank::account("A"),
+        from: crate::common::bank::account("C"),
+        to: crate::common::bank::account("A"),
         amount: paxos_banking::types::Amount::new(5),
         wait: Wait::Local,
     };

@@ -2,15 +2,9 @@
 
 use serde_json::Value;
 
-use crate::bank::{Bank, Stores};
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
-
-async fn succeeds(bank: &Bank, command: &str) -> Value {
-    let (status, answer) = run_json(bank, command).await;
-    assert_eq!(status, 0, "{command}: {answer}");
-    answer
-}
+use crate::common::bank::{Bank, Stores};
+use crate::common::commands::succeeds;
+use crate::common::proxy::Way;
 
 /// Holds money of C for B, and returns the id of the hold.
 async fn hold(bank: &Bank, arguments: &str) -> String {

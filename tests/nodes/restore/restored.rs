@@ -9,9 +9,9 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::bank::{Bank, NAMES};
+use crate::common::bank::{Bank, NAMES};
+use crate::common::process::PATIENCE;
 use crate::http::requests::{Http, bank};
-use crate::process::PATIENCE;
 
 const STREAMS: [&str; 2] = ["/v1/events", "/v1/accounts/B/events"];
 

@@ -8,18 +8,11 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use crate::access::identities::{SecuredBank, all_ready};
-use crate::bank::{Bank, NAMES, Stores, account};
+use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::commands::ends;
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 use crate::http::requests::Http;
-use crate::process::PATIENCE;
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
-
-/// Runs a command that must end with this exit status.
-async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
-    let (actual, answer) = run_json(bank, command).await;
-    assert_eq!(actual, status, "{command}: {answer}");
-    answer
-}
 
 fn has_level_5(status: &Status) -> bool {
     status.levels.as_ref().is_some_and(|levels| levels.chain >= 5)

@@ -4,15 +4,9 @@ use std::slice::from_ref;
 
 use serde_json::{Value, json};
 
-use crate::bank::{Bank, Stores};
+use crate::common::bank::{Bank, Stores};
+use crate::common::commands::succeeds;
 use crate::http::requests::Http;
-use crate::shops::parts::run_json;
-
-async fn succeeds(bank: &Bank, command: &str) -> Value {
-    let (status, answer) = run_json(bank, command).await;
-    assert_eq!(status, 0, "{command}: {answer}");
-    answer
-}
 
 async fn text(bank: &Bank, command: &str) -> String {
     String::from_utf8(bank.paxbank(&command.split(' ').collect::<Vec<_>>()).await.stdout).unwrap()

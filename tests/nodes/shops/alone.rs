@@ -4,21 +4,14 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::bank::{Bank, NAMES, Stores};
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::commands::ends;
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 use crate::http::requests::{Http, bank};
 use crate::manual::recipes::blocks;
-use crate::process::PATIENCE;
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
 
 const KEY: &str = "Idempotency-Key: 919108f7-52d1-4320-9bac-f847db4148a8";
-
-/// Runs a command that must end with this exit status.
-async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
-    let (actual, answer) = run_json(bank, command).await;
-    assert_eq!(actual, status, "{command}: {answer}");
-    answer
-}
 
 /// Returns a bank in which ann and bob have 40 each at A.
 async fn with_cards() -> Bank {

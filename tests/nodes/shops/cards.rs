@@ -5,17 +5,10 @@
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 
-use crate::bank::{Bank, NAMES};
+use crate::common::bank::{Bank, NAMES};
+use crate::common::commands::ends;
+use crate::common::proxy::Way;
 use crate::http::requests::{self as http, Http};
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
-
-/// Runs a command that must end with this exit status.
-pub async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
-    let (actual, answer) = run_json(bank, command).await;
-    assert_eq!(actual, status, "{command}: {answer}");
-    answer
-}
 
 /// Returns what a command prints for people: its output, then its remarks.
 async fn text(bank: &Bank, command: &str) -> String {

@@ -6,12 +6,11 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use crate::bank::{Bank, NAMES, Stores, node};
+use crate::common::bank::{Bank, NAMES, Stores, node};
+use crate::common::commands::{ends, run_json};
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 use crate::http::requests::Http;
-use crate::process::PATIENCE;
-use crate::proxy::Way;
-use crate::shops::cards::ends;
-use crate::shops::parts::run_json;
 
 const CARDS: [(&str, u64); 6] =
     [("old@A", 50), ("promo@A", 10), ("bob@A", 50), ("new@B", 0), ("newer@B", 0), ("A", 100)];

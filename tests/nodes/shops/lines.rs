@@ -15,9 +15,9 @@ use tokio::process::Command;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::preload::PreloadedLibrary;
-use crate::process::{NodeProcess, PATIENCE, Place};
-use crate::redis::free_port;
+use crate::common::preload::PreloadedLibrary;
+use crate::common::process::{NodeProcess, PATIENCE, Place};
+use crate::common::redis::free_port;
 
 const DAY_S: i64 = 24 * 3_600;
 

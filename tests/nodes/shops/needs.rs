@@ -8,11 +8,11 @@ use paxos_banking::types::Amount;
 use serde_json::{Value, json};
 
 use crate::access::rights;
-use crate::bank::{account, node};
+use crate::common::bank::{account, node};
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 use crate::http::requests::{self as http, Http};
 use crate::manual::recipes::{blocks, shell};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
 
 /// Returns these fields of each object in an array.
 fn columns(rows: &Value, fields: &[&str]) -> Value {

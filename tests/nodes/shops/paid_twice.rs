@@ -5,16 +5,10 @@ use paxos_banking::ledger::Wait;
 use paxos_banking::types::{Amount, TransferId};
 use serde_json::{Value, json};
 
-use crate::bank::{Bank, NAMES, Stores, account};
-use crate::process::PATIENCE;
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
-
-async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
-    let (actual, answer) = run_json(bank, command).await;
-    assert_eq!(actual, status, "{command}: {answer}");
-    answer
-}
+use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::commands::{ends, run_json};
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 
 async fn text(bank: &Bank, command: &str) -> String {
     String::from_utf8(bank.paxbank(&command.split(' ').collect::<Vec<_>>()).await.stdout).unwrap()

@@ -5,13 +5,9 @@
 use futures_util::future::join;
 use serde_json::{Value, json};
 
-use crate::bank::{Bank, NAMES, Stores};
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::commands::run_json;
 use crate::http::requests::Http;
-
-/// Runs a command with JSON output. Returns its exit status and the JSON value.
-pub async fn run_json(bank: &Bank, command: &str) -> (i32, Value) {
-    bank.json(&command.split(' ').collect::<Vec<_>>()).await
-}
 
 /// Starts a bank with a customer of A, who got 50 and has paid 5 at B.
 async fn bank() -> Bank {

@@ -4,18 +4,12 @@ use paxos_banking::access::identity::Fingerprint;
 use serde_json::{Value, json};
 
 use crate::access::identities::{SecuredBank, all_ready};
-use crate::bank::{Bank, NAMES};
+use crate::common::bank::{Bank, NAMES};
+use crate::common::commands::ends;
+use crate::common::proxy::Way;
 use crate::http::requests::{Http, Response, bank};
-use crate::proxy::Way;
-use crate::shops::parts::run_json;
 
 const CARD: &str = "card-919108f7-52d1-4320-9bac-f847db4148a8";
-
-async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
-    let (actual, answer) = run_json(bank, command).await;
-    assert_eq!(actual, status, "{command}: {answer}");
-    answer
-}
 
 async fn with_header(bank: &Bank, node: &str, header: &str) -> Http {
     Http { more: vec!["--header".to_owned(), header.to_owned()], ..Http::of(bank, node).await }

@@ -6,7 +6,7 @@ use tokio::net::TcpStream;
 
 use super::thief::{connector, forged_report};
 use super::{Office, TOKEN};
-use crate::redis::free_port;
+use crate::common::redis::free_port;
 
 const SHOP: &str = "--config north.toml --client-listen 127.0.0.1:0";
 

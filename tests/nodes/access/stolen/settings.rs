@@ -14,10 +14,10 @@ use serde_json::json;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 
-use super::liar::Liar;
 use super::thief::connector;
 use super::{Office, TOKEN, VOTERS};
-use crate::process::PATIENCE;
+use crate::common::liar::Liar;
+use crate::common::process::PATIENCE;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
@@ -142,7 +142,7 @@ async fn d5_a_shop_follows_its_only_voter_to_an_address_that_was_announced() {
     let line = forward(line, office.nodes["A"].peer_address.clone());
     office.run("north", "--config north.toml --client-listen 127.0.0.1:0").await;
     office.ok("paxbank members add north --deadline 50s").await;
-    let moved = format!("127.0.0.1:{}", crate::redis::free_port());
+    let moved = format!("127.0.0.1:{}", crate::common::redis::free_port());
     office.ok(&format!("paxbank invite keys --all --peer A={moved} | grep 'settings.north'")).await;
     office.until(&format!("grep {moved} north/north.voters.json")).await;
 

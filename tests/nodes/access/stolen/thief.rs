@@ -23,7 +23,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::liar::{Liar, moved_by};
+use crate::common::liar::{Liar, moved_by};
 
 const PAUSE: Duration = Duration::from_millis(100);
 

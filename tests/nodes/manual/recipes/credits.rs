@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::{blocks_of, run_examples, shell};
+use crate::common::commands::run_json;
 use crate::http::requests::{Http, bank};
 use crate::manual::demo::Demo;
-use crate::shops::parts::run_json;
 
 pub(super) const PAGE: &str = include_str!("../../../../docs/credits.md");
 

@@ -6,10 +6,10 @@ use paxos_banking::client::State;
 use tokio::time::Instant;
 
 use super::{CARDS, IN_ONE_BANK, TILLS, blocks_of, credits, run_examples, shell};
-use crate::bank::{Bank, NAMES, Stores};
+use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::process::PATIENCE;
+use crate::common::proxy::Way;
 use crate::http::requests::Http;
-use crate::process::PATIENCE;
-use crate::proxy::Way;
 
 const REGIONS: [&str; 3] = ["eu-central-1", "eu-north-1", "us-east-1"];
 

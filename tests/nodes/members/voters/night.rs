@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::Shops;
-use crate::process::PATIENCE;
+use crate::common::process::PATIENCE;
 
 impl Shops {
     /// Returns the amount at each site that has money of an account.

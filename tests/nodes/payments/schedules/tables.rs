@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{APRIL_2099_MS, run_all};
-use crate::bank::{Bank, Stores};
-use crate::shops::parts::run_json;
+use crate::common::bank::{Bank, Stores};
+use crate::common::commands::run_json;
 
 /// Runs `paxbank open` on a table. Returns its answer, and what it has printed on stderr.
 async fn open(bank: &Bank, table: &str, flags: &str) -> (Value, String) {

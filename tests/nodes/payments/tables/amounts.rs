@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::spreadsheets::{genesis, with_file};
-use crate::bank::{Bank, Stores};
+use crate::common::bank::{Bank, Stores};
 
 #[tokio::test]
 async fn the_mark_of_a_column_or_of_the_flag_holds_for_every_row() {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 
-use crate::bank::{Bank, Stores};
+use crate::common::bank::{Bank, Stores};
 
 /// Returns the lines of the genesis file for a table, or the error message. `flags` are separated by blanks.
 pub(super) async fn genesis(table: &str, flags: &str) -> Result<Vec<String>, String> {

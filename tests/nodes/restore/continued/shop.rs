@@ -12,9 +12,9 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::path;
-use crate::bank::Bank;
 use crate::books::webhooks::SECRET;
-use crate::process::PATIENCE;
+use crate::common::bank::Bank;
+use crate::common::process::PATIENCE;
 
 /// The payments that have arrived, by their `webhook-id`.
 type Payments = BTreeMap<String, Vec<Value>>;

@@ -6,10 +6,10 @@ use paxos_banking::ledger::{AccountState, Action, Details, Entry};
 use paxos_banking::types::entropy::Entropy;
 use paxos_banking::types::{AccountId, Amount};
 
-use super::{all_succeed, back_up, cut_off, list, path, replace_store, restore, run_list_twice, succeeds};
-use crate::bank::{Bank, NAMES, Stores, node};
-use crate::process::PATIENCE;
-use crate::shops::parts::run_json;
+use super::{all_succeed, back_up, cut_off, list, path, replace_store, restore, run_list_twice};
+use crate::common::bank::{Bank, NAMES, Stores, node};
+use crate::common::commands::{run_json, succeeds};
+use crate::common::process::PATIENCE;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {

@@ -1,7 +1,6 @@
 //! A chain of shops with certificates, which is run only through the command and HTTP.
 
 use std::collections::BTreeMap;
-use std::io::{Write as _, stderr};
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
@@ -14,7 +13,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::network::{Namespace, ShopNetwork};
 use crate::access::rights::{sections, token};
-use crate::process::{NodeProcess, PATIENCE, Place};
+use crate::common::process::{NodeProcess, PATIENCE, Place};
+use crate::common::skip::skip;
 
 /// The place of all voters. Each shop is a place of its own name.
 pub const OFFICE: &str = "office";
@@ -36,9 +36,7 @@ impl Chain {
             let shop = |(number, name): (usize, &&'static str)| Ok((*name, ShopNetwork::new(&office, number)?));
             Ok((shops.iter().enumerate().map(shop).collect::<Result<_, String>>()?, office))
         });
-        // The test harness would hide what `eprintln` writes.
-        let skip = |missing: &String| drop(writeln!(stderr(), "skipped, as NAT is not to be had: {missing}"));
-        let (shops, office) = networks.inspect_err(skip).ok()?;
+        let (shops, office) = networks.inspect_err(|missing| skip(&format!("it needs NAT: {missing}"))).ok()?;
         Some(Self { nodes: BTreeMap::new(), shops, office, directory: tempfile::tempdir().unwrap() })
     }
 
