@@ -13,8 +13,8 @@ use paxos_banking::wire::client::{
 };
 use paxos_banking::wire::frame::frame_of;
 
-use crate::bank::{self, Plan, account, node, three_of};
-use crate::common::raw_client::PATIENCE;
+use crate::bank::{Plan, account, node, three_of};
+use crate::common::raw_client::{self, PATIENCE};
 use crate::units::{client_of_version, open};
 
 /// An account that all releases can name, unlike its shares.
@@ -28,12 +28,12 @@ async fn pay(client: &Client, from: AccountId, to: &str, amount: u64, details: D
     payment
 }
 
-pub async fn assert_too_old(old: &mut bank::Client, ask: CallBody) {
+pub async fn assert_too_old(old: &mut raw_client::Client, ask: CallBody) {
     let ReplyBody::Failed(failure) = old.ask(ask.clone()).await else { panic!("an old client has used {ask:?}") };
     assert!(failure.code == FailureCode::Version && failure.message.contains("0.5.0"), "{ask:?}: {failure}");
 }
 
-async fn assert_lists_have_short_names(old: &mut bank::Client) {
+async fn assert_lists_have_short_names(old: &mut raw_client::Client) {
     let mut query = AccountsQuery::default();
     query.count = 2;
     let ReplyBody::Accounts(page) = old.ask(CallBody::Accounts(query)).await else { panic!() };
@@ -76,7 +76,7 @@ async fn n3_an_earlier_client_gets_no_extended_name_and_no_wrong_sum() {
     assert_eq!((balance.total.units(), balance.parts[1].account), (40, account("..@B")));
     for ask in [
         CallBody::Balance { account: account(CUSTOMER), read, seen, within_ms },
-        bank::transfers(Wait::Local, within_ms, &[(1, "A", CUSTOMER, 1)]),
+        raw_client::transfers(Wait::Local, within_ms, &[(1, "A", CUSTOMER, 1)]),
         CallBody::Statement(StatementQuery::new(account("A"))),
         CallBody::Trace { id: loaded.id },
         CallBody::Refer { reference: "R-1".into() },
@@ -121,7 +121,7 @@ async fn n3_an_earlier_client_is_never_told_that_a_payment_at_another_site_is_ca
     let at_home = pay(&new, account(CARD), "C", 1, Details::default()).await;
     let unused = account("another-card-that-stays-at-home@A");
     open(&new, &unused.to_string()).await;
-    let cancel = async |old: &mut bank::Client, id, account| {
+    let cancel = async |old: &mut raw_client::Client, id, account| {
         let tag = old.send(CallBody::Cancel { id, account }).await;
         old.outcomes(tag, 1).await.remove(&0).unwrap()
     };

@@ -12,7 +12,7 @@ use paxos_banking::wire::client::{
 use paxos_banking::wire::frame::{frame_of, read_value};
 
 use crate::bank::{self, Plan, Sockets, account, three};
-use crate::common::raw_client::transfers;
+use crate::common::raw_client::{self, transfers};
 use crate::names::assert_too_old;
 
 const WITHIN: Duration = Duration::from_secs(30);
@@ -30,8 +30,8 @@ fn payment(client: &Client, from: &str, to: &str) -> Payment {
     Payment::new(client.new_id(), account(from), account(to), Amount::new(20))
 }
 
-pub async fn client_of_version(address: SocketAddr, newest: u32) -> bank::Client {
-    let mut client = bank::Client::greeted(address).await;
+pub async fn client_of_version(address: SocketAddr, newest: u32) -> raw_client::Client {
+    let mut client = raw_client::Client::greeted(address).await;
     assert!(matches!(client.ask(CallBody::Greet { version: 2, newest, token: None }).await, ReplyBody::Welcome(_)));
     client
 }
@@ -39,7 +39,7 @@ pub async fn client_of_version(address: SocketAddr, newest: u32) -> bank::Client
 /// Returns a call of each kind that names the payer of a payment, and the calls that follow chain and log.
 fn calls_about(payment: &Payment) -> Vec<CallBody> {
     let (account, read, seen, within_ms) = (payment.from, ReadLevel::Local, Height(0), 5_000);
-    let (id, wait, until_ms) = (bank::id(1), Wait::Local, u64::MAX);
+    let (id, wait, until_ms) = (raw_client::id(1), Wait::Local, u64::MAX);
     let transfer = Transfer(id, account, payment.to, Amount::new(5));
     let hold = vec![(0, Details::default().held_until(1))];
     vec![
@@ -122,7 +122,7 @@ async fn u5_u7_a_question_that_waits_while_its_unit_arrives_is_checked_again() {
     ));
     for (known, version, word, code) in [(0, 6, "pts", FailureCode::BadCall), (1, 5, "seat", FailureCode::Version)] {
         let account = account(&format!("{word}-shop@A"));
-        let open = CallBody::Open { id: bank::id(version.into()), account, wait: Wait::Local, within_ms };
+        let open = CallBody::Open { id: raw_client::id(version.into()), account, wait: Wait::Local, within_ms };
         assert!(matches!(operator.ask(open).await, ReplyBody::Outcomes(_)));
         // The node admits all calls at once, and answers one after the other.
         let calls = [
@@ -153,14 +153,14 @@ async fn u8_an_earlier_client_keeps_to_the_units_with_up_to_two_decimals() {
     let new = Client::new([address.to_string()], ClientOptions::default()).unwrap();
     new.name_unit("USD:6".parse().unwrap(), WITHIN).await.unwrap();
     let hello = CallBody::Greet { version: 2, newest: 6, token: None };
-    assert_too_old(&mut bank::Client::connect(address).await, hello.clone()).await;
+    assert_too_old(&mut raw_client::Client::connect(address).await, hello.clone()).await;
 
     let points = further("pts", "PTS:0");
     for (unit, name) in [(further("kw", "KWD"), "kw-shop@A"), (points, "pts-shop@A")] {
         new.add_unit(unit, WITHIN).await.unwrap();
         open(&new, name).await;
     }
-    let mut old = bank::Client::connect(address).await;
+    let mut old = raw_client::Client::connect(address).await;
     old.send(hello).await;
     let frame: ReplyFrame = read_value(&mut old.stream, &CALL_LIMITS).await.unwrap();
     assert!(matches!(frame.told, ReplyBody::Welcome(welcome) if welcome.unit == Some(Unit::NONE)));
