@@ -12,7 +12,6 @@ use tokio::time::Instant;
 use crate::access::identities::SecuredBank;
 use crate::access::rights::{bank, paxbank, token};
 use crate::common::bank::account;
-use crate::common::commands::run_json;
 use crate::common::process::PATIENCE;
 use crate::http::requests::{Http, transfer};
 

@@ -2,7 +2,7 @@
 //! (L12).
 
 use paxos_banking::types::TransferId;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::common::bank::{Bank, NAMES, Stores};
 use crate::common::commands::ends;

@@ -1,6 +1,6 @@
 //! Tests of accounts that are named after a customer's UUID, with commands and over HTTP.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::common::bank::Bank;
 use crate::common::commands::{run_json, succeeds};

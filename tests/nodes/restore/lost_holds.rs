@@ -1,7 +1,5 @@
 //! Tests that `members lost` leads to the holds and charges that a lost store had approved.
 
-use serde_json::Value;
-
 use crate::common::bank::{Bank, Stores};
 use crate::common::commands::succeeds;
 use crate::common::proxy::Way;

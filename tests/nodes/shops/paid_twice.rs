@@ -3,7 +3,7 @@
 use paxos_banking::client::{Details, Outcome, Payment};
 use paxos_banking::ledger::Wait;
 use paxos_banking::types::{Amount, TransferId};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::common::bank::{Bank, NAMES, Stores, account};
 use crate::common::commands::{ends, run_json};
