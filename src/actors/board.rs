@@ -161,6 +161,8 @@ pub struct Board {
     /// The role that writes the index.
     indexes: Option<Recipient<Applied>>,
     index_health: Option<IndexHealth>,
+    /// Advice for the operator, if the node has found no place for an index.
+    missing_index: Option<String>,
     /// Credentials to check others.
     access: Option<Access>,
     /// Other machines can reach the node's ports.
@@ -235,6 +237,7 @@ impl Board {
             listener: None,
             indexes: None,
             index_health: None,
+            missing_index: None,
             access: None,
             is_reachable: false,
             peers_at: None,
@@ -265,6 +268,12 @@ impl Board {
     #[must_use]
     pub(crate) fn with_room(self, room: Option<watch::Receiver<Option<u64>>>) -> Self {
         Self { room: Room(room), ..self }
+    }
+
+    /// Adds a warning to the status if the node has no index.
+    #[must_use]
+    pub(crate) fn with_missing_index(self, missing_index: Option<String>) -> Self {
+        Self { missing_index, ..self }
     }
 
     /// Sets the credentials to check others, and if other machines can reach the node's ports.

@@ -17,6 +17,7 @@ pub mod cluster;
 #[cfg(feature = "cli")]
 pub(crate) mod demo;
 mod floats;
+mod index_place;
 mod links;
 #[doc(hidden)]
 pub mod monitor;

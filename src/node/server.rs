@@ -12,6 +12,7 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::floats::follow_floats;
+use super::index_place::IndexPlace;
 use super::monitor::Monitor;
 use super::reporter::Reporter;
 use super::{Node, NodeConfig, NotRunning, Others, Seams};
@@ -119,6 +120,7 @@ pub struct Server {
     _following_limits: Option<Task>,
     /// Reports to the voters, if the node is a shop.
     reporting: Option<Task>,
+    _index_place: IndexPlace,
 }
 
 impl Server {
@@ -142,12 +144,14 @@ impl Server {
         let id = node.id;
         let genesis = Arc::new(node.genesis.clone());
         info!(node = %id, store = store.describe(), "using this store");
-        let index = store.index_place().map(|path| IndexActor::new(path, genesis.clone()));
+        let index_place = IndexPlace::choose(store.as_ref(), &node);
+        let index = index_place.path.clone().map(|path| IndexActor::new(path, genesis.clone()));
         let index_health = index.as_ref().ok().map(IndexActor::health);
         let filter = index.as_ref().map(IndexActor::filter).unwrap_or_default();
         let index = index.map(IndexActor::start);
         let board = new_board(&node, store.describe(), &addresses, &more)
-            .with_settings(Some(peers_at.clone()), peers.is_empty() && !more.others.no_new_bank);
+            .with_settings(Some(peers_at.clone()), peers.is_empty() && !more.others.no_new_bank)
+            .with_missing_index(index_place.warning.clone());
         let absences =
             store.index_place().map(|index| Absences::in_file(index.with_extension("sites"), genesis.cluster()));
         let backlogs = absences.as_ref().map(Absences::backlogs).unwrap_or_default();
@@ -220,6 +224,7 @@ impl Server {
             _following_floats: following_floats,
             _following_limits: following_limits,
             reporting: None,
+            _index_place: index_place,
         };
         server.start_reporting(more.room);
         Ok(server)

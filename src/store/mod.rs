@@ -16,7 +16,8 @@
 //! - `survivor` reads the store of a lost bank, and `loader` fills one of the restored bank
 //! - [`memory`], [`redb`] and [`redis`]: the stores
 //! - [`address`]: selects a store
-//! - `index`: the file from which statements and lists are read; `durable`: files that survive a power failure
+//! - `index`: the file from which statements and lists are read; `index_folder`: its place if the store has no directory
+//! - `durable`: files that survive a power failure
 //!
 //! This module implements the word "durable" in the rules R3, R7, R8, R10, R11 and R13 of `docs/internals/protocol.md`.
 
@@ -35,6 +36,7 @@ mod horizons;
 #[doc(hidden)]
 pub mod host;
 pub(crate) mod index;
+pub(crate) mod index_folder;
 #[doc(hidden)]
 pub mod journal;
 #[cfg(feature = "cli")]
@@ -232,9 +234,9 @@ pub trait Store: Send {
     /// Returns the path for a file that is computed from the chain, and can be deleted at any time.
     ///
     /// # Errors
-    /// Explains why the store has no such path, and what the user can do.
+    /// The store has no such path. A node then tries a temporary folder, and if that fails, gives clients this text.
     fn index_place(&self) -> Result<PathBuf, &'static str> {
-        Err("this node keeps no index, because its store is in memory; ask a node whose store is on a disk")
+        Err("this node keeps no index, because it has no directory for one; see paxbank doctor, or ask another node")
     }
 
     /// Returns the store's name for messages.

@@ -77,7 +77,7 @@ impl Board {
     /// Returns the status of access control, or `None` if there is nothing to report.
     ///
     /// `AccessStatus` also carries unrelated facts: the address for peers, the sites that wait for their limits,
-    /// guessed times, the risk of beginning the bank again (V7), and the warning of a filling disk.
+    /// guessed times, the risk of beginning the bank again (V7), and the warnings of a filling disk and a missing index.
     fn access(&self) -> Option<AccessStatus> {
         let mut status = AccessStatus::default();
         match &self.access {
@@ -91,6 +91,7 @@ impl Board {
         status.guesses.clone_from(&self.time.saved.guesses);
         status.may_begin_anew = self.founds_alone && !self.no_new_bank;
         status.trouble = join_reasons([status.trouble, self.room.low_space_warning()]);
+        status.trouble = join_reasons([status.trouble, self.missing_index.clone()]);
         Some(status).filter(|status| *status != AccessStatus::default())
     }
 

@@ -279,8 +279,7 @@ impl RunBench {
 
     /// Chooses the recommended request unless a workload is named, and checks that the request can be sent.
     fn choose_request(&mut self) -> Result<(), CommandFailure> {
-        let has_index = matches!(self.store, BenchStore::Redb | BenchStore::Archive);
-        let can_refer = has_index && self.batch.is_none_or(|batch| batch.get() <= DESCRIBED_MAX);
+        let can_refer = self.batch.is_none_or(|batch| batch.get() <= DESCRIBED_MAX);
         if self.workloads.is_empty() && self.nodes.is_none() && can_refer {
             self.references = true;
             self.uuids = true;
@@ -294,7 +293,7 @@ impl RunBench {
         if self.http && !cfg!(feature = "http") {
             return Err(CommandFailure::usage("this program has no HTTP; build it with --features http"));
         }
-        let limits = format!("--references needs --store redb or archive, and a --batch of up to {DESCRIBED_MAX}");
+        let limits = format!("--references needs a --batch of up to {DESCRIBED_MAX}");
         if self.references && !can_refer { Err(CommandFailure::usage(limits)) } else { Ok(()) }
     }
 

@@ -17,7 +17,7 @@ use super::load::{self, LoadPhase, Tally};
 use super::report::{BenchReport, Measured, grouped, micros, time};
 use super::target::{Target, TargetHome};
 use super::usage::{Usage, own_cpu};
-use super::{BenchStore, RunBench, Workload, verify};
+use super::{RunBench, Workload, verify};
 use crate::cli::{CommandFailure, remark};
 use crate::ledger::Wait;
 use crate::types::entropy::Entropy;
@@ -253,17 +253,15 @@ pub(super) async fn restart(bench: &RunBench, report: &mut BenchReport) -> Resul
     let took = began.elapsed();
     let transfers = tally.approved;
     // The index has its own table of all accounts.
-    let indexed = match bench.store {
-        BenchStore::Redb | BenchStore::Archive => Some(bank.until_indexed(0).await.map(|()| began.elapsed())?),
-        BenchStore::Redis | BenchStore::Memory => None,
-    };
+    bank.until_indexed(0).await?;
+    let indexed = began.elapsed();
     let memory = Usage::of(&bank.processes()).memory_bytes;
     report.add_result(
         &format!(
-            "restart   {:<7} ready {} after its start{}, with {} transfers behind it; {} MB of memory{}, {} MB of disk",
+            "restart   {:<7} ready {} after its start (its index {}), with {} transfers behind it; {} MB of memory{}, {} MB of disk",
             bench.store.name(),
             time(took),
-            indexed.map_or_else(String::new, |indexed| format!(" (its index {})", time(indexed))),
+            time(indexed),
             grouped(transfers),
             memory >> 20,
             redis_memory_text(redis),
@@ -271,7 +269,7 @@ pub(super) async fn restart(bench: &RunBench, report: &mut BenchReport) -> Resul
         ),
         json!({
             "workload": "restart", "store": bench.store.name(), "transfers": transfers, "ready_us": micros(took),
-            "indexed_us": indexed.map(micros),
+            "indexed_us": micros(indexed),
             "memory_bytes": memory, "redis_bytes": redis, "disk_bytes": disk,
         }),
     );

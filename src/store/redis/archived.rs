@@ -289,8 +289,7 @@ impl Store for ArchivedRedis {
 
     fn index_place(&self) -> Result<PathBuf, &'static str> {
         let path = self.path.as_deref().ok_or(
-            "this node keeps no index, because its store is a Redis without an archive; start it with --archive DIR, or ask \
-             another node",
+            "this node keeps no index, because it has no directory for one; start it with --archive DIR, or ask another node",
         )?;
         Ok(beside(path, ".index"))
     }

@@ -114,14 +114,6 @@ async fn an_unwritable_index_stops_no_payment_and_is_reported_until_it_recovers(
 }
 
 #[tokio::test]
-async fn a_redis_needs_its_archive_for_statements_and_the_answer_says_so() {
-    let bank = Bank::start(Stores::Redis, 100).await;
-    let (status, output) = bank.json(&["balance", "A", "--at", "2024-11-30"]).await;
-    let message = output["error"]["message"].as_str().unwrap();
-    assert!(status == 2 && message.contains("start it with --archive DIR"), "{output}");
-}
-
-#[tokio::test]
 async fn the_command_prints_a_statement_as_table_csv_and_json() {
     let bank = Bank::start(Stores::Redb, 100).await;
     let client = bank.client();

@@ -2,6 +2,7 @@
 
 mod configuration;
 mod forwarded;
+mod index_folders;
 mod operators;
 mod released;
 pub mod supervised;

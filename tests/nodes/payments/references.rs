@@ -174,17 +174,6 @@ async fn the_first_reference_raises_the_format_level_while_a_node_is_down() {
 }
 
 #[tokio::test]
-async fn a_redis_without_an_archive_takes_no_references_and_says_why() {
-    let bank = Bank::start(Stores::Redis, 100).await;
-    assert_eq!(bank.json(&["upgrade"]).await.0, 0);
-    let (status, output) = bank.json(&["transfer", "A", "B", "1", "--reference", "R-1"]).await;
-    let message = output["error"]["message"].as_str().unwrap();
-    assert!(status == 2 && message.contains("start it with --archive DIR"), "{output}");
-    let (status, output) = bank.json(&["transfer", "A", "B", "1", "--note", "thank you", "--wait", "settled"]).await;
-    assert_eq!((status, &output["outcome"]), (0, &json!("approved")), "{output}");
-}
-
-#[tokio::test]
 async fn an_order_that_is_charged_again_is_answered_with_the_first_payment_and_its_refunds() {
     let bank = Bank::start(Stores::Redb, 1_000).await;
     let (_, first) = bank.json(&["transfer", "A", "B", "20", "--reference", "order 7", "--wait", "settled"]).await;
