@@ -3,7 +3,8 @@
 use clap::Command;
 
 /// The commands of each group, which `docs/generate` also uses for `docs/cli.md`.
-const GROUPS: [(&str, &[&str]); 5] = [
+const GROUPS: [(&str, &[&str]); 6] = [
+    ("Running a bank", &["demo", "node"]),
     (
         "Money",
         &[
@@ -30,22 +31,8 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ),
     ("Checking", &["verify", "doctor", "check", "export", "import", "restore", "check-history"]),
     (
-        "Nodes",
-        &[
-            "node",
-            "members",
-            "invite",
-            "upgrade",
-            "certs",
-            "config",
-            "genesis",
-            "demo",
-            "shell",
-            "bench",
-            "completions",
-            "man",
-            "help",
-        ],
+        "Administration",
+        &["members", "invite", "upgrade", "certs", "config", "genesis", "shell", "bench", "completions", "man", "help"],
     ),
 ];
 
@@ -63,7 +50,7 @@ pub(super) fn grouped(command: Command) -> Command {
         commands.push('\n');
     }
     command.help_template(format!(
-        "{{before-help}}{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{commands}Options:\n{{options}}{{after-help}}"
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{commands}Options:\n{{options}}{{after-help}}"
     ))
 }
 

@@ -43,6 +43,7 @@ pub use log::LogWriter;
 pub use redis_login::RedisLogin;
 
 const EXAMPLES: &str = "Examples:
+  paxbank demo                                 a bank of three sites to try things on
   paxbank node --help                          how to start the nodes of a bank
   export PAXBANK_NODES=127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
   paxbank status
@@ -51,7 +52,7 @@ const EXAMPLES: &str = "Examples:
 
 /// A replicated bank: every account's home approves payments alone, Paxos settles them into one chain on every node.
 #[derive(Parser)]
-#[command(name = "paxbank", version, arg_required_else_help = true, before_long_help = EXAMPLES)]
+#[command(name = "paxbank", version, arg_required_else_help = true, after_long_help = EXAMPLES)]
 struct Arguments {
     #[command(subcommand)]
     command: CliCommand,

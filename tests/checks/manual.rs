@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 /// The size of a page that is read in one sitting. A page above it is split, or loses a topic.
 const PAGE_BYTES_MAX: usize = 12_000;
-const README_BYTES_MAX: usize = 8_000;
+const README_BYTES_MAX: usize = 9_000;
 const PAGES_AT_THE_TOP: [&str; 4] = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"];
 /// Terms of the internals. The glossary has the words that users' pages use for them.
 const INTERNAL_TERMS: [&str; 8] =

@@ -173,6 +173,7 @@ async fn the_help_of_every_command_begins_with_examples_and_its_short_form_has_n
     let lists = whole.lines().skip_while(|line| !line.starts_with("Usage")).take_while(|line| *line != "Options:");
     let names: Vec<_> = lists.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).collect();
     let names = names.into_iter().filter(|name| *name != "help").collect::<Vec<_>>();
+    assert!(whole.starts_with("A replicated bank") && names.starts_with(&["demo", "node"]), "{whole}");
     assert!(names.contains(&"transfer") && names.contains(&"follow") && names.len() >= 18, "{names:?}");
     for name in names {
         let (status, help) = text_of(&[name, "--help"]).await;

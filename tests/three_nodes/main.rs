@@ -106,6 +106,17 @@ fn the_worked_example_ends_as_it_should() {
 }
 
 #[test]
+fn the_example_prints_the_lines_that_the_readme_shows() {
+    let story = String::from_utf8(run(&[]).stdout).unwrap();
+    let (_, shown) = include_str!("../../README.md").split_once("```text\n").unwrap();
+    for line in shown.lines().take_while(|line| *line != "```").filter(|line| line.trim() != "...") {
+        // The hash of a block differs from run to run.
+        let start = line.split(", block 1 ").next().unwrap();
+        assert!(story.contains(start), "{line:?} is not in\n{story}");
+    }
+}
+
+#[test]
 fn the_example_prints_the_figures_and_the_messages_of_each_round() {
     let output = run(&[]);
     assert!(output.status.success());

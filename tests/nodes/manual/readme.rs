@@ -1,7 +1,6 @@
 //! Runs the commands of the README. They must print what it shows.
 
 use std::path::Path;
-use std::process::Stdio;
 
 use tokio::process::Command;
 use tokio::time::Instant;
@@ -48,21 +47,33 @@ async fn a_line_is_cut_a_stranger_pays_and_the_books_agree() {
 }
 
 #[tokio::test]
-async fn three_nodes_as_processes() {
+async fn a_killed_process_returns_as_a_zombie_from_its_redis() {
     let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    std::fs::copy("redis.conf", directory.join("redis.conf")).unwrap();
     // The ports are fixed, so each run takes a loopback address of its own.
     let [.., high, low] = std::process::id().to_be_bytes();
-    let here = |text: &str| text.replace("127.0.0.1", &format!("127.{high}.{low}.79"));
-    let blocks: Vec<_> = blocks_of(README, "Three nodes as processes").map(|(_, block)| here(block)).collect();
-    let [starts, payments] = &blocks[..] else { panic!("{blocks:?}") };
+    let host = format!("127.{high}.{low}.79");
+    let blocks = blocks_of(README, "Three nodes as processes").map(|(_, block)| block.replace("127.0.0.1", &host));
+    let [starts, without_c, with_c] = blocks.collect::<Vec<_>>().try_into().unwrap();
+    let [export, redis, a, b, c] = starts.lines().collect::<Vec<_>>().try_into().unwrap();
+    let programs = Path::new(env!("CARGO_BIN_EXE_paxbank")).parent().unwrap();
     let start = |line: &str| {
-        let mut node = Command::new(env!("CARGO_BIN_EXE_paxbank"));
-        node.args(line.split(' ').skip(1)).current_dir(directory.path());
-        node.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap()
+        let mut terminal = Command::new("sh");
+        terminal.args(["-c", &format!("{export}\nexec {line} > log.$$ 2>&1")]).current_dir(directory);
+        terminal.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
+        terminal.env_remove("RUST_LOG").kill_on_drop(true).spawn().unwrap()
     };
-    let _running: Vec<_> = starts.lines().map(start).collect();
-    let nodes = payments.lines().find_map(|line| line.strip_prefix("$ export PAXBANK_NODES=")).unwrap();
+    let _running = [&format!("{redis} --bind {host}"), a, b].map(start);
+    let mut first_c = start(c);
+    let nodes = without_c.lines().find_map(|line| line.strip_prefix("$ export PAXBANK_NODES=")).unwrap();
     let until_ready = r#"until [ "$(paxbank status | grep -cE '^[ABC] +ready')" = 3 ]; do sleep 0.1; done"#;
-    shell(until_ready, directory.path(), &[("PAXBANK_NODES", nodes)]).await;
-    run_commands(payments, directory.path(), nodes).await;
+    shell(until_ready, directory, &[("PAXBANK_NODES", nodes)]).await;
+
+    first_c.kill().await.unwrap();
+    run_commands(&without_c, directory, nodes).await;
+    let second_c = start(c);
+    run_commands(&with_c, directory, nodes).await;
+    let log = std::fs::read_to_string(directory.join(format!("log.{}", second_c.id().unwrap()))).unwrap();
+    assert!(log.contains(r#"kind="zombie" fresh=false height=0"#), "{log}");
 }
