@@ -7,7 +7,7 @@
 #   tests/all.sh SUITE [FILTER]    builds and runs one: lib (the unit tests), or a folder of tests, such as nodes
 #
 # SIM_SEEDS, CORE_SEEDS, CALM_SEEDS, REDB_CUTS, REDIS_DAMAGES, REDIS_CUTS, NEMESIS_SECONDS: sizes. MODEL_SIZE=large and
-# PROPTEST_CASES: more states, more cases. PROPTEST_RNG_SEED: other cases.
+# PROPTEST_CASES: more states, more cases. PROPTEST_RNG_SEED: other cases. NO_SKIPS=1: a test that cannot run here fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -39,6 +39,12 @@ fi
 # For the recipes of the feed. Debian keeps initdb out of PATH, and starts a service on port 5432, which no test uses.
 compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null || tests/scripts/need initdb postgresql
 tests/scripts/need kcat kcat
+# For networks that lose packets, and shops behind routers. Only root can make these, so others skip the tests.
+if [ "$(id -u)" -eq 0 ]; then
+    tests/scripts/need ip iproute2
+    tests/scripts/need nft nftables
+    tests/scripts/need iptables iptables
+fi
 
 # Most tests wait, for disks and processes: twice as many at once as there are processors end sooner.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}

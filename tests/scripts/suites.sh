@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds all test programs and runs them, several at the same time. Prints the duration of each, the output of those that
-# failed, and the slowest tests. tests/all.sh calls it, after it has installed what the tests need.
+# failed, the slowest tests and the skipped ones. tests/all.sh calls it, after it has installed what they need.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
@@ -48,6 +48,8 @@ wait
 echo "tests: the slowest:"
 (cd "$work" && grep -HE '^test .* <[0-9.]+s>$' -- *.log) |
     sed -E 's/^(.*)\.log:test (.*) \.\.\. .* <([0-9]+)[.0-9]*s>$/\3 s  \1: \2/' | sort -rn | sed -n '1,10s/^/  /p'
+# tests/common/skip.rs prints these lines. The harness counts such a test as passed.
+(cd "$work" && grep -HoE 'SKIPPED .*' -- *.log || true) | sed -E 's/^(.*)\.log:SKIPPED/tests: SKIPPED in \1:/' | sort -u
 [ -e "$work/failed" ] || exit 0
 while read -r name; do
     printf '\ntests: the output of %s:\n' "$name"

@@ -263,6 +263,6 @@ fn advances_stay_within_their_limit_and_are_repaid_under_all_faults() {
         "runs that were repaired",
     ] {
         println!("{what}: {} in {} runs", counts.get(what), seeds.len());
-        assert!(seeds.len() < 60 || counts.get(what) > 0, "no {what}");
+        assert!(!crate::has_enough_runs(&seeds, 60) || counts.get(what) > 0, "no {what}");
     }
 }

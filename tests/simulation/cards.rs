@@ -174,5 +174,5 @@ fn cards_pay_nothing_that_their_site_knows_to_be_frozen_or_paid() {
         run.into_iter().for_each(|(site, count)| *paid.entry(site).or_default() += count);
     });
     println!("orders paid: {paid:?}");
-    assert!(seeds.len() < 20 || paid.len() == 3, "a site never paid: {paid:?}");
+    assert!(!crate::has_enough_runs(&seeds, 20) || paid.len() == 3, "a site never paid: {paid:?}");
 }

@@ -384,7 +384,10 @@ fn nodes_that_lose_their_stores_are_replaced_at_any_moment() {
     );
     let replaced = counts.get("stores replaced");
     println!("{} runs, {replaced} stores replaced", seeds.len());
-    assert!(seeds.len() < 10 || 2 * replaced >= seeds.len() as u64, "only {replaced} stores were replaced");
+    assert!(
+        !crate::has_enough_runs(&seeds, 10) || 2 * replaced >= seeds.len() as u64,
+        "only {replaced} stores were replaced"
+    );
 }
 
 #[test]
@@ -397,7 +400,7 @@ fn nodes_come_and_go_at_any_moment() {
     let (left, replaced) = (counts.get("nodes that left"), counts.get("stores replaced"));
     let back = counts.get("nodes that had left and came back");
     println!("{} runs, {added} nodes added, {left} left, {back} came back, {replaced} stores replaced", seeds.len());
-    assert!(seeds.len() < 10 || added >= seeds.len() as u64, "only {added} nodes were added");
+    assert!(!crate::has_enough_runs(&seeds, 10) || added >= seeds.len() as u64, "only {added} nodes were added");
 }
 
 #[test]
@@ -410,7 +413,7 @@ fn the_voters_change_and_sites_join_at_any_moment() {
     crate::campaign("voters_change", &seeds, run, |stats| counts.merge(&stats.counts));
     let (named, added) = (counts.get("blocks that name voters"), counts.get("nodes added"));
     println!("{} runs, voters named {named} times, {added} nodes added", seeds.len());
-    assert!(seeds.len() < 10 || 2 * named.min(added) >= seeds.len() as u64, "too little happened");
+    assert!(!crate::has_enough_runs(&seeds, 10) || 2 * named.min(added) >= seeds.len() as u64, "too little happened");
 }
 
 /// Environment variable that makes the test below print one trace, in a process of its own.

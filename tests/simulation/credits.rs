@@ -272,5 +272,8 @@ fn credits_are_paid_once_and_each_retry_gets_the_same_parts() {
     let add = |counts: Counts| counts.into_iter().for_each(|(kind, count)| *total.entry(kind).or_default() += count);
     crate::campaign("credits_", &seeds, |seed| simulate(run(seed)), add);
     println!("{} runs: {total:?}", seeds.len());
-    assert!(seeds.len() < 20 || total.len() == 8 && total.values().all(|count| *count >= 5), "{total:?}");
+    assert!(
+        !crate::has_enough_runs(&seeds, 20) || total.len() == 8 && total.values().all(|count| *count >= 5),
+        "{total:?}"
+    );
 }

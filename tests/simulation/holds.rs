@@ -305,5 +305,5 @@ fn holds_groups_and_account_states_are_enforced_and_survive_restarts() {
     });
     println!("{all:?}");
     let least = [all.held, all.paid_out, all.together, all.frozen, all.expired].into_iter().min();
-    assert!(seeds.len() < 20 || least > Some(10), "nothing was tried of something: {all:?}");
+    assert!(!crate::has_enough_runs(&seeds, 20) || least > Some(10), "nothing was tried of something: {all:?}");
 }

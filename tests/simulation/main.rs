@@ -79,6 +79,20 @@ fn seeds(default: u64) -> Vec<u64> {
     }
 }
 
+/// The size of the campaigns in `.ci/run`.
+const SEEDS_OF_CI: u64 = 250;
+
+/// Returns true if a campaign has at least `least` runs, so that it must have met all its situations.
+///
+/// # Panics
+///
+/// Panics if the campaign has too few runs in `.ci/run`, because its assertions would be off unnoticed.
+fn has_enough_runs(runs: &[u64], least: usize) -> bool {
+    let is_enough = runs.len() >= least;
+    assert!(is_enough || (seeds(0).len() as u64) < SEEDS_OF_CI, "CI has only {} of {least} runs", runs.len());
+    is_enough
+}
+
 /// Returns the real time, outside the simulation.
 #[expect(clippy::disallowed_methods, reason = "how fast the simulation is, which decides nothing in it")]
 fn real_time() -> std::time::Instant {

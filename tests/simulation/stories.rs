@@ -256,7 +256,7 @@ fn all_ways_of_asking_tell_the_same_story() {
     crate::campaign("the_same_story", &seeds, |seed| simulate(run(seed)).0, |run| counts.merge(&run));
     println!("{} runs: {counts:?}", seeds.len());
     for what in asking::COUNTED {
-        assert!(seeds.len() < 50 || counts.get(what) > 0, "no {what}");
+        assert!(!crate::has_enough_runs(&seeds, 50) || counts.get(what) > 0, "no {what}");
     }
 }
 

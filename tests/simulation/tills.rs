@@ -222,5 +222,5 @@ fn tills_use_new_accounts_at_once_and_pay_each_order_once() {
     crate::campaign("tills_", &seeds, |seed| simulate(run(seed)), add);
     println!("{} runs: {total:?}", seeds.len());
     let least = total.before_the_block.min(total.restarts).min(total.refunds);
-    assert!(seeds.len() < 3 || least > 2 * seeds.len(), "{total:?}");
+    assert!(!crate::has_enough_runs(&seeds, 3) || least > 2 * seeds.len(), "{total:?}");
 }

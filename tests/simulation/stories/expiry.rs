@@ -273,6 +273,6 @@ fn accounts_expire_and_are_refilled_on_time_and_once() {
     crate::campaign("expiry", &seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
     for what in COUNTED {
         println!("{what}: {} in {} runs", counts.get(what), seeds.len());
-        assert!(seeds.len() < 20 || counts.get(what) > 0, "no {what}");
+        assert!(!crate::has_enough_runs(&seeds, 20) || counts.get(what) > 0, "no {what}");
     }
 }

@@ -199,6 +199,6 @@ fn no_customer_gains_or_loses_by_lost_cards_and_refunds_at_any_shop() {
     crate::campaign("lost_cards", &seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
     for what in ["forwarded sums", "debts paid by successors", "refunds at other shops"] {
         println!("{what}: {} in {} runs", counts.get(what), seeds.len());
-        assert!(seeds.len() < 50 || counts.get(what) > 0, "no {what}");
+        assert!(!crate::has_enough_runs(&seeds, 25) || counts.get(what) > 0, "no {what}");
     }
 }

@@ -211,6 +211,6 @@ fn lost_sales_are_repeated_once_with_their_ids_and_times() {
     crate::campaign("lost_sales", &seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
     for what in ["unknown ids", "refused repetitions", "repaired banks"] {
         println!("{what}: {} in {} runs", counts.get(what), seeds.len());
-        assert!(seeds.len() < 10 || counts.get(what) > 0, "no {what}");
+        assert!(!crate::has_enough_runs(&seeds, 10) || counts.get(what) > 0, "no {what}");
     }
 }
