@@ -1,9 +1,9 @@
 //! Changes single values in a TOML file that people edit. All else stays as it is, with its comments.
 
-use std::fmt::{self, Write as _};
-use std::ops::Range;
+use std::fmt;
 
 use toml::de::DeTable;
+use toml_edit::{DocumentMut, InlineTable, Item, Table, TableLike, TomlError, Value};
 
 use super::toml_file::{TomlFileError, TomlText, number};
 
@@ -48,44 +48,70 @@ pub(crate) fn list_in(table: &DeTable<'_>, section: &[&str], key: &str) -> Optio
     section.get(key)?.get_ref().as_array()?.iter().map(|entry| number(entry.get_ref())).collect()
 }
 
-/// Returns the text with these values. A new key ends its section, and a new section the file. The values of one section
-/// must follow each other.
+/// Returns the text with these values. A new key ends its section, and a new section the file.
 pub(crate) fn with_values(file: &TomlText<'_>, values: &[NewValue]) -> Result<String, TomlFileError> {
-    let table = file.parse()?;
-    let mut text = file.text().to_owned();
-    let mut splices: Vec<(Range<usize>, String)> = Vec::new();
-    let mut appended = String::new();
-    let mut last_header = String::new();
+    // This parser's errors have the line, and quote nothing of the file.
+    file.parse()?;
+    let cannot = |what: String| TomlFileError::Syntax { place: file.place(0), what };
+    let mut document: DocumentMut = file.text().parse().map_err(|error: TomlError| cannot(error.message().into()))?;
+    let mut end = FileEnd::of(&document, file.text());
     for new in values {
-        let Some((section, header_end)) = find_section(&table, &new.section) else {
-            if last_header != new.header() {
-                last_header = new.header();
-                let _ = writeln!(appended, "\n{last_header}");
+        let mut value: Value = new.value.parse().map_err(|error: TomlError| cannot(error.message().into()))?;
+        let section = end.section(document.as_table_mut(), &new.section);
+        let section = section.ok_or_else(|| cannot(format!("{} is no section", new.header())))?;
+        match section.get_mut(&new.key).and_then(Item::as_value_mut) {
+            Some(old) => {
+                *value.decor_mut() = old.decor().clone();
+                *old = value;
             }
-            let _ = writeln!(appended, "{}", new.line());
-            continue;
-        };
-        if let Some(old) = section.get(new.key.as_str()) {
-            splices.push((old.span(), new.value.clone()));
-        } else {
-            let last = section.values().map(|value| value.span().end).max().unwrap_or(header_end);
-            let line_end = text[last..].find('\n').map_or(text.len(), |offset| last + offset);
-            splices.push((line_end..line_end, format!("\n{}", new.line())));
+            None => drop(section.insert(&new.key, value.into())),
         }
     }
-    splices.sort_by_key(|(range, _)| range.start);
-    for (range, replacement) in splices.into_iter().rev() {
-        text.replace_range(range, &replacement);
-    }
-    Ok(text + &appended)
+    document.set_trailing(end.comments);
+    Ok(document.to_string())
 }
 
-/// Returns a section, and the position at which its name ends.
-fn find_section<'a, 'text>(table: &'a DeTable<'text>, names: &[String]) -> Option<(&'a DeTable<'text>, usize)> {
-    names.iter().try_fold((table, 0), |(table, _), name| {
-        let (key, value) = table.iter().find(|(key, _)| key.get_ref() == name)?;
-        Some((value.get_ref().as_table()?, key.span().end))
-    })
+/// The end of a file, where new sections go.
+struct FileEnd {
+    /// The lines after the last value. They stay above a new section.
+    comments: String,
+    /// A position after all sections.
+    position: isize,
+}
+
+impl FileEnd {
+    fn of(document: &DocumentMut, text: &str) -> Self {
+        let comments = document.trailing().as_str().unwrap_or_default().to_owned();
+        // A file has fewer sections than bytes.
+        Self { comments, position: text.len().cast_signed() }
+    }
+
+    /// Returns the section with this path, however it is written. Creates it if it is missing.
+    fn section<'a>(&mut self, file: &'a mut Table, path: &[String]) -> Option<&'a mut dyn TableLike> {
+        let mut table: &mut dyn TableLike = file;
+        let mut is_inline = false;
+        for (depth, name) in (1..).zip(path) {
+            if !table.contains_key(name) {
+                let new = if is_inline { InlineTable::new().into() } else { self.new_table(depth == path.len()) };
+                table.insert(name, new);
+            }
+            let item = table.get_mut(name)?;
+            is_inline = item.is_inline_table();
+            table = item.as_table_like_mut()?;
+        }
+        Some(table)
+    }
+
+    fn new_table(&mut self, has_header: bool) -> Item {
+        let mut table = Table::new();
+        table.set_implicit(!has_header);
+        if has_header {
+            self.position += 1;
+            table.set_position(Some(self.position));
+            table.decor_mut().set_prefix(std::mem::take(&mut self.comments) + "\n");
+        }
+        table.into()
+    }
 }
 
 #[cfg(test)]
@@ -108,5 +134,22 @@ mod tests {
         let expected = "[site.a]\nx = [4] # two\ny = 3 # three\nz = 5\n\n[site.\"b.c\"] # empty\nx = 6\n\n\
                         [site.\"d.e\"]\nx = 7\ny = 8\n";
         assert_eq!(after, expected);
+    }
+
+    #[test]
+    fn dotted_keys_and_inline_tables_are_changed_in_their_own_form() {
+        let values = [
+            NewValue::new(&["s", "a"], "x", 2),
+            NewValue::new(&["s", "a"], "y", 3),
+            NewValue::new(&["s", "b"], "x", 4),
+        ];
+        for (before, expected) in [
+            ("[s]\na.x = 1 # one\n# end\n", "[s]\na.x = 2 # one\na.y = 3\n# end\n\n[s.b]\nx = 4\n"),
+            ("s.a.x = 1", "s.a.x = 2\ns.a.y = 3\n\n[s.b]\nx = 4\n"),
+            ("[s]\na = {x = 1}\n[t]\n", "[s]\na = {x = 2, y = 3 }\n[t]\n\n[s.b]\nx = 4\n"),
+            ("s = {a.x = 1}\n", "s = {a.x = 2, a.y = 3, b = { x = 4 } }\n"),
+        ] {
+            assert_eq!(with_values(&TomlText::new(Path::new("a.toml"), before), &values).unwrap(), expected);
+        }
     }
 }
