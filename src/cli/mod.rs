@@ -26,9 +26,10 @@ mod redis_login;
 pub mod session;
 pub mod shell;
 mod signals;
+mod streams;
 
 use std::fmt::Display;
-use std::io::{ErrorKind, Write as _};
+use std::io::ErrorKind;
 use std::num::{IntErrorKind, ParseIntError};
 use std::process::ExitCode;
 use std::str::FromStr;
@@ -36,6 +37,8 @@ use std::str::FromStr;
 use clap::error::{ContextKind, ContextValue};
 use clap::{Parser, Subcommand, ValueEnum};
 
+use crate::client::json::GapsJson;
+use crate::client::{FromNode, Gaps};
 use crate::types::number::DecimalMark;
 pub use config::settings;
 pub use demo::show_page;
@@ -85,7 +88,8 @@ impl CliCommand {
         match self {
             Self::Bank(ask) => ask.is_read_only(),
             Self::Man(manual) => manual.is_read_only(),
-            Self::Node(_) | Self::Demo(_) | Self::Certs(_) => false,
+            Self::Certs(certs) => certs.is_read_only(),
+            Self::Node(_) | Self::Demo(_) => false,
             Self::Config(_) | Self::Genesis(_) | Self::Check(_) | Self::Bench(_) | Self::Completions(_) => true,
         }
     }
@@ -150,7 +154,7 @@ pub fn say(text: &str) {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => std::process::exit(0),
         Err(error) => {
             report_write_error(&error);
-            std::process::exit(2);
+            std::process::exit(if signals::has_arrived() { 130 } else { 2 });
         }
     }
 }
@@ -185,13 +189,11 @@ fn conclude(text: &str) -> Printed {
 
 /// Prints a part of a result.
 fn print(text: &str) -> Printed {
-    let mut stdout = std::io::stdout().lock();
-    stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()).into()
+    streams::to_stdout(text).into()
 }
 
 fn write(text: &str) -> std::io::Result<()> {
-    let mut stdout = std::io::stdout().lock();
-    writeln!(stdout, "{text}").and_then(|()| stdout.flush())
+    streams::to_stdout(&format!("{text}\n"))
 }
 
 fn report_write_error(error: &std::io::Error) {
@@ -205,9 +207,10 @@ fn remark(what: impl Display) {
 
 /// Like [`remark`], with a position in a script before the message. Ignores errors, so that the command continues.
 fn remark_at(place: impl Display, what: impl Display) {
-    if !log::say(&format!("{place}{what}\n")) {
+    let line = format!("{place}{what}\n");
+    if !log::say(&line) {
         // The disk may be full, or the reader gone. `eprintln` would panic then.
-        let _ = writeln!(std::io::stderr().lock(), "{place}{what}");
+        let _ = streams::to_stderr(&line);
     }
 }
 
@@ -233,7 +236,10 @@ pub fn main() -> ExitCode {
         let message = text.trim().strip_prefix("error: ").unwrap_or(text.trim());
         return fail(CommandFailure::usage(message), Output::Json);
     }
-    wrong.exit()
+    match wrong.use_stderr() {
+        true => wrong.exit(),
+        false => ExitCode::from(if Printed::from(wrong.print()) == Printed::Failed { 2 } else { 0 }),
+    }
 }
 
 /// An error that occurred before there were arguments to run with.
@@ -304,11 +310,7 @@ fn execute(Arguments { command, output, decimal_mark }: Arguments) -> ExitCode {
         Ok(finished) => finished,
         Err(failure) => return fail(failure, output),
     };
-    let printed = match (report, output) {
-        (Some(report), Output::Human) if !report.human.is_empty() => conclude(report.human.trim_end()),
-        (Some(report), Output::Json) => conclude(&report.json.to_string()),
-        _ => Printed::Yes,
-    };
+    let printed = report.map_or(Printed::Yes, |report| report.print(output));
     ExitCode::from(if status == 0 && is_read_only && printed == Printed::Failed { 2 } else { status })
 }
 
@@ -329,6 +331,25 @@ pub struct Report {
     pub human: String,
     /// For programs.
     pub json: serde_json::Value,
+}
+
+impl Report {
+    fn print(&self, output: Output) -> Printed {
+        match output {
+            Output::Human if self.human.is_empty() => Printed::Yes,
+            Output::Human => conclude(self.human.trim_end()),
+            Output::Json => conclude(&self.json.to_string()),
+        }
+    }
+
+    /// Adds why the chain behind this report may lack blocks: as a note on stderr, and as the field `incomplete`.
+    fn with_gaps(mut self, gaps: Option<FromNode<Gaps>>) -> Self {
+        if let Some(FromNode { node, told }) = gaps {
+            remark(told.text(node));
+            self.json["incomplete"] = serde_json::json!(GapsJson::of(node, Some(&told)));
+        }
+        self
+    }
 }
 
 /// The result of a command that did not fail.

@@ -1,6 +1,22 @@
 //! Catches the signals that end a command. Once they are caught, they no longer end the process by themselves.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
+
 use super::CommandFailure;
+
+/// Set by the handler of a caught signal itself, so also while no task runs.
+static HAS_ARRIVED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
+
+/// Returns true if a caught signal has arrived.
+pub(super) fn has_arrived() -> bool {
+    HAS_ARRIVED.load(Ordering::Relaxed)
+}
+
+/// Forgets the signals so far, because the process goes on.
+pub(super) fn forget() {
+    HAS_ARRIVED.store(false, Ordering::Relaxed);
+}
 
 /// Waits for a call that a node continues without its client. After a signal, fails with `consequence`, which says what
 /// may still happen.
@@ -36,6 +52,10 @@ impl Signals {
         let terminate = signal(SignalKind::terminate()).map_err(cannot)?;
         let interrupt = signal(SignalKind::interrupt()).map_err(cannot)?;
         let hang_up = (!ignores_hang_up()).then(|| signal(SignalKind::hangup())).transpose().map_err(cannot)?;
+        let caught = [SignalKind::terminate(), SignalKind::interrupt()];
+        for kind in caught.into_iter().chain(hang_up.is_some().then(SignalKind::hangup)) {
+            signal_hook::flag::register(kind.as_raw_value(), HAS_ARRIVED.clone()).map_err(cannot)?;
+        }
         Ok(Self { terminate, interrupt, hang_up })
     }
 

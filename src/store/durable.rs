@@ -38,6 +38,39 @@ pub(crate) fn sync(path: &Path) -> io::Result<()> {
     sync_name(path)
 }
 
+/// Renames a file to `NAME.kept`, or else to the first of `NAME.kept-2` and so on that is free. Returns the new path.
+#[cfg(feature = "cli")]
+pub(crate) fn move_aside(path: &Path) -> io::Result<std::path::PathBuf> {
+    let mut number = 1;
+    loop {
+        let mut kept = path.as_os_str().to_owned();
+        kept.push(if number == 1 { ".kept".to_owned() } else { format!(".kept-{number}") });
+        // Creating the file reserves its name against other processes.
+        match File::create_new(&kept) {
+            Ok(_) => {
+                fs::rename(path, &kept).inspect_err(|_| drop(fs::remove_file(&kept)))?;
+                return sync_name(path).map(|()| kept.into());
+            }
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+/// Returns true if `path` still leads to this open file. Writes to a file that was deleted or replaced succeed, and
+/// are lost.
+#[cfg(feature = "cli")]
+pub(crate) fn is_at(file: &File, path: &Path) -> bool {
+    #[cfg(unix)]
+    let identity = |found: fs::Metadata| {
+        use std::os::unix::fs::MetadataExt as _;
+        (found.dev(), found.ino())
+    };
+    #[cfg(not(unix))]
+    let identity = |found: fs::Metadata| found.created().ok();
+    path.metadata().is_ok_and(|named| file.metadata().is_ok_and(|open| identity(named) == identity(open)))
+}
+
 /// Creates the missing directories above a file, and makes their names durable.
 pub(crate) fn create_parents(path: &Path) -> io::Result<()> {
     let directory = directory_of(path);

@@ -48,6 +48,12 @@ impl Gaps {
         (gaps != Self::default()).then_some(gaps)
     }
 
+    /// Like [`Gaps::of`], for an answer about the chain alone. That lacks nothing while other sites are merely off.
+    #[cfg(feature = "cli")]
+    pub(crate) fn of_chain(status: &Status) -> Option<Self> {
+        Self::of(status).filter(|gaps| gaps.is_cut_off || gaps.is_behind)
+    }
+
     /// Returns a sentence for people about the answer of this node.
     pub fn text(&self, node: NodeId) -> String {
         let unlinked = &self.not_heard - &self.waiting;

@@ -88,7 +88,9 @@ async fn a_script_from_a_pipe_prints_results_and_goes_on_after_a_refusal() {
         "open x@A  approved as entry A:7, settled in block 2",
         "A  can spend 80; settled 80 at height 2 (from node A)",
     ];
-    assert_eq!((status, &lines[..5], stderr.as_str()), (1, &expected.map(str::to_owned)[..], ""), "{lines:?}");
+    assert_eq!((status, &lines[..5]), (1, &expected.map(str::to_owned)[..]), "{lines:?}");
+    // The node reports no link, which concerns only its chain.
+    assert!(stderr.starts_with("paxbank: node A is cut off") && stderr.lines().count() == 1, "{stderr}");
     assert!(lines[5].starts_with("A:1 A→B 1 "), "{lines:?}");
     assert_eq!(lines[6], "settled up to height 2 (from node A)");
     assert!(lines[7].starts_with("     2  ") && lines.len() == 8, "{lines:?}");

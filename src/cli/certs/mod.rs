@@ -134,6 +134,11 @@ pub(super) fn node_identity(folder: &Path, wanted: &WantedIdentity) -> Result<St
 }
 
 impl Certificates {
+    /// Returns true if the command writes no file. A new token exists only in the output.
+    pub(super) fn is_read_only(&self) -> bool {
+        matches!(self.what, CertsCommand::Show(_) | CertsCommand::Access(_) | CertsCommand::Token(_))
+    }
+
     pub(super) fn run(self) -> Result<Report, CommandFailure> {
         match self.what {
             CertsCommand::New(new) => new.run(),

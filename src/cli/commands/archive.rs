@@ -23,7 +23,7 @@ const HEADER: &[u8] = b"{\"format\":";
 /// The content of the first line, for messages.
 const FIRST_LINE: &str = "the genesis of an exported chain";
 /// Longest line in bytes: room for a block of the largest reply, each byte of which takes less than four in JSON.
-const LINE_BYTES_MAX: usize = 64 << 20;
+pub(super) const LINE_BYTES_MAX: usize = 64 << 20;
 
 /// Number of the file format, which the first line has in every format.
 #[derive(Deserialize)]

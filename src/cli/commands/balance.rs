@@ -66,7 +66,7 @@ impl ShowBalance {
         let account = client.full_name(self.account, self.deadline.deadline).await?;
         if let Some(at) = self.at {
             let heard = client.whole_balance_at(account, self.zone.of(&at).1, self.deadline.deadline).await?;
-            return Ok(past_report(&heard, &at).into());
+            return Ok(past_report(&heard, &at).with_gaps(client.chain_gaps(Some(heard.node)).await).into());
         }
         let read = match self.read {
             ReadLevelArg::Local => ReadLevel::Local,

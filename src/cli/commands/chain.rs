@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::listing::{ListFormat, Listing};
+use super::listing::{ListFormat, Listing, report_gaps};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::Client;
@@ -19,6 +19,7 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 Blocks are fetched and printed page by page, however long the chain is. JSON output is still one value, with one block
 per line. If a page cannot be fetched, the last field is \"error\", and the exit status is not 0.
+If the node is cut off or behind, stderr says so; JSON has that as incomplete.
 
 Exit status: 0 answered, 2 wrong use, 3 no node could answer.";
 
@@ -71,7 +72,10 @@ impl BlocksToPrint {
         // The genesis comes from the node that sends the blocks.
         let source = pages.node().or(node);
         let genesis = if from == Height(0) { Some(client.genesis(source, within).await?) } else { None };
-        let mut listing = Listing::begin(layout, &[], "blocks");
+        let has_all = to.is_some() && to <= pages.height();
+        let gaps = if has_all { None } else { client.chain_gaps(source).await };
+        let head = gaps.and_then(|gaps| report_gaps(layout, gaps.node, Some(&gaps.told), None));
+        let mut listing = Listing::begin(layout, head.as_slice(), "blocks");
         if let Some(genesis) = genesis {
             listing.item(|| genesis_text(&genesis.told), || genesis_json(&genesis.told));
         }

@@ -51,11 +51,16 @@ pub(in crate::cli) struct SetRule {
 }
 
 impl SetRule {
+    pub(super) fn is_read_only(&self) -> bool {
+        self.accounts.is_none()
+    }
+
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let Some((accounts, rest_to)) = self.accounts.zip(self.rest_to) else {
-            return Ok(report(&client.expiry_rules(within).await?).into());
+            let rules = client.expiry_rules(within).await?;
+            return Ok(report(&rules).with_gaps(client.chain_gaps(None).await).into());
         };
         let mut rule = ExpiryRule::for_pattern(&accounts, rest_to).map_err(CommandFailure::usage)?;
         rule.after = self.after;

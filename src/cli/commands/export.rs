@@ -1,9 +1,10 @@
 //! `paxbank export`: writes the whole chain to a file.
 
+mod earlier;
 mod follow;
 
 use std::fs::File;
-use std::io::{BufRead as _, BufReader, BufWriter, Seek as _, Write};
+use std::io::{BufWriter, Seek as _, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -15,10 +16,10 @@ use super::feed::{ChainFollower, FollowError};
 use super::ready::ReadyBank;
 use super::unsettled::{ApprovalCounts, UnsettledCounts};
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::signals::Signals;
-use crate::cli::{CommandFailure, Finished, Output, Report, remark, say};
-use crate::client::Client;
+use crate::cli::signals::{self, Signals};
+use crate::cli::{CommandFailure, Finished, Output, Printed, Report, conclude, remark};
 use crate::client::json::export::{block_line, genesis_line};
+use crate::client::{Client, FromNode, Gaps};
 use crate::ledger::{Genesis, LEVEL_FIRST, Lineage, Replay};
 use crate::store::durable::sync_name;
 use crate::types::Height;
@@ -37,10 +38,11 @@ another one is asked. Unsettled approvals are not in the file: they are counted 
 them.
 
 The file gets its name once it is complete and durable, so that name never refers to a partial chain. With --follow it
-grows instead; if the command or the machine fails, start it again, and it resumes.
+grows instead; if the command or the machine fails, start it again, and it resumes. If the file is deleted or moved, it
+is written anew. If the nodes that answer are cut off or behind, stderr says so; JSON has that as incomplete.
 
 Exit status: 0 written, or --follow was ended, 2 wrong use, or the file cannot be written, 3 no node reachable that
-could answer, 5 a node sent an invalid chain, 130 interrupted.";
+could answer, 5 a node sent an invalid chain, or the nodes have lost blocks of --follow, 130 interrupted.";
 
 /// Bounds of the pause while no node has the next block. The pause doubles each time.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -52,7 +54,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 pub(in crate::cli) struct Export {
     /// The file to write; - is stdout.
     file: PathBuf,
-    /// Overwrite an existing file, unless it has more blocks and the nodes that answer are cut off.
+    /// Replace an existing file. An export with blocks that the bank lacks is kept as FILE.kept.
     #[arg(long)]
     force: bool,
     /// Keep the file up to date until Ctrl-C: create it, or continue it, and add each new block.
@@ -71,6 +73,9 @@ struct ExportedChain {
     genesis: Genesis,
     entries: usize,
     unsettled: UnsettledCounts,
+    gaps: Option<FromNode<Gaps>>,
+    /// The new name of an earlier file that this chain does not continue.
+    kept: Option<PathBuf>,
 }
 
 impl Export {
@@ -88,14 +93,15 @@ impl Export {
         let mut signals = Signals::new()?;
         let written = async {
             if to_stdout {
-                let write = |line: &str| {
-                    say(line);
-                    Ok(())
-                };
-                return self.write(&client, write).await;
+                return self.write(&client, print_line).await;
             }
             let mut partial = PartialFile::new(&self.file, self.force)?;
-            let written = self.write(&client, |line| partial.line(line)).await?;
+            let mut written = self.write(&client, |line| partial.line(line)).await?;
+            if self.force {
+                partial.sync()?;
+                let within = self.deadline.deadline;
+                written.kept = earlier::keep_unless_continued(&self.file, &client, &written.genesis, within).await?;
+            }
             partial.finish()?;
             Ok(written)
         };
@@ -115,19 +121,34 @@ impl Export {
         Ok(report.into())
     }
 
-    async fn run_follow(&self, client: Client, to_stdout: bool) -> Result<Finished, CommandFailure> {
+    async fn run_follow(&self, mut client: Client, to_stdout: bool) -> Result<Finished, CommandFailure> {
         if to_stdout {
             return Err(CommandFailure::usage("--follow needs a file; for stdout, use paxbank follow --from 1"));
         }
         let mut growing = GrowingFile::open(&self.file, &client, self.deadline.deadline).await?;
         // Until here, a signal ends the process: verifying a long file takes a while, and never yields.
         let mut signals = Signals::new()?;
-        remark(format_args!("{} has blocks up to {}", self.file.display(), growing.replay.height()));
-        tokio::select! {
-            biased;
-            // Lines are written without an await, so a signal never leaves a partial line.
-            _ = signals.next() => {}
-            followed = growing.follow(client) => followed?,
+        let shown = self.file.display();
+        loop {
+            remark(format_args!("{shown} has blocks up to {}", growing.replay.height()));
+            let is_stopped = tokio::select! {
+                biased;
+                // Lines are written without an await, so a signal never leaves a partial line.
+                _ = signals.next() => true,
+                followed = growing.follow(client) => followed.map(|()| false)?,
+            };
+            if growing.is_in_place() && is_stopped {
+                break;
+            }
+            let lost = format!("{shown} was deleted, replaced or changed by another process");
+            if is_stopped {
+                return Err(CommandFailure::usage(format!("{lost}; start this command again")));
+            }
+            remark(format_args!("{lost}; opening it again"));
+            // The lock must be free, and the bank may have been restored since the start.
+            drop(growing);
+            client = self.nodes.client()?;
+            growing = GrowingFile::open(&self.file, &client, self.deadline.deadline).await?;
         }
         let height = growing.replay.height();
         let tip = growing.replay.tip();
@@ -149,7 +170,7 @@ impl Export {
         let last = bank.longest.height;
         let level = bank.longest.levels.as_ref().map_or(LEVEL_FIRST, |levels| levels.chain);
         if self.force && bank.is_cut_off() {
-            check_not_longer(&self.file, last)?;
+            earlier::check_not_longer(&self.file, last)?;
         }
         // Counts the entries that the nodes have approved and that the exported blocks lack.
         let mut approved = ApprovalCounts::new(genesis.nodes(), &bank.report);
@@ -188,24 +209,20 @@ impl Export {
             }
         }
         let unsettled = approved.beyond(replay.bank());
-        Ok(ExportedChain { replay, genesis, entries, unsettled })
+        Ok(ExportedChain { replay, genesis, entries, unsettled, gaps: bank.report.chain_gaps(), kept: None })
     }
 }
 
-/// Fails if `file` has more blocks than a chain that ends at `last`.
-fn check_not_longer(file: &Path, last: Height) -> Result<(), CommandFailure> {
-    let Ok(old) = File::open(file) else { return Ok(()) };
-    // The first line is the genesis.
-    let blocks = BufReader::new(old).split(b'\n').map_while(Result::ok).skip(1).count();
-    if blocks as u64 <= last.0 {
-        return Ok(());
-    }
-    let message = format!(
-        "{} has {blocks} blocks, but the nodes that answer are cut off at block {last}; \
-         try again later, or give another file",
-        file.display()
-    );
-    Err(CommandFailure { code: "no_node", status: 3, message })
+/// Prints a line of the chain.
+fn print_line(line: &str) -> Result<(), CommandFailure> {
+    let status = match conclude(line) {
+        Printed::Yes => return Ok(()),
+        // The status of the pipeline is the reader's: `head` has what it wanted, and `gzip` has failed.
+        Printed::Unread => 0,
+        Printed::Failed if signals::has_arrived() => 130,
+        Printed::Failed => 2,
+    };
+    Err(CommandFailure { code: "usage", status, message: "the chain was not written to its end".to_owned() })
 }
 
 fn block_unavailable(height: Height) -> CommandFailure {
@@ -215,18 +232,21 @@ fn block_unavailable(height: Height) -> CommandFailure {
 
 impl ExportedChain {
     fn report(&self, file: &Path) -> Report {
-        let Self { replay, genesis, entries, unsettled } = self;
+        let Self { replay, genesis, entries, unsettled, gaps, kept } = self;
         let cluster = replay.bank().members().lineage().map_or(genesis.id(), Lineage::cluster);
         let height = replay.height();
         let tip = replay.tip();
         let shown = file.display();
         let missing = unsettled.lines();
         let human = format!("{shown}: {height} blocks with {entries} entries, tip {}{missing}", tip.short());
-        let json = json!({
+        let mut json = json!({
             "file": file.display().to_string(), "cluster": cluster, "height": height, "tip": tip,
             "entries": entries, "unsettled": unsettled.json(),
         });
-        Report { human, json }
+        if let Some(kept) = kept {
+            json["kept"] = json!(kept.display().to_string());
+        }
+        Report { human, json }.with_gaps(gaps.clone())
     }
 }
 
@@ -263,9 +283,13 @@ impl<'a> PartialFile<'a> {
         written.map_err(|error| write_error(self.file, &error))
     }
 
-    pub(super) fn finish(mut self) -> Result<(), CommandFailure> {
+    fn sync(&mut self) -> Result<(), CommandFailure> {
         let on_disk = self.writer.flush().and_then(|()| self.writer.get_ref().sync_all());
-        on_disk.map_err(|error| write_error(self.file, &error))?;
+        on_disk.map_err(|error| write_error(self.file, &error))
+    }
+
+    pub(super) fn finish(mut self) -> Result<(), CommandFailure> {
+        self.sync()?;
         // Another process may have created the file meanwhile.
         check_destination(self.file, self.force)?;
         let named = std::fs::rename(&self.partial, self.file).and_then(|()| sync_name(self.file));

@@ -1,7 +1,8 @@
 //! Reads the blocks of the chain in their order, each once, from any node that has the next one.
 //!
 //! The caller gets a page of blocks from [`ChainFollower::poll`], and confirms each with [`ChainFollower::step`]. If
-//! the bank is restored meanwhile, the reader goes on with the restored bank.
+//! the bank is restored meanwhile, the reader goes on with the restored bank. It says on stderr when all nodes that
+//! answer are cut off or behind, because their lack of new blocks means nothing then.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::forks::{beyond_fork, successor};
 use crate::cli::{CommandFailure, remark};
-use crate::client::{Client, ClientError, NodeError, State};
+use crate::client::{Client, ClientError, NodeError, State, Status, StatusReport};
 use crate::ledger::{Block, Lineage};
 use crate::types::{Hash, Height, NodeId};
 
@@ -43,8 +44,12 @@ pub(super) struct ChainFollower {
 struct LongestChain {
     node: NodeId,
     height: Height,
+    tip: Hash,
     asked_at: Instant,
     are_all_ready: bool,
+    are_voters_ready: bool,
+    /// True if all nodes that have answered are cut off or behind.
+    has_gaps: bool,
 }
 
 /// Reason why there are no blocks.
@@ -79,8 +84,32 @@ impl ChainFollower {
         (longest.asked_at > self.stepped_at).then_some(longest.height)
     }
 
+    /// Returns true if a node that knows the end of the chain had no further block, some seconds ago.
+    pub(super) fn is_up_to_date(&self) -> bool {
+        self.longest.borrow().is_some_and(|longest| {
+            let is_same_chain = Some(longest.tip) == self.tip || longest.asked_at < self.stepped_at;
+            !longest.has_gaps && longest.height < self.next && is_same_chain
+        })
+    }
+
+    /// Fails if no voter has the last block that was read, although all have had time to learn it.
+    fn check_not_lost(&self) -> Result<(), CommandFailure> {
+        let Some((longest, tip)) = self.longest.borrow().zip(self.tip) else { return Ok(()) };
+        let is_certain = longest.are_voters_ready && longest.asked_at > self.stepped_at + HEIGHT_POLL_INTERVAL;
+        if !is_certain || longest.height >= self.next || longest.tip == tip {
+            return Ok(());
+        }
+        Err(CommandFailure::damage(format!(
+            "the chain of the nodes ends with block {}, and lacks the block {} that was read before: they have lost \
+             their stores, or began anew. Keep all exports for paxbank restore",
+            longest.height,
+            self.next.0 - 1
+        )))
+    }
+
     /// Returns the next page of blocks. The page is empty if the node has no new block.
     pub(super) async fn poll(&mut self, to: Option<Height>) -> Result<Vec<Arc<Block>>, FollowError> {
+        self.check_not_lost().map_err(FollowError::Permanent)?;
         if let Some(longest) = self.longest.borrow_and_update().filter(|longest| longest.height >= self.next) {
             self.node = Some(longest.node);
         }
@@ -165,17 +194,38 @@ impl Drop for ChainFollower {
 
 /// Reports every few seconds which node has the longest chain.
 async fn poll_heights(client: Client, sender: watch::Sender<Option<LongestChain>>) {
-    loop {
-        sleep(HEIGHT_POLL_INTERVAL).await;
+    let mut had_gaps = false;
+    for round in 0_u64.. {
         let asked_at = Instant::now();
         // If no node answers, the requests for blocks report that.
-        let Ok(report) = client.status().await else { continue };
-        let ready = report.nodes.values().flatten().filter(|status| status.state == State::Ready);
-        let are_all_ready = ready.clone().count() == report.nodes.len();
+        if let Ok(report) = client.status().await {
+            let gaps = report.chain_gaps();
+            match &gaps {
+                Some(gaps) if !had_gaps => remark(format_args!("{}; waiting for further blocks", gaps.text(gaps.node))),
+                None if had_gaps => remark("a node that answers has the newest blocks again"),
+                _ => {}
+            }
+            had_gaps = gaps.is_some();
+            // The first node that answers has some seconds before it is compared with the others.
+            if round > 0 {
+                sender.send_replace(LongestChain::of(&report, asked_at, had_gaps));
+            }
+        }
+        sleep(HEIGHT_POLL_INTERVAL).await;
+    }
+}
+
+impl LongestChain {
+    /// Returns `None` if no node is ready.
+    fn of(report: &StatusReport, asked_at: Instant, has_gaps: bool) -> Option<Self> {
+        let is_ready = |status: &Status| status.state == State::Ready;
+        let ready = report.nodes.values().flatten().filter(|status| is_ready(status));
         // A limited site, which is a shop that the bank does not fully trust, is chosen only if no other node is ready.
-        let longest =
-            ready.max_by_key(|status| (!status.is_limited(), status.height)).map(|status| (status.node, status.height));
-        sender.send_replace(longest.map(|(node, height)| LongestChain { node, height, asked_at, are_all_ready }));
+        let &Status { node, height, tip, .. } = ready.max_by_key(|status| (!status.is_limited(), status.height))?;
+        let mut unready = report.nodes.iter().filter(|(_, status)| !status.as_ref().is_some_and(is_ready));
+        let are_all_ready = unready.clone().next().is_none();
+        let are_voters_ready = unready.all(|(node, _)| report.is_site(*node));
+        Some(Self { node, height, tip, asked_at, are_all_ready, are_voters_ready, has_gaps })
     }
 }
 

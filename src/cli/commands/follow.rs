@@ -46,7 +46,8 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 Each block is one line of JSON, in the form that paxbank chain --output json gives it, written at once. No height is
 left out, none comes twice, and each block is checked to follow on the one before. If a node fails, others are asked.
-If all are down, the command reports that on stderr and resumes as soon as one is back.
+If all are down, the command reports that on stderr and resumes as soon as one is back. It also reports when the
+nodes that answer are cut off or behind.
 
 With --payments, each line is a payment, without the moves between the sites of an account. A reader that stores the
 position of each line with it, and continues --after the last one, gets each payment once. The file of --position only
@@ -63,7 +64,8 @@ after a restart of either side, so it can arrive twice: with the same header web
 A payment that the receiver rejects holds up all later ones, until it is accepted, or left out with --skip.
 
 Exit status: 0 after Ctrl-C, SIGTERM or --count, or when its output is closed; 1 the receiver answered 410, or
---exec failed with --after; 2 wrong use, 3 no node reachable at the start, 5 a block does not follow on the one before.";
+--exec failed with --after; 2 wrong use, or the file of its output was deleted; 3 no node reachable at the start; 5 a
+block does not follow on the one before, or the nodes have lost blocks; 130 interrupted while nobody read its output.";
 
 /// Longest pause between two requests while no node answers.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
@@ -129,6 +131,15 @@ impl Destination {
         }
     }
 
+    /// Writes the position file anew if it was deleted while no block came.
+    fn keep_position(&mut self) -> Result<(), CommandFailure> {
+        match self {
+            Self::BlockLines => Ok(()),
+            Self::PaymentLines(lines) => lines.keep_position(),
+            Self::Webhook(webhook) => webhook.keep_position(),
+        }
+    }
+
     /// Passes a block on. Blocks before `first` are only compared with the position.
     ///
     /// `left` counts down the blocks or payments of `--count`, and the result is `Break` when it reaches 0.
@@ -186,7 +197,7 @@ impl Follow {
             biased;
             // Lines are written without an await, so a signal never leaves a partial line.
             _ = signals.next() => {}
-            () = stdout::closed(), if !self.webhook.has_url() && !self.lines.has_command() => {}
+            closed = stdout::closed(), if !self.webhook.has_url() && !self.lines.has_command() => closed?,
             followed = self.follow(client) => followed?,
         }
         Ok(Finished { report: None, status: 0 })
@@ -199,6 +210,7 @@ impl Follow {
         let mut is_disconnected = false;
         let mut is_wait_reported = false;
         loop {
+            destination.keep_position()?;
             let blocks = match feed.poll(None).await {
                 Ok(blocks) => blocks,
                 Err(FollowError::Permanent(failure)) => return Err(failure),

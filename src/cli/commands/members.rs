@@ -313,10 +313,11 @@ impl MembersArgs {
 
 async fn list(client: &Client, within: Duration) -> Result<Finished, CommandFailure> {
     let FromNode { node, told } = client.members(within).await?;
+    let gaps = client.chain_gaps(Some(node)).await;
     let human = told.iter().map(|member| line(member, node)).collect::<Vec<_>>().join("\n");
     let members = told.iter().map(|member| (member.node.to_string(), json::value(&json::MemberJson::from(member))));
     let members = members.collect::<serde_json::Map<_, _>>();
-    Ok(Report { human, json: json!({ "members": members, "node": node }) }.into())
+    Ok(Report { human, json: json!({ "members": members, "node": node }) }.with_gaps(gaps).into())
 }
 
 fn line(member: &MemberStatus, responder: NodeId) -> String {

@@ -127,7 +127,7 @@ pub(super) enum BankCommand {
 impl BankCommand {
     /// Returns true if the command only reports, so that it fails if its report cannot be printed.
     ///
-    /// A shell does not: it has reported the result of each of its commands.
+    /// A shell does not: it decides that for each of its commands.
     pub(super) fn is_read_only(&self) -> bool {
         use BankCommand::{
             Cancel, Close, Drain, Export, Freeze, Hold, Members, Open, Release, Reopen, Restore, Run, Settle, Shell,
@@ -136,9 +136,13 @@ impl BankCommand {
         match self {
             Self::Refund(_) | Self::Charge(_) | Self::Adjust(_) => false,
             Hold(_) | Release(_) | Freeze(_) | Self::Replace(_) | Close(_) | Reopen(_) | Self::Invite(_) => false,
-            Transfer(_) | Cancel(_) | Open(_) | Settle(_) | Drain(_) | Upgrade(_) | Unit(_) | Supply(_) | Run(_)
-            | Shell(_) | Export(_) | Restore(_) => false,
-            Self::Expiry(_) | Self::Expire(_) | Self::Refill(_) => false,
+            Transfer(_) | Cancel(_) | Settle(_) | Drain(_) | Upgrade(_) | Supply(_) | Shell(_) | Export(_)
+            | Restore(_) => false,
+            Self::Expire(_) | Self::Refill(_) => false,
+            Self::Expiry(expiry) => expiry.is_read_only(),
+            Open(open) => open.dry_run,
+            Run(run) => run.dry_run,
+            Unit(unit) => unit.is_read_only(),
             Members(members) => members.is_read_only(),
             _ => true,
         }

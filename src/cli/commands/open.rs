@@ -78,7 +78,7 @@ pub(in crate::cli) struct OpenAccount {
     home: Option<NodeId>,
     /// With a FILE: shows how each column is read, the first rows and the sum, and sends nothing.
     #[arg(long)]
-    dry_run: bool,
+    pub(super) dry_run: bool,
     /// With a FILE: accounts that exist belong to the customers in the rows, however their names were spelled.
     #[arg(long)]
     same_customers: bool,

@@ -53,6 +53,10 @@ pub(in crate::cli) struct NameUnit {
 }
 
 impl NameUnit {
+    pub(super) fn is_read_only(&self) -> bool {
+        self.unit.is_none()
+    }
+
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
@@ -73,7 +77,12 @@ impl NameUnit {
                 }
                 (unit.to_string(), unless_interrupted(client.name_unit(unit, within), consequence).await?)
             }
-            _ => return Ok(report(&known).into()),
+            (Some(_), None) => return Ok(report(&known).into()),
+            (None, _) => {
+                let gaps = client.chain_gaps(None).await;
+                // The node that was asked now may know further units.
+                return Ok(report(&client.units(within).await?).with_gaps(gaps).into());
+            }
         };
         let unit = self.unit.unwrap_or_default();
         let human = format!("The unit is {what} (from node {node} at height {height}).{}", total_max_text(unit));

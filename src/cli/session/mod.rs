@@ -18,8 +18,8 @@ use clap::Args;
 use serde_json::json;
 use tokio::sync::Notify;
 
-use super::signals::Signals;
-use super::{CommandFailure, Finished, Output, Report, conclude, remark_at};
+use super::signals::{self, Signals};
+use super::{CommandFailure, Finished, Output, Printed, Report, conclude, remark_at};
 use crate::cli::shell::{Command, Grammar, Names, help, nearest, parse_each, thousands_warning};
 use crate::types::AccountId;
 use lines::{LineSource, ReadLine};
@@ -103,13 +103,15 @@ struct Position {
     line: usize,
     /// Number of the command in its line, if the line has several.
     command: Option<usize>,
+    /// True if the command changes nothing, so that it has failed if its result cannot be written.
+    is_read_only: bool,
     /// The exit status of the last command that failed.
     status: u8,
 }
 
 impl Position {
     fn new(prompt: bool, has_several_lines: bool) -> Self {
-        Self { prompt, has_several_lines, line: 0, command: None, status: 0 }
+        Self { prompt, has_several_lines, line: 0, command: None, is_read_only: false, status: 0 }
     }
 
     /// Returns the number of the line if errors should contain it. At a prompt, the user sees the last line.
@@ -157,6 +159,7 @@ impl Session {
         let is_piped = !prompt && self.arguments.commands.is_none();
         loop {
             if position.prompt {
+                signals::forget();
                 executor.prepare();
             }
             let may_stay = is_piped && position.line == 0 && executor.runs_without_input();
@@ -214,6 +217,7 @@ impl Session {
         let several = commands.len() > 1;
         for (index, command) in commands.into_iter().enumerate() {
             position.command = several.then_some(index + 1);
+            position.is_read_only = command.as_ref().is_ok_and(Command::is_read_only);
             let then = match command {
                 Err(error) => self.print_result(Err(CommandFailure::usage(error.to_string())), position),
                 Ok(Command::Quit) => Flow::End,
@@ -294,16 +298,8 @@ impl Session {
         let failed = result.is_err();
         let status = match result {
             Ok(Finished { report, status }) => {
-                match (report, self.output) {
-                    (Some(report), Output::Human) if !report.human.is_empty() => {
-                        conclude(report.human.trim_end());
-                    }
-                    (Some(report), Output::Json) => {
-                        conclude(&report.json.to_string());
-                    }
-                    _ => {}
-                }
-                status
+                let printed = report.map_or(Printed::Yes, |report| report.print(self.output));
+                if status == 0 && position.is_read_only && printed == Printed::Failed { 2 } else { status }
             }
             Err(failure) => {
                 self.print_failure(&failure, position);

@@ -80,6 +80,12 @@ pub enum Command {
 }
 
 impl Command {
+    /// Returns true if the command only reports.
+    pub(super) fn is_read_only(&self) -> bool {
+        use Command::{Balance, Chain, Help, Log, Outcome, Status, Verify};
+        matches!(self, Balance(_) | Log(_) | Chain { .. } | Outcome(_) | Status | Verify | Help(_))
+    }
+
     /// Returns the account that the command debits.
     pub(crate) fn debit(&self) -> Option<AccountId> {
         match self {

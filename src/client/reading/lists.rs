@@ -133,8 +133,8 @@ impl Client {
         let full = |name: Option<AccountId>| name.map(|name| self.name_at(till.as_ref(), name).unwrap_or(name));
         let [account, payer, payee] = [query.account, query.payer, query.payee].map(full);
         let query = &PaymentsQuery { account, payer, payee, ..query.clone() };
-        let seen = if query.unsettled { query.seen } else { self.seen().max(query.seen) };
-        let ask = || CallBody::Payments(Box::new(PaymentsQuery { seen, ..query.clone() }));
+        let seen = || if query.unsettled { query.seen } else { self.seen().max(query.seen) };
+        let ask = || CallBody::Payments(Box::new(PaymentsQuery { seen: seen(), ..query.clone() }));
         let needed = query.before.map_or(query.seen, |before| before.height.max(query.seen));
         let until = moment_after(Instant::now(), deadline);
         let answer = if query.reads_log() {

@@ -3,6 +3,8 @@
 //! `reads.rs` asks a node and retries. Each of the other files builds one kind of answer on that.
 
 mod all_sites;
+#[cfg(feature = "cli")]
+mod chain_gaps;
 mod debts;
 pub(super) mod findings;
 mod heights;

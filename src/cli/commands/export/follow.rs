@@ -16,7 +16,7 @@ use crate::cli::{CommandFailure, remark};
 use crate::client::Client;
 use crate::client::json::export::{block_line, growing_header, growing_line};
 use crate::ledger::{Block, Replay};
-use crate::store::durable::sync_name;
+use crate::store::durable::{is_at, sync_name};
 
 /// Pause before the next request if there was no new block.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -28,6 +28,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 pub(super) struct GrowingFile<'a> {
     path: &'a Path,
     file: File,
+    /// The length of the file, as this process has left it.
+    length: u64,
     pub(super) replay: Replay,
     pub(super) entries: usize,
 }
@@ -43,7 +45,7 @@ impl<'a> GrowingFile<'a> {
             return Err(CommandFailure::usage(format!("{} is being written by another process", path.display())));
         }
         sync_name(path).map_err(|error| write_error(path, &error))?;
-        let mut growing = Self { path, file, replay: Replay::new(&genesis), entries: 0 };
+        let mut growing = Self { path, file, length: 0, replay: Replay::new(&genesis), entries: 0 };
         let foreign_file_error = || {
             let shown = path.display();
             CommandFailure::usage(format!(
@@ -54,7 +56,7 @@ impl<'a> GrowingFile<'a> {
             return Err(foreign_file_error());
         }
         growing.cut_torn_line().map_err(|error| write_error(path, &error))?;
-        if growing.file.metadata().map_err(|error| write_error(path, &error))?.len() == 0 {
+        if growing.length == 0 {
             growing.write(&growing_line(&genesis))?;
             return Ok(growing);
         }
@@ -90,24 +92,35 @@ impl<'a> GrowingFile<'a> {
             end = begin;
         }
         self.file.set_len(end)?;
+        self.length = end;
         self.file.seek(SeekFrom::Start(0)).map(drop)
     }
 
     fn write(&mut self, lines: &str) -> Result<(), CommandFailure> {
         let written = self.file.write_all(format!("{lines}\n").as_bytes()).and_then(|()| self.file.sync_data());
+        self.length += lines.len() as u64 + 1;
         written.map_err(|error| write_error(self.path, &error))
     }
 
-    /// Appends new blocks until an error occurs. The future may be dropped at any time.
+    /// Returns true if the file still has its name, and no other process has cut or extended it.
+    pub(super) fn is_in_place(&self) -> bool {
+        is_at(&self.file, self.path) && self.file.metadata().is_ok_and(|found| found.len() == self.length)
+    }
+
+    /// Appends new blocks until an error occurs, or the file is not in place. The future may be dropped at any time.
     pub(super) async fn follow(&mut self, client: Client) -> Result<(), CommandFailure> {
         let mut feed = ChainFollower::new(client, self.replay.height().next(), Some(self.replay.tip()));
         let mut pause = POLL_INTERVAL;
         let mut is_disconnected = false;
         let mut has_reported_up_to_date = false;
         loop {
-            match feed.poll(None).await {
+            let polled = feed.poll(None).await;
+            if !self.is_in_place() {
+                return Ok(());
+            }
+            match polled {
                 Ok(blocks) if blocks.is_empty() => {
-                    if !std::mem::replace(&mut has_reported_up_to_date, true) {
+                    if feed.is_up_to_date() && !std::mem::replace(&mut has_reported_up_to_date, true) {
                         remark(format_args!("{} is up to date at block {}", self.path.display(), self.replay.height()));
                     }
                     pause = POLL_INTERVAL;

@@ -153,6 +153,10 @@ impl LinesSetup {
 }
 
 impl PaymentLines {
+    pub(super) fn keep_position(&mut self) -> Result<(), CommandFailure> {
+        self.file.as_mut().map_or(Ok(()), |file| file.keep_in_place(&self.position))
+    }
+
     /// Fails if the position comes from a block after `end`, the last block that any node has.
     pub(super) fn check_end(&self, end: Height) -> Result<(), CommandFailure> {
         match &self.unchecked {

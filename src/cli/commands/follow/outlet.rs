@@ -55,7 +55,7 @@ impl Outlet {
             Self::Stream => say(&text),
             Self::File(file) => {
                 say(&text);
-                file.sync().map_err(|error| CommandFailure::usage(format!("the output cannot be synced: {error}")))?;
+                file.sync()?;
             }
             Self::Command(command) => command.deliver(&text, after).await?,
         }

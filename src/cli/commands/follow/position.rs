@@ -181,7 +181,21 @@ impl PositionFile {
         Ok((Self { path: path.to_owned(), file, length }, position))
     }
 
+    /// Writes the file anew if it has lost its name. Without it, the next start would skip payments.
+    pub(super) fn keep_in_place(&mut self, position: &ChainPosition) -> Result<(), CommandFailure> {
+        if durable::is_at(&self.file, &self.path) {
+            return Ok(());
+        }
+        remark(format_args!("{} was deleted or replaced; writing the position there again", self.path.display()));
+        *self = Self::open(&self.path)?.0;
+        self.overwrite(position).and_then(|()| self.sync())
+    }
+
     pub(super) fn write(&mut self, position: &ChainPosition) -> Result<(), CommandFailure> {
+        self.overwrite(position).and_then(|()| self.keep_in_place(position))
+    }
+
+    fn overwrite(&mut self, position: &ChainPosition) -> Result<(), CommandFailure> {
         let json = crate::client::json::value(position).to_string();
         let line = format!("{json:width$}\n", width = self.length - 1);
         let written = self.file.rewind().and_then(|()| self.file.write_all(line.as_bytes()));
@@ -309,6 +323,20 @@ mod tests {
             drop(file);
             assert_eq!(PositionFile::open(&path).unwrap().1, Some(at(8, 0)));
         }
+    }
+
+    #[test]
+    fn a_deleted_position_is_written_anew_and_a_foreign_file_in_its_place_is_left_alone() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("position");
+        let (mut file, _) = PositionFile::open(&path).unwrap();
+        std::fs::remove_file(&path).unwrap();
+        file.write(&at(7, 0)).unwrap();
+        assert_eq!(read(&File::open(&path).unwrap(), &path).unwrap(), Some(at(7, 0)));
+        std::fs::remove_file(&path).unwrap();
+        std::fs::write(&path, "orders").unwrap();
+        assert!(file.keep_in_place(&at(7, 0)).unwrap_err().message.contains("is not a position"));
+        assert_eq!(std::fs::read(&path).unwrap(), b"orders");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 
-use crate::cli::remark;
+use crate::cli::{CommandFailure, remark};
 use crate::store::durable;
 
 /// The beginning of each line with a payment.
@@ -12,32 +12,53 @@ const LINE_START: &[u8] = b"{\"data\":";
 const TAIL_BYTES: u64 = 1 << 22;
 
 /// Returns when stdout is a pipe or a socket whose reader has gone. A write would show that too, but a quiet bank has
-/// nothing to write.
+/// nothing to write. Fails when stdout is a file that was deleted, which no write would show.
 #[cfg(unix)]
-pub(super) async fn closed() {
+pub(super) async fn closed() -> Result<(), CommandFailure> {
     use std::os::fd::AsFd as _;
 
     use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
     const INTERVAL: std::time::Duration = std::time::Duration::from_millis(250);
     let stdout = io::stdout();
+    let had_name = has_name();
     loop {
         tokio::time::sleep(INTERVAL).await;
+        check_name(had_name)?;
         let mut watched = [PollFd::new(stdout.as_fd(), PollFlags::POLLOUT)];
         let events = poll(&mut watched, PollTimeout::ZERO).ok().and_then(|_| watched[0].revents());
         if events.is_some_and(|events| events.intersects(PollFlags::POLLERR | PollFlags::POLLHUP)) {
-            return;
+            return Ok(());
         }
     }
 }
 
 #[cfg(not(unix))]
-pub(super) async fn closed() {
+pub(super) async fn closed() -> Result<(), CommandFailure> {
     std::future::pending().await
 }
 
+/// Returns true if stdout is a regular file with a name. A temporary file may never have had one.
+fn has_name() -> bool {
+    #[cfg(unix)]
+    return rustix::fs::fstat(io::stdout())
+        .is_ok_and(|found| rustix::fs::FileType::from_raw_mode(found.st_mode).is_file() && found.st_nlink > 0);
+    #[cfg(not(unix))]
+    false
+}
+
+fn check_name(had_name: bool) -> Result<(), CommandFailure> {
+    match had_name && !has_name() {
+        true => Err(CommandFailure::usage("the file of the output was deleted or replaced; start this command again")),
+        false => Ok(()),
+    }
+}
+
 /// The regular file to which stdout was redirected.
-pub(super) struct OutputFile(File);
+pub(super) struct OutputFile {
+    file: File,
+    had_name: bool,
+}
 
 impl OutputFile {
     /// Returns the file, ready for further lines, or `None` if stdout is something else.
@@ -49,7 +70,7 @@ impl OutputFile {
         if !file.metadata()?.is_file() {
             return Ok(None);
         }
-        let mut output = Self(file);
+        let mut output = Self { file, had_name: has_name() };
         // The shell has opened the file for writing only. Linux knows its name.
         if let Ok(path) = std::fs::read_link("/proc/self/fd/1")
             && let Ok(readable) = File::open(&path)
@@ -61,8 +82,12 @@ impl OutputFile {
         Ok(Some(output))
     }
 
-    pub(super) fn sync(&self) -> io::Result<()> {
-        self.0.sync_data()
+    /// Makes the lines durable. Fails if nobody can read them any more.
+    pub(super) fn sync(&self) -> Result<(), CommandFailure> {
+        self.file
+            .sync_data()
+            .map_err(|error| CommandFailure::usage(format!("the output cannot be synced: {error}")))?;
+        check_name(self.had_name)
     }
 
     /// Removes an incomplete last payment, which the position has not passed. Any other last line gets its line feed.
@@ -78,10 +103,10 @@ impl OutputFile {
         // After a power failure, the unwritten end of a file may consist of zeros.
         let is_payment = torn.iter().zip(LINE_START).all(|(byte, expected)| byte == expected || *byte == 0);
         if !is_payment || serde_json::from_slice::<serde_json::Value>(torn).is_ok() {
-            return self.0.write_all(b"\n");
+            return self.file.write_all(b"\n");
         }
         remark("removing an incomplete line from the end of the output");
-        self.0.set_len(start + last_line_start as u64)?;
-        self.0.seek(SeekFrom::End(0)).map(drop)
+        self.file.set_len(start + last_line_start as u64)?;
+        self.file.seek(SeekFrom::End(0)).map(drop)
     }
 }

@@ -165,6 +165,10 @@ async fn last_block_of_old_sender(client: &Client, position: &ChainPosition) -> 
 }
 
 impl Webhook {
+    pub(super) fn keep_position(&mut self) -> Result<(), CommandFailure> {
+        self.file.keep_in_place(&self.position)
+    }
+
     /// Fails if the position comes from a block after `end`, the last block that any node has.
     pub(super) fn check_end(&self, end: Height) -> Result<(), CommandFailure> {
         self.position.check_end(end)

@@ -9,7 +9,7 @@ use crate::cli::{CommandFailure, remark};
 use crate::client::Transfer;
 use crate::client::history::{HistoryLine, Told};
 use crate::ledger::Grounds;
-use crate::store::durable::sync_name;
+use crate::store::durable::{is_at, sync_name};
 
 /// The times at which a line was sent and answered, in nanoseconds since the run began.
 #[derive(Clone, Copy, Default)]
@@ -69,7 +69,8 @@ impl HistoryWriter {
     pub(super) fn finish(mut self) {
         if self.is_intact {
             let synced = self.file.sync_all().and_then(|()| sync_name(&self.path));
-            self.check(synced);
+            let is_in_place = is_at(&self.file, &self.path);
+            self.check(if is_in_place { synced } else { Err(io::Error::other("it was deleted or replaced")) });
         }
     }
 

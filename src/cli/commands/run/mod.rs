@@ -109,7 +109,7 @@ pub(in crate::cli) struct RunFile {
     together: bool,
     /// Check the file, show how each column is read, the first lines and the sum, and send nothing.
     #[arg(long)]
-    dry_run: bool,
+    pub(super) dry_run: bool,
     /// The id of an earlier run to resume, a ULID [default: a new one].
     #[arg(long, value_name = "ULID", value_parser = run_id)]
     run_id: Option<TransferId>,

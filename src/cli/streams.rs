@@ -1,0 +1,55 @@
+//! Writes to stdout and stderr.
+//!
+//! A command that catches signals handles them on the thread that also writes. So it never blocks in a write: it waits
+//! for room first, and stops waiting soon after a signal.
+
+use std::io::{self, Write as _};
+
+pub(super) fn to_stdout(text: &str) -> io::Result<()> {
+    let mut stdout = io::stdout().lock();
+    parts(text)
+        .try_for_each(|part| wait_for_room(&stdout).and_then(|()| stdout.write_all(part)).and_then(|()| stdout.flush()))
+}
+
+pub(super) fn to_stderr(text: &str) -> io::Result<()> {
+    let mut stderr = io::stderr().lock();
+    parts(text).try_for_each(|part| wait_for_room(&stderr).and_then(|()| stderr.write_all(part)))
+}
+
+/// Splits a text into parts that a pipe with any room takes at once.
+fn parts(text: &str) -> impl Iterator<Item = &[u8]> {
+    text.as_bytes().chunks(if cfg!(target_os = "linux") { 4_096 } else { 512 })
+}
+
+/// Fails if a signal has arrived, and the reader then takes nothing for two seconds.
+#[cfg(unix)]
+fn wait_for_room(stream: &impl std::os::fd::AsFd) -> io::Result<()> {
+    use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
+
+    use nix::errno::Errno;
+    use nix::poll::{PollFd, PollFlags, poll};
+
+    const POLL_MS: u8 = 100;
+    const POLLS_AFTER_SIGNAL: u8 = 20;
+    /// The polls without room since a signal. Both streams share them, because they may be the same pipe.
+    static STALLED_POLLS: AtomicU8 = AtomicU8::new(0);
+    loop {
+        match poll(&mut [PollFd::new(stream.as_fd(), PollFlags::POLLOUT)], POLL_MS) {
+            Ok(0) | Err(Errno::EINTR) if !super::signals::has_arrived() => {}
+            Ok(0) | Err(Errno::EINTR) if STALLED_POLLS.load(Relaxed) < POLLS_AFTER_SIGNAL => {
+                STALLED_POLLS.fetch_add(1, Relaxed);
+            }
+            Ok(0) | Err(Errno::EINTR) => return Err(io::Error::other("interrupted while nobody was reading it")),
+            // The write reports any other error.
+            _ => {
+                STALLED_POLLS.store(0, Relaxed);
+                return Ok(());
+            }
+        }
+    }
+}
+
+#[cfg(not(unix))]
+fn wait_for_room<Stream>(_: &Stream) -> io::Result<()> {
+    Ok(())
+}
