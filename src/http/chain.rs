@@ -8,8 +8,9 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{NumberParam, Problem, Problems};
 use super::clients::HttpCaller;
+use super::cut_off::incomplete;
 use super::waiting::{TimeoutParams, Within};
-use crate::client::json::{BlockJson, EntryJson};
+use crate::client::json::{BlockJson, EntryJson, GapsJson};
 use crate::ledger;
 use crate::types::{Height, NodeId, Seq};
 
@@ -43,6 +44,9 @@ pub(super) struct ChainPage {
     /// The value of `from` for the next page; `null` at the end of the chain.
     #[schema(required)]
     next: Option<Height>,
+    /// Present if the node that answered may lack blocks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<GapsJson>,
 }
 
 /// Maximum number of entries in a response with several blocks, or in one part of a stream. A single block may have
@@ -87,7 +91,8 @@ pub(super) async fn get_blocks(
         blocks.push(BlockJson::from(&client.genesis(pages.node(), within_ms.0).await?.told));
     }
     blocks.extend(found.iter().map(|block| BlockJson::from(&**block)));
-    Ok(web::Json(ChainPage { blocks, height, next }))
+    let incomplete = incomplete(&client, pages.node()).await;
+    Ok(web::Json(ChainPage { blocks, height, next, incomplete }))
 }
 
 /// Returns a block.
@@ -113,10 +118,10 @@ pub(super) async fn get_block(
         Some(block) => Ok(web::Json(BlockJson::from(&**block))),
         None => {
             let end = pages.height().unwrap_or_default();
-            Err(Problem::not_found(
-                "unknown_block",
-                format!("there is no block {height}: the chain has the height {end}"),
-            ))
+            let gaps = client.chain_gaps(pages.node()).await;
+            let doubt = gaps.map(|gaps| format!("; but {}", gaps.text(gaps.node))).unwrap_or_default();
+            let message = format!("there is no block {height}: the chain has the height {end}{doubt}");
+            Err(Problem::not_found("unknown_block", message))
         }
     }
 }

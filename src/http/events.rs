@@ -31,7 +31,7 @@ use super::feed::{BlockFeed, Numbered, POLL_INTERVAL, READ_TIMEOUT};
 use super::half_closed::SocketWatch;
 use super::place::BankMark;
 use super::till::PathAccount;
-use crate::client::json::StatementEntryJson;
+use crate::client::json::{GapsJson, StatementEntryJson};
 use crate::types::{AccountId, Height};
 use crate::wire::client::{CallBody, State, StatementQuery};
 
@@ -47,7 +47,7 @@ const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// The limit for open streams, and the data that they share.
 pub(super) struct Streams {
     slots: Arc<Semaphore>,
-    feed: BlockFeed,
+    pub(super) feed: BlockFeed,
     mark: BankMark,
     monitor: Watched,
 }
@@ -84,7 +84,8 @@ struct Event {
     id: String,
     /// Kind of the event: `block`, `entry` or `position`.
     event: String,
-    /// A `Block`, a `StatementEntry`, or the `height` or `number` of the last one, as JSON on one line.
+    /// A `Block`, a `StatementEntry`, or the `height` or `number` of the last one, as JSON on one line. A
+    /// position has `incomplete` while the node is cut off, and is sent whenever that changes.
     data: String,
 }
 
@@ -222,6 +223,8 @@ struct OpenStream {
     /// Events that were read, and are not sent yet.
     ready: VecDeque<Bytes>,
     last_sent: Instant,
+    /// Set while the node is cut off, so that a lack of events means nothing.
+    incomplete: Option<GapsJson>,
 }
 
 /// The entries of an account that follow the last event of a stream.
@@ -294,8 +297,15 @@ impl EventSource {
         }
     }
 
+    /// Returns the gaps of the node if it is cut off. A node that is only behind sends the missing events soon.
+    async fn incomplete(&self) -> Option<GapsJson> {
+        let gaps = self.server_state.streams.feed.gaps().await.filter(|gaps| gaps.is_cut_off)?;
+        GapsJson::of(gaps.node, Some(&gaps.told))
+    }
+
     async fn stream(self, request: &HttpRequest, last: u64, of: StreamSubject) -> Result<HttpResponse, Problem> {
         let is_known = self.has_event(last, of).await?;
+        let incomplete = self.incomplete().await;
         let mut open = OpenStream {
             source: self,
             of,
@@ -304,6 +314,7 @@ impl EventSource {
             scanned_height: 0,
             ready: VecDeque::new(),
             last_sent: Instant::now(),
+            incomplete,
         };
         // With its position, a client that disconnects before the first block or entry misses none.
         open.ready.push_back(open.position());
@@ -326,7 +337,11 @@ impl OpenStream {
             StreamSubject::Blocks => "height",
             StreamSubject::Account(_) => "number",
         };
-        event("position", id, &json!({ field: self.last }))
+        let mut data = json!({ field: self.last });
+        if let Some(incomplete) = &self.incomplete {
+            data["incomplete"] = json!(incomplete);
+        }
+        event("position", id, &data)
     }
 
     fn events(self) -> impl Stream<Item = Result<Bytes, Problem>> {
@@ -385,7 +400,9 @@ impl OpenStream {
                         Err(problem) => return Err(problem),
                     }
                 }
-                if self.last_sent.elapsed() >= HEARTBEAT_INTERVAL {
+                let was_incomplete = self.incomplete.is_some();
+                self.incomplete = self.source.incomplete().await;
+                if was_incomplete != self.incomplete.is_some() || self.last_sent.elapsed() >= HEARTBEAT_INTERVAL {
                     self.last_sent = Instant::now();
                     return Ok(self.position());
                 }

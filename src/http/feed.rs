@@ -14,6 +14,7 @@ use super::chain::limit_entries;
 use super::clients::HttpCaller;
 use super::events::event;
 use crate::client::json::BlockJson;
+use crate::client::{FromNode, Gaps};
 use crate::types::Height;
 
 /// Interval between two reads of the chain's height.
@@ -30,9 +31,16 @@ pub(super) type Numbered = (u64, Bytes);
 
 pub(super) struct BlockFeed {
     monitor: Watched,
-    /// The height of the chain, and when it was read.
-    tip: Mutex<Option<(Instant, u64)>>,
+    end: Mutex<Option<ChainEnd>>,
     recent: Mutex<RecentBlocks>,
+}
+
+/// The end of the node's chain, at some moment.
+#[derive(Clone)]
+struct ChainEnd {
+    read_at: Instant,
+    height: u64,
+    gaps: Option<FromNode<Gaps>>,
 }
 
 /// Cached blocks, in height order without gaps.
@@ -69,18 +77,27 @@ impl RecentBlocks {
 
 impl BlockFeed {
     pub(super) fn new(monitor: Watched) -> Self {
-        Self { monitor, tip: Mutex::default(), recent: Mutex::default() }
+        Self { monitor, end: Mutex::default(), recent: Mutex::default() }
     }
 
     /// Returns the height of the node's chain. It may be outdated by [`POLL_INTERVAL`].
     pub(super) async fn height(&self) -> Result<u64, Problem> {
-        let mut tip = self.tip.lock().await;
-        if let Some((_, height)) = tip.filter(|(since, _)| since.elapsed() < POLL_INTERVAL) {
-            return Ok(height);
+        Ok(self.end().await?.height)
+    }
+
+    /// Returns why the node's chain may lack blocks. That may be outdated by [`POLL_INTERVAL`].
+    pub(super) async fn gaps(&self) -> Option<FromNode<Gaps>> {
+        self.end().await.ok()?.gaps
+    }
+
+    async fn end(&self) -> Result<ChainEnd, Problem> {
+        let mut end = self.end.lock().await;
+        if let Some(end) = end.as_ref().filter(|end| end.read_at.elapsed() < POLL_INTERVAL) {
+            return Ok(end.clone());
         }
         let status = (self.monitor)().status().await.map_err(|error| Problem::busy(error.to_string()))?;
-        *tip = Some((Instant::now(), status.height.0));
-        Ok(status.height.0)
+        let gaps = Gaps::of_chain(&status).map(|told| FromNode { node: status.node, told });
+        Ok(end.insert(ChainEnd { read_at: Instant::now(), height: status.height.0, gaps }).clone())
     }
 
     /// Returns the next blocks after `last`, or none if the chain ends there.

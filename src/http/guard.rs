@@ -129,6 +129,7 @@ pub(super) async fn check(
         response = next.call(request) => response?,
         problem = socket.crowded_out(&guard.half_closed) => return Err(problem.into()),
     };
+    super::cut_off::add_header(&mut response).await;
     if let Some(audited) = &mut audited {
         audited.status = Some(response.status());
         audited.has_account_data = response.response().extensions().contains::<HasAccountData>();

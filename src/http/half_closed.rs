@@ -3,14 +3,11 @@
 //! Such a client may wait for its response, as `nc -N` does, or it may be gone: TCP shows the same for both. So the
 //! server answers it, but limits the number of such requests that wait, because others need their slots.
 
-use std::any::Any;
 use std::mem::MaybeUninit;
 use std::rc::Rc;
 use std::time::Duration;
 
-use actix_tls::accept::rustls_0_23::TlsStream;
 use actix_web::HttpRequest;
-use actix_web::dev::Extensions;
 use actix_web::http::StatusCode;
 use socket2::{SockRef, Socket};
 use tokio::net::TcpStream;
@@ -30,11 +27,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 pub(super) struct SocketWatch(Option<Rc<Socket>>);
 
 impl SocketWatch {
-    /// Adds a watch to the data of a new connection.
-    pub(super) fn attach(connection: &dyn Any, data: &mut Extensions) {
-        let secured = connection.downcast_ref::<TlsStream<TcpStream>>().map(|stream| stream.get_ref().0);
-        let stream = secured.or_else(|| connection.downcast_ref());
-        data.insert(Self(stream.and_then(|stream| SockRef::from(stream).try_clone().ok()).map(Rc::new)));
+    pub(super) fn new(socket: &TcpStream) -> Self {
+        Self(SockRef::from(socket).try_clone().ok().map(Rc::new))
     }
 
     pub(super) fn of(request: &HttpRequest) -> Self {

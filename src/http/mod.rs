@@ -14,6 +14,7 @@ mod body;
 mod cancel;
 mod chain;
 mod clients;
+mod cut_off;
 mod debts;
 mod demo;
 mod events;
@@ -39,6 +40,7 @@ mod queries;
 mod refunds;
 mod report;
 mod schedules;
+mod server;
 mod states;
 mod tables;
 mod till;
@@ -54,14 +56,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix_web::dev::{Server, ServerHandle};
+use actix_web::dev::ServerHandle;
 use actix_web::middleware::from_fn;
-use actix_web::{App, HttpServer, web};
+use actix_web::{App, web};
 use utoipa_actix_web::AppExt as _;
 
 use self::clients::Clients;
 use self::pool::ClientPool;
-use crate::actors::listener::files_max;
 use crate::client::OwnNode;
 use crate::node::demo::Orders;
 use crate::node::monitor::Monitor;
@@ -111,7 +112,8 @@ impl Http {
         let site = monitor().node();
         let watched = monitor.clone();
         let own_node: OwnNode = Arc::new(move |node, shortcut| Box::pin(watched().take_shortcut(node, shortcut)));
-        let pool = ClientPool::new(clients_at.into_iter().map(|at| local_address(at).to_string()).collect(), own_node);
+        let nodes_at = clients_at.into_iter().map(|at| local_address(at).to_string()).collect();
+        let pool = ClientPool::new(nodes_at, own_node, cut_off::seen_height(monitor.clone()));
         let server_state = web::Data::new(ServerState {
             clients: Clients::new(pool, access.clone()),
             streams: events::Streams::new(monitor.clone()),
@@ -122,7 +124,8 @@ impl Http {
         });
         let guard = web::Data::new(guard::Guard::new(access.clone()));
         let api = web::Data::new(openapi::document());
-        let mut server = HttpServer::new(move || {
+        let tls = access.as_ref().map(Access::for_browsers).transpose()?;
+        let server = server::serve(listeners, tls, move || {
             App::new()
                 .into_utoipa_app()
                 .configure(routes)
@@ -138,23 +141,7 @@ impl Http {
                 .app_data(web::QueryConfig::default().error_handler(answer::wrong_query))
                 .default_service(web::to(openapi::reject_unmatched))
                 .wrap(from_fn(guard::check))
-        })
-        // A single thread is enough, because it only reads and writes JSON.
-        .workers(1)
-        .max_connections(connections(files_max()))
-        .client_request_timeout(HEAD_WITHIN)
-        .keep_alive(QUIET_MAX)
-        .shutdown_timeout(SHUTDOWN_TIMEOUT_S)
-        .h1_allow_half_closed(true)
-        .on_connect(half_closed::SocketWatch::attach)
-        .disable_signals();
-        for listener in listeners {
-            server = match &access {
-                Some(access) => server.listen_rustls_0_23(listener, access.for_browsers()?)?,
-                None => server.listen(listener)?,
-            };
-        }
-        let server: Server = server.run();
+        })?;
         let handle = server.handle();
         actix_rt::spawn(server);
         Ok(Self { handle, address })

@@ -12,7 +12,7 @@ use super::body::Body;
 use super::clients::HttpCaller;
 use super::units::check_unambiguous;
 use super::waiting::{TimeoutParams, Within};
-use crate::client::json::{Digits, MemberJson, SettledJson, StatusJson, UnitJson, Units};
+use crate::client::json::{Digits, GapsJson, MemberJson, SettledJson, StatusJson, UnitJson, Units};
 use crate::client::{ClientError, Concern, NodeError};
 use crate::types::{AccountId, Amount, Height, NodeId};
 use crate::wire::client::FailureCode;
@@ -170,6 +170,9 @@ pub(super) struct MemberList {
     members: BTreeMap<String, MemberJson>,
     /// The node that answered.
     node: NodeId,
+    /// Present if the node that answered may lack blocks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<GapsJson>,
 }
 
 /// Lists the nodes of the bank, nodes that have left it, and nodes that want to join it.
@@ -183,9 +186,11 @@ pub(super) async fn get_members(
     caller: HttpCaller,
     timeout: web::Query<TimeoutParams>,
 ) -> Result<web::Json<MemberList>, Problem> {
-    let reply = caller.client().await?.members(timeout.within_ms.0).await?;
+    let client = caller.client().await?;
+    let reply = client.members(timeout.within_ms.0).await?;
+    let incomplete = super::cut_off::incomplete(&client, Some(reply.node)).await;
     let members = reply.told.iter().map(|member| (member.node.to_string(), MemberJson::from(member))).collect();
-    Ok(web::Json(MemberList { members, node: reply.node }))
+    Ok(web::Json(MemberList { members, node: reply.node, incomplete }))
 }
 
 /// The result of a change of the bank's nodes.

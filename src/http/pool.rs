@@ -73,14 +73,14 @@ impl PartialEq for Login {
 }
 
 impl ClientPool {
-    pub(super) fn new(nodes_at: Vec<String>, own_node: OwnNode) -> Arc<Self> {
+    pub(super) fn new(nodes_at: Vec<String>, own_node: OwnNode, seen: Arc<AtomicU64>) -> Arc<Self> {
         Arc::new(Self {
             nodes_at,
             own_node,
             idle: Mutex::default(),
             shared: Mutex::default(),
             permits: Semaphore::new(OWN_CLIENTS_MAX).into(),
-            seen: Arc::default(),
+            seen,
         })
     }
 

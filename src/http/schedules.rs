@@ -16,7 +16,7 @@ use super::pool::Borrowed;
 use super::till::PathAccount;
 use super::units::check_unambiguous;
 use super::waiting::{SettleParams, TimeoutParams};
-use crate::client::json::{OutcomeJson, RuleJson, Units};
+use crate::client::json::{GapsJson, OutcomeJson, RuleJson, Units};
 use crate::client::{AccountChange, Order};
 use crate::ledger::{Details, End, ExpiryRule, Refill, Wait, ZoneName};
 use crate::types::{AccountId, NodeId, ShortName, TransferId};
@@ -46,6 +46,9 @@ pub(super) struct NewRule {
 pub(super) struct RuleList {
     /// The rules. Of those that cover an account, the one with the longest beginning counts.
     rules: Vec<RuleJson>,
+    /// Present if the node that answered may lack blocks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<GapsJson>,
 }
 
 /// Lists the rules by which accounts expire.
@@ -59,8 +62,10 @@ pub(super) async fn get_rules(
     caller: HttpCaller,
     timeout: web::Query<TimeoutParams>,
 ) -> Result<web::Json<RuleList>, Problem> {
-    let rules = caller.client().await?.expiry_rules(timeout.within_ms.0).await?;
-    Ok(web::Json(RuleList { rules: rules.iter().map(RuleJson::from).collect() }))
+    let client = caller.client().await?;
+    let rules = client.expiry_rules(timeout.within_ms.0).await?;
+    let incomplete = super::cut_off::incomplete(&client, None).await;
+    Ok(web::Json(RuleList { rules: rules.iter().map(RuleJson::from).collect(), incomplete }))
 }
 
 /// Sets the rule by which some accounts expire. It replaces an earlier one with the same `accounts`.
@@ -82,7 +87,7 @@ pub(super) async fn set_rule(
     rule.zone = zone_name(zone)?.unwrap_or_default();
     rule.grace_ms = grace_ms.unwrap_or(rule.grace_ms);
     caller.client().await?.set_expiry_rule(rule.clone(), timeout.within_ms.0).await.map_err(not_possible)?;
-    Ok(web::Json(RuleList { rules: vec![RuleJson::from(&rule)] }))
+    Ok(web::Json(RuleList { rules: vec![RuleJson::from(&rule)], incomplete: None }))
 }
 
 /// The outcomes of a change of an account.

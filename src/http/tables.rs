@@ -165,7 +165,7 @@ pub(super) fn attachment(name: &str, node: NodeId, gaps: Option<&Gaps>) -> HttpR
     response.insert_header((CONTENT_TYPE, "text/csv; charset=utf-8"));
     response.insert_header((CONTENT_DISPOSITION, format!("attachment; filename=\"{name}.csv\"")));
     if let Some(gaps) = gaps {
-        response.insert_header(("paxbank-incomplete", gaps.text(node)));
+        response.insert_header((super::cut_off::INCOMPLETE, gaps.text(node)));
     }
     response
 }

@@ -1,12 +1,15 @@
 //! Tests of the answers about other people's money, and of clients that misuse the ids of others.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use paxos_banking::client::{Client, Outcome};
 use paxos_banking::ledger::{Request, Wait};
 use paxos_banking::types::{Amount, TransferId};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::time::Instant;
 
 use crate::access::identities::SecuredBank;
@@ -131,4 +134,31 @@ async fn reading_the_cached_data_of_the_page_is_audited() {
         assert!(began.elapsed() < PATIENCE, "{}", known.bank.nodes["A"].log());
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
+}
+
+#[tokio::test]
+async fn a_client_that_half_closes_its_tls_connection_gets_its_answer() {
+    let known = bank().await;
+    let http = http_as(&known, "payer").await;
+    let address = http.at.strip_prefix("https://").unwrap();
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add(CertificateDer::from_pem_file(known.file("bank.pem")).unwrap()).unwrap();
+    let config = rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let socket = tokio::net::TcpStream::connect(address).await.unwrap();
+    let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
+    let mut stream = connector.connect("127.0.0.1".try_into().unwrap(), socket).await.unwrap();
+    let body = transfer("A", "B", 1).to_string();
+    let request = format!(
+        "POST /v1/transfers?wait=settled HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {}\r\n\
+         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+        token("payer"),
+        body.len()
+    );
+    stream.write_all(request.as_bytes()).await.unwrap();
+    stream.flush().await.unwrap();
+    // The socket is closed below TLS, which sends no `close_notify`.
+    stream.get_mut().0.shutdown().await.unwrap();
+    let mut response = String::new();
+    drop(stream.read_to_string(&mut response).await);
+    assert!(response.starts_with("HTTP/1.1 200") && response.contains("approved"), "{response}");
 }

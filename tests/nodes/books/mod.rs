@@ -1,8 +1,10 @@
 //! Statements, lists, feeds and webhooks.
 
+mod backups;
 mod feed;
 mod followed_commands;
 mod followers;
+mod incomplete;
 mod pages;
 mod sales;
 mod statements;
