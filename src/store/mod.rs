@@ -461,7 +461,7 @@ fn settings_advice(settings: &[UnsafeSetting]) -> &'static str {
         }
         Some("redis_mode") => {
             "this is the port of a Sentinel, which holds no data; give the address of the master. Let no Sentinel promote \
-             its replicas: they may lack the latest writes"
+             its replicas: they may lack the latest writes, even those that they have confirmed"
         }
         Some("redis_version" | "cluster_enabled") => "give the address of another Redis",
         _ => "then start the node again",

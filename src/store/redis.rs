@@ -14,6 +14,7 @@
 //! | `SERVER-REFUSED-{node}` | stream, ids `{record number}-0` | remembered refusals |
 //! | `SERVER-STATE-{node}` | stream, ids `{part number}-0` | the last checkpoint |
 //! | `SERVER-PAXOS-{node}` | hash | single values, such as the epoch (the owner) and the head (the last write) |
+//! | `SERVER-SETTINGS-{node}` | hash | of a shop: a copy of the settings that its voters have sent |
 //!
 //! Each change is one script. Redis runs no other command meanwhile, and the script checks everything before its first
 //! change.
@@ -33,16 +34,20 @@ mod address;
 mod advice;
 mod archived;
 mod connection;
+mod failover;
 mod files;
 mod info;
 mod look;
 mod replicas;
 mod safety;
+#[cfg(feature = "cli")]
+mod settings;
 mod tls;
 
 pub use address::{RedisAddress, RedisCredentials, RedisPlace};
 pub use archived::ArchivedRedis;
 use connection::{CallKind, RedisConnection, code};
+use failover::Watchers;
 use replicas::REPLICA_TIMEOUT;
 pub use safety::RedisMemory;
 pub use tls::{RedisTls, RedisTlsError};
@@ -81,6 +86,8 @@ pub struct RedisStore {
     is_read_only: bool,
     /// Number of replicas that must have a write on disk before it counts as durable.
     replicas: u8,
+    /// The replicas and subscribers of the server at the last check.
+    watchers: Watchers,
 }
 
 impl RedisStore {
@@ -105,8 +112,17 @@ impl RedisStore {
         let keys = PREFIXES.map(|prefix| format!("{prefix}{node}"));
         let connection = None;
         let warned = is_read_only;
-        let mut store =
-            Self { address, node, keys, connection, warned, unconfirmed_epoch: None, is_read_only, replicas: 0 };
+        let mut store = Self {
+            address,
+            node,
+            keys,
+            connection,
+            warned,
+            unconfirmed_epoch: None,
+            is_read_only,
+            replicas: 0,
+            watchers: Watchers::default(),
+        };
         let mut connection = store.new_connection()?;
         connection.check_log_persists(&store.address, &mut store.warned)?;
         store.connection = Some(connection);
@@ -265,6 +281,7 @@ impl Store for RedisStore {
         // the server is checked again before the next write.
         if let Some(mut connection) = self.connection.take() {
             connection.check_again(&self.address, &mut self.warned)?;
+            self.warn_of_failover(&mut connection)?;
             self.connection = Some(connection);
         }
         // Only a write shows whether the replicas follow, so the same epoch is written again.

@@ -176,11 +176,11 @@ fn a_server_whose_memory_is_full_is_known_before_a_write_fails() {
 #[test]
 fn a_server_whose_settings_cannot_be_read_is_refused() {
     let server = RedisServer::start_with(&["--rename-command", "CONFIG", ""]);
-    let message = expect_unsafe(open(&server.address_unix()), "appendonly");
+    let message = expect_unsafe(open(&server.address_unix()), "appendfsync");
     assert!(message.contains("unreadable (ERR unknown command"), "{message}");
     let fixture = RedisFixture::new();
     fixture.server.cli(&["ACL", "SETUSER", "default", "-config"]);
-    let message = expect_unsafe(open(&fixture.server.address_unix()), "appendonly");
+    let message = expect_unsafe(open(&fixture.server.address_unix()), "appendfsync");
     assert!(message.contains("NOPERM"), "{message}");
     let accepting = RedisAddress { accept_unsafe: true, ..fixture.server.address_unix().parse().unwrap() };
     assert!(RedisStore::open(accepting, node("A")).is_ok());

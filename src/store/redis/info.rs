@@ -38,6 +38,15 @@ impl<'a> Info<'a> {
         self.get("aof_enabled") == "1"
     }
 
+    /// Returns the value of a setting, if it is one of the few that `INFO` shows.
+    pub(super) fn setting(&self, name: &str) -> Option<&'a str> {
+        match name {
+            "appendonly" => self.0.contains_key("aof_enabled").then(|| if self.has_log() { "yes" } else { "no" }),
+            "maxmemory-policy" => self.0.get("maxmemory_policy").copied(),
+            _ => None,
+        }
+    }
+
     /// Returns the configuration file that the server was started with.
     pub(super) fn configuration(&self) -> Option<&'a str> {
         Some(self.get("config_file")).filter(|file| !file.is_empty())

@@ -13,6 +13,7 @@ use tracing::warn;
 use super::address::RedisAddress;
 use super::advice::{OldLog, RedisServer, UnloadedFile};
 use super::connection::{RedisConnection, TRANSIENT_CODES, code, connection_error, error_text};
+use super::failover::Watchers;
 use super::files::{LOG, LOG_PARTS, SNAPSHOT, ServerFiles, StoreProgress, are_files_local, stores_in};
 use super::info::Info;
 use crate::store::address::IN_PROGRESS_SUFFIX;
@@ -45,6 +46,7 @@ pub(super) struct RedisState {
     role_changes: u64,
     /// True if the next start of the server will not use the log.
     loses_log_at_restart: bool,
+    pub(super) watchers: Watchers,
 }
 
 /// Memory of a Redis in bytes.
@@ -71,6 +73,7 @@ impl RedisConnection {
             settings_changed: info.settings_changed(),
             role_changes: info.role_changes(),
             loses_log_at_restart: info.loses_log_at_restart(),
+            watchers: Watchers::of(&info),
         };
         self.check_settings(address, &info, warned)?;
         if address.database != 0 {
@@ -93,6 +96,7 @@ impl RedisConnection {
         let output = self.info(address)?;
         let info = Info::parse(&output);
         let last = &mut self.last_state;
+        last.watchers = Watchers::of(&info);
         let has_changed = last.settings_changed != info.settings_changed() || last.role_changes != info.role_changes();
         if !info.is_rewriting() {
             last.settings_changed = info.settings_changed();
@@ -207,14 +211,15 @@ impl RedisConnection {
         for (name, needed) in SETTINGS {
             let unsafe_setting = |found| UnsafeSetting { name: name.to_owned(), found, needed: needed.to_owned() };
             match self.setting(name) {
-                Ok(Some(value)) if value == needed => {}
-                Ok(value) => settings.push(unsafe_setting(value.unwrap_or_else(|| "missing".to_owned()))),
+                Ok(value) => match value.as_deref().or(info.setting(name)) {
+                    Some(value) if value == needed => {}
+                    value => settings.push(unsafe_setting(value.unwrap_or("missing").to_owned())),
+                },
                 Err(error) if code(&error).is_some_and(|code| !TRANSIENT_CODES.contains(&code)) => {
                     let message = error_text(&error);
-                    settings.push(unsafe_setting(format!("unreadable ({message})")));
                     // The server will not show the other settings either.
                     let advice = self.server(address, info).show_settings(&message);
-                    return Ok(Some(with_advice(address, settings, &advice)));
+                    return Ok(Some(with_advice(address, settings_without_config(info, &message), &advice)));
                 }
                 Err(error) => return Err(connection_error(address, &error)),
             }
@@ -367,6 +372,18 @@ impl RedisConnection {
 #[allow(clippy::disallowed_methods, reason = "a store may block behind its seam, and no simulation has a Redis")]
 fn pause() {
     std::thread::sleep(REWRITE_PAUSE);
+}
+
+/// Returns the settings that `INFO` shows to be wrong, and then the first that it does not show. `refusal` is the
+/// server's reply to `CONFIG`.
+fn settings_without_config(info: &Info<'_>, refusal: &str) -> Vec<UnsafeSetting> {
+    let setting =
+        |(name, needed): (&str, &str), found| UnsafeSetting { name: name.into(), found, needed: needed.into() };
+    let wrong = SETTINGS.into_iter().filter_map(|(name, needed)| {
+        info.setting(name).filter(|found| *found != needed).map(|found| setting((name, needed), found.to_owned()))
+    });
+    let hidden = SETTINGS.into_iter().find(|(name, _)| info.setting(name).is_none());
+    wrong.chain(hidden.map(|hidden| setting(hidden, format!("unreadable ({refusal})")))).collect()
 }
 
 /// Returns the error for a server that will be ready soon, or advice if its log cannot be written.

@@ -2,6 +2,7 @@
 
 mod archives;
 mod disks;
+mod failovers;
 mod failures;
 mod logs;
 pub mod replicas;

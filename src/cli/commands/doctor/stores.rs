@@ -90,9 +90,14 @@ fn warn_of_accounts_named_like_parts(subject: &str, path: &Path, audit: &Audit, 
 }
 
 fn check_redis(subject: &str, address: &RedisAddress, replicas: u8, findings: &mut CheckResults) {
-    match RedisStore::fault(address) {
-        Ok(None) => findings.ok(subject, "answers, and keeps what it acknowledged"),
-        Ok(Some(fault)) => findings.problem(subject, fault.to_string(), None),
+    let checked =
+        RedisStore::fault(address).and_then(|fault| Ok((fault, RedisStore::failover_risks(address, replicas)?)));
+    match checked {
+        Ok((None, risks)) if risks.is_empty() => findings.ok(subject, "answers, and keeps what it acknowledged"),
+        Ok((fault, risks)) => {
+            fault.into_iter().for_each(|fault| findings.problem(subject, fault.to_string(), None));
+            risks.into_iter().for_each(|risk| findings.warning(subject, risk, None));
+        }
         Err(error) => return findings.problem(subject, store_error_text(&error), None),
     }
     check_redis_memory(subject, address, findings);

@@ -1,0 +1,49 @@
+//! Tests of the warnings about a Redis whose place another server may take.
+
+use std::process::Stdio;
+
+use tokio::process::Command;
+
+use crate::common::bank::Bank;
+use crate::common::redis::RedisServer;
+
+const SAFE: &str = "keeps what it acknowledged";
+
+async fn doctor(redis: &RedisServer, flags: &[&str]) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_paxbank"));
+    command.args(["doctor", "--store", &redis.address_tcp()]).args(flags).env_remove("PAXBANK_NODES");
+    String::from_utf8(command.output().await.unwrap().stdout).unwrap()
+}
+
+#[tokio::test]
+async fn node_and_doctor_warn_of_a_replica_that_is_not_awaited_and_of_a_sentinel() {
+    let mut bank = Bank::prepared_on(&["A"], 100).await;
+    bank.run("A").await;
+    let (node, redis) = (&bank.nodes["A"], &bank.redis["A"]);
+    assert!(doctor(redis, &[]).await.contains(SAFE));
+
+    let port = redis.port().to_string();
+    let _replica = RedisServer::start_with(&["--replicaof", "127.0.0.1", &port]);
+    let unawaited = "replicas connected: 1, but --redis-replicas is 0";
+    node.logged(unawaited).await;
+    let said = doctor(redis, &[]).await;
+    assert!(said.contains(unawaited) && !said.contains(SAFE) && !said.contains("Sentinel"), "{said}");
+
+    let settings = redis.path().join("sentinel.conf");
+    let own_port = crate::common::redis::free_port();
+    std::fs::write(&settings, format!("bind 127.0.0.1\nport {own_port}\nsentinel monitor bank 127.0.0.1 {port} 1\n"))
+        .unwrap();
+    let mut sentinel = Command::new("redis-server");
+    let _sentinel = sentinel.arg(settings).arg("--sentinel").stdout(Stdio::null()).kill_on_drop(true).spawn().unwrap();
+    node.logged("a Sentinel watches it").await;
+    let said = doctor(redis, &["--redis-replicas", "1"]).await;
+    assert!(said.contains("a Sentinel watches it") && !said.contains(unawaited) && !said.contains(SAFE), "{said}");
+}
+
+#[tokio::test]
+async fn without_config_the_settings_are_read_from_info() {
+    let settings = ["--rename-command", "CONFIG", "", "--appendonly", "no", "--maxmemory-policy", "allkeys-lru"];
+    let said = doctor(&RedisServer::start_with(&settings), &[]).await;
+    let findings = ["appendonly is no", "maxmemory-policy is allkeys-lru", "appendfsync is unreadable"];
+    assert!(findings.iter().all(|finding| said.contains(finding)), "{said}");
+}
