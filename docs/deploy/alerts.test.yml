@@ -148,9 +148,14 @@ tests:
           - { labels: '{alertname="PaxbankBackupStale", client="backup-2"}', value: 1 }
   - interval: 1m
     input_series:
-      - series: 'paxbank_site_daily_limit_amount{site="north", unit="EUR", instance="A"}'
+      # A bank without a unit has the same labels for money and for entries.
+      - series: 'paxbank_site_entries_limit{site="north", instance="A"}'
+        values: "20000x10"
+      - series: 'paxbank_site_entries_used{site="north", instance="A"}'
+        values: "0+1x10"
+      - series: 'paxbank_site_daily_limit_amount{site="north", instance="A"}'
         values: "100x10"
-      - series: 'paxbank_site_daily_used_amount{site="north", unit="EUR", instance="A"}'
+      - series: 'paxbank_site_daily_used_amount{site="north", instance="A"}'
         values: "0+10x10"
       - series: 'paxbank_site_entries_waiting{site="north", instance="A"}'
         values: "0x9 3"

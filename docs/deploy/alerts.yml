@@ -91,8 +91,8 @@ groups:
           advice: Pay money into the float. While its site is cut off, that must come from an account there.
       - alert: PaxbankSiteNearLimit
         expr: >-
-          max by (site) (paxbank_site_entries_used / paxbank_site_entries_limit
-          or paxbank_site_daily_used_amount / paxbank_site_daily_limit_amount) >= 0.8
+          max by (site) (paxbank_site_entries_used / paxbank_site_entries_limit) >= 0.8
+          or max by (site) (paxbank_site_daily_used_amount / paxbank_site_daily_limit_amount) >= 0.8
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.site }} has used four fifths of a daily limit"
