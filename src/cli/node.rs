@@ -71,8 +71,7 @@ impl RunNode {
                 // The actors and sockets of the node have ended with the system.
                 NodeEnd::Outdated { ports, met, admitted, keep_alive: until_restarted } => {
                     if let (Some(admitted), Some(mut comeback)) = (&admitted, flags.comeback()?) {
-                        let lost_bank = flags.origin()?.cluster();
-                        comeback.begin(lost_bank, admitted.genesis.cluster())?;
+                        comeback.begin(admitted.lost_bank, admitted.genesis.cluster())?;
                     }
                     previous.admitted = admitted;
                     keep_alive = Some(until_restarted);

@@ -76,6 +76,14 @@ pub(crate) fn name_is_used_up(node: NodeId) -> String {
     format!("{node} has left the bank, and its name is not used again: give the new node another name, and add that")
 }
 
+/// Returns the advice for a node that was to be replaced, and has not asked for that.
+pub(crate) fn how_to_return(node: NodeId) -> String {
+    format!(
+        "if {node} still has its store, start it with that, because it may have unsettled approvals: after a restore, \
+         a shop needs only the voters' addresses. If the store is gone, start {node} with an empty store, and ask again"
+    )
+}
+
 /// Returns the message for an attempt to remove a limited site whose entries wait (T3).
 pub(crate) fn entries_wait(site: NodeId) -> String {
     format!("{}: raise these and let it settle, or give the entries up with --stolen", waiting_text(&[site].into()))

@@ -24,7 +24,7 @@ use crate::types::shell::paxbank;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{Failure, FailureCode, MemberStatus, ReplyBody, Status};
 use crate::wire::connect::is_dial_out;
-use crate::wire::members::{entries_wait, name_is_used_up};
+use crate::wire::members::{entries_wait, how_to_return, name_is_used_up};
 use crate::wire::version::KNOWS_VOTERS;
 
 /// The reason why a store enters the bank.
@@ -334,10 +334,13 @@ pub(super) fn refusal(View { me, nodes, members, .. }: &View<'_>, node: NodeId, 
             format!("{node} is still running (seen by {me}): only a node that has lost its store can be replaced")
         }
         MemberObjection::OldStore => {
-            format!("{node} is running with one of its earlier stores; start it with a new, empty one")
+            format!(
+                "{node} is running with one of its earlier stores; keep that for paxbank members lost, and \
+                 start it with a new, empty one"
+            )
         }
         MemberObjection::NoNewStore => {
-            format!("{me} has not seen a new store of {node} recently; start {node} with an empty store, and ask again")
+            format!("{me} has not seen a new store of {node} recently; {}", how_to_return(node))
         }
     };
     failure(if is_temporary { FailureCode::NotReady } else { FailureCode::BadCall }, text)

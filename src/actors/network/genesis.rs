@@ -1,7 +1,7 @@
 //! Gives a new shop (a site without a vote) the genesis of its bank, and the addresses of the voters (D4).
 //!
 //! The shop knows only the cluster id and one peer. It sends GENESIS_REQUEST in place of a HELLO, and gets the genesis
-//! in parts.
+//! in parts. If the bank was restored since the shop got its settings, it also gets the present id.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,8 +33,16 @@ const GENESIS_BYTES_MAX: usize = 1 << 30;
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 enum GenesisFrame {
     GenesisPart { bytes: ByteBuf },
-    GenesisEnd { voters: BTreeMap<NodeId, String> },
+    GenesisEnd(GenesisEnd),
     Refused(Refused),
+}
+
+#[derive(Serialize, Deserialize)]
+struct GenesisEnd {
+    voters: BTreeMap<NodeId, String>,
+    /// The id of the bank, if the request has named an earlier one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    restored: Option<Hash>,
 }
 
 /// Fetches the genesis of the bank `cluster` for the node `me` from a peer.
@@ -52,17 +60,18 @@ pub(crate) async fn fetch_genesis(
     let mut connection = Connection::dial(peer, address, access, true, NetworkTiming::default()).await?;
     connection.send(&Errand::GenesisRequest { node: me, cluster }).await?;
     let mut all = Vec::new();
-    let voters = loop {
+    let GenesisEnd { voters, restored } = loop {
         match connection.read().await? {
             GenesisFrame::GenesisPart { bytes } if all.len() < GENESIS_BYTES_MAX => all.extend_from_slice(&bytes),
             GenesisFrame::GenesisPart { .. } => return Err(Ended::Refused("its genesis is too large".into()).into()),
-            GenesisFrame::GenesisEnd { voters } => break voters,
+            GenesisFrame::GenesisEnd(end) => break end,
             GenesisFrame::Refused(Refused { reason }) => {
                 return Err(Ended::RefusedByPeer(brief(&reason, REASON_MAX)).into());
             }
         }
     };
     let genesis: Genesis = codec::decode(&all).map_err(|error| Ended::from(FrameError::Malformed(error)))?;
+    let cluster = restored.unwrap_or(cluster);
     if !may_descend_from(cluster, genesis.id()) {
         return Err(Ended::Refused("it has sent the genesis of another bank".into()).into());
     }
@@ -92,7 +101,7 @@ pub(super) async fn send_genesis(
     if let Err(reason) = connection.check_identity(node) {
         return Err(connection.refuse(reason).await);
     }
-    let Some((genesis, voters)) = network.send(ReadGenesis(cluster)).await.map_err(|_| Ended::Stopping)? else {
+    let Some((genesis, end)) = network.send(ReadGenesis(cluster)).await.map_err(|_| Ended::Stopping)? else {
         return Err(connection
             .refuse(format!("this node does not belong to the bank {}; check --bank", cluster.short()))
             .await);
@@ -100,11 +109,11 @@ pub(super) async fn send_genesis(
     for part in genesis.chunks(PART_BYTES) {
         connection.send(&GenesisFrame::GenesisPart { bytes: ByteBuf::from(part) }).await?;
     }
-    connection.send(&GenesisFrame::GenesisEnd { voters }).await
+    connection.send(&GenesisFrame::GenesisEnd(end)).await
 }
 
-/// The encoded genesis, and the addresses of the voters.
-type Foundation = (Arc<Vec<u8>>, BTreeMap<NodeId, String>);
+/// The encoded genesis, and the frame that follows it.
+type Foundation = (Arc<Vec<u8>>, GenesisEnd);
 
 #[derive(ActixMessage)]
 #[rtype(result = "Option<Foundation>")]
@@ -114,7 +123,11 @@ impl Handler<ReadGenesis> for TcpNetwork {
     type Result = Option<Foundation>;
 
     fn handle(&mut self, ReadGenesis(cluster): ReadGenesis, _: &mut Context<Self>) -> Self::Result {
-        let bank = self.bank.as_ref().filter(|bank| bank.genesis.cluster() == cluster)?;
+        let bank = self.bank.as_ref()?;
+        let restored = Some(bank.genesis.cluster()).filter(|present| *present != cluster);
+        if restored.is_some() && bank.restore.earlier.iter().all(|fork| fork.cluster != cluster) {
+            return None;
+        }
         // Shops that ask at the same time share one encoded copy.
         let bytes = self.genesis_bytes.upgrade().unwrap_or_else(|| {
             let mut bytes = Vec::new();
@@ -122,6 +135,6 @@ impl Handler<ReadGenesis> for TcpNetwork {
             Arc::new(bytes)
         });
         self.genesis_bytes = Arc::downgrade(&bytes);
-        Some((bytes, self.voter_addresses()))
+        Some((bytes, GenesisEnd { voters: self.voter_addresses(), restored }))
     }
 }

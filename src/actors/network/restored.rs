@@ -48,6 +48,8 @@ enum ReturnReply {
 /// The store that a restored bank has admitted for this shop. It does not exist yet.
 #[derive(Clone)]
 pub(crate) struct AdmittedStore {
+    /// The cluster id of the store that the shop has had so far.
+    pub(crate) lost_bank: Hash,
     pub(crate) genesis: Genesis,
     pub(crate) incarnation: Incarnation,
 }
@@ -85,7 +87,9 @@ impl Handler<MetRestored> for TcpNetwork {
     type Result = ();
 
     fn handle(&mut self, MetRestored(peer, refusal): MetRestored, _: &mut Context<Self>) {
-        let Some(bank) = self.bank.as_ref().filter(|_| self.is_voter(peer) && !self.is_voter(self.me)) else { return };
+        // The restore may have named other voters. The settings of a shop that dials out name only voters.
+        let is_voter = self.is_voter(peer) || self.keeper.is_some() && self.configured.contains_key(&peer);
+        let Some(bank) = self.bank.as_ref().filter(|_| is_voter && !self.is_voter(self.me)) else { return };
         // If a majority of its voters is still connected, this bank is not lost: somebody is rehearsing a restore.
         if Voters::named(&bank.voters).are_enough(self.connections.keys()) {
             return;
@@ -94,7 +98,8 @@ impl Handler<MetRestored> for TcpNetwork {
         let advice = match self.returned {
             Some(_) => format!("Leave it running: {replace} brings it back with its unsettled sales"),
             None => format!(
-                "Start it with an empty store and --bank, and run {replace}; paxbank members lost lists its sales"
+                "Keep this store, and save its sales with paxbank members lost. Then start the node with --bank and a \
+                 further, empty store, run {replace}, and run the saved file"
             ),
         };
         let why = format!("{refusal}, says {peer}. Its sales would never be settled. {advice}");
@@ -104,13 +109,15 @@ impl Handler<MetRestored> for TcpNetwork {
         let incarnation = Incarnation(self.entropy.number());
         let peer_address = bank.peers_at.clone();
         let request = ReturnRequest { node: self.me, cluster: genesis.cluster(), store: incarnation, peer_address };
-        let voters = bank.voters.iter().flat_map(|voter| self.addresses_of(*voter).into_iter().map(|at| (*voter, at)));
+        let voters = &bank.voters | &[peer].into();
+        let voters = voters.iter().flat_map(|voter| self.addresses_of(*voter).into_iter().map(|at| (*voter, at)));
         let ask = |voter| Box::pin(request.clone().repeat(voter, self.access.clone(), self.timing));
         let requests: Vec<_> = voters.map(ask).collect();
         if !requests.is_empty() {
             self.tasks.push(Task::spawn(async move {
                 let (cluster, ..) = select_all(requests).await;
-                drop(reply_to.send(AdmittedStore { genesis: genesis.restored_as(cluster), incarnation }));
+                let lost_bank = genesis.cluster();
+                drop(reply_to.send(AdmittedStore { lost_bank, genesis: genesis.restored_as(cluster), incarnation }));
             }));
         }
     }

@@ -1,7 +1,8 @@
 //! The settings of the voters, which a shop keeps beside its store, so that it can start while its line is down (D4).
 //!
 //! They are the addresses of the voters, the certificates that these have withdrawn, and with `--access voters` their
-//! access file. The voters send them over their links, and a thread writes each change.
+//! access file. The voters send them over their links, and a thread writes each change. If the store is a Redis, that
+//! has a copy, because the node may start on another machine next time.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -11,6 +12,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
+use super::cannot_start;
 use super::flags::NodeFlags;
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
 use crate::cli::CommandFailure;
@@ -18,6 +20,8 @@ use crate::cli::certs::{read_file, write_file};
 use crate::cli::files::access_file;
 use crate::cli::files::toml_file::TomlText;
 use crate::store::durable::create_parents;
+use crate::store::{RedisStore, STORE_WAIT, StoreAddress, patiently};
+use crate::types::NodeId;
 use crate::wire::access::identity::Fingerprint;
 
 /// The value of `--access` with which a node takes the access file of the voters.
@@ -29,6 +33,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// The files with the settings of the voters.
 #[derive(Clone)]
 pub(super) struct KeptSettings {
+    node: NodeId,
     pub(super) voters: PathBuf,
     /// The copy of the access file, if the node takes that from the voters.
     pub(super) access: Option<PathBuf>,
@@ -55,7 +60,11 @@ impl NodeFlags {
         let takes_access = self.access.as_deref().is_some_and(|file| file == Path::new(FROM_VOTERS) && !file.is_file());
         let directory = self.store()?.directory().cloned().unwrap_or_default();
         let file = |name| directory.join(format!("{}.{name}", self.id));
-        let kept = KeptSettings { voters: file("voters.json"), access: takes_access.then(|| file("access.toml")) };
+        let kept = KeptSettings {
+            node: self.id,
+            voters: file("voters.json"),
+            access: takes_access.then(|| file("access.toml")),
+        };
         Ok((takes_access || self.dial_out).then_some(kept))
     }
 }
@@ -90,8 +99,31 @@ impl KeptSettings {
         self.write(&KeptVoters { addresses, ..self.read() })
     }
 
+    /// Returns the files, and their names in a Redis.
+    fn files(&self) -> impl Iterator<Item = (&'static str, &PathBuf)> {
+        [("voters", &self.voters)].into_iter().chain(self.access.as_ref().map(|file| ("access", file)))
+    }
+
+    /// Gives the files the content of their copy, if the store has one.
+    pub(super) async fn read_copy(&self, store: &StoreAddress) -> Result<(), CommandFailure> {
+        let StoreAddress::Redis(address) = store else { return Ok(()) };
+        let copy = patiently(STORE_WAIT, || RedisStore::read_settings(address, self.node)).await;
+        let copy = copy.map_err(|error| cannot_start(&error))?;
+        let mut copied = self.files().filter_map(|(name, file)| Some((file, copy.get(name)?)));
+        copied.try_for_each(|(file, text)| update(file, text)).map_err(CommandFailure::usage)
+    }
+
+    fn write_copy(&self, store: &StoreAddress) -> Result<(), String> {
+        let StoreAddress::Redis(address) = store else { return Ok(()) };
+        let mut texts = Vec::new();
+        for (name, file) in self.files() {
+            texts.extend(read_file(file)?.map(|saved| (name, saved.text)));
+        }
+        RedisStore::write_settings(address, self.node, &texts).map_err(|error| error.to_string())
+    }
+
     /// Starts a thread that writes the settings which the voters send, until the returned sender is dropped.
-    pub(super) fn start_keeper(self) -> Result<mpsc::Sender<ToldSettings>, CommandFailure> {
+    pub(super) fn start_keeper(self, store: StoreAddress) -> Result<mpsc::Sender<ToldSettings>, CommandFailure> {
         let (sender, news) = mpsc::channel();
         let keep_all = move || {
             let mut unwritten = None;
@@ -102,8 +134,8 @@ impl KeptSettings {
                     Err(RecvTimeoutError::Timeout) => {}
                     Err(RecvTimeoutError::Disconnected) => return,
                 }
-                match unwritten.as_ref().map(|told| self.keep(told)) {
-                    Some(Err(why)) => warn!("{why}; the new settings of the voters are not in force; retrying"),
+                match unwritten.as_ref().map(|told| self.keep(told).and_then(|()| self.write_copy(&store))) {
+                    Some(Err(why)) => warn!("{why}; the new settings of the voters are not kept; retrying"),
                     _ => unwritten = None,
                 }
             }

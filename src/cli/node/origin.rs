@@ -1,5 +1,8 @@
 //! Finds the bank that a node belongs to, and prepares its store for it: the bank of a genesis, or a restored one (B2,
 //! B3).
+//!
+//! The settings of a shop may name its bank as it was before or after a restore. The shop's store says which of the two
+//! it is in, and with an empty store the voters do (B8).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -111,6 +114,13 @@ impl BankOrigin {
         }
     }
 
+    /// Lets a shop start with a store that differs from its settings only by a restore. `owner` is the result of
+    /// [`check_owner`].
+    pub(super) fn accept_store(&self, flags: &NodeFlags, owner: Result<(), StoreError>) -> Result<(), StoreError> {
+        let follows_store = flags.dial_out && matches!(self, Self::Id(..) | Self::Voters(_));
+        owner.or_else(|error| if follows_store && is_a_restore_apart(&error) { Ok(()) } else { Err(error) })
+    }
+
     /// Describes the bank for an error about a store of another one.
     pub(super) fn describe(&self) -> String {
         match self {
@@ -132,19 +142,25 @@ impl BankOrigin {
     ) -> Result<Genesis, CommandFailure> {
         let me = flags.id;
         let cluster = self.cluster();
-        let mut read = || check_owner(store, me, cluster).and_then(|()| content_of(store));
+        let read = || self.accept_store(flags, check_owner(store, me, cluster)).and_then(|()| content_of(store));
+        let content = match self {
+            Self::Genesis(_) => None,
+            _ => patiently(STORE_WAIT, read).await.map_err(|error| store_failure(&error))?,
+        };
+        if let Some(stored) = content.as_ref().map(|(genesis, _)| genesis.cluster()).filter(|stored| *stored != cluster)
+        {
+            info!(%stored, configured = %cluster, "the bank was restored: this shop goes on with its store");
+        }
         match self {
             Self::Genesis(genesis) => Ok(genesis),
             Self::Id(_, configured) => {
-                let content = patiently(STORE_WAIT, &mut read).await.map_err(|error| store_failure(&error))?;
                 content.map_or_else(|| restored_as(&configured?, cluster), |(genesis, _)| Ok(genesis))
             }
-            Self::Voters(_) => match patiently(STORE_WAIT, &mut read).await.map_err(|error| store_failure(&error))? {
+            Self::Voters(_) => match content {
                 Some((genesis, _)) => Ok(genesis),
                 None => flags.fetch_genesis(cluster, access).await,
             },
             Self::File(file) => {
-                let content = patiently(STORE_WAIT, &mut read).await.map_err(|error| store_failure(&error))?;
                 if content.is_none_or(|(_, head)| head.height < file.height) {
                     load(&file, store, me, store_failure).await?;
                 }
@@ -152,6 +168,12 @@ impl BankOrigin {
             }
         }
     }
+}
+
+/// Returns true if the store is this node's, and of the same bank before or after a restore.
+pub(super) fn is_a_restore_apart(error: &StoreError) -> bool {
+    matches!(error, StoreError::OtherBank { found_node, found_bank, expected_node, expected_bank, .. }
+        if found_node == expected_node && may_descend_from(*found_bank, *expected_bank))
 }
 
 fn restored_as(genesis: &Genesis, cluster: Hash) -> Result<Genesis, CommandFailure> {

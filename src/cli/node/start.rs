@@ -11,6 +11,7 @@ use super::comeback::{Comeback, Repeater};
 use super::flags::{Excused, NodeFlags, not_reachable};
 use super::http::Served;
 use super::kept::KeptSettings;
+use super::origin::BankOrigin;
 use super::room::watch_free_space;
 use super::sockets::{listen, local_address, warn_if_exposed};
 use super::store_advice::{add_configured_bank, cannot_start, warn_of_another_store};
@@ -22,7 +23,7 @@ use crate::node::server::{MoreListeners, Server, ServerConfig};
 use crate::node::{NodeConfig, Others, Timing};
 use crate::store::{Disk, STORE_WAIT, Store, StoreAddress, StoreError, patiently};
 use crate::types::entropy::Entropy;
-use crate::types::{Hash, NodeId, nodes_text};
+use crate::types::{NodeId, nodes_text};
 
 /// Time that a node waits for other nodes at its start.
 ///
@@ -48,6 +49,10 @@ pub(super) async fn start(
     let mut client_listeners = listen(&flags.client_listen, "--client-listen").await?;
     // An unfinished comeback may have to move the old store aside, so it resumes before the store is opened.
     let repeater = flags.comeback()?.map(Comeback::resume).transpose()?.flatten();
+    let address = flags.redis.log_in(store).map_err(CommandFailure::usage)?;
+    if let Some(kept) = flags.kept_settings()? {
+        kept.read_copy(&address).await?;
+    }
     let access = flags.load_access()?;
     flags.dial_out |= access.as_ref().is_some_and(|access| access.now().identity().is_limited());
     let http = flags.http_sockets(access.as_ref()).await?;
@@ -59,14 +64,12 @@ pub(super) async fn start(
     let client_listener = client_listeners.remove(0);
     let client_address = (!flags.dial_out).then(|| flags.advertised(&client_listener)).transpose()?;
 
-    let address = flags.redis.log_in(store).map_err(CommandFailure::usage)?;
     let id = flags.id;
-    let cluster = origin.cluster();
     let configured_bank = origin.describe();
     let store_failure = |error: &StoreError| add_configured_bank(cannot_start(error), error, &configured_bank);
     let directory = address.directory().cloned();
     let mut store =
-        open_store(&address, &flags, cluster, previous.was_running).await.map_err(|error| store_failure(&error))?;
+        open_store(&address, &flags, &origin, previous.was_running).await.map_err(|error| store_failure(&error))?;
     if let Some(admitted) = previous.admitted {
         origin::create_admitted(&mut *store, id, *admitted).await.map_err(|error| store_failure(&error))?;
     }
@@ -98,7 +101,7 @@ pub(super) async fn start(
         voter_aliases: kept.as_ref().map(KeptSettings::aliases).unwrap_or_default(),
         sets_process_time: true,
         own_client: repeater.as_ref().map(Repeater::own_client),
-        keeper: kept.map(KeptSettings::start_keeper).transpose()?,
+        keeper: kept.map(|kept| kept.start_keeper(address.clone())).transpose()?,
     };
 
     let server = Server::start_at(config, more, Entropy::from_os()).await.map_err(|error| store_failure(&error))?;
@@ -114,13 +117,13 @@ pub(super) async fn start(
 async fn open_store(
     address: &StoreAddress,
     flags: &NodeFlags,
-    cluster: Hash,
+    origin: &BankOrigin,
     was_running: bool,
 ) -> Result<Box<dyn Store>, StoreError> {
     let id = flags.id;
     // Opening an embedded store reads and checks all of it, so a separate check would read it twice.
     if !matches!(address, StoreAddress::Redb(_)) {
-        patiently(STORE_WAIT, || address.check(id, cluster)).await?;
+        patiently(STORE_WAIT, || origin.accept_store(flags, address.check(id, origin.cluster()))).await?;
     }
     warn_of_another_store(address, id);
     let open = || address.open_with_replicas(id, &Disk::new(), flags.redis_replicas);

@@ -2,6 +2,7 @@
 
 use tracing::warn;
 
+use super::origin::is_a_restore_apart;
 use crate::actors::advice::store_error_text;
 use crate::cli::CommandFailure;
 use crate::cli::check::files;
@@ -14,16 +15,20 @@ pub(super) fn add_configured_bank(
     error: &StoreError,
     configured_bank: &str,
 ) -> CommandFailure {
-    match error {
-        StoreError::OtherBank { .. } => {
-            let message = format!(
-                "{}. This node was to start with {configured_bank}; a new bank needs a new place, given with --store",
-                failure.message
-            );
-            CommandFailure { message, ..failure }
-        }
-        _ => failure,
-    }
+    let StoreError::OtherBank { found_bank, .. } = error else { return failure };
+    let advice = match is_a_restore_apart(error) {
+        true => format!(
+            "A shop of a lost bank returns by itself if you start it with --bank {found_bank}. For any other node of \
+             a lost bank, paxbank members lost saves those approvals"
+        ),
+        false => "Correct the settings; only a new bank needs a new place, given with --store".to_owned(),
+    };
+    let message = format!(
+        "{}. This node was to start with {configured_bank}. Keep the store: it may have approvals that no other node \
+         has. {advice}",
+        failure.message
+    );
+    CommandFailure { message, ..failure }
 }
 
 /// Warns if the directory has stores of other nodes only. The node's name may be misspelt, and would get a new, empty

@@ -23,7 +23,7 @@ use crate::client::{Client, millis, moment_after};
 use crate::ledger::home::HORIZON_AHEAD;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{CallBody, Failure, FailureCode, MemberStatus, ReplyBody, State, Status};
-use crate::wire::members::name_is_used_up;
+use crate::wire::members::{how_to_return, name_is_used_up};
 #[cfg(feature = "cli")]
 pub(crate) use removal::Departure;
 
@@ -300,9 +300,7 @@ impl Client {
                 let Some(status) = others().next() else {
                     return Err(ClientError::Late(Arc::new(NodeError::Silent { node })));
                 };
-                let message = format!(
-                    "{node} has not connected with a new store; start {node} with an empty store, and ask again"
-                );
+                let message = format!("{node} has not connected with a new store; {}", how_to_return(node));
                 return Err(failed(status.node, FailureCode::NotReady, message));
             }
             sleep(POLL_INTERVAL).await;

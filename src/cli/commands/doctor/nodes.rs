@@ -9,7 +9,7 @@ use crate::actors::advice::RESTORED;
 use crate::cli::commands::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{Client, Concern, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
 use crate::ledger::members::ENDED_STORE;
-use crate::ledger::{LEVEL_FIFTH, LEVEL_NEWEST, LEVEL_WITH_UNIT};
+use crate::ledger::{LEVEL_FIFTH, LEVEL_NEWEST, LEVEL_SIXTH, LEVEL_WITH_UNIT};
 use crate::types::shell::paxbank;
 use crate::types::{Height, NodeId, nodes_text};
 
@@ -143,9 +143,10 @@ async fn check_sites_of_lost_bank(
         } else if off.contains(&site.node) && site.peer.store == Some(ENDED_STORE) {
             let message =
                 "has not come back since the restore; on its old store it approves payments that this bank lacks";
-            let advice = "start it, or repair its line, and run paxbank members replace; a former voter, a node on Redis \
-                          or one of an earlier release needs an empty store and --bank first, and paxbank members lost \
-                          lists its approvals";
+            let advice = "start it with its store, and run paxbank members replace; if the voters have new addresses, take \
+                          it a new file from paxbank invite --peer; for a former voter, a node on Redis or one of an \
+                          earlier release, save its approvals with paxbank members lost, and then start it with a further, \
+                          empty store and --bank";
             findings.problem(&subject, message, advice);
         } else {
             continue;
@@ -287,7 +288,11 @@ fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
                 "run paxbank upgrade once all nodes run this version and none will go back: until then, payments \
                  with a reference need the account's home"
             }
-            LEVEL_FIFTH.. => {
+            LEVEL_SIXTH.. => {
+                "run paxbank upgrade once all nodes run this version and none will go back: until then, no account \
+                 can expire or be refilled"
+            }
+            LEVEL_FIFTH => {
                 "run paxbank upgrade once all nodes run this version and none will go back: until then, paxbank \
                  replace cannot move the money of a lost card"
             }

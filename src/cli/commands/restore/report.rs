@@ -123,7 +123,8 @@ fn next_steps(file: &Path, ending: &Ending, voters: &BTreeSet<NodeId>) -> Vec<St
     if !shops.is_empty() {
         steps.push(format!(
             "Leave the shops running, with their stores: {}. Then paxbank members replace --waiting brings them back \
-             with their sales. Only a shop on Redis needs a new store, and --bank.",
+             with their sales. If the voters have new addresses, take each shop a new file from paxbank invite --all \
+             --peer. For a shop on Redis, save its sales with paxbank members lost before it gets a new store.",
             nodes_text(&shops)
         ));
     }
