@@ -69,6 +69,9 @@ pub struct SiteAllowance {
     /// may read all accounts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unforwarded: Vec<AccountId>,
+    /// True if the daily limit of each unit is 0. An empty `daily` does not show that, because it may be withheld.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub moves_no_money: bool,
 }
 
 impl SiteAllowance {

@@ -5,11 +5,13 @@
 
 mod issued;
 mod same_key;
+mod shops;
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+pub(in crate::cli) use self::shops::INVITATION;
 use super::authority::{Authority, Signed, blocks, is_certificate};
 use super::storage::{read, rewrite, write};
 use crate::cli::files::access_file;
@@ -283,6 +285,8 @@ impl Folder {
                 ),
             });
         }
+        // An inline table of clients can take no further section.
+        access_file::parse(&file, &text).map_err(|error| error.to_string())?;
         rewrite(&file, &saved.unwrap_or_default(), &text, 0o644)
     }
 

@@ -16,7 +16,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 pub(super) use self::authority::blocks as pem_blocks;
-pub(super) use self::folder::{ACCESS, AUTHORITY, WantedIdentity, bare_host};
+pub(super) use self::folder::{ACCESS, AUTHORITY, INVITATION, WantedIdentity, bare_host};
 use self::folder::{Folder, Made};
 pub(super) use self::storage::{read as read_file, rewrite as rewrite_file, write as write_file};
 use super::{CommandFailure, Report, remark};
@@ -190,9 +190,15 @@ impl Renew {
         let mut folder = Folder::open(&self.folder)?;
         // Read all files before anything changes.
         let parties = folder.parties(&self.names)?;
-        if self.same_key {
-            return self.keep_keys(&mut folder, parties);
-        }
+        let mut report = match self.same_key {
+            true => self.keep_keys(&mut folder, parties)?,
+            false => self.make_keys(&mut folder, &parties)?,
+        };
+        report.json["not_reached"] = json!(folder.report_unreached(&self.names, self.same_key));
+        Ok(report)
+    }
+
+    fn make_keys(&self, folder: &mut Folder, parties: &BTreeMap<Party, Vec<String>>) -> Result<Report, String> {
         let next = match self.authority {
             true => folder.next_authority()?,
             false => "Copy each file to its machine; a node reloads it without a restart",

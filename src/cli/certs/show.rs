@@ -84,7 +84,7 @@ impl CheckAccess {
         for (node, settings) in &restrictions.settings {
             lines.extend(settings.floats.iter().map(|float| format!("{node} advances out of {float}")));
             lines.extend(settings.peers.iter().map(|(peer, at)| format!("{node} also dials {peer} at {at}")));
-            lines.extend(settings.certificate.iter().map(|_| format!("{node} gets a renewed certificate")));
+            lines.extend(settings.certificates.first().map(|_| format!("{node} gets a renewed certificate")));
         }
         if rights.clients.is_empty() {
             lines.push("no client may do anything".to_owned());

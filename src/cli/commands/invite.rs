@@ -13,7 +13,7 @@ use rustls::pki_types::ServerName;
 use serde_json::json;
 
 use self::bank::InvitingBank;
-use self::file::have_same_key;
+use self::file::{have_same_key, keep_earlier};
 use self::limits::LimitFlags;
 use self::plan::{Planner, ShopPlan, TillToken};
 use super::NodesArgs;
@@ -140,6 +140,7 @@ impl Invite {
         let identities = plans.iter().map(|plan| self.identity(plan)).collect::<Result<Vec<_>, _>>()?;
         // A token is written before its section, which could not bring it back.
         for TillToken { secret, file } in plans.iter().flat_map(|plan| &plan.token) {
+            keep_earlier(file, "a token that is in no section of this access file")?;
             certs::write_file(file, format!("{secret}\n"), 0o600)?;
         }
         access_file::set_values(&access, &values)?;
@@ -186,9 +187,15 @@ impl Invite {
         let is_new = !self.all && !bank.members.contains(&name);
         let takes_settings = bank.takes_new_keys() && !bank.older.contains(&name);
         let names_setting = !(self.advance.is_empty() && self.peers.is_empty());
-        let mut must_be_carried = is_new || names_setting && !takes_settings;
+        // The voters cannot announce an address to a shop that has lost them.
+        let needs_addresses = bank.missing.contains(&name) && !self.peers.is_empty();
+        let mut must_be_carried = is_new || needs_addresses || names_setting && !takes_settings;
         if let Some(identity) = identity {
-            let needs_file = !takes_settings || plan.listens_elsewhere || !invitation.has_key_of(&identity);
+            let has_new_key = !invitation.has_key_of(&identity);
+            if has_new_key && invitation.value("bank") != Some(&bank.cluster.to_string()) {
+                keep_earlier(&invitation.path, "the key of a shop of another bank")?;
+            }
+            let needs_file = !takes_settings || plan.listens_elsewhere || needs_addresses || has_new_key;
             let has_changed = invitation.write(&plan.text, &identity, !self.all || needs_file)?;
             must_be_carried |= has_changed && needs_file;
         }
@@ -214,8 +221,17 @@ impl Invite {
             lines.push(format!(
                 "Take {file} to the shop, and restart it: the voters cannot tell it all that has changed."
             ));
+        } else if bank.missing.contains(&name) {
+            lines.push(format!("{name} is missing since the restore. If the voters have new addresses, add --peer."));
         }
+        lines.extend(plan.similar.map(|similar| {
+            format!(
+                "{name} is a new shop, and {similar} is unchanged. If you meant {similar}, delete {file} and all \
+                 sections of {name} in the access file."
+            )
+        }));
         let json = json!({
+            "similar": plan.similar,
             "invited": name, "file": invitation.path, "bank": bank.cluster, "voters": plan.voters,
             "limited": wanted.is_limited, "token_file": token_file, "changed": changes, "take_file": must_be_carried,
         });

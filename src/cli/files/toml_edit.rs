@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use toml::de::DeTable;
+use toml::de::{DeTable, DeValue};
 use toml_edit::{DocumentMut, InlineTable, Item, Table, TableLike, TomlError, Value};
 
 use super::toml_file::{TomlFileError, TomlText, number};
@@ -42,10 +42,19 @@ fn quoted(name: &str) -> String {
     if is_bare { name.to_owned() } else { format!("{name:?}") }
 }
 
+fn value_in<'a, 'text>(table: &'a DeTable<'text>, section: &[&str], key: &str) -> Option<&'a DeValue<'text>> {
+    let section = section.iter().try_fold(table, |table, name| table.get(*name)?.get_ref().as_table())?;
+    Some(section.get(key)?.get_ref())
+}
+
+/// Returns the text under `key` in a section, if the file has both.
+pub(crate) fn text_in<'a>(table: &'a DeTable<'_>, section: &[&str], key: &str) -> Option<&'a str> {
+    value_in(table, section, key)?.as_str()
+}
+
 /// Returns the entries of the list `key` in a section, if the file has both.
 pub(crate) fn list_in(table: &DeTable<'_>, section: &[&str], key: &str) -> Option<Vec<String>> {
-    let section = section.iter().try_fold(table, |table, name| table.get(*name)?.get_ref().as_table())?;
-    section.get(key)?.get_ref().as_array()?.iter().map(|entry| number(entry.get_ref())).collect()
+    value_in(table, section, key)?.as_array()?.iter().map(|entry| number(entry.get_ref())).collect()
 }
 
 /// Returns the text with these values. A new key ends its section, and a new section the file.

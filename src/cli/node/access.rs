@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustls::pki_types::CertificateDer;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -64,9 +65,9 @@ impl NodeFlags {
         }
         let withdrawn = files.withdrawn(&rights, &BTreeSet::new());
         let identity = files.identity(&restrictions).map_err(CommandFailure::usage)?;
+        let warnings = files.warnings(&identity, &restrictions);
         let credentials = Credentials::new(files.node, identity, rights.map_err(|why| files.place_of(&why)));
-        let credentials =
-            credentials.map_err(CommandFailure::usage)?.without(withdrawn).troubled(files.authority_warning());
+        let credentials = credentials.map_err(CommandFailure::usage)?.without(withdrawn).troubled(joined(&warnings));
         let credentials = credentials.with_access_text(text).with_restrictions(restrictions);
         if let (Ok(_), Some(trouble)) = (credentials.rights(), credentials.trouble()) {
             warn!("{trouble}");
@@ -159,8 +160,21 @@ impl CredentialFiles {
     /// Returns the identity of the file, with the certificate in the access file if that renews it (D5).
     fn identity(&self, restrictions: &Restrictions) -> Result<Identity, String> {
         let identity = Identity::read(&self.identity).map_err(|error| error.to_string())?;
-        let certificate = restrictions.settings.get(&self.node).and_then(|settings| settings.certificate.as_ref());
-        Ok(certificate.and_then(|certificate| identity.with_certificate(certificate)).unwrap_or(identity))
+        let mut renewed = self.certificates(restrictions).iter();
+        Ok(renewed.find_map(|certificate| identity.with_certificate(certificate)).unwrap_or(identity))
+    }
+
+    fn certificates<'a>(&self, restrictions: &'a Restrictions) -> &'a [CertificateDer<'static>] {
+        restrictions.settings.get(&self.node).map_or(&[], |settings| &settings.certificates)
+    }
+
+    /// Returns the warnings about files that are valid.
+    fn warnings(&self, identity: &Identity, restrictions: &Restrictions) -> Vec<String> {
+        let has_missed_renewal =
+            self.certificates(restrictions).first().is_some_and(|newest| identity.ends_before(newest));
+        let missed = "its renewed certificate is for another key than it has; take it its new file, which for a shop \
+                      comes from paxbank invite";
+        has_missed_renewal.then(|| missed.to_owned()).into_iter().chain(self.authority_warning()).collect()
     }
 
     /// Returns a warning if the authority's key is on this machine. A person who takes the machine over could create
@@ -263,12 +277,15 @@ impl CredentialFiles {
         // The previous credentials were valid, so they are valid again.
         let credentials = credentials.unwrap_or_else(|_| before.clone()).without(withdrawn);
         let credentials = credentials.with_access_text(text.or(before.access_text()));
-        let credentials = credentials.with_restrictions(restrictions);
         let is_all_good = troubles.is_empty() && rights.is_ok();
-        troubles.extend(self.authority_warning());
-        let credentials = credentials.troubled((!troubles.is_empty()).then(|| troubles.join("; ")));
+        troubles.extend(self.warnings(credentials.identity(), &restrictions));
+        let credentials = credentials.with_restrictions(restrictions).troubled(joined(&troubles));
         CredentialsRead { credentials, is_all_good, is_foreign }
     }
+}
+
+fn joined(troubles: &[String]) -> Option<String> {
+    (!troubles.is_empty()).then(|| troubles.join("; "))
 }
 
 /// The credentials after the files were read again.

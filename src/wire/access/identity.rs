@@ -192,6 +192,15 @@ impl Identity {
         (is_successor && tls::dialling(&renewed).is_ok()).then_some(renewed)
     }
 
+    /// Returns true if a trusted authority has signed this certificate, and it lasts longer than the own one.
+    #[cfg(feature = "cli")]
+    pub(crate) fn ends_before(&self, certificate: &CertificateDer<'static>) -> bool {
+        let ends_later = |own: &OwnCertificate| {
+            tls::dates(certificate, &own.chain[1..], &self.authorities).is_ok_and(|dates| dates[1] > own.dates[1])
+        };
+        self.own().is_some_and(ends_later)
+    }
+
     /// Returns an identity without a key that trusts the same authorities.
     pub(crate) fn without_key(&self) -> Self {
         Self { own: None, token: None, ..self.clone() }

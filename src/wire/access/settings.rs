@@ -12,8 +12,8 @@ pub(crate) struct NodeSettings {
     pub(crate) floats: Vec<Float>,
     /// Further addresses of peers.
     pub(crate) peers: Vec<(NodeId, String)>,
-    /// A newer certificate for the key that the node has.
-    pub(crate) certificate: Option<CertificateDer<'static>>,
+    /// Renewed certificates, the newest first. The others are for earlier keys, which the node may still have.
+    pub(crate) certificates: Vec<CertificateDer<'static>>,
 }
 
 /// The sources of a node's floats: its own flags, and the access file, which overrides them.

@@ -3,6 +3,8 @@
 mod boxes;
 mod due_work;
 mod files;
+mod fire;
+mod head_office;
 mod settings;
 mod thief;
 mod waiting;
@@ -37,14 +39,18 @@ struct Office {
 impl Office {
     async fn with_keys() -> Self {
         let office = Self { nodes: BTreeMap::new(), directory: tempfile::tempdir().unwrap() };
+        office.make_keys().await;
+        office
+    }
+
+    async fn make_keys(&self) {
         let owner = Fingerprint::of(TOKEN.as_bytes());
         let script = format!(
             r#"paxbank certs new keys A=127.0.0.1 B=127.0.0.1 C=127.0.0.1
             printf '%s\n' '[client.owner]' 'tokens = ["{owner}"]' 'read = ["*@*"]' 'debit = ["*@*"]' 'open = ["*@*"]' \
                 'may = ["settle", "members", "freeze", "supply"]' >> keys/access.toml"#
         );
-        office.ok(&script).await;
-        office
+        self.ok(&script).await;
     }
 
     async fn start() -> Self {

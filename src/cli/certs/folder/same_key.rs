@@ -8,12 +8,15 @@ use super::{Folder, Made, name};
 use crate::cli::certs::authority::blocks;
 use crate::cli::certs::storage::read;
 use crate::cli::files::access_file::{self, SAME_KEY, SETTINGS};
-use crate::cli::files::toml_edit::{NewValue, list_in};
+use crate::cli::files::toml_edit::{NewValue, list_in, text_in};
 use crate::cli::files::toml_file::TomlText;
 use crate::cli::remark;
 use crate::types::shell::paxbank;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::{Identity, Party};
+
+/// Number of a node's earlier keys for which the access file keeps a certificate.
+const EARLIER_KEYS_MAX: usize = 2;
 
 impl Folder {
     /// Returns those of these parties whose present keys are withdrawn.
@@ -63,13 +66,17 @@ impl Folder {
             if has_new_key && matches!(party, Party::Node(_)) {
                 remark(format_args!(
                     "{name} has got a new key since its last renewal. If its machine still has the old key, take {} \
-                     to it: otherwise it falls back to the certificate in its own file, which may have expired",
+                     to it: otherwise this renewal does not reach it",
                     self.file(&name).display()
                 ));
             }
             same_keys.push(NewValue::new(&[SAME_KEY], &name, json!(keys)));
             if matches!(party, Party::Node(_)) {
-                let pem = format!("'''\n{}'''", signed.certificate);
+                // A machine with an earlier key keeps the last certificate of that key.
+                let earlier =
+                    blocks(text_in(&table, &[SETTINGS, &name], "certificate").unwrap_or_default(), "CERTIFICATE");
+                let of_earlier_keys = earlier.into_iter().skip(usize::from(!has_new_key)).take(EARLIER_KEYS_MAX);
+                let pem = format!("'''\n{}{}'''", signed.certificate, of_earlier_keys.collect::<String>());
                 certificates.push(NewValue::new(&[SETTINGS, &name], "certificate", pem));
             }
             renewed.push((*party, signed));

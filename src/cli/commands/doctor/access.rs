@@ -61,6 +61,9 @@ const WARNING_PERCENT: u8 = 80;
 /// Checks the allowances of the limited sites (T3).
 pub(super) fn check_allowances(report: &StatusReport, findings: &mut CheckResults) {
     const ADVICE: &str = "raise its limits in the access file of the voters, or run paxbank members remove --stolen";
+    const DAILY_ADVICE: &str = "give it one with paxbank invite --daily, and copy the access file to the voters";
+    let newest = report.believed().max_by_key(|status| status.height);
+    let own_unit = newest.and_then(|status| status.levels.as_ref()).map(|levels| levels.unit);
     // Sites that need no warning get one line, for the site that has used most of its allowance.
     let mut fullest = None;
     for (site, status) in &report.nodes {
@@ -73,6 +76,14 @@ pub(super) fn check_allowances(report: &StatusReport, findings: &mut CheckResult
             findings.warning(&subject, message, "withdraw that, and run paxbank invite again");
         } else if allowance.entries.limit == 0 {
             findings.problem(&subject, "may settle nothing", "copy the access file with its limits to the voters");
+        } else if allowance.moves_no_money {
+            findings.problem(&subject, "refuses every sale, because its daily limit is 0", DAILY_ADVICE);
+        } else if allowance.daily.first().is_some_and(|(unit, _)| Some(*unit) != own_unit) {
+            findings.warning(
+                &subject,
+                "refuses every sale in the bank's own unit, whose daily limit is 0",
+                DAILY_ADVICE,
+            );
         } else if allowance.percent() >= WARNING_PERCENT {
             findings.warning(&subject, allowance.to_string(), ADVICE);
         } else {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::actors::network::settings::SETTINGS_PROTOCOL;
 use crate::cli::CommandFailure;
 use crate::client::{Client, STATUS_WITHIN};
+use crate::ledger::members::ENDED_STORE;
 use crate::paxos::message::level_read_by;
 use crate::types::{Hash, NodeId, UnitTable};
 use crate::wire::connect::is_dial_out;
@@ -19,6 +20,8 @@ pub(super) struct InvitingBank {
     /// The members that are known to only dial out.
     pub(super) dialling_out: BTreeSet<NodeId>,
     pub(super) left: BTreeSet<NodeId>,
+    /// The members that have not found the voters since the bank was restored.
+    pub(super) missing: BTreeSet<NodeId>,
     /// The members with a release that knows no `[settings.NAME]`.
     pub(super) older: BTreeSet<NodeId>,
     /// The older members that get the access file as a copy, and would reject it with a key that they do not know.
@@ -50,7 +53,11 @@ impl InvitingBank {
         let listening = homes().filter(|(_, at)| at.as_deref().is_some_and(|at| !is_dial_out(at)));
         let readers = listening.map(|(node, _)| *node).chain(voters.iter().copied());
         let older_readers = readers.filter(|node| older.contains(node)).collect();
+        let peers = || report.believed().flat_map(|status| &status.peers);
+        let has_come = |node: &NodeId| peers().any(|(other, peer)| other == node && peer.newcomer.is_some());
+        let ended = peers().filter(|(node, peer)| peer.store == Some(ENDED_STORE) && !has_come(node));
         Ok(Self {
+            missing: ended.map(|(node, _)| *node).collect(),
             cluster,
             units,
             addresses: addresses.collect(),

@@ -7,9 +7,11 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::cli::certs::{pem_blocks, read_file, rewrite_file, write_file};
+use crate::cli::certs::{INVITATION, pem_blocks, read_file, rewrite_file, write_file};
 use crate::cli::config::{self, check_node};
 use crate::cli::files::toml_file::TomlText;
+use crate::cli::remark;
+use crate::store::durable::move_aside;
 use crate::types::NodeId;
 use crate::types::text_file::SavedText;
 
@@ -28,7 +30,7 @@ impl Invitation {
     /// Reads the invitation in the working directory, or else its copy.
     pub(super) fn read(folder: &Path, shop: NodeId) -> Result<Self, String> {
         let path = PathBuf::from(format!("{shop}.toml"));
-        let copy = folder.join(format!("{shop}.invitation"));
+        let copy = folder.join(format!("{shop}.{INVITATION}"));
         let source = if path.exists() { &path } else { &copy };
         let earlier = read_file(source)?;
         if earlier.as_ref().is_some_and(|earlier| !earlier.text.starts_with(HEADER)) {
@@ -81,6 +83,15 @@ impl Invitation {
         }
         Ok(text != self.earlier.text)
     }
+}
+
+/// Gives a file with a secret another name, if it exists, because `invite` is about to write another secret there.
+pub(super) fn keep_earlier(file: &Path, what: &str) -> Result<(), String> {
+    if file.exists() {
+        let kept = move_aside(file).map_err(|error| format!("{} cannot be renamed: {error}", file.display()))?;
+        remark(format_args!("{} had {what}, which is kept as {}", file.display(), kept.display()));
+    }
+    Ok(())
 }
 
 /// Returns true if two texts with an identity have the same key.

@@ -5,8 +5,9 @@ use serde_json::json;
 use toml::de::DeTable;
 
 use crate::cli::files::toml_edit::{NewValue, list_in};
+use crate::cli::remark;
 use crate::ledger::SiteLimits;
-use crate::types::{AccountPattern, NodeId, Unit, UnitTable};
+use crate::types::{AccountPattern, Amount, NodeId, Unit, UnitTable};
 use crate::wire::access::identity::Fingerprint;
 
 const PARTS: &str = "card-*@*";
@@ -61,7 +62,7 @@ impl LimitFlags {
     ) -> Result<Vec<NewValue>, String> {
         let section = ["site", shop.as_str()];
         let parts = self.parts(before);
-        let daily = self.daily(before, units)?;
+        let daily = self.daily(shop, before, units)?;
         let entries = self.entries.or(before.map(|before| before.entries)).unwrap_or(ENTRIES);
         let mut values = Vec::new();
         if before.is_none_or(|before| texts(&before.parts) != parts) {
@@ -78,7 +79,7 @@ impl LimitFlags {
 
     /// Returns the daily limits. Each flag replaces the limit of its unit, and names the unit, because a whole number in
     /// the file counts smallest parts.
-    fn daily(&self, before: Option<&SiteLimits>, units: &UnitTable) -> Result<Vec<String>, String> {
+    fn daily(&self, shop: NodeId, before: Option<&SiteLimits>, units: &UnitTable) -> Result<Vec<String>, String> {
         let written = |unit: Unit, text: &str| {
             Some(unit.show(unit.read_counting(text, None, self.daily.is_empty()).ok()?).to_string())
         };
@@ -90,6 +91,9 @@ impl LimitFlags {
             let read = units.iter().find_map(|unit| Some((unit, written(unit, text)?)));
             let wrong = || format!("--daily {text} is no amount in a unit of this bank (paxbank unit)");
             let (unit, limit) = read.ok_or_else(wrong)?;
+            if unit.read_counting(text, None, false).is_ok_and(|amount| amount == Amount::ZERO) {
+                remark(format_args!("with --daily {text}, {shop} refuses every sale in that unit"));
+            }
             daily.retain(|old| *old == limit || SiteLimits::read_daily(old, unit, units).is_none());
             daily = with_all(daily, vec![limit]);
         }

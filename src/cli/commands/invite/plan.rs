@@ -40,6 +40,8 @@ pub(super) struct ShopPlan {
     /// The changes of the access file.
     pub(super) values: Vec<NewValue>,
     pub(super) token: Option<TillToken>,
+    /// For a new shop: a site whose name is nearly the same, and may have been meant.
+    pub(super) similar: Option<NodeId>,
 }
 
 /// The token of a new till.
@@ -113,11 +115,18 @@ impl Planner<'_> {
         let hosts = certificate_hosts(hosts, http_listen.map(String::as_str).into_iter().chain([client_listen]));
         let identity = WantedIdentity { node: shop, is_limited, hosts, may_keep_key: bank.takes_new_keys() };
         let values = self.settings_values(shop, exists, &settings, &named_floats);
-        let mut plan = ShopPlan { identity, invitation, text, voters, listens_elsewhere, values, token: None };
+        let similar = self.similar_site(shop).filter(|_| !exists);
+        let mut plan = ShopPlan { identity, invitation, text, voters, listens_elsewhere, values, token: None, similar };
         if is_limited {
             self.add_limits(shop, &mut plan)?;
         }
         Ok(plan)
+    }
+
+    fn similar_site(&self, shop: NodeId) -> Option<NodeId> {
+        let sites = || self.access.restrictions.sites.keys().chain(&self.bank.members).copied();
+        let is_known = sites().any(|site| site == shop);
+        sites().find(|site| !is_known && is_near(site.as_str(), shop.as_str()))
     }
 
     /// Returns false for a shop that gets the key of a full node, or keeps it.
@@ -191,6 +200,15 @@ impl Planner<'_> {
     }
 }
 
+/// Returns true if two names differ only in case and separators, or by one slip of the finger. Numbered names, such
+/// as `shop-1` and `shop-2`, and short ones are meant to be that close.
+fn is_near(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|name| name.to_lowercase().replace(['-', '_', '.'], ""));
+    let letters = |name: &str| name.replace(char::is_numeric, "");
+    let is_slip = one.len() > 3 && letters(&one) != letters(&other) && strsim::damerau_levenshtein(&one, &other) == 1;
+    one == other || is_slip
+}
+
 /// Returns a float that lends up to `limit`, an amount that may name its unit.
 ///
 /// The shop keeps its float account in that unit. If it has none, the account is `float@SHOP` for the main unit, and
@@ -220,4 +238,19 @@ fn certificate_hosts<'a>(named: &[String], listens: impl Iterator<Item = &'a str
     let names_host = |at: &&str| !at.parse().is_ok_and(|at: SocketAddr| at.ip().is_unspecified());
     let usual = listens.filter(names_host).chain(["localhost", "127.0.0.1"]).map(str::to_owned);
     named.iter().cloned().chain(usual).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_near;
+
+    #[test]
+    fn slips_are_near_and_numbered_or_other_names_are_not() {
+        assert!(["North", "nort", "nroth", "norths", "nor-th"].iter().all(|name| is_near("north", name)));
+        for (one, other) in
+            [("north", "south"), ("east", "west"), ("shop-1", "shop-2"), ("north", "north2"), ("A", "B")]
+        {
+            assert!(!is_near(one, other), "{one} {other}");
+        }
+    }
 }

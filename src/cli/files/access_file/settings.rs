@@ -40,9 +40,10 @@ fn node_settings(file: &TomlText<'_>, node: NodeId, section: &DeTable<'_>) -> Re
         settings.peers = list(file, "peer", value, "a list, such as [\"A=bank.example:7001\"]", peer)?;
     }
     if let Some(value) = section.get("certificate") {
-        let read = value.get_ref().as_str().and_then(|pem| CertificateDer::from_pem_slice(pem.as_bytes()).ok());
+        let pem = value.get_ref().as_str().unwrap_or_default();
+        let read = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<Vec<_>, _>>().ok();
         let expected = || file.wrong_type("certificate", value, "a certificate as paxbank certs renew writes it");
-        settings.certificate = Some(read.ok_or_else(expected)?);
+        settings.certificates = read.filter(|all| !all.is_empty()).ok_or_else(expected)?;
     }
     Ok(settings)
 }

@@ -175,7 +175,8 @@ impl Budget {
     pub(super) fn allowance(&self, units: &UnitTable) -> SiteAllowance {
         let daily = units.iter().zip(&self.money).filter(|(_, money)| money.limit > 0);
         let daily = daily.map(|(unit, money)| (unit, money.usage())).collect();
-        SiteAllowance { entries: self.entries.usage(), daily, ..SiteAllowance::default() }
+        let moves_no_money = self.money.iter().all(|money| money.limit == 0);
+        SiteAllowance { entries: self.entries.usage(), daily, moves_no_money, ..SiteAllowance::default() }
     }
 }
 
