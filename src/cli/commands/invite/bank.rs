@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::actors::network::settings::SETTINGS_PROTOCOL;
 use crate::cli::CommandFailure;
-use crate::client::{Client, STATUS_WITHIN};
+use crate::client::{Client, ClientError, MemberStatus, STATUS_WITHIN};
 use crate::ledger::members::ENDED_STORE;
 use crate::paxos::message::level_read_by;
 use crate::types::{Hash, NodeId, UnitTable};
@@ -53,11 +53,8 @@ impl InvitingBank {
         let listening = homes().filter(|(_, at)| at.as_deref().is_some_and(|at| !is_dial_out(at)));
         let readers = listening.map(|(node, _)| *node).chain(voters.iter().copied());
         let older_readers = readers.filter(|node| older.contains(node)).collect();
-        let peers = || report.believed().flat_map(|status| &status.peers);
-        let has_come = |node: &NodeId| peers().any(|(other, peer)| other == node && peer.newcomer.is_some());
-        let ended = peers().filter(|(node, peer)| peer.store == Some(ENDED_STORE) && !has_come(node));
         Ok(Self {
-            missing: ended.map(|(node, _)| *node).collect(),
+            missing: missing_since_restore(client).await?,
             cluster,
             units,
             addresses: addresses.collect(),
@@ -74,4 +71,13 @@ impl InvitingBank {
     pub(super) fn takes_new_keys(&self) -> bool {
         self.older_readers.is_empty()
     }
+}
+
+async fn missing_since_restore(client: &Client) -> Result<BTreeSet<NodeId>, ClientError> {
+    if client.lineage().is_none_or(|lineage| lineage.earlier().is_empty()) {
+        return Ok(BTreeSet::new());
+    }
+    let is_missing = |member: &MemberStatus| member.peer.store == Some(ENDED_STORE) && member.peer.newcomer.is_none();
+    let members = client.members(STATUS_WITHIN).await?.told;
+    Ok(members.into_iter().filter(is_missing).map(|member| member.node).collect())
 }
