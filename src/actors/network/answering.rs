@@ -103,8 +103,8 @@ async fn answer(
         let mut connection = Connection::accept(stream, access, timing).await?;
         let first = connection.read_first().await?;
         match codec::decode(&first) {
-            Ok(Errand::GenesisRequest { node, cluster }) => {
-                return send_genesis(connection, network, node, cluster).await;
+            Ok(Errand::GenesisRequest { node, cluster, takes_restored }) => {
+                return send_genesis(connection, network, node, cluster, takes_restored).await;
             }
             Ok(Errand::Return(request)) => return request.answer(connection, network).await,
             Ok(Errand::Stopped(report)) => return report.accept(connection, network).await,

@@ -76,6 +76,9 @@ pub(super) enum Errand {
     GenesisRequest {
         node: NodeId,
         cluster: Hash,
+        /// True if the node also joins a bank that was restored from `cluster`. Releases up to 0.7.0 do not.
+        #[serde(default)]
+        takes_restored: bool,
     },
     Return(ReturnRequest),
     Stopped(StopReport),

@@ -58,7 +58,7 @@ pub(crate) async fn fetch_genesis(
     access: Option<&Access>,
 ) -> Result<(Genesis, VoterAddresses), NotFetched> {
     let mut connection = Connection::dial(peer, address, access, true, NetworkTiming::default()).await?;
-    connection.send(&Errand::GenesisRequest { node: me, cluster }).await?;
+    connection.send(&Errand::GenesisRequest { node: me, cluster, takes_restored: true }).await?;
     let mut all = Vec::new();
     let GenesisEnd { voters, restored } = loop {
         match connection.read().await? {
@@ -97,11 +97,13 @@ pub(super) async fn send_genesis(
     network: &Addr<TcpNetwork>,
     node: NodeId,
     cluster: Hash,
+    takes_restored: bool,
 ) -> Result<(), Ended> {
     if let Err(reason) = connection.check_identity(node) {
         return Err(connection.refuse(reason).await);
     }
-    let Some((genesis, end)) = network.send(ReadGenesis(cluster)).await.map_err(|_| Ended::Stopping)? else {
+    let foundation = network.send(ReadGenesis(cluster)).await.map_err(|_| Ended::Stopping)?;
+    let Some((genesis, end)) = foundation.filter(|(_, end)| takes_restored || end.restored.is_none()) else {
         return Err(connection
             .refuse(format!("this node does not belong to the bank {}; check --bank", cluster.short()))
             .await);

@@ -69,9 +69,11 @@ async fn restore(bank: &mut Bank, file: &str, last: u64) {
     }
     bank.all_ready().await;
     let reply = timeout(PATIENCE, early.unwrap().wait_with_output()).await.expect("the stream ends").unwrap();
-    let position = format!("id: {last}\nevent: position\ndata: {{\"height\":{last}}}\n\n");
+    // The first position also says that the node is cut off.
+    let position = format!("id: {last}\nevent: position\ndata: {{\"height\":{last}");
     let reply = String::from_utf8(reply.stdout).unwrap();
-    assert!(!reply.is_empty() && reply.replace(&position, "").is_empty(), "this bank does not know it: {reply}");
+    let is_only_positions = reply.split_terminator("\n\n").all(|event| event.starts_with(&position));
+    assert!(!reply.is_empty() && is_only_positions, "this bank does not know it: {reply}");
 }
 
 #[tokio::test]
