@@ -28,6 +28,9 @@ use super::identity::{Fingerprint, Identity, day};
 use super::party::{Party, is_limited};
 use crate::wire::wall_clock_ms;
 
+/// The end of the message about a node that rejects a valid certificate for its dates.
+pub(crate) const OTHER_CLOCK: &str = "is good by the clock of this machine, and not by the node's; compare the clocks";
+
 const NO_PARTY: &str = "its certificate names no party of a bank; paxbank certs show says why";
 
 /// The party at the other end of a connection, as its certificate names it.
@@ -310,7 +313,7 @@ pub(crate) fn trouble(error: &io::Error, identity: &Identity) -> String {
             Some(own) if own.dates[1] < wall_clock_ms() / 1_000 => {
                 format!("{file} ended on {}; renew it", day(own.dates[1]))
             }
-            _ => format!("{file} is good by the clock of this machine, and not by the node's; compare the clocks"),
+            _ => format!("{file} {OTHER_CLOCK}"),
         },
         Error::AlertReceived(AlertDescription::CertificateRequired) => {
             "it requires a certificate; give --identity".to_owned()
