@@ -218,9 +218,9 @@ tests:
       - series: 'paxbank_due_wait_seconds{instance="hq"}'
         values: "0+240x1100"
       - series: 'paxbank_overdue_accounts{work="refill", instance="hq"}'
-        values: "2x1100"
+        values: "2x1090 0 2x8"
       - series: 'paxbank_overdue_accounts{work="sweep", instance="hq"}'
-        values: "1x1100"
+        values: "1x500 _x5 0 1x592"
     promql_expr_test:
       - eval_time: 20m
         expr: count by (alertname) (ALERTS{instance="hq", alertstate="firing"})

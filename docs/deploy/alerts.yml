@@ -117,19 +117,19 @@ groups:
           summary: "Sweeps or refills at {{ $labels.instance }} have waited for {{ $value | humanizeDuration }}"
           advice: They need a majority of the voters, with the right time. paxbank doctor checks both.
       - alert: PaxbankRefillsUnpaid
-        expr: paxbank_overdue_accounts{work="refill"} > 0
+        expr: max_over_time(paxbank_overdue_accounts{work="refill"}[10m]) > 0
         for: 30m
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} refills at {{ $labels.instance }} cannot be paid"
           advice: paxbank doctor names one, and its cause. Usually its payer has too little.
-      # Money at a shop that is closed for a weekend is swept afterwards.
+      # Money at a shop that is closed for a weekend is swept afterwards. The count is 0 for a moment after each start.
       - alert: PaxbankExpiredMoneyStays
-        expr: paxbank_overdue_accounts{work="sweep"} > 0
+        expr: max_over_time(paxbank_overdue_accounts{work="sweep"}[1h]) > 0
         for: 3d
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} expired accounts at {{ $labels.instance }} cannot be emptied"
+          summary: "{{ $value }} expired accounts at {{ $labels.instance }} cannot be emptied, or need a repair"
           advice: paxbank doctor names one, and its cause.
       - alert: PaxbankDiskFillsUp
         expr: paxbank_disk_free_bytes < 1073741824
