@@ -167,6 +167,8 @@ pub struct Client {
     own_node: Option<OwnNode>,
     /// The time of the lost approvals that the orders of this client repeat (R19).
     repeated_ms: Option<u64>,
+    /// True if those approvals were refills.
+    repeats_refill: bool,
     /// The site whose till this client is, whatever the access file says.
     till_site: Option<NodeId>,
 }
@@ -222,6 +224,7 @@ impl Client {
             parsed_with: Arc::default(),
             own_node: None,
             repeated_ms: None,
+            repeats_refill: false,
             till_site: None,
         })
     }
@@ -239,6 +242,13 @@ impl Client {
     #[must_use]
     pub fn repeating(&self, time_ms: u64) -> Self {
         Self { repeated_ms: Some(time_ms), ..self.clone() }
+    }
+
+    /// Like [`Client::repeating`], for the payment of a refill.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn repeating_refill(&self, time_ms: u64) -> Self {
+        Self { repeats_refill: true, ..self.repeating(time_ms) }
     }
 
     /// Generates an id for a new transfer. Uses the clocks of the nodes if they are known, and otherwise that of this

@@ -16,7 +16,7 @@ use super::pool::Borrowed;
 use super::till::PathAccount;
 use super::units::check_unambiguous;
 use super::waiting::{SettleParams, TimeoutParams};
-use crate::client::json::{GapsJson, OutcomeJson, RuleJson, Units};
+use crate::client::json::{GapsJson, OutcomeCode, OutcomeJson, RuleJson, Units};
 use crate::client::{AccountChange, Order};
 use crate::ledger::{Details, End, ExpiryRule, Refill, Wait, ZoneName};
 use crate::types::{AccountId, NodeId, ShortName, TransferId};
@@ -162,6 +162,9 @@ pub(super) struct NewRefill {
     zone: Option<String>,
     /// The beginning of any one period, in milliseconds since 1970 [default: that of the present refill, or today].
     start_ms: Option<u64>,
+    /// The time of the next refill, at most one period ahead, in milliseconds since 1970. Without `start_ms`, a period
+    /// begins there [default: at once for a new refill, and else the next period].
+    next_ms: Option<u64>,
     /// If the payer has too little, it pays what it has.
     #[serde(default)]
     up_to: bool,
@@ -176,7 +179,8 @@ pub(super) struct NewRefill {
 
 /// Fills an account up in each period, or stops that.
 ///
-/// The first refill is made at once. No period is paid twice, so a change counts from the next period.
+/// The first refill is made at once. No period is paid twice, so a change counts from the next period, unless it has
+/// `next_ms`. The answer names that time as `next_refill_ms`.
 #[utoipa::path(
     tag = "accounts",
     params(("account" = AccountId, Path, description = "The account."), SettleParams, AnyKey),
@@ -191,7 +195,7 @@ pub(super) async fn set_refill(
     request: HttpRequest,
     new: Body<NewRefill>,
 ) -> Result<HttpResponse, Problem> {
-    let NewRefill { total, from, every, zone, start_ms, up_to, stop, id, reference } = new.0;
+    let NewRefill { total, from, every, zone, start_ms, next_ms, up_to, stop, id, reference } = new.0;
     let order = match (total, from, every) {
         (None, None, None) if stop => Order::stop_refill(*account),
         (Some(total), Some(source), Some(every)) if !stop => {
@@ -199,10 +203,14 @@ pub(super) async fn set_refill(
             let source = caller.full_name(source).await?;
             let mut refill = Refill::new(source, total.amount, every.parse().map_err(wrong("every"))?);
             refill.start_ms = checked_time("start_ms", start_ms)?;
+            refill.wanted_next_ms = checked_time("next_ms", next_ms)?;
             refill.up_to = up_to;
             refill.zone = match zone_name(zone)? {
                 Some(zone) => zone,
-                None => caller.client().await?.refill_zone(*account, settling.within_ms.0).await?,
+                None => {
+                    let present = caller.client().await?.refill_of(*account, settling.within_ms.0).await?;
+                    present.map(|refill| refill.zone).unwrap_or_default()
+                }
             };
             Order::refill(*account, refill)
         }
@@ -226,7 +234,11 @@ async fn send(
         let action = order.action();
         let given = (id.unwrap_or_else(|| client.new_id_for(action.account())), id.is_some());
         let send = |id, left| client.try_change(&order, id, wait, left);
-        send_until_decided(&client, given, (action, Some(&details)), wait, within, send).await
+        let mut outcome = send_until_decided(&client, given, (action, Some(&details)), wait, within, send).await?;
+        if outcome.outcome == OutcomeCode::Approved {
+            outcome.schedule_notes = client.notes_on(&order, outcome.height.is_some()).await;
+        }
+        Ok::<_, Problem>(outcome)
     };
     let outcome = caller.run_to_completion(change).await??;
     // The entry is a transfer of 0, which means nothing to the caller.

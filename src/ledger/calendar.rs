@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use jiff::civil::DateTime;
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use jiff::{Span, Timestamp, Zoned};
 use serde::{Deserialize, Serialize};
@@ -49,6 +50,17 @@ impl Period {
             Self::Year => Span::new().try_years(count),
         };
         span.ok()
+    }
+
+    /// Returns the length of the longest such period, with an hour for a change of the clocks.
+    pub(crate) fn longest_ms(self) -> u64 {
+        let days = match self {
+            Self::Day => 1,
+            Self::Week => 7,
+            Self::Month => 31,
+            Self::Year => 366,
+        };
+        days * DAY_MS + 3_600_000
     }
 
     fn average_ms(self) -> i64 {
@@ -120,9 +132,10 @@ impl ZoneName {
     /// Returns the first beginning of a period after `ms`. Some period begins at `start_ms`.
     pub(crate) fn next_period_ms(&self, every: Period, start_ms: u64, ms: u64) -> Option<u64> {
         let start = self.at(start_ms)?;
+        let start_time = local_time(&start);
         // Each period is counted from the start, so that a short month does not shift the later ones.
         let beginning = |number| {
-            let time = start.datetime().checked_add(every.times(number)?).ok()?;
+            let time = start_time.checked_add(every.times(number)?).ok()?;
             unix_ms(&time.to_zoned(start.time_zone().clone()).ok()?)
         };
         let since_start_ms = i64::try_from(ms).ok()? - i64::try_from(start_ms).ok()?;
@@ -130,11 +143,21 @@ impl ZoneName {
         (about - 1..=about + 2).filter_map(beginning).find(|beginning| *beginning > ms)
     }
 
+    /// Returns the moment at which the clocks of `other` show the date and time that this zone has at `ms`.
+    pub(crate) fn same_time_in(&self, other: &Self, ms: u64) -> Option<u64> {
+        unix_ms(&local_time(&self.at(ms)?).to_zoned(other.at(ms)?.time_zone().clone()).ok()?)
+    }
+
     fn at(&self, ms: u64) -> Option<Zoned> {
         // An heir with older tables must go on with the refills that it inherits.
         let zone = TimeZoneDatabase::bundled().get(&self.0).unwrap_or(TimeZone::UTC);
         Some(Timestamp::from_millisecond(ms.try_into().ok()?).ok()?.to_zoned(zone))
     }
+}
+
+/// Returns the date and time of a moment. A day whose midnight the clocks have skipped still begins at midnight.
+fn local_time(time: &Zoned) -> DateTime {
+    if time.start_of_day().is_ok_and(|first| first == *time) { time.date().into() } else { time.datetime() }
 }
 
 fn unix_ms(time: &Zoned) -> Option<u64> {

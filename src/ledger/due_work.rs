@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::types::{AccountId, NodeId};
 
@@ -22,12 +22,28 @@ pub struct DueWork {
     pub refills: Overdue,
     /// Sites that are not heard, and whose money a refill has counted as the chain had it (F3).
     pub not_heard: BTreeSet<NodeId>,
+    /// The accounts whose refill has `up_to`, and an empty source. That is no fault, so `refills` leaves them out.
+    #[serde(skip_serializing_if = "Overdue::is_empty")]
+    pub spent_sources: Overdue,
+    /// The first 100 accounts that wait for `paxbank expiry --repair`, as far as the client may read them (E8).
+    /// `sweeps` and `refills` count all of them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub mistimed: Vec<(AccountId, OverdueReason)>,
 }
 
 impl DueWork {
     /// Returns true if there is nothing to report.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// Leaves out the names of all other accounts. The counts stay.
+    #[cfg(feature = "client")]
+    pub(crate) fn retain_names(&mut self, is_kept: impl Fn(AccountId) -> bool) {
+        for overdue in [&mut self.sweeps, &mut self.refills, &mut self.spent_sources] {
+            overdue.example.take_if(|(account, _)| !is_kept(*account));
+        }
+        self.mistimed.retain(|(account, _)| is_kept(*account));
     }
 }
 
@@ -42,8 +58,14 @@ pub struct Overdue {
     pub example: Option<(AccountId, OverdueReason)>,
 }
 
+impl Overdue {
+    fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+}
+
 /// The reason why a sweep or a refill cannot be made.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum OverdueReason {
@@ -67,11 +89,40 @@ pub enum OverdueReason {
     SiteLimit,
     /// A reason of a later version.
     #[error("a later version of paxbank knows the reason")]
-    #[serde(other)]
     Other,
+    /// A clock that was ahead has set the time of the next refill.
+    #[error("its next refill is more than two periods ahead")]
+    NextTooLate,
+    /// A clock that was behind has given the account the end of its rule.
+    #[error("its term was counted from a wrong date")]
+    WrongTerm,
+    /// The grace of the account is over, and it owes more than it has.
+    #[error("it has expired, and owes an advance")]
+    OwesAdvance,
+}
+
+/// Reads an unknown name as [`OverdueReason::Other`]. Serde does that only for the last variant, and a released variant
+/// keeps its number.
+impl<'de> Deserialize<'de> for OverdueReason {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let code = String::deserialize(deserializer)?;
+        Ok(Self::KNOWN.into_iter().find(|reason| reason.code() == code).unwrap_or(Self::Other))
+    }
 }
 
 impl OverdueReason {
+    const KNOWN: [Self; 9] = [
+        Self::RestClosed,
+        Self::MoneyElsewhere,
+        Self::SourceEmpty,
+        Self::SourceNotOpen,
+        Self::Replaced,
+        Self::SiteLimit,
+        Self::NextTooLate,
+        Self::WrongTerm,
+        Self::OwesAdvance,
+    ];
+
     /// Returns the stable, machine-readable name of the reason.
     pub fn code(self) -> &'static str {
         match self {
@@ -82,6 +133,14 @@ impl OverdueReason {
             Self::Replaced => "replaced",
             Self::SiteLimit => "site_limit",
             Self::Other => "other",
+            Self::NextTooLate => "next_too_late",
+            Self::WrongTerm => "wrong_term",
+            Self::OwesAdvance => "owes_advance",
         }
+    }
+
+    /// Returns true if only an operator can remove the reason, with `paxbank expiry --repair` (E8).
+    pub(crate) fn is_mistimed(self) -> bool {
+        matches!(self, Self::NextTooLate | Self::WrongTerm | Self::OwesAdvance)
     }
 }

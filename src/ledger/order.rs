@@ -69,7 +69,18 @@ pub enum Order {
         order: Box<Self>,
         /// The time of the first approval, in milliseconds since 1970.
         time_ms: u64,
+        /// Further facts about the approvals.
+        facts: RepetitionFacts,
     },
+}
+
+/// What a node knows about repeated approvals besides their time (R19).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct RepetitionFacts {
+    /// True if the payment was a refill.
+    pub(crate) is_refill: bool,
+    /// True if the node has read them from its own old store (B8). A guess may have dated their ids ahead.
+    pub(crate) is_own: bool,
 }
 
 /// An opening, or a change of an account's state, end or refill, with its reference.
@@ -169,6 +180,8 @@ pub(crate) enum FormError {
     Scheduled,
     #[error("an end or a refill needs a whole account, a time before the year 9999, and a zone that the node knows")]
     Schedule,
+    #[error("the next refill can be at most one period ahead; give an earlier day, or set the refill later")]
+    NextRefill,
 }
 
 impl Order {
@@ -189,8 +202,13 @@ impl Order {
         }
     }
 
-    /// Checks the end times of holds against the wall clock (L2).
+    /// Checks the end times of holds (L2), and the next time of a refill (F2), against the wall clock.
     pub(crate) fn check_times(&self, now_ms: u64) -> Result<(), FormError> {
+        if let Self::Account(order) = self
+            && order.schedule().and_then(Schedule::refill).is_some_and(|refill| refill.wants_too_late(now_ms))
+        {
+            return Err(FormError::NextRefill);
+        }
         let is_too_long = |leg: &Leg| leg.payment.details.until_ms > Some(now_ms.saturating_add(HELD_MAX_MS));
         if self.legs().iter().any(is_too_long) { Err(FormError::HeldTooLong) } else { Ok(()) }
     }
@@ -212,7 +230,7 @@ impl Order {
     }
 
     /// Returns the same order as the repetition of approvals that a lost store has made at `time_ms`.
-    pub(crate) fn repeated(self, time_ms: u64) -> Self {
+    pub(crate) fn repeated(self, time_ms: u64, facts: RepetitionFacts) -> Self {
         let order = match self {
             // Their fast path knows no other time than the present.
             Self::Transfers(requests, until) => {
@@ -221,7 +239,7 @@ impl Order {
             }
             order => order,
         };
-        Self::Repeated { order: order.into(), time_ms }
+        Self::Repeated { order: order.into(), time_ms, facts }
     }
 
     /// Returns the legs of [`Order::Legs`], also if it is repeated. Any other order has none.

@@ -40,7 +40,7 @@ impl ExpiryRule {
     }
 
     /// Returns the end of an account that is opened at `now_ms`, if the rule gives it one.
-    pub(super) fn end_of_new(&self, now_ms: u64) -> Option<End> {
+    pub(crate) fn end_of_new(&self, now_ms: u64) -> Option<End> {
         self.zone.day_end_after(self.after?, now_ms).map(End::At)
     }
 
@@ -92,8 +92,8 @@ pub struct Refill {
     pub every: Period,
     /// The zone whose calendar counts.
     pub zone: ZoneName,
-    /// The beginning of any period, in milliseconds since 1970. Without it, an account keeps its periods in that zone,
-    /// and a new refill counts from the beginning of today.
+    /// The beginning of any period, in milliseconds since 1970. Without it, an account keeps the days and times of
+    /// its periods, also in another zone, and a new refill counts from the beginning of today.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_ms: Option<u64>,
     /// True if a source that has too little pays what it has. Otherwise it pays when it has enough.
@@ -104,31 +104,89 @@ pub struct Refill {
     /// True if the refill was stopped. The bank keeps it for `next_ms`, and shows it in no balance.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_stopped: bool,
+    /// In a request: the time of the next refill, at most one period ahead. Without `start_ms`, a period begins there.
+    /// A time that has passed makes no refill earlier, so the request can be repeated. Nodes up to release 0.7.0 get no
+    /// such request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wanted_next_ms: Option<u64>,
 }
 
 impl Refill {
     /// Creates a refill by the calendar of UTC.
     pub fn new(source: AccountId, total: Amount, every: Period) -> Self {
-        let zone = ZoneName::default();
-        Self { source, total, every, zone, start_ms: None, up_to: false, next_ms: 0, is_stopped: false }
+        Self {
+            source,
+            total,
+            every,
+            zone: ZoneName::default(),
+            start_ms: None,
+            up_to: false,
+            next_ms: 0,
+            is_stopped: false,
+            wanted_next_ms: None,
+        }
     }
 
     /// Returns the beginning of the first period after `now_ms`.
-    pub(super) fn next_period_ms(&self, now_ms: u64) -> u64 {
+    pub(crate) fn next_period_ms(&self, now_ms: u64) -> u64 {
         self.zone.next_period_ms(self.every, self.start_ms.unwrap_or_default(), now_ms).unwrap_or(u64::MAX)
     }
 
-    /// Completes a requested refill that follows the `old` one. No time that is paid for is paid again (F2).
+    /// Returns true if a period begins at this time.
+    pub(crate) fn begins_period(&self, ms: u64) -> bool {
+        self.start_ms.is_some() && self.next_period_ms(ms.saturating_sub(1)) == ms
+    }
+
+    /// Returns true if the wanted next time is more than one period ahead.
+    pub(crate) fn wants_too_late(&self, now_ms: u64) -> bool {
+        self.wanted_next_ms > Some(now_ms.saturating_add(self.every.longest_ms()))
+    }
+
+    /// Returns true if only a clock that was ahead can have given the next time.
+    pub(crate) fn is_mistimed(&self, now_ms: u64) -> bool {
+        !self.is_stopped && self.next_ms > now_ms.saturating_add(2 * self.every.longest_ms())
+    }
+
+    /// Completes a requested refill that follows the `old` one. No time that is paid for is paid again, unless the
+    /// request names an earlier next time that is still to come (F2).
     pub(super) fn following(&self, old: Option<&Self>, now_ms: u64) -> Self {
-        let continued = old.filter(|old| old.zone == self.zone && (!old.is_stopped || old.next_ms > now_ms));
-        let start_ms = self.start_ms.or_else(|| continued?.start_ms).or_else(|| self.zone.day_start_ms(now_ms));
-        let new = Self { start_ms, is_stopped: false, ..self.clone() };
-        let next_ms = match old {
-            None => now_ms,
-            Some(old) if old.next_ms <= now_ms || old.has_periods_of(&new) => old.next_ms,
-            Some(_) => new.next_period_ms(now_ms),
+        let old = old.map(|old| old.in_zone(&self.zone));
+        let start_ms = self.start_after(old.as_ref(), now_ms);
+        let new = Self { start_ms, is_stopped: false, wanted_next_ms: None, ..self.clone() };
+        let next_ms = match (old, self.wanted_next_ms) {
+            (_, Some(wanted_ms)) if wanted_ms > now_ms => wanted_ms,
+            (None, _) => now_ms,
+            (Some(old), _) if old.next_ms <= now_ms || old.has_periods_of(&new) => old.next_ms,
+            (Some(old), Some(_)) if old.every == new.every => new.next_period_ms(old.next_ms - 1),
+            (Some(_), _) => new.next_period_ms(now_ms),
         };
         Self { next_ms, ..new }
+    }
+
+    /// Like [`Self::following`], for a request that a lost store has approved at `first_ms` (R19). The new store may
+    /// have paid further periods since.
+    pub(super) fn repeating(&self, old: Option<&Self>, first_ms: u64, now_ms: u64) -> Self {
+        let first = self.following(old, first_ms);
+        let paid_until_ms = old.map_or(0, |old| old.next_ms.min(first.following(Some(old), now_ms).next_ms));
+        Self { next_ms: first.next_ms.max(paid_until_ms), ..first }
+    }
+
+    /// Returns the start of a requested refill: its own, the old one, its next time, or the beginning of today.
+    fn start_after(&self, old: Option<&Self>, now_ms: u64) -> Option<u64> {
+        let continued = old.filter(|old| !old.is_stopped || old.next_ms > now_ms);
+        let kept = Self { start_ms: continued.and_then(|old| old.start_ms), ..self.clone() };
+        let moved_ms = self.wanted_next_ms.filter(|wanted_ms| !kept.begins_period(*wanted_ms));
+        self.start_ms.or(moved_ms).or(kept.start_ms).or_else(|| self.zone.day_start_ms(now_ms))
+    }
+
+    /// Returns the refill with the same dates and times in another zone. If only the start moved, a period could be
+    /// paid twice within hours.
+    fn in_zone(&self, zone: &ZoneName) -> Self {
+        if self.zone == *zone {
+            return self.clone();
+        }
+        let moved = |ms| self.zone.same_time_in(zone, ms).unwrap_or(ms);
+        Self { zone: zone.clone(), start_ms: self.start_ms.map(moved), next_ms: moved(self.next_ms), ..self.clone() }
     }
 
     fn has_periods_of(&self, other: &Self) -> bool {
@@ -187,7 +245,7 @@ impl Schedule {
         match self {
             Self::End(End::At(ms)) => hasher.text("end").number(*ms),
             Self::End(End::Never) => hasher.text("never"),
-            Self::Refill(Refill { source, total, every, zone, start_ms, up_to, next_ms, is_stopped }) => {
+            Self::Refill(Refill { source, total, every, zone, start_ms, up_to, next_ms, is_stopped, .. }) => {
                 source.hash_into(hasher.text("refill"));
                 let flags = u64::from(*up_to) + 2 * u64::from(*is_stopped) + 4 * u64::from(start_ms.is_some());
                 hasher.number(total.units()).text(every.name()).text(zone.as_str()).number(flags);
@@ -219,3 +277,7 @@ impl DueMark {
         }
     }
 }
+
+#[cfg(test)]
+#[path = "schedule_tests.rs"]
+mod tests;

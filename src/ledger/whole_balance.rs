@@ -43,6 +43,9 @@ pub struct WholeBalance {
     /// The refill of the account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refill: Option<Refill>,
+    /// The account that has replaced this one, and has its refill now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refill_moved_to: Option<AccountId>,
 }
 
 /// The money of an account at one site.
@@ -109,6 +112,7 @@ impl WholeBalance {
             expires_ms: None,
             is_expired: false,
             refill: None,
+            refill_moved_to: None,
         }
     }
 
@@ -145,7 +149,8 @@ impl WholeBalance {
     }
 
     fn with_schedule_of(self, other: &Self) -> Self {
-        Self { expires_ms: other.expires_ms, is_expired: other.is_expired, refill: other.refill.clone(), ..self }
+        let Self { expires_ms, is_expired, refill_moved_to, .. } = *other;
+        Self { expires_ms, is_expired, refill: other.refill.clone(), refill_moved_to, ..self }
     }
 
     /// Adds the unsettled entries from the answers of other sites, which may have any heights.

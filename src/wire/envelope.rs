@@ -26,6 +26,9 @@ pub struct CallFrame {
     /// 1970 (R19). Nodes up to release 0.6.0 ignore it, and answer `expired`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeated_ms: Option<u64>,
+    /// With `repeated_ms`: the payment was a refill, and keeps that mark. Nodes up to release 0.7.0 ignore it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub repeats_refill: bool,
 }
 
 /// A [`Reply`](super::client::Reply) with all its fields.
@@ -56,7 +59,7 @@ pub struct ReplyFrame {
 impl CallFrame {
     /// Creates a call.
     pub fn new(tag: u64, ask: CallBody, units_known: Option<u8>) -> Self {
-        Self { tag, ask, units_known, repeated_ms: None }
+        Self { tag, ask, units_known, repeated_ms: None, repeats_refill: false }
     }
 
     /// Reads the call in a frame, whose content is not trusted.

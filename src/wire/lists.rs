@@ -243,6 +243,9 @@ pub struct ListedPayment {
     /// The payment is approved and final, and the chain of the list does not have it yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unsettled: bool,
+    /// True for a settled refund of a sweep. Reports count it as negative breakage.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub returns_sweep: bool,
 }
 
 impl ListedPayment {
@@ -264,6 +267,7 @@ impl ListedPayment {
             time_ms: id.unix_ms(),
             details: Details::default(),
             refunded: None,
+            returns_sweep: false,
             is_unsettled: false,
         }
     }

@@ -104,6 +104,9 @@ pub struct StatementEntry {
     /// are 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unsettled: bool,
+    /// True for a settled refund of a sweep. Reports count it as negative breakage.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub returns_sweep: bool,
 }
 
 /// A payment with a reference.
@@ -212,6 +215,7 @@ impl StatementEntry {
             balance: nothing,
             details: None,
             site: None,
+            returns_sweep: false,
             is_unsettled: false,
         }
     }

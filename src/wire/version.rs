@@ -74,6 +74,9 @@ pub(crate) const SUMS_UP: u32 = 8;
 /// Lowest version with which accounts expire and are refilled.
 pub(crate) const SCHEDULES: u32 = 9;
 
+/// Lowest version with which a request can name the next time of a refill.
+pub(crate) const SETS_NEXT_REFILL: u32 = 10;
+
 /// Lowest version with which a node finds a hold by its id without a search of its accounts.
 pub(crate) const TRACES_HOLDS: u32 = 9;
 

@@ -161,9 +161,7 @@ impl Reads {
                     report.floats.retain(|float, _| self.may_read(*float));
                 }
                 levels.floats.retain(|float| self.may_read(*float));
-                for overdue in [&mut levels.due.sweeps, &mut levels.due.refills] {
-                    overdue.example.take_if(|(account, _)| !self.may_read(*account));
-                }
+                levels.due.retain_names(|account| self.may_read(account));
                 if !self.is_granted(|grants, _| grants.may_read_all() || grants.supply) {
                     levels.total = None;
                     levels.further_units.iter_mut().for_each(|(_, total)| *total = None);

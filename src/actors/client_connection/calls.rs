@@ -93,7 +93,7 @@ impl ClientConnection {
     /// Checks the client's rights, and passes the call on as a question or an order. Returns false if no more calls
     /// are read from this client.
     fn handle_call(&mut self, call: CallFrame, path: ReplyPath, ctx: &mut Context<Self>) -> bool {
-        let CallFrame { ask, units_known, repeated_ms, .. } = call;
+        let CallFrame { ask, units_known, repeated_ms, repeats_refill, .. } = call;
         let can_be_repeated = || ask.row().route.requests_len().is_some() && !matches!(ask, CallBody::Cancel { .. });
         let repeated_ms = repeated_ms.filter(|_| can_be_repeated());
         let known_units = CallerUnits::of_call(self.pulse.newest_version(), units_known);
@@ -130,7 +130,7 @@ impl ClientConnection {
                     CallBody::PayUpTo { .. } | CallBody::PayAlone { .. } => Some(Wait::Local),
                     _ => None,
                 };
-                let repetition = repeated_ms.map(|time_ms| self.repetition(&ask, time_ms));
+                let repetition = repeated_ms.map(|time_ms| self.repetition(&ask, time_ms, repeats_refill));
                 let (order, within) = read_order(ask);
                 let slot = self.open(path, count, within, ctx);
                 if let Some(wait) = payments_wait {

@@ -9,7 +9,7 @@ use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
 use super::caller::Reads;
 use super::preparing::Prepared;
 use super::{ClientConnection, Service, bad_call};
-use crate::ledger::Order;
+use crate::ledger::{Order, RepetitionFacts};
 use crate::types::{Height, TransferId};
 use crate::wire::client::{CallBody, Failure};
 use crate::wire::remarks::MAY_BE_LOST;
@@ -17,6 +17,7 @@ use crate::wire::remarks::MAY_BE_LOST;
 /// A call that repeats lost approvals.
 pub(super) struct Repetition {
     time_ms: u64,
+    facts: RepetitionFacts,
     /// True if the client has the right `members`, which is enough for the ids of a lost store.
     may_repeat_any: bool,
     /// The result of the check of the client's other rights.
@@ -25,9 +26,11 @@ pub(super) struct Repetition {
 
 impl ClientConnection {
     /// Returns the repetition for a call whose entries are to get this time.
-    pub(super) fn repetition(&self, ask: &CallBody, time_ms: u64) -> Repetition {
+    pub(super) fn repetition(&self, ask: &CallBody, time_ms: u64, is_refill: bool) -> Repetition {
+        let is_own = self.service.ports.own_client.as_ref().is_some_and(|own| own.has_token(self.pulse.token()));
         Repetition {
             time_ms,
+            facts: RepetitionFacts { is_refill, is_own },
             may_repeat_any: self.caller.admit_any_repeated(ask).is_ok(),
             rights: self.caller.admit(ask),
         }
@@ -41,17 +44,19 @@ impl ClientConnection {
         let version = self.pulse.newest_version();
         let prepared = async move {
             let lost_up_to = service.read_members().await?.lost_up_to(service.node);
+            let mut facts = repetition.facts;
             if repetition.may_repeat_any && order.identities().all(|(_, id)| Some(id) <= lost_up_to) {
                 Reads::All.grant_order(&mut order);
             } else {
                 repetition.rights?;
                 reads.grant_order(&mut order);
+                facts.is_refill = false;
             }
             let order = match service.prepare(&index, order, version).await? {
                 Prepared::Ready(order) => order,
                 Prepared::AwaitsSettlement(order, settlement) => service.settle_for(&index, order, settlement).await?,
             };
-            Ok(order.repeated(repetition.time_ms))
+            Ok(order.repeated(repetition.time_ms, facts))
         };
         ctx.spawn(prepared.into_actor(self).map(move |order, actor, ctx| actor.submit_late(slot, order, ctx)));
     }

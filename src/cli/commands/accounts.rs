@@ -8,10 +8,10 @@ use super::listing::{ListLimit, ListPage, PagedList, RowForm};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{Moment, Zone, moment};
-use crate::cli::{CommandFailure, Finished, Output};
+use crate::cli::{CommandFailure, Finished, Output, remark};
 use crate::client::json;
-use crate::client::{AccountsQuery, FromNode, ListedAccount};
-use crate::ledger::AccountState;
+use crate::client::{AccountsQuery, Client, FromNode, ListedAccount};
+use crate::ledger::{AccountState, ExpiryRule};
 use crate::types::{AccountId, Unit, UnitTable};
 
 const EXAMPLES: &str = "Examples:
@@ -94,6 +94,9 @@ impl ListAccounts {
             ..all
         };
         let client = self.nodes.client()?;
+        if self.expires_before.is_some() {
+            self.warn_of_other_zone(&client, prefix).await;
+        }
         let fetch = async |next: Option<AccountId>, count| {
             // A later page must not come from a node that is behind the node of the page before.
             let seen = if next.is_some() { client.seen() } else { all.seen };
@@ -109,6 +112,20 @@ impl ListAccounts {
         };
         let rows = AccountRows { csv, width: WIDTH_MAX, zone: &self.zone, has_ends: self.expires_before.is_some() };
         list.print(output.into(), self.limit, fetch, rows).await
+    }
+
+    /// Names the zone of `--expires-before` if a rule for these accounts has another, because the list may be a day off.
+    async fn warn_of_other_zone(&self, client: &Client, prefix: &str) {
+        let rules = client.expiry_rules(self.deadline.deadline).await.unwrap_or_default();
+        let mut fitting =
+            rules.iter().filter(|rule| rule.prefix.starts_with(prefix) || prefix.starts_with(&*rule.prefix));
+        let zone = self.zone.name();
+        if let Some(rule) = fitting.find(|rule| rule.zone.as_str() != zone) {
+            let ExpiryRule { prefix: accounts, zone: other, .. } = rule;
+            remark(format_args!(
+                "days are in {zone} here, and in {other} for {accounts}*; to match that, add --zone {other}"
+            ));
+        }
     }
 }
 

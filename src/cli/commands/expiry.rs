@@ -1,4 +1,7 @@
-//! `paxbank expiry`: shows the bank's rules of expiry, or sets one.
+//! `paxbank expiry`: shows the bank's rules of expiry, sets one, or repairs the harm of a wrong clock.
+
+pub(super) mod findings;
+mod repair;
 
 use std::time::Duration;
 
@@ -8,7 +11,7 @@ use serde_json::json;
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::OtherZone;
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{CommandFailure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report, remark};
 use crate::client::json::RuleJson;
 use crate::client::millis;
 use crate::client::render::rule_text;
@@ -18,13 +21,18 @@ use crate::types::AccountId;
 const EXAMPLES: &str = "Examples:
   paxbank expiry                                            shows the rules
   paxbank expiry --for 'gift-*' --rest-to breakage@A --after 3y --zone Europe/Berlin
-  paxbank expiry --for 'promo-*' --rest-to A                each promotion gets its own end: see paxbank expire";
+  paxbank expiry --for 'promo-*' --rest-to A                each promotion gets its own end: see paxbank expire
+  paxbank expiry --repair                                   corrects the sweeps, ends and refills that doctor names";
 
 const NOTES: &str = "\
 A rule with the same --for replaces the earlier one as a whole. Accounts that exist keep their ends. If several rules
 cover an account, the one with the longest beginning counts. Only accounts in the unit of --rest-to are covered.
 
-Exit status: 0 shown or set; 2 wrong use, or a node runs too old a version; 3 not in time; 130 interrupted.";
+--repair gives back the sweeps and corrects the ends and refills that a wrong clock has caused, and pays the advances
+of swept accounts out of their sweeps. Correct the clocks first. It shows its plan and asks, and can be repeated.
+
+Exit status: 0 shown, set or repaired; 1 a repair has failed;
+2 wrong use, or a node runs too old a version; 3 not in time; 130 interrupted.";
 
 /// Shows which accounts can expire, or sets a rule for that.
 #[derive(Args)]
@@ -42,6 +50,12 @@ pub(in crate::cli) struct SetRule {
     /// The time from the end of an account until its money is taken: 0s, 12h, 30d [default: 1d].
     #[arg(long, value_name = "TIME", requires = "accounts", value_parser = humantime::parse_duration)]
     grace: Option<Duration>,
+    /// Correct the sweeps, ends and refills that a wrong clock or a long outage has harmed.
+    #[arg(long, conflicts_with = "accounts")]
+    repair: bool,
+    /// With --repair: do not ask for confirmation.
+    #[arg(long, requires = "repair")]
+    yes: bool,
     #[command(flatten)]
     zone: OtherZone,
     #[command(flatten)]
@@ -58,6 +72,9 @@ impl SetRule {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
+        if self.repair {
+            return repair::run(&client, self.yes, within).await;
+        }
         let Some((accounts, rest_to)) = self.accounts.zip(self.rest_to) else {
             let rules = client.expiry_rules(within).await?;
             return Ok(report(&rules).with_gaps(client.chain_gaps(None).await).into());
@@ -68,6 +85,13 @@ impl SetRule {
         rule.grace_ms = self.grace.map_or(rule.grace_ms, millis);
         let consequence = "the rule may still be set: paxbank expiry shows that";
         unless_interrupted(client.set_expiry_rule(rule.clone(), within), consequence).await?;
+        if rule.after.is_some() {
+            remark(format_args!(
+                "every new account {}* gets that end, also a float or a sales account; open those with paxbank open \
+                 ACCOUNT --never-expires",
+                rule.prefix
+            ));
+        }
         Ok(report(&[rule]).into())
     }
 }

@@ -8,11 +8,12 @@ use clap::Args;
 use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
 use super::state::ChangeArgs;
 use super::transfer::finished;
-use crate::cli::moment::{Moment, OtherZone, moment};
+use crate::cli::moment::{Moment, OtherZone, Zone, moment};
 use crate::cli::signals::Signals;
-use crate::cli::{CommandFailure, Finished};
+use crate::cli::{CommandFailure, Finished, remark};
+use crate::client::json::{self, ScheduleNotesJson};
 use crate::client::render::{account_text, refill_text};
-use crate::client::{AccountChange, Client, Order, Sweep};
+use crate::client::{AccountChange, Client, Order, Outcome, Receipt, Sweep};
 use crate::ledger::{End, ExpiryRule, Period, Refill};
 use crate::types::shell::paxbank;
 use crate::types::{AccountId, NodeId, ShortName, Unit, UnitTable};
@@ -32,12 +33,14 @@ time: run it again with --id.";
 const REFILL_EXAMPLES: &str = "Examples:
   paxbank refill plan-7@A --to 100 --from plans@A --every month                       from today on
   paxbank refill plan-7@A --to 100 --from plans@A --every month --start 2027-01-01    on the first of each month
+  paxbank refill plan-7@A --to 1200 --from plans@A --every year --next 2027-02-01     nothing before that day
   paxbank refill today-7@A --to 20 --from credits-7@A --every day --up-to --zone Asia/Tokyo
   paxbank refill plan-7@A --stop";
 
 const REFILL_NOTES: &str = "\
-The first refill is made at once. No period is paid twice, so a change counts from the next period. A changed refill
-keeps its zone and its start, unless you give them. paxbank balance shows when the next one is due.
+The first refill is made at once. No period is paid twice, so a change counts from the next period. --next names
+another time for either. A changed refill keeps its zone and its start, unless you give them. Stderr and paxbank
+balance show when the next one is due.
 
 Exit status: 0 done, 1 refused, 2 wrong use, 3 no node reachable and nothing sent, 4 outcome unknown, or not settled in
 time: run it again with --id.";
@@ -81,11 +84,14 @@ pub(in crate::cli) struct SetRefill {
     /// The beginning of any one period, such as 2027-01-01 or 2027-01-01T06:00 [default: today].
     #[arg(long, value_name = "DAY", value_parser = moment)]
     start: Option<Moment>,
+    /// The day or time of the next refill, at most one period ahead. Without --start, a period begins there.
+    #[arg(long, value_name = "DAY", value_parser = moment)]
+    next: Option<Moment>,
     /// If the payer has too little, it pays what it has.
     #[arg(long)]
     up_to: bool,
     /// End the refills. The account keeps its money.
-    #[arg(long, conflicts_with_all = ["to", "from", "every", "start", "up_to"])]
+    #[arg(long, conflicts_with_all = ["to", "from", "every", "start", "next", "up_to"])]
     stop: bool,
     #[command(flatten)]
     zone: OtherZone,
@@ -100,7 +106,14 @@ impl SetEnd {
         let account = client.full_name(self.account, change.deadline.deadline).await?;
         let (end, text) = end_of(&client, account, self.on.as_ref(), &self.zone, change.deadline.deadline).await?;
         let order = self.at.into_iter().fold(Order::expire(account, end), Order::<AccountChange>::at);
-        change.send(&client, order, &format!("{} {text}", account_text(account))).await
+        let (finished, notes) = change.send(&client, order, &format!("{} {text}", account_text(account))).await?;
+        if notes.may_be_swept {
+            remark(format_args!(
+                "until this is settled, the home of {account} may sweep it by its old end. Repeat the command without \
+                 --id and --reference once the line is back: it then lists the sweeps, and how to give them back"
+            ));
+        }
+        Ok(finished)
     }
 }
 
@@ -131,21 +144,51 @@ impl SetRefill {
         let account = client.full_name(self.account, change.deadline.deadline).await?;
         let within = change.deadline.deadline;
         let (Some(total), Some(source), Some(every)) = (&self.to, self.from, self.every) else {
-            return change.send(&client, Order::stop_refill(account), &format!("stop refilling {account}")).await;
+            let what = format!("stop refilling {account}");
+            let (finished, notes) = change.send(&client, Order::stop_refill(account), &what).await?;
+            if let Some(new) = notes.refill_moved_to {
+                let stop = paxbank("refill").arg(new);
+                remark(format_args!("{new} has replaced {account}, and is still refilled. To end that: {stop} --stop"));
+            }
+            return Ok(finished);
         };
         let source = client.full_name(source, within).await?;
         let mut refill = Refill::new(source, total.read(&client, account, within, pending::<()>()).await?, every);
-        let zone = self.zone.or(&client.refill_zone(account, within).await.map_err(nothing_sent)?);
+        let old = client.refill_of(account, within).await.map_err(nothing_sent)?;
+        let zone = self.zone.or(&old.as_ref().map(|old| old.zone.clone()).unwrap_or_default());
         refill.zone = zone.bank_name()?;
         refill.start_ms = self.start.as_ref().map(|start| zone.of(start).0);
+        refill.wanted_next_ms = self.next.as_ref().map(|next| zone.of(next).0);
         refill.up_to = self.up_to;
         let what = format!("refill {account} {}", refill_text(&refill));
-        change.send(&client, Order::refill(account, refill), &what).await
+        let (finished, notes) = change.send(&client, Order::refill(account, refill.clone()), &what).await?;
+        if let Some(next_ms) = notes.next_refill_ms {
+            let other_period = old.filter(|old| old.every != every && self.next.is_none() && old.next_ms < next_ms);
+            let advice = other_period.map(|old| earlier_refill_text(account, &refill, old.next_ms, &zone));
+            let next = zone.text(next_ms);
+            remark(format_args!("the next refill is due at {next} ({}){}", zone.name(), advice.unwrap_or_default()));
+        }
+        Ok(finished)
     }
 }
 
+/// Returns the advice for a refill with a new period, whose old one was paid until `paid_until_ms`.
+fn earlier_refill_text(account: AccountId, refill: &Refill, paid_until_ms: u64, zone: &Zone) -> String {
+    let command = paxbank("refill").arg(account).option("to", Unit::of(account).typed(refill.total));
+    let command = command.option("from", refill.source).option("every", refill.every.name());
+    let paid_until = zone.text(paid_until_ms);
+    let day = paid_until.trim_end_matches(" 00:00:00");
+    let up_to = if refill.up_to { " --up-to" } else { "" };
+    format!(". The old period is paid until {day}. To go on from there: {}{up_to}", command.option("next", day))
+}
+
 impl ChangeArgs {
-    async fn send(&self, client: &Client, order: Order<AccountChange>, what: &str) -> Result<Finished, CommandFailure> {
+    async fn send(
+        &self,
+        client: &Client,
+        order: Order<AccountChange>,
+        what: &str,
+    ) -> Result<(Finished, ScheduleNotesJson), CommandFailure> {
         let order = order.reference(&self.reference);
         order.check()?;
         let action = order.action();
@@ -156,16 +199,27 @@ impl ChangeArgs {
         let sending = Sending { client, what, action, id: self.id, within, typed: Typed::CommandLine };
         let (id, result) = sending.run(|id, left| client.try_change(&order, id, wait, left), signals.next()).await?;
         let sweeps = result.iter().flat_map(|receipt| &receipt.swept);
-        let advice: String = sweeps.map(|sweep| sweep_text(account, sweep)).collect();
+        let advice: String = sweeps.map(|sweep| "\n".to_owned() + &sweep_text(account, sweep)).collect();
+        let notes = match &result {
+            Ok(Receipt { outcome: Outcome::Approved(approval), .. }) => {
+                client.notes_on(&order, approval.height.is_some()).await
+            }
+            _ => ScheduleNotesJson::default(),
+        };
         let mut finished = finished(what, id, account, None, wait, result, Typed::CommandLine)?;
-        finished.report.iter_mut().for_each(|report| report.human.push_str(&advice));
-        Ok(finished)
+        if let Some(report) = &mut finished.report {
+            report.human.push_str(&advice);
+            for (name, note) in json::value(&notes).as_object().into_iter().flatten() {
+                report.json[name] = note.clone();
+            }
+        }
+        Ok((finished, notes))
     }
 }
 
 /// Returns a line about money that was taken from an expired account.
-fn sweep_text(account: AccountId, &Sweep { id, to, amount, .. }: &Sweep) -> String {
+pub(super) fn sweep_text(account: AccountId, &Sweep { id, to, amount, .. }: &Sweep) -> String {
     let amount = Unit::of(account).show(amount);
     let refund = paxbank("refund").arg(id).option("reference", format_args!("back-{id}"));
-    format!("\n{amount} went to {to} when it expired. To give that back: {refund}")
+    format!("{amount} went to {to} when it expired. To give that back: {refund}")
 }

@@ -54,7 +54,7 @@ pub(in crate::cli) enum ApprovalKind {
     /// A new refill, whose payee is the source, and whose amount is the total (F1).
     Refill,
     StopRefill,
-    /// The payment of a refill. It is repeated as far as the account still lacks it.
+    /// The payment of a refill. It is repeated as far as the new store has not made it, and the account lacks it.
     Fill,
     /// New money. The amount is the new total.
     Supply,
@@ -186,9 +186,11 @@ impl LostApproval {
     }
 }
 
-/// Returns the note of a refill's row, such as `month Europe/Berlin up-to`.
+/// Returns the note of a refill's row, such as `month Europe/Berlin up-to next 2027-01-31T23:00:00Z`.
 fn periods_text(refill: &Refill) -> String {
-    format!("{} {}{}", refill.every.name(), refill.zone, if refill.up_to { " up-to" } else { "" })
+    let up_to = if refill.up_to { " up-to" } else { "" };
+    let next = refill.wanted_next_ms.map(|ms| format!(" next {}", time_text(ms.min(TIME_MAX_MS)))).unwrap_or_default();
+    format!("{} {}{up_to}{next}", refill.every.name(), refill.zone)
 }
 
 fn time_text(unix_ms: u64) -> String {

@@ -56,9 +56,11 @@ impl StatusReport {
     fn correct_limited(&mut self, believes: impl Fn(NodeId) -> bool) {
         let Some(bank) = self.believed().max_by_key(|status| status.height).cloned() else { return };
         for status in self.nodes.values_mut().flatten().filter(|status| !believes(status.node)) {
-            let floats = status.levels.take().into_iter().flat_map(|levels| levels.floats);
-            let floats = floats.filter(|float| float.home() == status.node).collect();
-            status.levels = bank.levels.clone().map(|levels| Levels { floats, rises_to: 0, ..levels });
+            let (mut floats, mut due) =
+                status.levels.take().map(|levels| (levels.floats, levels.due)).unwrap_or_default();
+            floats.retain(|float| float.home() == status.node);
+            due.retain_names(|account| account.home() == status.node);
+            status.levels = bank.levels.clone().map(|levels| Levels { floats, due, rises_to: 0, ..levels });
             status.homes = bank.homes.clone();
             status.heirs = bank.heirs.clone();
             status.voteless = bank.voteless;

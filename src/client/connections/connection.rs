@@ -266,6 +266,7 @@ impl NodeConnection {
     ) -> BatchResult {
         let call = |tag| CallFrame {
             repeated_ms: client.repeated_ms,
+            repeats_refill: client.repeats_refill,
             ..self.call(tag, ask(within(until)), client.parsed_with())
         };
         if let (Some(own_node), None) = (&client.own_node, self.shortcut.get()) {

@@ -7,7 +7,11 @@ use tokio::time::Instant;
 use super::delivery::Delivery;
 use super::transfers::AccountRequest;
 use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
+#[cfg(feature = "cli")]
+use crate::client::{AccountChange, Order, ReadLevel, json::ScheduleNotesJson};
 use crate::client::{Client, ClientError, Outcome, Receipt};
+#[cfg(feature = "cli")]
+use crate::ledger::Refill;
 use crate::ledger::{Action, DueMark, Schedule, Wait};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
 use crate::wire::client::{CallBody, ListedPayment, PaymentsQuery, ReplyBody};
@@ -25,6 +29,15 @@ pub struct Sweep {
     pub to: AccountId,
     /// The amount that is not refunded yet.
     pub amount: Amount,
+}
+
+impl Sweep {
+    /// Returns the part of a payment that is not refunded, if the payment is a sweep.
+    pub(crate) fn left_of(payment: &ListedPayment) -> Option<Self> {
+        let amount = payment.amount.saturating_sub(payment.refunded.unwrap_or_default());
+        let is_left = payment.details.due == Some(DueMark::Expired) && amount > Amount::ZERO;
+        is_left.then_some(Self { id: payment.id, to: payment.to, amount })
+    }
 }
 
 /// Returns the action that stands for a new end or refill: a transfer of 0, whose payee the site chooses.
@@ -70,15 +83,24 @@ impl Client {
         Ok(receipt)
     }
 
-    /// Returns the zone of an account's refill, or UTC. A refill that is changed in another zone loses its periods.
+    /// Returns the present refill of an account.
     #[cfg(feature = "cli")]
-    pub(crate) async fn refill_zone(
-        &self,
-        account: AccountId,
-        within: Duration,
-    ) -> Result<crate::ledger::ZoneName, ClientError> {
-        let balance = self.whole_balance(account, crate::client::ReadLevel::Local, within).await?;
-        Ok(balance.told.refill.map(|refill| refill.zone).unwrap_or_default())
+    pub(crate) async fn refill_of(&self, account: AccountId, within: Duration) -> Result<Option<Refill>, ClientError> {
+        Ok(self.whole_balance(account, ReadLevel::Local, within).await?.told.refill)
+    }
+
+    /// Returns the facts that the sender of an approved change may not expect, as far as the client can read them.
+    #[cfg(feature = "cli")]
+    pub(crate) async fn notes_on(&self, order: &Order<AccountChange>, is_settled: bool) -> ScheduleNotesJson {
+        let none = ScheduleNotesJson::default();
+        if let Some(Schedule::End(_)) = order.legs.schedule {
+            return ScheduleNotesJson { may_be_swept: !is_settled, ..none };
+        }
+        let Ok(balance) = self.whole_balance(order.legs.account, ReadLevel::Local, READ_WITHIN).await else {
+            return none;
+        };
+        let next_refill_ms = balance.told.refill.map(|refill| refill.next_ms);
+        ScheduleNotesJson { next_refill_ms, refill_moved_to: balance.told.refill_moved_to, ..none }
     }
 
     /// Returns the sweeps among the last payments of an account, as a site knows them.
@@ -86,10 +108,6 @@ impl Client {
         let query = PaymentsQuery { payer: Some(account), unsettled: true, ..PaymentsQuery::default() };
         let answer = self.try_once(site, Instant::now() + READ_WITHIN, CallBody::Payments(query.into())).await;
         let Ok(ReplyBody::Payments(page)) = answer else { return Vec::new() };
-        let sweep = |ListedPayment { id, to, amount, refunded, details, .. }: ListedPayment| {
-            let amount = amount.saturating_sub(refunded.unwrap_or_default());
-            (details.due == Some(DueMark::Expired) && amount > Amount::ZERO).then_some(Sweep { id, to, amount })
-        };
-        page.payments.into_iter().filter_map(sweep).collect()
+        page.payments.iter().filter_map(Sweep::left_of).collect()
     }
 }

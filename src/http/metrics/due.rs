@@ -19,8 +19,8 @@ pub(super) fn encode(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fm
     gauge(encoder, "due_wait_seconds", "How long the first of these has waited", Some(to_f64(due.late_ms / 1_000)))?;
     let help = "Accounts whose sweep or refill was tried, and cannot be made";
     let mut overdue = encoder.encode_descriptor("overdue_accounts", help, None, MetricType::Gauge)?;
-    for (work, count) in [("sweep", due.sweeps.count), ("refill", due.refills.count)] {
-        overdue.encode_family(&[("work", work)])?.encode_gauge(&to_f64(count))?;
+    for (work, accounts) in [("sweep", due.sweeps), ("refill", due.refills), ("refill_up_to", due.spent_sources)] {
+        overdue.encode_family(&[("work", work)])?.encode_gauge(&to_f64(accounts.count))?;
     }
     Ok(())
 }

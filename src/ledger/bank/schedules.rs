@@ -157,6 +157,24 @@ impl Bank {
         self.schedules.refills.get(&account)
     }
 
+    /// Returns the time of the bank's first entry. An entry that is dated long before it had a wrong clock (E8).
+    pub(crate) fn first_entry_ms(&self) -> Option<u64> {
+        self.first_entry_ms.0
+    }
+
+    /// Sets the time of the bank's first entry.
+    pub(in crate::ledger) fn with_first_entry_ms(mut self, ms: Option<u64>) -> Self {
+        self.first_entry_ms.0 = ms;
+        self
+    }
+
+    pub(super) fn learn_first_entry(&mut self, block: &Block) {
+        if self.first_entry_ms.0.is_none() {
+            let first = block.entries().next();
+            self.first_entry_ms.0 = first.map(|(entry, time_ms, _)| time_ms.unwrap_or(entry.operation.id.unix_ms()));
+        }
+    }
+
     pub(crate) fn schedules(&self) -> &Schedules {
         &self.schedules
     }

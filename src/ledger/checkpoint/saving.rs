@@ -87,6 +87,7 @@ impl Saving {
             total: (bank.level() >= LEVEL_WITH_UNIT).then(|| bank.total()),
             holds_unknown_up_to: (bank.level() >= LEVEL_WITH_UNIT).then(|| memory.holds_unknown_up_to()),
             further_units: bank.totals().further().collect(),
+            first_entry_ms: bank.first_entry_ms(),
         };
         let other_rows = Checkpoint {
             settled: settled_at.up_to(tail_seq).collect(),

@@ -20,6 +20,8 @@ impl Home {
         details: Option<&Details>,
         accounts: TransferAccounts,
     ) -> Seq {
+        let refill = step.repeated_ms.and_then(|time_ms| self.as_repeated_refill(request, details, time_ms));
+        let details = refill.as_ref().or(details);
         self.append_entry(step, &Operation { id: request.id, action: request.action(details) }, details, accounts)
     }
 
@@ -157,7 +159,8 @@ impl Home {
         if !self.local.has_extras() {
             return;
         }
-        let time_ms = step.repeated_ms.unwrap_or_else(|| self.clock.date_entry());
+        let earliest_ms = details.map_or(0, |details| self.earliest_date_ms(operation, details));
+        let time_ms = step.repeated_ms.unwrap_or_else(|| self.clock.date_entry().max(earliest_ms));
         self.local.book.append_extras(seq, time_ms, details);
         step.extras.push(step.appended.len(), 1, time_ms);
         if let Some(details) = details {

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use super::advances::DebtCover;
 use super::parts::FundsSearch;
-use super::schedules::{Chore, ChoreJudge, NextStep};
-use super::{Home, Step};
-use crate::ledger::{AccountOrder, Deadline, DueWork, Schedule};
+use super::schedules::{Chore, ChoreJudge, EarlySales, NextStep, Timing};
+use super::{Home, Step, successors};
+use crate::ledger::{AccountOrder, Deadline, Details, DueMark, DueWork, Operation, Request, Schedule};
 use crate::types::{AccountId, Amount};
 
 /// The most accounts that one turn looks at.
@@ -21,10 +21,17 @@ const ENTRIES_PER_TURN: usize = 64;
 /// The length of the log at which a turn starts a settlement. Payments wait while a block is applied.
 const SETTLE_AT_ENTRIES: usize = 512;
 
+/// The facts about the unsettled log that chores need. No chore changes them much, so a turn reads the log once.
+struct Logged {
+    /// The payments to parts at other sites, by account.
+    credits: BTreeMap<AccountId, Amount>,
+    sales: EarlySales,
+}
+
 impl Home {
     /// Returns when the home looks for sweeps and refills next.
     pub(super) fn next_due_turn(&self) -> Option<Deadline> {
-        self.agenda.next_turn().filter(|_| !self.is_halted())
+        self.agenda.next_turn(&self.local).filter(|_| !self.is_halted())
     }
 
     /// Takes a turn, if it is time for one.
@@ -35,10 +42,16 @@ impl Home {
         }
         let working_ms = self.time_for_due_work();
         if let Some(voters_ms) = working_ms {
-            // No chore adds to these, so a turn reads the log once.
-            let credits = self.local.credits_elsewhere(AccountId::is_remote_part);
+            self.agenda.review(Timing { local: &self.local, clock: &self.clock, voters_ms });
+        }
+        if let Some(voters_ms) = working_ms.filter(|voters_ms| self.agenda.first_due(*voters_ms).is_some()) {
+            let has_refills = !self.local.bank.schedules().refills.is_empty();
+            let logged = Logged {
+                credits: self.local.credits_elsewhere(AccountId::is_remote_part),
+                sales: if has_refills { EarlySales::of_log(&self.local, voters_ms) } else { EarlySales::default() },
+            };
             for _ in 0..CHORES_PER_TURN {
-                if step.appended.len() >= ENTRIES_PER_TURN || !self.do_first_chore(step, voters_ms, &credits) {
+                if step.appended.len() >= ENTRIES_PER_TURN || !self.do_first_chore(step, voters_ms, &logged) {
                     break;
                 }
             }
@@ -60,7 +73,7 @@ impl Home {
     }
 
     /// Takes the next step for the first account that is due. Returns false if there is none, or if it has to wait.
-    fn do_first_chore(&mut self, step: &mut Step, voters_ms: u64, credits: &BTreeMap<AccountId, Amount>) -> bool {
+    fn do_first_chore(&mut self, step: &mut Step, voters_ms: u64, logged: &Logged) -> bool {
         let Some((due_ms, chore)) = self.agenda.first_due(voters_ms) else { return false };
         // Half of the log is kept for payments.
         if !self.local.is_log_mostly_free() {
@@ -71,8 +84,16 @@ impl Home {
         let clearance = self.agenda.clearance_for(due_ms.max(fetched_ms.unwrap_or_default()), self.clock.now());
         let not_heard = clearance.unwrap_or(self.links.unheard());
         let has_fetched = fetched_ms.is_some();
-        let judge =
-            ChoreJudge { local: &self.local, limited: &self.limited, voters_ms, not_heard, credits, has_fetched };
+        let judge = ChoreJudge {
+            local: &self.local,
+            limited: &self.limited,
+            clock: &self.clock,
+            voters_ms,
+            not_heard,
+            credits: &logged.credits,
+            early_sales: &[self.agenda.early_sales(), &logged.sales],
+            has_fetched,
+        };
         let (Chore::Sweep(at) | Chore::Refill(at)) = chore;
         let account = self.local.bank.balances().name_at(at);
         let next = match chore {
@@ -95,7 +116,7 @@ impl Home {
         match next {
             NextStep::Nothing => {}
             NextStep::Later(due_ms) => self.agenda.add(due_ms, chore),
-            NextStep::Hindered(why) => self.agenda.hinder(chore, why, has_fetched, voters_ms),
+            NextStep::Hindered(why) => self.agenda.hinder(&self.local, chore, why, has_fetched, voters_ms),
             NextStep::Fetch { payer, amount } => {
                 self.search_funds(step, FundsSearch::for_amount(&self.local, payer, amount, self.clock.id_of_now()));
                 self.agenda.fetch(chore, voters_ms);
@@ -128,9 +149,11 @@ impl Home {
         let judge = ChoreJudge {
             local: &self.local,
             limited: &self.limited,
+            clock: &self.clock,
             voters_ms,
             not_heard,
             credits,
+            early_sales: &[self.agenda.early_sales()],
             has_fetched: false,
         };
         if let NextStep::Refill(entry) = judge.refill(order.account()) {
@@ -138,6 +161,41 @@ impl Home {
             self.agenda.note_missed_sites(missed);
             self.append_own(step, entry);
         }
+    }
+
+    /// Returns the details with the mark of a refill, if the request repeats one that a lost store has made at `time_ms`
+    /// (R19). Its period counts as paid then.
+    pub(super) fn as_repeated_refill(
+        &self,
+        request: &Request,
+        details: Option<&Details>,
+        time_ms: u64,
+    ) -> Option<Details> {
+        let details = details.cloned().unwrap_or_default();
+        let is_plain = !details.has_terms() && details.refund_of.is_none();
+        let may_refill = self.local.is_home_of(request.to) && !self.limited.is_limited();
+        let is_refill = self.repetitions.is_refill(request.from, request.id) && is_plain && may_refill;
+        let refill = self.local.refill_of(request.to).filter(|_| is_refill)?;
+        let next_ms = if refill.next_ms <= time_ms { refill.next_period_ms(time_ms) } else { refill.next_ms };
+        Some(Details { due: Some(DueMark::Refill), schedule: Some(Schedule::NextRefill(next_ms).into()), ..details })
+    }
+
+    /// Returns the earliest time that a new entry may have, whatever the clock of this home shows (E9).
+    pub(super) fn earliest_date_ms(&self, operation: &Operation, details: &Details) -> u64 {
+        let (from, _, amount) = operation.parts();
+        let is_rest = || self.local.bank.expiry_history().any(|rule| rule.rest_to == self.local.bank.whole_of(from));
+        match details.refunded_payment(amount) {
+            // The id of a sweep has its time. A report between the two times would have the money twice.
+            Some(payment) if is_rest() => payment.unix_ms().max(self.bank_ms()),
+            _ if details.due.is_some() => self.bank_ms(),
+            _ => 0,
+        }
+    }
+
+    /// Returns the account to which the refill of a replaced account has moved (E6).
+    pub(super) fn refill_moved_to(&self, old: AccountId) -> Option<AccountId> {
+        self.local.refill_of(old).filter(|refill| refill.is_stopped)?;
+        successors::receiver_for(&self.local, old).filter(|new| self.refill_of(*new).is_some())
     }
 
     /// Returns the sweeps and refills of this home that are due.

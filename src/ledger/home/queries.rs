@@ -37,7 +37,13 @@ impl Home {
     pub fn whole_balance(&self, account: AccountId) -> WholeBalance {
         let balance = self.local.whole_balance(account);
         let refill = self.refill_of(account);
-        WholeBalance { expires_ms: self.expires_ms(account), is_expired: self.has_expired(account), refill, ..balance }
+        WholeBalance {
+            expires_ms: self.expires_ms(account),
+            is_expired: self.has_expired(account),
+            refill,
+            refill_moved_to: self.refill_moved_to(account),
+            ..balance
+        }
     }
 
     /// Returns the end of an account, in milliseconds since 1970.

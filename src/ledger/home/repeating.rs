@@ -11,25 +11,37 @@ use std::collections::BTreeMap;
 use super::LocalBank;
 use super::paying::pending::PendingOrders;
 use crate::ledger::outcome::Lookup;
-use crate::ledger::{Leg, Order};
+use crate::ledger::{Leg, Order, RepetitionFacts};
 use crate::types::{AccountId, TransferId};
 
 /// The repeated requests that are being decided, or are pending.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Repetitions {
-    /// The times of their first approvals, by debit account and id.
-    times_ms: BTreeMap<(AccountId, TransferId), u64>,
+    /// Their first approvals, by debit account and id.
+    by_identity: BTreeMap<(AccountId, TransferId), FirstApproval>,
     /// True while the home decides a repeated order that has just arrived. That order must not be taken for a retry of
     /// itself.
     is_arriving: bool,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct FirstApproval {
+    time_ms: u64,
+    facts: RepetitionFacts,
+}
+
 impl Repetitions {
     /// Records the arrival of an order that a lost store has approved at `time_ms`.
-    pub(super) fn begin_arrival(&mut self, pending: &PendingOrders, order: &Order, time_ms: u64) {
+    pub(super) fn begin_arrival(
+        &mut self,
+        pending: &PendingOrders,
+        order: &Order,
+        time_ms: u64,
+        facts: RepetitionFacts,
+    ) {
         // An id that is pending already stays an ordinary request, because its clients rely on a final refusal.
         for (account, id) in order.identities().filter(|(account, id)| pending.find(*account, *id).is_none()) {
-            self.times_ms.insert((account, id), time_ms);
+            self.by_identity.insert((account, id), FirstApproval { time_ms, facts });
         }
         self.is_arriving = true;
     }
@@ -41,7 +53,17 @@ impl Repetitions {
 
     /// Returns the time of the first approval, if the request is being repeated.
     pub(super) fn repeated_ms(&self, account: AccountId, id: TransferId) -> Option<u64> {
-        self.times_ms.get(&(account, id)).copied()
+        self.by_identity.get(&(account, id)).map(|first| first.time_ms)
+    }
+
+    /// Returns true if the request repeats a refill.
+    pub(super) fn is_refill(&self, account: AccountId, id: TransferId) -> bool {
+        self.by_identity.get(&(account, id)).is_some_and(|first| first.facts.is_refill)
+    }
+
+    /// Returns true if the node repeats an id of its own old store, which may be ahead of its clock (B8).
+    pub(super) fn is_own(&self, id: TransferId) -> bool {
+        self.by_identity.iter().any(|((_, repeated), first)| *repeated == id && first.facts.is_own)
     }
 
     /// Returns true if a request may be executed although its id has expired.
@@ -72,6 +94,6 @@ impl Repetitions {
 
     /// Forgets the repeated requests that are not pending. Each step ends with this.
     pub(super) fn forget_decided(&mut self, pending: &PendingOrders) {
-        self.times_ms.retain(|(account, id), _| pending.find(*account, *id).is_some());
+        self.by_identity.retain(|(account, id), _| pending.find(*account, *id).is_some());
     }
 }

@@ -1,17 +1,24 @@
-//! Accounts that expire, and accounts that are refilled (E1 to E7, F1 to F3).
+//! Accounts that expire, and accounts that are refilled (E1 to E8, F1 to F3).
 //!
 //! - This file decides the requests for ends and refills, and refuses the payments of expired accounts.
 //! - `agenda.rs` knows which accounts are due, and sets the pace.
 //! - `chores.rs` decides on the sweep or the refill of one account.
+//! - `early_sales.rs` counts the sales that come before a refill that is due.
+//! - `mistimed.rs` finds the harm of wrong clocks, and `hindered.rs` reports the accounts that cannot be served.
 
 mod agenda;
 mod chores;
+mod early_sales;
+mod hindered;
+mod mistimed;
 
 use super::{LocalBank, TransferAccounts};
 use crate::ledger::{AccountOrder, Action, Cause, Details, End, Grounds, Operation, Reason, Request, Schedule};
 use crate::types::AccountId;
 pub(super) use agenda::{Agenda, Chore};
 pub(super) use chores::{ChoreJudge, NextStep};
+pub(super) use early_sales::EarlySales;
+pub(super) use mistimed::Timing;
 
 /// Returns the grounds against a payment or a hold at `time_ms`, if one of its accounts has expired (E3).
 pub(super) fn grounds_if_expired(
@@ -29,7 +36,8 @@ pub(super) fn grounds_if_expired(
     if has_expired(request.from) {
         return Some(local.grounds_for(request, Cause::AccountExpired).without_balance());
     }
-    has_expired(request.to).then(|| naming_expired(local, request.to))
+    let is_refused = has_expired(request.to) && local.takes_no_money(request.to, request.amount, time_ms());
+    is_refused.then(|| naming_expired(local, request.to))
 }
 
 /// Returns grounds that name an expired account.
@@ -42,16 +50,27 @@ pub(super) fn naming_expired(local: &LocalBank, part: AccountId) -> Grounds {
 ///
 /// A new account gets the end of its rule. A change is a transfer of 0 to the account that is to get the rest, or that
 /// pays the refills. If there is none, the account stays its own payee, and [`grounds_against`] refuses that.
-pub(super) fn complete(local: &LocalBank, order: &AccountOrder, now_ms: impl Fn() -> u64) -> Option<AccountOrder> {
+/// `repeated_ms` is the time of the first approval, if a lost store has made one (R19).
+pub(super) fn complete(
+    local: &LocalBank,
+    order: &AccountOrder,
+    repeated_ms: Option<u64>,
+    now_ms: impl Fn() -> u64,
+) -> Option<AccountOrder> {
     let account = local.bank.whole_of(order.account());
     let rule = || local.bank.expiry_rule_for(account);
     let (schedule, payee) = match (order.operation.action, order.schedule()) {
         (Action::Open { account }, None) if !account.is_remote_part() && local.wall_ms > 0 => {
-            (Some(Schedule::End(rule()?.end_of_new(now_ms())?)), None)
+            (Some(Schedule::End(rule()?.end_of_new(repeated_ms.unwrap_or_else(now_ms))?)), None)
         }
         (Action::Open { .. }, Some(Schedule::End(End::Never))) if rule().is_none() => (None, None),
         (Action::Transfer { .. }, Some(Schedule::Refill(new))) => {
-            (Some(Schedule::Refill(new.following(local.refill_of(account), now_ms()))), Some(new.source))
+            let old = local.refill_of(account);
+            let completed = match repeated_ms {
+                Some(first_ms) => new.repeating(old, first_ms, now_ms()),
+                None => new.following(old, now_ms()),
+            };
+            (Some(Schedule::Refill(completed)), Some(new.source))
         }
         (Action::Transfer { .. }, Some(end @ Schedule::End(_))) => (Some(end.clone()), Some(rule()?.rest_to)),
         (Action::Transfer { .. }, Some(stop)) => (Some(stop.clone()), Some(local.refill_of(account)?.source)),

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use super::LocalBank;
 use super::schedules::naming_expired;
 use crate::ledger::{AccountOrder, Cause, Grounds, Reason};
-use crate::types::AccountId;
+use crate::types::{AccountId, Amount};
 pub(super) use forward::{ForwardQueue, Succession, funded_parts};
 
 /// The most entries that follow a freeze before the replacement is recorded: an opening, and a transfer.
@@ -50,7 +50,8 @@ fn last_successor(local: &LocalBank, account: AccountId) -> Option<AccountId> {
 /// Returns the last successor of an account, if it can be paid. Blocks do not check successors (L1).
 pub(super) fn receiver_for(local: &LocalBank, old: AccountId) -> Option<AccountId> {
     let exists = |new: &AccountId| local.usable_place(*new).is_some() && local.bank.units().is_one_unit(old, *new);
-    last_successor(local, old).filter(exists).filter(|new| !local.takes_no_money(*new))
+    let takes_all = |new: &AccountId| !local.takes_no_money(*new, Amount::new(u64::MAX), local.wall_ms);
+    last_successor(local, old).filter(exists).filter(takes_all)
 }
 
 /// Returns true if the id or the reference of a replacement was used for a freeze that did not name its successor.

@@ -220,7 +220,7 @@ impl ChainIndex {
             {
                 self.replacements.add(payer, payee);
             }
-            if Booking::special(Some(&details)).is_some() {
+            if Booking::special(Some(&details)).is_some() || row.returns_sweep() {
                 self.end_runs(sides);
             }
         }
@@ -448,6 +448,8 @@ impl ChainIndex {
         self.keys.add(SearchKey::Payment(credit.account, id).hash(), position);
         // The reference of a new end or refill is only a key.
         let details = details.filter(|details| details.reference_kind.is_payment());
+        let sweep_refund = details.map(|details| self.mark_sweep_refund(*from, details)).transpose()?.flatten();
+        let details = sweep_refund.as_ref().or(details);
         if let Some(details) = details {
             let [payer, payee] = [&details.replaces, &details.paid_to].map(|one| self.accounts.number(**one.as_ref()?));
             for row in details_rows(details, seq, SaleAccounts { payer, payee }) {

@@ -109,9 +109,10 @@ impl ChainIndex {
                 let time_ms = Some(time_ms);
                 let id = Some(id);
                 let balance = side.balance;
-                let details = rows.details();
+                let (row, details) = rows.details_with_row().unzip();
+                let returns_sweep = row.is_some_and(|row| row.returns_sweep());
                 let entry = StatementEntry { height, time_ms, id, other, credit, debit, balance, details, ..new };
-                Ok((entry, side.previous))
+                Ok((StatementEntry { returns_sweep, ..entry }, side.previous))
             }
             Row::Supply { id, height, amount, side, time_ms } => {
                 let time_ms = Some(time_ms);

@@ -86,6 +86,9 @@ impl ChainIndex {
         for payment in &mut search.found {
             let refunded = self.refunded_by(payment.to, payment.from, payment.id)?;
             payment.refunded = Some(refunded).filter(|refunded| *refunded > Amount::ZERO);
+            if let Some(refunded_id) = payment.details.refund_of {
+                payment.returns_sweep = self.is_sweep(payment.from, refunded_id)?;
+            }
         }
         Ok(PaymentsPage { height: self.height, payments: search.found, next, gaps: None })
     }

@@ -16,7 +16,7 @@ use super::past::PAGE_READS;
 use super::row::{DetailsRow, Row, TransferSide};
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::details::canonical;
-use crate::ledger::{Details, Paid, Used};
+use crate::ledger::{Details, DueMark, Paid, Used};
 use crate::types::{AccountId, Amount, Height, TransferId, sum};
 use crate::wire::client::Referred;
 
@@ -194,6 +194,25 @@ impl ChainIndex {
         let own =
             self.payers_of(account, id)?.into_iter().filter(|(part, _)| self.whole_of(*part) == self.whole_of(payer));
         Ok(sum(own.map(|(_, amount)| amount)))
+    }
+
+    /// Returns true if an account got a sweep with this id.
+    pub(super) fn is_sweep(&self, payee: AccountId, id: TransferId) -> io::Result<bool> {
+        let Some(payee) = self.accounts.number(payee) else { return Ok(false) };
+        let mut is_sweep = false;
+        self.visit_payments(SearchKey::Payment(payee, id), |entry| {
+            is_sweep = (entry.id, entry.sides[1].account, entry.details.due) == (id, payee, Some(DueMark::Expired));
+            !is_sweep
+        })?;
+        Ok(is_sweep)
+    }
+
+    /// Returns the details with the mark of a sweep, if a payment out of `from` refunds one. The entry has no such mark,
+    /// because release 0.7.0 would take it for a second sweep.
+    pub(super) fn mark_sweep_refund(&self, from: AccountId, details: &Details) -> io::Result<Option<Details>> {
+        let Some(payment) = details.refund_of else { return Ok(None) };
+        let is_sweep = self.is_sweep(details.refunded_payee(from), payment)?;
+        Ok(is_sweep.then(|| Details { due: Some(DueMark::Expired), ..details.clone() }))
     }
 
     /// Returns the amount that each account or remote part has paid to an account under this id.

@@ -133,6 +133,7 @@ pub(super) struct DetailsRow {
     /// The origin of the money. For a refund out of a hold it is unrecorded, because the row has room for only one id.
     pub(super) source: Source,
     pub(super) debt: Option<DebtMark>,
+    /// The refund of a sweep has the mark of a sweep here, so that sums count it as negative breakage (E9).
     pub(super) due: Option<DueMark>,
     /// True if the payee takes the place of a frozen account (L18).
     pub(super) replaces: bool,
@@ -140,6 +141,13 @@ pub(super) struct DetailsRow {
     /// The lengths of reference and note in `text`.
     pub(super) lengths: [u8; 2],
     text: [u8; FIRST_TEXT_BYTES],
+}
+
+impl DetailsRow {
+    /// Returns true for the refund of a sweep.
+    pub(super) fn returns_sweep(&self) -> bool {
+        self.refund_of.is_some() && self.due == Some(DueMark::Expired)
+    }
 }
 
 /// The numbers of the accounts of a refunded payment, if they are not those of the refund (C5, C6).
@@ -195,7 +203,7 @@ pub(super) fn decode_details(rows: &[Row]) -> Option<(DetailsRow, Details)> {
     let note = rest.get(..head.lengths[1].into())?;
     let text = |bytes| std::str::from_utf8(bytes).ok();
     let details = Details::as_stored(text(reference)?, text(note)?, head.refund_of).ok()?;
-    Some((head, Details { debt: head.debt, due: head.due, ..details }))
+    Some((head, Details { debt: head.debt, due: head.due.filter(|_| !head.returns_sweep()), ..details }))
 }
 
 // The first byte of each kind of row.

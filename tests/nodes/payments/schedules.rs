@@ -75,6 +75,14 @@ async fn an_expired_card_is_swept_from_all_sites_booked_as_breakage_and_revived(
     }
     let (_, balance) = run_json(&bank, "balance gift-1@A --read fresh").await;
     assert_eq!((&balance["can_spend"], &balance["expires_ms"]), (&json!(45), &Value::Null), "{revived}{balance}");
+
+    bank.settled().await;
+    let (_, report) = run_json(&bank, "report --from 2000-01-01 --to 2099-01-01 --contains breakage").await;
+    assert!(report["lines"].as_array().unwrap().iter().all(|line| line["debits"] == 0), "{report}");
+    for (command, rows) in [("payments --payer breakage@C", "payments"), ("statement breakage@C", "entries")] {
+        let refund = &run_json(&bank, command).await.1[rows][0];
+        assert_eq!((&refund["returns_sweep"], &refund["due"]), (&json!(true), &Value::Null), "{refund}");
+    }
 }
 
 #[tokio::test]
@@ -211,6 +219,12 @@ async fn rules_ends_and_refills_are_set_and_read_over_http() {
     ] {
         let (status, answer) = http.post(&format!("/v1/{path}"), &body).await;
         assert_eq!(status, expected, "{path} {body}: {answer}");
+    }
+    let next_ms = paxos_banking::wire::wall_clock_ms() + 86_400_000;
+    for (next_ms, expected) in [(APRIL_2099_MS, 403), (next_ms, 200)] {
+        let refill = json!({ "total": 30, "from": "A", "every": "week", "next_ms": next_ms });
+        let (status, answer) = http.post("/v1/accounts/gift-2@A/refill", &refill).await;
+        assert!(status == expected && (status == 403 || answer["next_refill_ms"] == next_ms), "{answer}");
     }
     assert_eq!(http.get("/v1/expiry").await.1["rules"][0]["after"], "18 months");
     let (_, balance) = http.get("/v1/accounts/gift-2@A?read=fresh").await;

@@ -1,6 +1,7 @@
 //! Tests that `members lost` and `run` lead to the balances and states that a lost store had.
 
 mod random;
+mod refills;
 
 use serde_json::{Value, json};
 

@@ -22,6 +22,7 @@ pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
             check_bank(&report, findings);
             let of_lost_bank = check_sites_of_lost_bank(client, &report, findings).await;
             check_shops(&report, &of_lost_bank, findings);
+            due::check_bank(client, &report, findings).await;
         }
         Err(error) => match error.node_error().as_deref() {
             Some(NodeError::Nobody { failed }) => {

@@ -5,6 +5,7 @@
 //! of a group.
 
 mod earlier;
+mod missed;
 mod report;
 mod sending;
 
@@ -13,10 +14,10 @@ use std::io::Read;
 use std::time::Duration;
 
 use self::earlier::SinceLoss;
+use self::missed::RepeatedSales;
 use self::report::{ReplayReport, RowEnd};
 use super::RunFile;
 use crate::cli::files::approvals::{self, ApprovalKind, LostApproval};
-use crate::cli::files::table::TableOptions;
 use crate::cli::{CommandFailure, Finished, Output, remark};
 use crate::client::{Client, HoldState};
 use crate::ledger::entry::EXPIRY_ID;
@@ -58,7 +59,7 @@ impl RunFile {
     ) -> Result<Finished, CommandFailure> {
         // All flags are named, so that none is ignored by mistake. The order of the rows allows no window.
         let Self { together, dry_run, history, flags, table, deadline, file: _, window: _, run_id: _, nodes: _ } = self;
-        if *together || history.is_some() || !flags.is_empty() || *table != TableOptions::default() {
+        if *together || history.is_some() || !flags.is_empty() || table.names_columns() {
             return Err(CommandFailure::usage(format!(
                 "{shown} lists lost approvals, which are made as they were; leave out the flags for lines and columns"
             )));
@@ -69,7 +70,8 @@ impl RunFile {
         }
         let within = deadline.deadline;
         let mut report = ReplayReport::new(output);
-        make_all(client, &approvals, within, |approval, end| report.record(approval, end)).await?;
+        let warnings = make_all(client, &approvals, within, |approval, end| report.record(approval, end)).await?;
+        warnings.into_iter().for_each(remark);
         // Only a block takes a freeze to the other sites.
         if let Err(error) = client.settle(None, within).await {
             remark(format_args!("the approved rows are not settled yet: {error}"));
@@ -85,23 +87,26 @@ pub(in crate::cli) async fn repeat_approvals(
     within: Duration,
 ) -> Result<Vec<String>, CommandFailure> {
     let mut missing = Vec::new();
-    make_all(client, approvals, within, |approval, end| missing.extend(end.complaint(approval))).await?;
+    let warnings = make_all(client, approvals, within, |approval, end| missing.extend(end.complaint(approval))).await?;
+    warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     client.settle(None, within).await?;
     Ok(missing)
 }
 
+/// Makes all rows. Returns warnings about the refills that have missed some of them.
 async fn make_all(
     client: &Client,
     approvals: &[LostApproval],
     within: Duration,
     mut record: impl FnMut(&LostApproval, &RowEnd),
-) -> Result<(), CommandFailure> {
+) -> Result<Vec<String>, CommandFailure> {
     let approvals: &[_] = &approvals.iter().cloned().map(with_usable_id).collect::<Vec<_>>();
     let earlier = SinceLoss::find(client, approvals, within).await?;
     let ending_holds = approvals.iter().filter_map(|approval| approval.details.from_hold).collect();
     let mut replay =
         TableReplay { client, within, rows: approvals, earlier, paid_again: BTreeMap::new(), ending_holds };
     let mut is_stuck = false;
+    let mut sales = RepeatedSales::default();
     for step in approvals.chunk_by(|one, next| one.group.is_some() && one.group == next.group) {
         // Later rows may need the money or the state of an undecided one.
         let ends = if is_stuck { step.iter().map(|_| RowEnd::HeldBack).collect() } else { replay.make(step).await };
@@ -110,10 +115,11 @@ async fn make_all(
             if let Some(other) = end.approved_id().filter(|id| *id != approval.id) {
                 replay.paid_again.insert((approval.id, approval.to()), other);
             }
+            sales.record(approval, &end, &replay.earlier);
             record(approval, &end);
         }
     }
-    Ok(())
+    Ok(sales.warnings(client, &replay.earlier, within).await)
 }
 
 /// Gives a usable id to a row that releases a hold at its end time. Homes make all such releases under one id, which no

@@ -169,12 +169,17 @@ impl ApprovalCells<'_> {
     }
 
     fn refill(&self, source: AccountId, total: Amount) -> Option<Refill> {
-        let mut words = self.text(Field::Note).split_whitespace();
+        let mut words = self.text(Field::Note).split_whitespace().peekable();
         let period = words.next()?;
         let every =
             [Period::Day, Period::Week, Period::Month, Period::Year].into_iter().find(|one| one.name() == period)?;
         let zone = ZoneName::new(words.next()?)?;
-        Some(Refill { zone, up_to: words.next() == Some("up-to"), ..Refill::new(source, total, every) })
+        let up_to = words.next_if_eq(&"up-to").is_some();
+        let wanted_next_ms = match words.next() {
+            Some("next") => Some(unix_ms(words.next()?.parse().ok()?)),
+            _ => None,
+        };
+        Some(Refill { zone, up_to, wanted_next_ms, ..Refill::new(source, total, every) })
     }
 
     fn parts(&self, kind: ApprovalKind) -> Result<Vec<PaymentPart>, String> {

@@ -73,7 +73,7 @@ impl Dialect {
     }
 
     pub(crate) fn payment_row(self, payment: &ListedPayment, zone: &TimeZone) -> String {
-        let ListedPayment { id, from, at, to, amount, height, time_ms, details, refunded, is_unsettled } = payment;
+        let ListedPayment { id, from, at, to, amount, height, time_ms, details, refunded, is_unsettled, .. } = payment;
         let unit = Unit::of(*from);
         let text = |text: Option<String>| Cow::from(self.text(&text.unwrap_or_default()).into_owned());
         self.row([

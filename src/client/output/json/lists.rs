@@ -117,6 +117,10 @@ pub(crate) struct ListedPaymentJson {
     /// Present if the payment is no sale, but a sweep or a refill.
     #[serde(skip_serializing_if = "Option::is_none")]
     due: Option<DueMark>,
+    /// Present if the payment is the refund of a sweep, and so negative breakage.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    returns_sweep: bool,
     /// The sum of its refunds. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     refunded: Option<Amount>,
@@ -147,6 +151,7 @@ impl From<&ListedPayment> for ListedPaymentJson {
             time_ms,
             details,
             due: listed.details.due,
+            returns_sweep: listed.returns_sweep,
             refunded,
             refunded_text: refunded.map(Digits),
             unsettled: listed.is_unsettled,

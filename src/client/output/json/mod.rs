@@ -50,7 +50,7 @@ pub(crate) use reach::ReachJson;
 pub(crate) use reason::ReasonJson;
 #[cfg(feature = "cli")]
 pub(crate) use report::ReportLineJson;
-pub(crate) use schedules::{AccountScheduleJson, RuleJson, SweepJson};
+pub(crate) use schedules::{AccountScheduleJson, RuleJson, ScheduleNotesJson, SweepJson};
 pub(crate) use split::PartJson;
 pub(crate) use statement::{PaymentsJson, StatementEntryJson};
 pub(crate) use unit::{FurtherUnitJson, UnitJson};

@@ -130,6 +130,8 @@ pub(crate) struct OutcomeJson {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "http", schema(required = false))]
     pub(crate) swept: Vec<SweepJson>,
+    #[serde(flatten)]
+    pub(crate) schedule_notes: super::ScheduleNotesJson,
     /// The unit of the payer, for texts.
     #[serde(skip)]
     pub(crate) payer_unit: Unit,
@@ -176,6 +178,7 @@ impl OutcomeJson {
             charged: None,
             charged_text: None,
             swept: Vec::new(),
+            schedule_notes: Default::default(),
             payer_unit: Unit::NONE,
             others: Vec::new(),
         }

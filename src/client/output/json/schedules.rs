@@ -64,6 +64,22 @@ struct AccountRefillJson {
     next_ms: u64,
 }
 
+/// The facts about a new end or refill that its sender may not expect.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = ScheduleNotes))]
+pub(crate) struct ScheduleNotesJson {
+    /// After a new refill: the time at which the next one is due, in milliseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) next_refill_ms: Option<u64>,
+    /// After the stop of a refill: the account that has replaced this one, and is still refilled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) refill_moved_to: Option<AccountId>,
+    /// Present if a new end is not settled yet, so that the home may still sweep the account by its old one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    pub(crate) may_be_swept: bool,
+}
+
 /// A rule by which accounts expire.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = ExpiryRule))]

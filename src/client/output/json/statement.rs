@@ -70,6 +70,10 @@ pub(crate) struct StatementEntryJson {
     /// Present if the payment is no sale, but a sweep or a refill.
     #[serde(skip_serializing_if = "Option::is_none")]
     due: Option<DueMark>,
+    /// Present if the payment is the refund of a sweep, and so negative breakage.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    returns_sweep: bool,
     /// Present if the entry is approved and final, and the chain of the statement does not have it yet. `number` and
     /// `height` are 0 then.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -102,6 +106,7 @@ impl StatementEntryJson {
             refund_of,
             debt: entry.details.as_ref().and_then(|details| details.debt),
             due: entry.details.as_ref().and_then(|details| details.due),
+            returns_sweep: entry.returns_sweep,
             unsettled: entry.is_unsettled,
         }
     }

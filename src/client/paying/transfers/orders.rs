@@ -24,7 +24,7 @@ use crate::wire::client::{
     BALANCES, CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, DECIDES_ALONE, DESCRIBED_MAX, ORDERS, READS_EXTENDED,
     TRANSFERS_MAX, Transfer,
 };
-use crate::wire::version::SCHEDULES;
+use crate::wire::version::{SCHEDULES, SETS_NEXT_REFILL};
 
 /// Lowest version with which a home takes references, notes and refunds.
 const TAKES_DETAILS: u32 = 4;
@@ -279,7 +279,9 @@ impl ClientOrder for AccountRequest<'_> {
     const PER_CALL_MAX: usize = 1;
 
     fn version_of_call(&self) -> (u32, &'static str) {
-        if self.schedule.is_some() {
+        if self.schedule.and_then(Schedule::refill).is_some_and(|refill| refill.wanted_next_ms.is_some()) {
+            (SETS_NEXT_REFILL, "it cannot set the next time of a refill; run a later version of paxbank there")
+        } else if self.schedule.is_some() {
             (SCHEDULES, "it does not support ends and refills; run a later version of paxbank there")
         } else if self.successor.is_some() {
             (ORDERS, "it cannot replace accounts; run a later version of paxbank there")

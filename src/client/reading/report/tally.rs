@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::{PeriodSums, ReportLine, ReportQuery};
-use crate::ledger::{Action, Block, Change, Details, Entry, Genesis};
+use crate::ledger::{Action, Block, Change, Details, DueMark, Entry, Genesis};
 use crate::types::names::fragment::NameFragment;
 use crate::types::text::SearchText;
-use crate::types::{AccountId, Amount, Height, Unit, UnitTable};
+use crate::types::{AccountId, Amount, Height, TransferId, Unit, UnitTable};
 use crate::wire::report::{Booking, ReportPage};
 
 /// The name of the line out of which new money is paid. No account or site can have it.
@@ -30,6 +30,8 @@ pub(super) struct PeriodTally {
     opened: BTreeSet<AccountId>,
     /// The money that was created in the period, by the account that got it.
     created: BTreeMap<AccountId, i128>,
+    /// The ids of the sweeps, whose refunds are negative breakage.
+    sweeps: BTreeSet<TransferId>,
     pub(super) has_advances: bool,
     pub(super) height: Height,
 }
@@ -75,7 +77,10 @@ impl PeriodTally {
     }
 
     fn add_entry(&mut self, entry: &Entry, time_ms: Option<u64>, details: Option<&Details>, booking: Booking) {
-        let booking = Booking::special(details).unwrap_or(booking);
+        let sweep = Booking::Due(DueMark::Expired);
+        let returns_sweep = details.and_then(|details| details.refund_of).is_some_and(|id| self.sweeps.contains(&id));
+        let booking = Booking::special(details).unwrap_or(if returns_sweep { sweep } else { booking });
+        self.sweeps.extend((booking == sweep && !returns_sweep).then_some(entry.operation.id));
         self.has_advances |= booking == Booking::Debt;
         let time_ms = time_ms.unwrap_or(entry.operation.id.unix_ms());
         match entry.operation.action {

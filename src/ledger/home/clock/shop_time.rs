@@ -110,6 +110,13 @@ impl ShopTime {
         self.lags.iter().find(|lag| lag.dated_ms.contains(&dated_ms)).map_or(0, |lag| lag.by_ms)
     }
 
+    /// Like [`Self::lag_ms`], for the time of an entry, which cannot be older than the guess.
+    pub(super) fn lag_of_entry_ms(&self, time_ms: u64) -> u64 {
+        let has_dated =
+            |lag: &&Lag| lag.dated_ms.contains(&time_ms) && lag.dated_ms.contains(&time_ms.saturating_sub(ID_AGE_MS));
+        self.lags.iter().find(has_dated).map_or(0, |lag| lag.by_ms)
+    }
+
     /// Records that an entry has got this time.
     pub(super) fn record_entry(&mut self, dated_ms: u64, now: Deadline) {
         if self.is_guess() {
@@ -180,5 +187,7 @@ mod tests {
         next.resume(time.saved(Deadline(9)), Deadline(0));
         let lags = [NOW_MS - DAY_MS, NOW_MS + 5, NOW_MS + 10 * DAY_MS].map(|dated_ms| next.lag_ms(dated_ms));
         assert_eq!(lags, [0, 10 * DAY_MS, 0]);
+        let of_entries = [NOW_MS - 1, NOW_MS + 5].map(|time_ms| next.lag_of_entry_ms(time_ms));
+        assert_eq!(of_entries, [0, 10 * DAY_MS], "an entry from before the start had the right time");
     }
 }

@@ -3,9 +3,9 @@
 //! The entries of the log will follow all others in the chain, so they count last.
 
 use crate::ledger::bank::schedules::{EndRecord, ScheduleEvent, Schedules};
-use crate::ledger::home::LocalBank;
+use crate::ledger::home::{LocalBank, successors};
 use crate::ledger::{AccountState, Refill};
-use crate::types::{AccountId, Seq};
+use crate::types::{AccountId, Amount, Seq, sum};
 
 impl LocalBank {
     /// Returns the end of the account that a part belongs to, in milliseconds since 1970.
@@ -23,9 +23,19 @@ impl LocalBank {
         self.expires_ms(part).is_some_and(|expires_ms| expires_ms <= self.wall_ms)
     }
 
-    /// Returns true if an account is closed or has expired, and so gets no payments.
-    pub(in crate::ledger::home) fn takes_no_money(&self, part: AccountId) -> bool {
-        self.state_of(part) == AccountState::Closed || self.has_expired(part)
+    /// Returns true if an account cannot be paid this amount at `time_ms`, because it is closed or has expired. An end
+    /// does not refuse money that only passes through: to a successor, or to a float that the part owes (E3).
+    pub(in crate::ledger::home) fn takes_no_money(&self, part: AccountId, amount: Amount, time_ms: u64) -> bool {
+        let has_expired = || self.expires_ms(part).is_some_and(|expires_ms| expires_ms <= time_ms);
+        let passes_through = || successors::receiver_for(self, part).is_some() || self.pays_debt(part, amount);
+        self.state_of(part) == AccountState::Closed || has_expired() && !passes_through()
+    }
+
+    /// Returns true if all of a payment into a part goes to its debts.
+    fn pays_debt(&self, part: AccountId, amount: Amount) -> bool {
+        let owed = self.owed_by(part);
+        let Some(at) = self.usable_place(part).filter(|_| owed > Amount::ZERO) else { return false };
+        sum([amount, self.part_spendable(part, at), self.in_transit_to(part)]) <= owed
     }
 
     /// Returns true if no block has the last change of an account's end.

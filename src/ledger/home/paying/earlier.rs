@@ -311,6 +311,7 @@ impl Home {
         known: Lookup,
     ) -> Option<Earlier> {
         Some(match known {
+            Lookup::New if self.repetitions.is_own(id) => return None,
             Lookup::New if self.clock.is_too_new(id, owner, &self.memory) => Earlier::Undecided(Answer::NotReady),
             Lookup::New => return None,
             Lookup::Decided(Outcome::Approved(seq)) => Earlier::Approved(seq),

@@ -88,7 +88,7 @@ impl<'a> Refunds<'a> {
                 continue;
             }
             // The part of a closed or expired account goes to nobody else.
-            if leg.manner.pays_part && self.local.takes_no_money(refund.request.to) {
+            if leg.manner.pays_part && self.local.takes_no_money(refund.request.to, amount, self.local.wall_ms) {
                 closed = Some(refund.request);
                 continue;
             }

@@ -7,10 +7,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::early_sales::LEAD_MAX_MS;
+use super::hindered::Hindered;
+use super::{EarlySales, Timing};
 use crate::ledger::accounts::Place;
 use crate::ledger::bank::schedules::{EndRecord, ScheduleEvent};
 use crate::ledger::home::{ArrivalNumber, LocalBank, successors};
-use crate::ledger::{Action, Block, Change, Deadline, DueWork, End, Overdue, OverdueReason, Schedule};
+use crate::ledger::{Action, Block, Change, Deadline, DueWork, End, OverdueReason, Schedule};
 use crate::types::{AccountId, Amount, NodeId};
 
 /// Pause after a turn that has left work, in milliseconds. Payments are decided meanwhile.
@@ -28,6 +31,9 @@ const RETRY_MS: u64 = 2_000;
 /// Time until a site that has kept the money of an expired account is asked again. Each request needs a collection.
 const FETCH_AGAIN_MS: u64 = 30_000;
 
+/// The change of the voters' time, against the steady clock, from which it counts as set.
+const JUMP_MS: u64 = 60_000;
+
 /// The work for one account, by its position in the table of balances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(in crate::ledger::home) enum Chore {
@@ -44,14 +50,24 @@ struct Clearance {
     not_heard: BTreeSet<NodeId>,
 }
 
+/// The state of the clocks at the last review.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Review {
+    /// How far the voters' time was ahead of the steady clock.
+    lead_ms: u64,
+    /// A shop learns of a lag when its guess ends.
+    is_guess: bool,
+}
+
 /// The sweeps and refills that this home has to look at.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::ledger::home) struct Agenda {
     by_time: BTreeMap<u64, BTreeSet<Chore>>,
     /// The time at which a block has brought an end that was over (E4).
     late_ends: BTreeMap<Place, u64>,
-    hindered_sweeps: BTreeMap<Place, OverdueReason>,
-    hindered_refills: BTreeMap<Place, OverdueReason>,
+    hindered: Hindered,
+    early_sales: EarlySales,
+    review: Option<Review>,
     /// The chores for which other sites were asked for money, with the time from which a collection brings it.
     fetching: BTreeMap<Chore, u64>,
     /// The requested collection, and the time before it.
@@ -75,8 +91,27 @@ impl Agenda {
         schedules.refills.names().for_each(|account| self.note_refill(local, account));
     }
 
+    /// Adds the mistimed accounts, when the voters' time is first known, and whenever it was set (E8).
+    pub(in crate::ledger::home) fn review(&mut self, timing: Timing<'_>) {
+        let Timing { local, clock, voters_ms } = timing;
+        let present = Review { lead_ms: voters_ms.saturating_sub(clock.now().0), is_guess: clock.is_guess() };
+        let last = self.review.replace(present);
+        if last
+            .is_some_and(|last| last.is_guess == present.is_guess && last.lead_ms.abs_diff(present.lead_ms) <= JUMP_MS)
+        {
+            return;
+        }
+        // Chores that were put off have got times that the clocks will not show for long.
+        if last.is_some_and(|last| last.lead_ms > present.lead_ms) {
+            self.note_all(local);
+        }
+        timing.all_suspects().for_each(|chore| self.add(0, chore));
+        local.bank.marks().debts().iter().for_each(|debt| self.note_money(local, debt.account));
+    }
+
     /// Adds the accounts that an applied block has changed, apart from credits to the parts of this home.
-    pub(in crate::ledger::home) fn note_block(&mut self, local: &LocalBank, block: &Block, now_ms: u64) {
+    pub(in crate::ledger::home) fn note_block(&mut self, timing: Timing<'_>, block: &Block) {
+        let Timing { local, voters_ms: now_ms, .. } = timing;
         if let Some(Change::Expiry(_)) = block.change() {
             self.note_all(local);
         }
@@ -106,7 +141,35 @@ impl Agenda {
                 self.late_ends.insert(at, now_ms);
             }
             self.note_change(local, event.part);
+            self.note_timing(timing, at, &event.schedule);
         }
+        // Most blocks come while no refill is due, and need no look-up for each entry.
+        let may_be_due =
+            self.first_due(now_ms.saturating_add(LEAD_MAX_MS)).is_some() || self.hindered.has_due_refills();
+        if may_be_due && !local.bank.schedules().refills.is_empty() {
+            self.early_sales.note_block(local, block, now_ms);
+        }
+    }
+
+    /// Forgets what was found about the old end or refill of an account, and has a mistimed new one examined.
+    fn note_timing(&mut self, timing: Timing<'_>, at: Place, schedule: &Schedule) {
+        let account = timing.local.bank.balances().name_at(at);
+        let (chore, is_mistimed) = match schedule {
+            Schedule::End(_) => (Chore::Sweep(at), timing.has_wrong_term(account)),
+            _ => (Chore::Refill(at), timing.has_late_refill(account)),
+        };
+        self.hindered.remove(chore);
+        if is_mistimed {
+            self.add(0, chore);
+        }
+        if matches!(schedule, Schedule::NextRefill(_) | Schedule::StopRefill) {
+            self.early_sales.forget(at);
+        }
+    }
+
+    /// Returns the settled sales of the accounts whose refills are due.
+    pub(in crate::ledger::home) fn early_sales(&self) -> &EarlySales {
+        &self.early_sales
     }
 
     /// Adds an account whose state, end or refill has changed.
@@ -140,9 +203,7 @@ impl Agenda {
         // One wrong clock may have dated the entry or its arrival years ahead.
         let is_credible = |ms: &u64| *ms <= voters_ms.saturating_add(grace_ms);
         let set_ms = self.late_ends.get(&at).copied().into_iter().chain([entry_ms]).filter(is_credible);
-        // The approvals of a lost store need the money when they are repeated (R19).
-        let lost_ms = local.bank.members().lost_up_to(local.me).map(|id| id.unix_ms());
-        Some(set_ms.chain(lost_ms).fold(end.ms()?, u64::max).saturating_add(grace_ms))
+        Some(set_ms.fold(end.ms()?, u64::max).saturating_add(grace_ms))
     }
 
     /// Adds a chore. Its time is rounded up to a tenth of a second, so that many share one.
@@ -153,10 +214,10 @@ impl Agenda {
 
 /// Taking turns.
 impl Agenda {
-    /// Returns the time of the next turn, if any account is on the agenda.
+    /// Returns the time of the next turn, if any account has an end or a refill.
     #[inline]
-    pub(in crate::ledger::home) fn next_turn(&self) -> Option<Deadline> {
-        (!self.by_time.is_empty()).then_some(Deadline(self.next_turn_ms))
+    pub(in crate::ledger::home) fn next_turn(&self, local: &LocalBank) -> Option<Deadline> {
+        (!local.bank.schedules().is_empty()).then_some(Deadline(self.next_turn_ms))
     }
 
     /// Returns the first chore with its time, if that has come.
@@ -174,28 +235,22 @@ impl Agenda {
         }
         self.stalled_since = None;
         self.fetching.remove(&chore);
-        match chore {
-            Chore::Sweep(at) => self.hindered_sweeps.remove(&at),
-            Chore::Refill(at) => self.hindered_refills.remove(&at),
-        };
+        self.hindered.remove(chore);
     }
 
     /// Puts a chore off. It waits longer if other sites have kept the money for which they were asked.
     pub(in crate::ledger::home) fn hinder(
         &mut self,
+        local: &LocalBank,
         chore: Chore,
         why: OverdueReason,
         has_fetched: bool,
         voters_ms: u64,
     ) {
-        match chore {
-            Chore::Sweep(at) => self.hindered_sweeps.insert(at, why),
-            Chore::Refill(at) => self.hindered_refills.insert(at, why),
-        };
+        self.hindered.insert(local, chore, why);
         let is_kept = has_fetched && why == OverdueReason::MoneyElsewhere && matches!(chore, Chore::Sweep(_));
         let pause_ms = if is_kept { FETCH_AGAIN_MS } else { RETRY_MS };
-        let count = self.hindered_sweeps.len() + self.hindered_refills.len();
-        self.add(voters_ms.saturating_add(pause_ms + count as u64), chore);
+        self.add(voters_ms.saturating_add(pause_ms + self.hindered.len() as u64), chore);
     }
 
     /// Adds a chore that may not be finished.
@@ -265,16 +320,11 @@ impl Agenda {
 
     /// Returns the work that is due at `voters_ms`.
     pub(in crate::ledger::home) fn due_work(&self, local: &LocalBank, now: Deadline, voters_ms: u64) -> DueWork {
-        let overdue = |hindered: &BTreeMap<Place, OverdueReason>| Overdue {
-            count: hindered.len() as u64,
-            example: hindered.first_key_value().map(|(at, why)| (local.bank.balances().name_at(*at), *why)),
-        };
         DueWork {
             waiting: self.by_time.range(..=voters_ms).map(|(_, chores)| chores.len() as u64).sum(),
             late_ms: self.stalled_since.map_or(0, |since| now.0.saturating_sub(since.0)),
-            sweeps: overdue(&self.hindered_sweeps),
-            refills: overdue(&self.hindered_refills),
             not_heard: self.missed_sites.clone(),
+            ..self.hindered.report(local)
         }
     }
 }

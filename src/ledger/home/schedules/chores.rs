@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::{EarlySales, Timing};
 use crate::ledger::accounts::Place;
 use crate::ledger::home::limited::LimitedSites;
 use crate::ledger::home::own_entry::OwnEntry;
-use crate::ledger::home::{LocalBank, successors};
+use crate::ledger::home::{Clock, LocalBank, successors};
 use crate::ledger::{AccountState, Details, DueMark, OverdueReason, Refill, Schedule};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
@@ -32,11 +33,14 @@ pub(in crate::ledger::home) enum NextStep {
 pub(in crate::ledger::home) struct ChoreJudge<'a> {
     pub(in crate::ledger::home) local: &'a LocalBank,
     pub(in crate::ledger::home) limited: &'a LimitedSites,
+    pub(in crate::ledger::home) clock: &'a Clock,
     /// The time that a majority of the voters has reached.
     pub(in crate::ledger::home) voters_ms: u64,
     pub(in crate::ledger::home) not_heard: &'a BTreeSet<NodeId>,
     /// The unsettled payments to parts at other sites, by account.
     pub(in crate::ledger::home) credits: &'a BTreeMap<AccountId, Amount>,
+    /// The sales since refills have become due: those in blocks, and those in the log.
+    pub(in crate::ledger::home) early_sales: &'a [&'a EarlySales],
     /// True if the other sites were asked for the money before the last collection.
     pub(in crate::ledger::home) has_fetched: bool,
 }
@@ -54,6 +58,10 @@ impl ChoreJudge<'_> {
         if local.has_unsettled_end(account) || successors::is_replaced(local, account) {
             return NextStep::Nothing;
         }
+        if self.timing().has_wrong_term(account) {
+            return NextStep::Hindered(OverdueReason::WrongTerm);
+        }
+        let due_ms = due_ms.max(self.last_loss_ms(account, at).saturating_add(rule.grace_ms));
         if due_ms > self.voters_ms {
             return NextStep::Later(due_ms);
         }
@@ -62,7 +70,8 @@ impl ChoreJudge<'_> {
         let nobody = BTreeSet::new();
         let within_reach = left(self.not_heard);
         if here == Amount::ZERO && left(&nobody) == Amount::ZERO {
-            return NextStep::Nothing;
+            let owes = self.timing().has_uncovered_debt(account);
+            return if owes { NextStep::Hindered(OverdueReason::OwesAdvance) } else { NextStep::Nothing };
         }
         if local.usable_place(rule.rest_to).is_none_or(|rest| local.book.state(rest) == AccountState::Closed) {
             return NextStep::Hindered(OverdueReason::RestClosed);
@@ -82,6 +91,19 @@ impl ChoreJudge<'_> {
         NextStep::Sweep((amount > Amount::ZERO).then_some(entry))
     }
 
+    /// Returns the time of the last lost store that may have approved payments of an account, or 0. These need the money
+    /// when they are repeated (R19). Sites without a part do not count, or a large chain would never sweep.
+    fn last_loss_ms(&self, account: AccountId, at: Place) -> u64 {
+        let local = self.local;
+        let parts = local.book.is_shared(at).then(|| local.usable_parts(account)).into_iter().flatten();
+        let sites = parts.map(|(part, _)| local.bank.home_of(part)).chain([local.me]);
+        sites.filter_map(|site| local.bank.members().lost_up_to(site)).max().map_or(0, |id| id.unix_ms())
+    }
+
+    fn timing(&self) -> Timing<'_> {
+        Timing { local: self.local, clock: self.clock, voters_ms: self.voters_ms }
+    }
+
     pub(in crate::ledger::home) fn refill(&self, account: AccountId) -> NextStep {
         let local = self.local;
         let Some(refill) = local.refill_of(account).filter(|refill| !refill.is_stopped) else {
@@ -89,6 +111,9 @@ impl ChoreJudge<'_> {
         };
         if successors::is_replaced(local, account) {
             return self.move_refill(account, refill);
+        }
+        if refill.is_mistimed(self.voters_ms) {
+            return NextStep::Hindered(OverdueReason::NextTooLate);
         }
         if refill.next_ms > self.voters_ms {
             return NextStep::Later(refill.next_ms);
@@ -106,7 +131,9 @@ impl ChoreJudge<'_> {
             true => sum(self.credits.get(&account).copied().into_iter().chain([local.whole_balance(account).total])),
             false => sum([local.book.spendable(at), local.encumbrances.held_of(account)]),
         };
-        let lacks = refill.total.saturating_sub(has);
+        let spent: i128 = self.early_sales.iter().map(|sales| sales.spent(at, refill, self.voters_ms)).sum();
+        let spent = Amount::new(u64::try_from(spent.max(0)).unwrap_or(u64::MAX));
+        let lacks = refill.total.saturating_sub(has).saturating_sub(spent);
         let least = if refill.up_to { lacks.min(Amount::new(1)) } else { lacks };
         let here = local.book.spendable(source_at);
         if here < lacks && local.book.is_shared(source_at) {

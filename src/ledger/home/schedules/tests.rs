@@ -1,3 +1,5 @@
+mod timing_tests;
+
 use std::collections::BTreeSet;
 
 use crate::ledger::calendar::DAY_MS;
@@ -362,7 +364,10 @@ fn a_checkpoint_has_rules_ends_and_refills() {
         let parts = Checkpoint::parts(bank, &Memory::new(10), &SettledAt::default(), (Seq(0), Height(0)), 2);
         let mut bytes = Vec::new();
         codec::encode_into(&mut bytes, &Checkpoint::joined(parts).unwrap());
-        assert_eq!(codec::decode::<Checkpoint>(&bytes).unwrap().bank(&genesis).as_ref(), Ok(bank));
+        let mut checkpoint = codec::decode::<Checkpoint>(&bytes).unwrap();
+        assert_eq!(checkpoint.bank(&genesis).as_ref(), Ok(bank));
+        assert_eq!(checkpoint.at.first_entry_ms.take(), Some(NOON));
+        assert_eq!(checkpoint.bank(&genesis).unwrap().first_entry_ms(), Some(NOON), "an older one has only its ends");
     });
 }
 

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use crate::ledger::bank::schedules::ScheduleEvent;
 use crate::ledger::effect::{Effect, HaltReason, Record};
 use crate::ledger::encumbrances::AccountEvent;
+use crate::ledger::home::schedules::Timing;
 use crate::ledger::home::{Home, HomeAction, Mode, Step};
 use crate::ledger::{Action, Answer, Approval, Block, Change};
 
@@ -160,8 +161,8 @@ impl Home {
     fn apply_to_schedules(&mut self, block: &Block) {
         self.local.drop_settled_schedules();
         ScheduleEvent::all_in(block).for_each(|event| self.local.cache_end(event.part));
-        let now_ms = self.bank_ms();
-        self.agenda.note_block(&self.local, block, now_ms);
+        let timing = Timing { local: &self.local, clock: &self.clock, voters_ms: self.bank_ms() };
+        self.agenda.note_block(timing, block);
     }
 
     /// Begins a checkpoint of the settled state if one is due.

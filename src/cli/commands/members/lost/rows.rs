@@ -131,7 +131,10 @@ fn of_entry(LostEntry { entry, details, time_ms }: &LostEntry, lost_at: Height) 
     };
     let mut details = Details { together: 0, replaces: None, ..details.clone() };
     if kind == ApprovalKind::Fill {
-        details = Details::default();
+        details = Details { reference: details.reference, ..Details::default() };
+    }
+    if let Some(Schedule::Refill(refill)) = details.schedule.as_deref_mut() {
+        refill.wanted_next_ms = Some(refill.next_ms).filter(|next_ms| next_ms > time_ms);
     }
     if matches!(kind, ApprovalKind::Pay | ApprovalKind::PayOut | ApprovalKind::Fill) {
         // With a reference, the row is paid once, also after its home has forgotten the id.

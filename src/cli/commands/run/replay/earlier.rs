@@ -9,7 +9,7 @@ use crate::cli::CommandFailure;
 use crate::cli::files::approvals::{ApprovalKind, LostApproval};
 use crate::client::{Client, Outcome, Receipt};
 use crate::ledger::home::is_of_home;
-use crate::ledger::{AccountState, Action, Approval, Cause, Details, Schedule};
+use crate::ledger::{AccountState, Action, Approval, Cause, Details, DueMark, Schedule};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
 /// The id of a request, and its debit account or the account that it is about (R10).
@@ -24,6 +24,16 @@ pub(super) struct SinceLoss {
     overruled: BTreeMap<ApprovalKey, &'static str>,
     /// The time of the last change of each end and each refill.
     scheduled_ms: BTreeMap<Scheduled, u64>,
+    /// The refills that homes have made by themselves.
+    refills: BTreeMap<AccountId, NewRefills>,
+    /// The sum that a new refill has paid in place of a row `fill`, by the id of the row.
+    refilled: BTreeMap<TransferId, Amount>,
+}
+
+/// The refills of one account since the loss.
+struct NewRefills {
+    first_amount: Amount,
+    last_ms: u64,
 }
 
 struct MadeEntry {
@@ -67,7 +77,7 @@ impl SinceLoss {
         while let Some(blocks) = pages.next().await? {
             for block in blocks {
                 for (entry, time_ms, details) in block.entries() {
-                    let (account, _, amount) = entry.operation.parts();
+                    let (account, payee, amount) = entry.operation.parts();
                     earlier
                         .scheduled_ms
                         .extend(details.and_then(|one| Scheduled::changed_by(account, one)).zip(time_ms));
@@ -76,6 +86,10 @@ impl SinceLoss {
                     match entry.operation.action {
                         _ if wanted.contains(&identity) => {
                             earlier.made.insert(identity, MadeEntry { approval, amount });
+                        }
+                        _ if details.is_some_and(|one| one.due == Some(DueMark::Refill)) && is_of_home(&entry) => {
+                            let first = NewRefills { first_amount: amount, last_ms: 0 };
+                            earlier.refills.entry(payee).or_insert(first).last_ms = time_ms.unwrap_or_default();
                         }
                         Action::Set { account, state: AccountState::Open } => {
                             restricted_since.remove(&account);
@@ -89,7 +103,26 @@ impl SinceLoss {
             }
         }
         earlier.find_overruled(rows, &restricted_since);
+        earlier.find_refilled(rows);
         Ok(earlier)
+    }
+
+    /// Matches the first row `fill` of each account with its first new refill. Both have paid the same gap.
+    fn find_refilled(&mut self, rows: &[LostApproval]) {
+        let mut seen = BTreeSet::new();
+        for row in rows.iter().filter(|row| row.kind == ApprovalKind::Fill && seen.insert(row.to())) {
+            self.refilled.extend(self.refills.get(&row.to()).map(|refills| (row.id, refills.first_amount)));
+        }
+    }
+
+    /// Returns the sum that a new refill has paid in place of a row.
+    pub(super) fn refilled_for(&self, row: &LostApproval) -> Amount {
+        self.refilled.get(&row.id).copied().unwrap_or_default()
+    }
+
+    /// Returns the time of the last refill that the home of an account has made since the loss.
+    pub(super) fn last_refill_ms(&self, account: AccountId) -> Option<u64> {
+        self.refills.get(&account).map(|refills| refills.last_ms)
     }
 
     /// Records the rows that are overruled. `restricted_since` has the accounts that somebody has frozen or closed

@@ -10,8 +10,8 @@ use crate::cli::{Finished, Output, Report, conclude};
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::client::render::{action_text_of, details_text, transfer_text};
 use crate::client::{ClientError, Outcome, Payment, Receipt};
-use crate::ledger::Action;
-use crate::types::{TransferId, Unit};
+use crate::ledger::{Action, Cause};
+use crate::types::{Amount, TransferId, Unit};
 use crate::wire::client::FailureCode;
 
 /// The result of a row.
@@ -21,6 +21,8 @@ pub(super) enum RowEnd {
     Failed(ClientError),
     /// The bank has the total of the row.
     Supplied,
+    /// The refill with this id has paid only this amount, because the account had the rest.
+    Reduced(TransferId, Amount),
     /// The row has nothing left to do, for this reason.
     Needless(&'static str),
     /// The pay-out with this id has paid more than the row, and the refund of the difference was not approved.
@@ -52,9 +54,15 @@ impl RowEnd {
     pub(super) fn approved_id(&self) -> Option<TransferId> {
         match self {
             Self::Answered(id, receipt) if receipt.is_approved() => Some(receipt.id.unwrap_or(*id)),
-            Self::Overpaid(id, _) => Some(*id),
+            Self::Overpaid(id, _) | Self::Reduced(id, _) => Some(*id),
             _ => None,
         }
+    }
+
+    /// Returns true if this run has made the row.
+    pub(super) fn is_made_now(&self) -> bool {
+        let is_new = |receipt: &Receipt| receipt.is_approved() && !matches!(receipt.cause, Some(Cause::PaidBefore(_)));
+        matches!(self, Self::Answered(_, receipt) if is_new(receipt))
     }
 
     /// Returns true if the row may still be made, now or by a later run.
@@ -64,7 +72,7 @@ impl RowEnd {
             Self::Failed(error) => {
                 !self.is_conflict() && !self.is_refused() && error.code() != FailureCode::BadCall.name()
             }
-            Self::Supplied | Self::Needless(_) | Self::Overpaid(..) | Self::Expired => false,
+            Self::Supplied | Self::Reduced(..) | Self::Needless(_) | Self::Overpaid(..) | Self::Expired => false,
             Self::HeldBack => true,
         }
     }
@@ -83,6 +91,10 @@ impl RowEnd {
             }
             Self::Failed(error) => (OutcomeCode::NotSent, error.code(), error.to_string()),
             Self::Supplied => (OutcomeCode::Approved, "supplied", "the bank has this total".to_owned()),
+            Self::Reduced(_, paid) => {
+                let paid = Unit::of(row.from()).show(*paid);
+                (OutcomeCode::Approved, "reduced", format!("{paid} paid: the account has got the rest since the loss"))
+            }
             Self::Needless(why) => (OutcomeCode::Approved, "needless", format!("not needed: {why}")),
             Self::Overpaid(_, refund) => {
                 let back = transfer_text(refund.from, refund.to, refund.amount);
@@ -143,7 +155,9 @@ impl ReplayReport {
             return self.rows.push(json);
         }
         let result = match (end, &outcome.reason) {
-            (RowEnd::Supplied | RowEnd::Needless(_), Some(reason)) => reason.message.clone().unwrap_or_default(),
+            (RowEnd::Supplied | RowEnd::Reduced(..) | RowEnd::Needless(_), Some(reason)) => {
+                reason.message.clone().unwrap_or_default()
+            }
             _ if outcome.outcome == OutcomeCode::Approved && outcome.paid_before.is_none() => {
                 format!("{}; id {}", sentence(&outcome), outcome.id)
             }
@@ -192,7 +206,7 @@ fn action_of(row: &LostApproval) -> Option<Action> {
         ApprovalKind::Set(state) => Some(Action::Set { account: from, state }),
         ApprovalKind::Replace => Some(Action::Set { account: from, state: crate::ledger::AccountState::Frozen }),
         ApprovalKind::Expire | ApprovalKind::Refill | ApprovalKind::StopRefill => {
-            Some(Action::Transfer { from, to, amount: crate::types::Amount::ZERO })
+            Some(Action::Transfer { from, to, amount: Amount::ZERO })
         }
         ApprovalKind::Supply => None,
     }

@@ -11,7 +11,7 @@ use crate::client::{
     AccountRequest, CheckedLeg, Client, ClientError, Delivery, Outcome, Payment, Receipt, Unknown, Why,
 };
 use crate::ledger::split::refund_part_id;
-use crate::ledger::{AccountState, Cause, Details, PaymentPart, Price, Reason, Wait};
+use crate::ledger::{AccountState, Cause, Details, PaymentPart, Price, Reason, Refill, Schedule, Wait};
 use crate::types::Amount;
 use crate::wire::client::ReadLevel;
 
@@ -90,6 +90,11 @@ impl TableReplay<'_> {
             |row: &ReplayRow| RowSender { client: self.client.repeating(row.approval.time_ms), within: self.within };
         let ends = match rows[..] {
             [] => Vec::new(),
+            [row] if row.approval.kind == ApprovalKind::Fill => {
+                let sender =
+                    RowSender { client: self.client.repeating_refill(row.approval.time_ms), within: self.within };
+                vec![sender.fill(row, self.earlier.refilled_for(&row.approval)).await]
+            }
             [row] => {
                 // Only an account that a block has opened gets new money.
                 if row.approval.kind == ApprovalKind::Supply {
@@ -118,10 +123,7 @@ impl RowSender {
         let reference = row.approval.details.reference.as_deref();
         let answer = match row.approval.kind {
             ApprovalKind::Open | ApprovalKind::Expire | ApprovalKind::Refill | ApprovalKind::StopRefill => {
-                let opens = row.approval.kind == ApprovalKind::Open;
-                let schedule = row.approval.details.schedule.as_deref();
-                let request = AccountRequest { opens, schedule, ..AccountRequest::opening(id, account, reference) };
-                client.send_account_request(request, Wait::Local, within).await
+                self.change_account(row).await
             }
             ApprovalKind::Set(state) => {
                 client.set_state_of(id, reference, (account, Some(account)), state, Wait::Local, within).await
@@ -135,14 +137,13 @@ impl RowSender {
                 let supplied = client.supply(account, row.approval.amount(), within).await;
                 return supplied.map_or_else(RowEnd::Failed, |_| RowEnd::Supplied);
             }
-            ApprovalKind::Fill => return self.fill(row).await,
             ApprovalKind::PayOut => return self.pay_out(row).await,
             // Only a refill can pay nothing, and use its reference for that (L17).
             ApprovalKind::Pay if row.approval.amount() == Amount::ZERO => self.balance(row, Price::FillTo).await,
             ApprovalKind::Pay if row.divided_among.is_some() || row.approval.details.paid_to.is_some() => {
                 self.balance(row, Price::Fixed).await
             }
-            ApprovalKind::Pay | ApprovalKind::Hold | ApprovalKind::Release => {
+            ApprovalKind::Pay | ApprovalKind::Fill | ApprovalKind::Hold | ApprovalKind::Release => {
                 let mut answers = self.pay(&row.payments()).await;
                 // The parts that were refused only because another one was have no reason of their own.
                 let is_cause = |answer: &Answer| !matches!(answer, Ok(Receipt { cause: Some(Cause::Together), .. }));
@@ -150,6 +151,26 @@ impl RowSender {
             }
         };
         row.end(answer)
+    }
+
+    /// Opens an account, or changes its end or its refill.
+    async fn change_account(&self, row: &ReplayRow) -> Answer {
+        let lost = &row.approval;
+        let send = async |schedule: Option<&Schedule>| {
+            let request = AccountRequest::opening(lost.id, lost.from(), lost.details.reference.as_deref());
+            let request = AccountRequest { opens: lost.kind == ApprovalKind::Open, schedule, ..request };
+            self.client.send_account_request(request, Wait::Local, self.within).await
+        };
+        let schedule = lost.details.schedule.as_deref();
+        match (send(schedule).await, schedule) {
+            // Older nodes take no next time, and no node one that a wrong clock has given.
+            (Err(error), Some(Schedule::Refill(refill @ Refill { wanted_next_ms: Some(_), .. })))
+                if matches!(error.code(), "version" | "bad_call") =>
+            {
+                send(Some(&Schedule::Refill(Refill { wanted_next_ms: None, ..refill.clone() }))).await
+            }
+            (answer, _) => answer,
+        }
     }
 
     /// Makes all of these payments or none, and returns an answer for each.
@@ -175,20 +196,28 @@ impl RowSender {
         Delivery::new(Wait::Local, self.within).without_deadline(false)
     }
 
-    /// Repeats the payment of a refill, but not beyond the total: the new home may have refilled the account since.
-    async fn fill(&self, row: &ReplayRow) -> RowEnd {
+    /// Repeats the payment of a refill, less the sum that the new store has `refilled` in its place, and not beyond the
+    /// total.
+    async fn fill(&self, row: &ReplayRow, refilled: Amount) -> RowEnd {
         let lost = &row.approval;
         let balance = match self.client.whole_balance(lost.to(), ReadLevel::Fresh, self.within).await {
             Ok(balance) => balance.told,
             Err(error) => return RowEnd::Failed(error),
         };
         let lacks = balance.refill.map_or(lost.amount(), |refill| refill.total.saturating_sub(balance.total));
-        if lacks == Amount::ZERO {
-            return RowEnd::Needless("the account is full");
+        let amount = lost.amount().saturating_sub(refilled).min(lacks);
+        let mut reduced = row.clone();
+        reduced.approval.parts = vec![PaymentPart::new(lost.from(), lost.to(), amount)];
+        let answer = match amount {
+            // The entry of 0 keeps a later run from paying the row.
+            Amount::ZERO => self.balance(&reduced, Price::FillTo).await,
+            _ => self.pay(&reduced.payments()).await.swap_remove(0),
+        };
+        match row.end(answer) {
+            end if !end.is_made_now() || amount == lost.amount() => end,
+            _ if amount == Amount::ZERO => RowEnd::Needless("the account was refilled since the loss"),
+            _ => RowEnd::Reduced(lost.id, amount),
         }
-        let payment =
-            Payment::new(lost.id, lost.from(), lost.to(), lacks.min(lost.amount())).with(lost.details.clone());
-        row.end(self.pay(&[payment]).await.swap_remove(0))
     }
 
     /// Empties a frozen account, which pays in no other way. Then refunds what that has paid beyond the lost amount:
