@@ -1,14 +1,13 @@
 //! `paxbank genesis`: converts a table of customers into the genesis file of a new bank.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::{Read, stdin};
 use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::{Value, json};
 
 use super::{CommandFailure, Finished, Report, remark};
+use crate::cli::commands::{opened, shown};
 use crate::cli::files::genesis_table::{GenesisTable, Renamed};
 use crate::cli::files::table::TableOptions;
 use crate::client::render::set_totals;
@@ -38,7 +37,7 @@ const RENAMED_SHOWN_MAX: usize = 20;
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(super) struct MakeGenesis {
-    /// The table, as CSV, TSV or text; - reads stdin.
+    /// The table, as CSV, TSV, text or a workbook; - reads stdin.
     file: PathBuf,
     /// The names of all nodes of the bank, an odd number, with commas between them.
     #[arg(long, value_name = "NODE,...", value_delimiter = ',', required = true)]
@@ -71,15 +70,8 @@ impl MakeGenesis {
         if let Some(home) = self.home.filter(|home| !nodes.contains(home)) {
             return Err(CommandFailure::usage(format!("--home: {home} is not one of the nodes in --nodes")));
         }
-        let is_stdin = self.file.as_os_str() == "-";
-        let name = if is_stdin { "stdin".to_owned() } else { self.file.display().to_string() };
-        let input: Box<dyn Read> = match is_stdin {
-            true => Box::new(stdin().lock()),
-            false => Box::new(
-                File::open(&self.file)
-                    .map_err(|error| CommandFailure::usage(format!("cannot read {name}: {error}")))?,
-            ),
-        };
+        let name = shown(&self.file);
+        let input = opened(&self.file, &self.table)?;
         let table = GenesisTable::read_with_options(input, &nodes, self.home, &self.table);
         let table = table.map_err(|error| CommandFailure::usage(format!("{name}, {error}")))?;
         let genesis = table.genesis(&nodes).map_err(|error| CommandFailure::usage(format!("--nodes: {error}")))?;

@@ -66,7 +66,7 @@ use self::flags::parse_duration;
 pub(super) use self::flags::{DeadlineArgs, KnownBy, NodesArgs, WaitArg};
 pub(super) use self::members::own_lost_approvals;
 pub(super) use self::restore::{ChainProgress, RestoredFile};
-pub(super) use self::run::repeat_approvals;
+pub(super) use self::run::{opened, repeat_approvals, shown};
 use super::{CommandFailure, Finished, Output};
 use crate::client::{ClientError, OrderError};
 use crate::ledger::AccountState;

@@ -1,12 +1,15 @@
 //! `paxbank open`: opens an account, once. `table` does the same for all accounts of a file.
 
+mod changes;
 mod customers;
+mod outlook;
 mod plan;
 mod schedules;
 mod spelling;
+mod summary;
 mod table;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -15,17 +18,18 @@ use tokio::sync::Semaphore;
 
 use self::schedules::Schedules;
 use self::table::{SEARCHES_IN_FLIGHT, TableOpener};
-use super::schedule::end_of;
+use super::schedule::{end_of, rule_of};
 use super::sending::{Sending, Typed};
 use super::transfer::{checked_reference, finished, parse_text};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::files::table::{DateOrder, TableOptions};
 use crate::cli::moment::{Moment, OtherZone, moment};
 use crate::cli::signals::Signals;
-use crate::cli::{CommandFailure, Finished};
+use crate::cli::{CommandFailure, Finished, remark};
 use crate::client::render::opening_text;
-use crate::client::{AccountChange, Client, Order};
+use crate::client::{AccountChange, Client, Order, ReadLevel, STATUS_WITHIN};
 use crate::ledger::Wait;
+use crate::types::shell::paxbank;
 use crate::types::{AccountId, NameError, NodeId, ShortName, TransferId};
 
 const EXAMPLES: &str = "Examples:
@@ -36,6 +40,7 @@ const EXAMPLES: &str = "Examples:
   paxbank open card@B --wait local     B can use it at once, even while it is cut off
   paxbank open promo-7@A --expires 2027-03-31      it can pay until the end of that day
   paxbank open cards.csv --from A      rows such as card-1@A,50: opens each card, and A loads it
+  paxbank open cards.xlsx --from A --update        also corrects the ends and refills of cards that exist
   paxbank open export.csv --from A --home A --column account=Id --amounts-in EUR --dry-run
                                        shows how a shop's export is read, and sends nothing";
 
@@ -47,7 +52,8 @@ A FILE is a table of accounts and balances, as for paxbank genesis. All rows are
 Repeat the command after any failure: each account is loaded once, with the reference `load ACCOUNT`. An account that
 exists without such a payment is loaded, too, unless it may belong to another customer whose name is the same in ASCII.
 The column note becomes the note of the payment, and expires the end of a new account. The columns refill to, refill
-every, refill from and refill start are as the flags of paxbank refill. The exit status is the highest of all rows.
+every, refill from, refill start and refill next are as the flags of paxbank refill. Stderr names the accounts that
+exist with another end or refill. The exit status is the highest of all rows.
 
 Exit status: 0 opened, 1 refused (it exists), 2 wrong use, 3 no node reachable and nothing sent, 4 outcome unknown,
 also after Ctrl-C once a node was reached, or not settled in time: retry with the same id, or use paxbank outcome.";
@@ -56,7 +62,7 @@ also after Ctrl-C once a node was reached, or not settled in time: retry with th
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct OpenAccount {
-    /// The new account, NAME@NODE; or a table of accounts and balances, as CSV, TSV or text. - reads stdin.
+    /// The new account, NAME@NODE; or a table of accounts and balances, as CSV, TSV, text or a workbook. - reads stdin.
     #[arg(value_name = "ACCOUNT|FILE", value_parser = account_or_table)]
     target: AccountOrTable,
     /// The last day on which the account can pay, or the time at which it expires [default: as the bank's rule says].
@@ -82,6 +88,9 @@ pub(in crate::cli) struct OpenAccount {
     /// With a FILE: accounts that exist belong to the customers in the rows, however their names were spelled.
     #[arg(long)]
     same_customers: bool,
+    /// With a FILE: gives accounts that exist the ends and refills of their rows.
+    #[arg(long)]
+    update: bool,
     #[command(flatten)]
     table: TableOptions,
     /// The id of the opening, a ULID. To repeat an earlier request safely, give its id [default: a new one].
@@ -127,9 +136,12 @@ impl OpenAccount {
             AccountOrTable::Account(_) if from.is_some() || home.is_some() => {
                 Err(CommandFailure::usage("--from and --home are for a FILE; load one account with paxbank transfer"))
             }
-            AccountOrTable::Account(_) if dry_run || same_customers || table != TableOptions::default() => {
+            AccountOrTable::Account(_)
+                if dry_run || same_customers || self.update || table != TableOptions::default() =>
+            {
                 Err(CommandFailure::usage(
-                    "--dry-run, --same-customers and the flags for columns and amounts are for a FILE; nothing was sent",
+                    "--dry-run, --update, --same-customers and the flags for columns and amounts are for a FILE; \
+                     nothing was sent",
                 ))
             }
             AccountOrTable::Account(account) => {
@@ -143,7 +155,14 @@ impl OpenAccount {
                     terms = format!(", which {text}");
                 }
                 let mut signals = Signals::new()?;
-                ask(&client, (id, &order, wait.into()), &terms, within, signals.next(), Typed::CommandLine).await
+                let sent = ask(&client, (id, &order, wait.into()), &terms, within, signals.next(), Typed::CommandLine);
+                let mut finished = sent.await?;
+                if let Some(report) = finished.report.as_mut().filter(|_| finished.status == 0 && !has_end)
+                    && let Some(end_ms) = name_end_of_rule(&client, account, &self.zone).await
+                {
+                    report.json["expires_ms"] = end_ms.into();
+                }
+                Ok(finished)
             }
             AccountOrTable::Table(_) if has_end => {
                 Err(CommandFailure::usage("a FILE has the ends of its accounts in a column expires"))
@@ -166,6 +185,8 @@ impl OpenAccount {
                     wait,
                     within,
                     are_same_customers,
+                    updates: self.update,
+                    has_unread_accounts: Cell::new(false),
                     silent_homes: RefCell::default(),
                     searches,
                     zone: self.zone,
@@ -174,13 +195,23 @@ impl OpenAccount {
                 };
                 let table = opener.read(&file, &TableOptions { allows_schedules: true, ..table }, dry_run).await?;
                 if dry_run {
-                    Ok(plan::preview(&table, &opener.schedules, from).into())
+                    Ok(plan::preview(&table, &opener.schedules, &opener.foresee(&table).await, from).into())
                 } else {
                     Ok(opener.run(&table).await)
                 }
             }
         }
     }
+}
+
+/// Says on stderr that a rule has given a new account an end, and returns that end.
+async fn name_end_of_rule(client: &Client, account: AccountId, zone: &OtherZone) -> Option<u64> {
+    let end_ms = client.whole_balance(account, ReadLevel::Local, STATUS_WITHIN).await.ok()?.told.expires_ms?;
+    let rules = client.expiry_rules(STATUS_WITHIN).await.ok()?;
+    let end = zone.or(&rule_of(&rules, account)?.zone).end_text(end_ms);
+    let never = paxbank("expire").arg(account);
+    remark(format_args!("by its rule, {account} expires {end}. If it should not: {never} --never"));
+    Some(end_ms)
 }
 
 /// Opens an account at its home, and stops waiting after `stop`. Generates an id if none is given. `terms` follows the

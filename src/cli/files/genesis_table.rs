@@ -14,7 +14,7 @@ use self::reader::TableReader;
 pub(crate) use self::rows::former_account;
 use crate::cli::files::genesis_file::beginning;
 use crate::cli::files::table::{ColumnUses, RoundNumber, TableOptions};
-use crate::ledger::{Genesis, GenesisError};
+use crate::ledger::{Genesis, GenesisError, ZoneName};
 use crate::types::names::error::{EMAIL_ADVICE, is_email_address};
 use crate::types::text::printable;
 use crate::types::text_file::TextError;
@@ -52,10 +52,15 @@ pub(crate) struct ScheduleCells {
     pub(crate) account: AccountId,
     /// `None` if the table has no such column.
     pub(crate) expires: Option<String>,
+    /// The zone that the title of that column names.
+    pub(crate) expires_zone: Option<ZoneName>,
+    /// True if the table has the column `refill to`, in which an empty cell means no refill.
+    pub(crate) names_refill: bool,
     pub(crate) refill_to: Option<Amount>,
     pub(crate) refill_every: Option<String>,
     pub(crate) refill_from: Option<String>,
     pub(crate) refill_start: Option<String>,
+    pub(crate) refill_next: Option<String>,
 }
 
 /// The accounts of a table.

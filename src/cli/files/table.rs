@@ -6,7 +6,8 @@
 //!   [`TableOptions`] are the flags that name further ones.
 //! - [`Amounts`] reads a column of amounts, in the [`Denomination`] that its title or a flag names.
 //!   [`RivalColumns`] notices if another column may have the right amounts.
-//! - [`Dates`] reads a column of dates.
+//! - [`Dates`] reads a column of dates, and [`DateColumns`] notices unknown columns that have dates.
+//! - [`as_text`] turns the sheet of a workbook into such rows.
 //! - [`Identifiers`] notices values that a spreadsheet has changed.
 
 use std::borrow::Cow;
@@ -18,6 +19,7 @@ use crate::types::currency::is_currency;
 mod amounts;
 mod column_uses;
 mod columns;
+mod date_columns;
 mod dates;
 mod denomination;
 mod header;
@@ -27,10 +29,12 @@ mod marks;
 mod options;
 mod rivals;
 mod row_reader;
+mod workbook;
 
 pub(crate) use amounts::Amounts;
 pub(crate) use column_uses::ColumnUses;
 pub(crate) use columns::{CellContent, Column, ColumnCount, Fallback, Layout};
+pub(crate) use date_columns::{DateColumns, split_date_title};
 pub(in crate::cli) use dates::{DateOrder, Dates};
 pub(crate) use denomination::Denomination;
 pub(crate) use header::{Header, heading};
@@ -41,6 +45,8 @@ pub(crate) use marks::ProvenMark;
 pub(crate) use options::TableOptions;
 pub(crate) use rivals::RivalColumns;
 pub(crate) use row_reader::{RowReader, RowText};
+pub(crate) use workbook::as_text;
+use workbook::check_readable;
 
 /// The error for a row that ends within a cell.
 const OPEN_QUOTE: &str =
@@ -125,6 +131,9 @@ pub(crate) fn cells(row: &str, separator: Separator, is_text: impl Fn(usize) -> 
                 (Cell { text: rest[..end].trim_end().into(), is_quoted: false }, &rest[end..])
             }
         };
+        if !is_text {
+            check_readable(&cell)?;
+        }
         cells.push(cell);
         let mut after = after.chars();
         match after.next() {

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::outlook::{Outlook, RowEffects};
 use super::schedules::Schedules;
 use super::spelling::Spelling;
 use crate::cli::Report;
@@ -9,6 +10,7 @@ use crate::cli::files::genesis_table::GenesisTable;
 use crate::cli::genesis::renamed_json;
 use crate::client::json::{self, AccountScheduleJson};
 use crate::client::render::{refill_text, set_amount, set_unit};
+use crate::ledger::Refill;
 use crate::ledger::details::NOTE_BYTES_MAX;
 use crate::types::text::printable;
 use crate::types::{AccountId, Amount, Unit};
@@ -75,33 +77,49 @@ pub(super) fn note_warnings(table: &GenesisTable) -> Vec<String> {
     changes.into_iter().map(sentence).collect()
 }
 
-/// Returns the use of each column, the first rows, and the sum.
-pub(super) fn preview(table: &GenesisTable, schedules: &Schedules, payer: Option<AccountId>) -> Report {
+/// Returns the use of each column, the first rows, and the sums. `effects` has those of each row.
+pub(super) fn preview(
+    table: &GenesisTable,
+    schedules: &Schedules,
+    effects: &[RowEffects],
+    payer: Option<AccountId>,
+) -> Report {
+    let mut outlook = Outlook::default();
+    for ((account, _), effects) in table.accounts().iter().zip(effects) {
+        schedules.get(account).into_iter().for_each(|schedule| outlook.add(*account, schedule, effects));
+    }
+    outlook.warn();
     let mut lines = vec![match table.columns.is_empty() {
         true => "Without a header, a row is an account, its home if it has three cells, and a balance.\n".to_owned(),
         false => table.columns.to_string(),
     }];
-    lines.extend(first_rows(table, schedules));
+    lines.extend(first_rows(table, schedules, effects));
     let totals: Vec<_> = table.totals.values().map(|(unit, total)| unit.show(*total).to_string()).collect();
     let count = table.accounts().len();
     let from = payer.map(|payer| format!(", from {payer}")).unwrap_or_default();
     let accounts = if count == 1 { "account" } else { "accounts" };
     lines.push(format!("\n{count} {accounts} with {} in all{from}. Nothing was sent.", totals.join(" and ")));
-    let row = |Card { account, balance, note, .. }: Card<'_>| {
+    lines.extend(outlook.lines());
+    let row = |(Card { account, balance, note, .. }, effects): (Card<'_>, &RowEffects)| {
         let schedule = schedules.get(&account).cloned().unwrap_or_default();
-        let end_ms = schedule.end.and_then(|end| end.ms());
-        let mut json = json::value(&AccountScheduleJson::new(end_ms, false, schedule.refill.as_ref()));
+        let end_ms = schedule.end.or(schedule.rule_end.filter(|_| effects.is_new)).and_then(|end| end.ms());
+        let refill =
+            schedule.refill.map(|refill| Refill { next_ms: refill.wanted_next_ms.unwrap_or_default(), ..refill });
+        let mut json = json::value(&AccountScheduleJson::new(end_ms, false, refill.as_ref()));
         json["account"] = json!(account);
         json["note"] = json!(note);
         set_amount(&mut json, "balance", balance);
         set_unit(&mut json, account);
+        effects.add_to(&mut json);
         json
     };
     let mut json = json!({
-        "dry_run": true, "columns": table.columns.json(), "accounts": cards(table).map(row).collect::<Value>(),
+        "dry_run": true, "columns": table.columns.json(), "accounts": cards(table).zip(effects).map(row).collect::<Value>(),
         "renamed": renamed_json(table),
     });
-    let total = table.totals.get(payer.map_or_else(Unit::spoken, Unit::of).name());
+    let unit = payer.map_or_else(Unit::spoken, Unit::of);
+    outlook.add_to(&mut json, unit);
+    let total = table.totals.get(unit.name());
     set_amount(&mut json, "total", total.map_or(Amount::ZERO, |(_, total)| *total));
     if let Some(payer) = payer {
         set_unit(&mut json, payer);
@@ -109,15 +127,17 @@ pub(super) fn preview(table: &GenesisTable, schedules: &Schedules, payer: Option
     Report { human: lines.join("\n"), json }
 }
 
-fn first_rows(table: &GenesisTable, schedules: &Schedules) -> Vec<String> {
-    let cells = |Card { account, balance, note, .. }: Card<'_>| {
+fn first_rows(table: &GenesisTable, schedules: &Schedules, effects: &[RowEffects]) -> Vec<String> {
+    let cells = |(Card { account, balance, note, .. }, effects): (Card<'_>, &RowEffects)| {
         let schedule = schedules.get(&account).cloned().unwrap_or_default();
         let refill = schedule.refill.map(|refill| format!("refilled {}", refill_text(&refill)));
-        let mut texts = vec![schedule.end_text, refill.unwrap_or_default(), printable(&note.unwrap_or_default())];
+        // A rule gives no end to an account that exists.
+        let end = if schedule.end.is_some() || effects.is_new { schedule.end_text } else { String::new() };
+        let mut texts = vec![end, refill.unwrap_or_default(), printable(&note.unwrap_or_default())];
         texts.retain(|text| !text.is_empty());
         [account.to_string(), Unit::of(account).show(balance).to_string(), texts.join("; ")]
     };
-    let rows: Vec<_> = cards(table).take(ROWS_SHOWN).map(cells).collect();
+    let rows: Vec<_> = cards(table).zip(effects).take(ROWS_SHOWN).map(cells).collect();
     let [account_width, balance_width] =
         [0, 1].map(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0));
     let line = |[account, balance, note]: &[String; 3]| {

@@ -7,21 +7,69 @@ use crate::cli::files::genesis_table::{GenesisTable, ScheduleCells, TableError};
 use crate::cli::files::table::{DateOrder, Dates};
 use crate::cli::moment::OtherZone;
 use crate::cli::remark;
-use crate::ledger::{End, ExpiryRule, Refill, ZoneName};
-use crate::types::{AccountId, Amount, Unit};
-use crate::wire::wall_clock_ms;
+use crate::ledger::calendar::DAY_MS;
+use crate::ledger::{End, ExpiryRule, Refill, WholeBalance, ZoneName};
+use crate::types::{AccountId, Amount};
 
 /// The end and the refill that a row gives its account.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RowSchedule {
     /// `None` leaves the end to the bank's rule.
     pub(super) end: Option<End>,
-    /// The end for people.
+    /// The end that the rule gives a new account, if the row names none.
+    pub(super) rule_end: Option<End>,
+    /// Either end, for people.
     pub(super) end_text: String,
+    pub(super) has_expired: bool,
+    /// The balance in the row, if that has expired. An expired account takes no money.
+    pub(super) unloaded: Amount,
+    /// True if the table has a column for refills, so that a row without one says that there is none.
+    pub(super) names_refill: bool,
+    /// It wants a next time only if that is still to come.
     pub(super) refill: Option<Refill>,
 }
 
 pub(super) type Schedules = BTreeMap<AccountId, RowSchedule>;
+
+/// The values in which an account that exists differs from its row.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Differences {
+    pub(super) end: bool,
+    pub(super) refill: bool,
+}
+
+impl Differences {
+    pub(super) fn names(self) -> Vec<&'static str> {
+        [self.end.then_some("end"), self.refill.then_some("refill")].into_iter().flatten().collect()
+    }
+}
+
+impl RowSchedule {
+    /// Returns true if the row says anything about the end or the refill of an account that exists.
+    pub(super) fn has_values(&self) -> bool {
+        self.end.is_some() || self.names_refill
+    }
+
+    pub(super) fn compare(&self, present: &WholeBalance) -> Differences {
+        let has_refill = match (&self.refill, &present.refill) {
+            (Some(row), Some(present)) => {
+                let terms = |refill: &Refill| (refill.source, refill.total, refill.every, refill.zone.clone());
+                terms(row) == terms(present)
+                    && row.start_ms.is_none_or(|start_ms| present.begins_period(start_ms))
+                    && row.wanted_next_ms.is_none_or(|next_ms| next_ms == present.next_ms)
+            }
+            (None, Some(_)) => !self.names_refill,
+            (row, None) => row.is_none(),
+        };
+        Differences { end: self.end.is_some_and(|end| end.ms() != present.expires_ms), refill: !has_refill }
+    }
+
+    /// Returns the sum that a new refill pays at once to an account that `has` this much.
+    pub(super) fn first_refill(&self, has: Amount) -> Amount {
+        let at_once = self.refill.as_ref().filter(|refill| refill.wanted_next_ms.is_none() && !self.has_expired);
+        at_once.map_or(Amount::ZERO, |refill| refill.total.saturating_sub(has))
+    }
+}
 
 /// The facts that the cells of ends and refills need to be read.
 pub(super) struct ScheduleReader<'a> {
@@ -30,15 +78,18 @@ pub(super) struct ScheduleReader<'a> {
     pub(super) date_order: Option<DateOrder>,
     /// The payer of refills whose rows name none.
     pub(super) from: Option<AccountId>,
+    /// The time of the bank, in milliseconds since 1970.
+    pub(super) now_ms: u64,
 }
 
 impl ScheduleReader<'_> {
-    /// Reads the ends and refills of a table, and prints the warnings about them. An account that has expired takes no
-    /// money, so its balance becomes 0.
+    /// Reads the ends and refills of a table, and prints the warnings about them. The balances of expired accounts
+    /// become 0.
     pub(super) fn read(&self, table: &mut GenesisTable) -> Result<Schedules, TableError> {
         let rows = std::mem::take(&mut table.schedules);
         let all_dates = rows.iter().flat_map(|row| {
-            [&row.expires, &row.refill_start].into_iter().flatten().map(|text| (row.line, text.as_str()))
+            let cells = [&row.expires, &row.refill_start, &row.refill_next];
+            cells.into_iter().flatten().map(|text| (row.line, text.as_str()))
         });
         let mut dates = Dates::new(self.date_order, all_dates);
         let mut schedules = Schedules::new();
@@ -46,37 +97,50 @@ impl ScheduleReader<'_> {
             let error = |what| TableError { line: row.line, what: format!("{}: {what}", row.account) };
             schedules.insert(row.account, self.read_row(row, &mut dates).map_err(error)?);
         }
-        dates.warning().into_iter().for_each(remark);
-        let has_no_rule = |row: &&ScheduleCells| schedules[&row.account].end.is_none();
-        if rows.iter().all(|row| has_no_rule(&row)) {
+        if schedules.values().any(|schedule| schedule.end.is_some() || schedule.refill.is_some()) {
+            dates.warnings().for_each(remark);
+        }
+        if schedules.values().all(|schedule| schedule.end.is_none()) {
             table.columns.leave_out("expires");
         }
-        let has_date = |row: &&ScheduleCells| row.expires.as_ref().is_some_and(|text| !text.is_empty());
-        if let Some(ScheduleCells { account, .. }) = rows.iter().filter(has_date).find(has_no_rule) {
-            remark(format_args!("accounts such as {account} get no end: first give them a rule, with paxbank expiry"));
+        warn_of_cells(&rows, &schedules);
+        for (account, balance) in
+            table.take_balances(|account| schedules.get(&account).is_some_and(|one| one.has_expired))
+        {
+            schedules.entry(account).or_default().unloaded = balance;
         }
-        let lacks_total = |row: &&ScheduleCells| row.refill_every.is_some() && row.refill_to.is_none();
-        if let Some(ScheduleCells { account, .. }) = rows.iter().find(lacks_total) {
-            remark(format_args!("accounts such as {account} get no refill: give their total in the column refill to"));
-        }
-        let now_ms = wall_clock_ms();
-        let end_ms = |account| schedules.get(&account)?.end?.ms();
-        let expired = table.take_balances(|account| end_ms(account).is_some_and(|end_ms| end_ms <= now_ms));
-        if let Some((account, _)) = expired.first() {
-            let sum = Unit::of(*account).show(Amount::new(expired.iter().map(|(_, balance)| balance.units()).sum()));
-            let count = expired.len();
-            remark(format_args!("{sum} is not loaded, because {count} of the accounts expired, such as {account}"));
-        }
+        self.add_rule_ends(table, &mut schedules);
         Ok(schedules)
     }
 
+    fn add_rule_ends(&self, table: &GenesisTable, schedules: &mut Schedules) {
+        let mut by_prefix = BTreeMap::new();
+        for (account, _) in table.accounts() {
+            let Some(rule) = rule_of(self.rules, *account) else { continue };
+            let with_text = |end: End| (end, self.end_text(end, &rule.zone));
+            let term = by_prefix.entry(&rule.prefix).or_insert_with(|| rule.end_of_new(self.now_ms).map(with_text));
+            let Some((end, text)) = term else { continue };
+            let schedule = schedules.entry(*account).or_default();
+            if schedule.end.is_none() {
+                schedule.rule_end = Some(*end);
+                schedule.end_text.clone_from(text);
+            }
+        }
+    }
+
+    fn end_text(&self, end: End, zone: &ZoneName) -> String {
+        end.ms().map_or("never expires".into(), |ms| format!("expires {}", self.zone.or(zone).end_text(ms)))
+    }
+
     fn read_row(&self, row: &ScheduleCells, dates: &mut Dates) -> Result<RowSchedule, String> {
-        let mut schedule = RowSchedule { refill: self.read_refill(row, dates)?, ..RowSchedule::default() };
+        let refill = self.read_refill(row, dates)?;
+        let mut schedule = RowSchedule { refill, names_refill: row.names_refill, ..RowSchedule::default() };
         if let Some((text, rule)) = row.expires.as_ref().zip(rule_of(self.rules, row.account)) {
-            let zone = self.zone.or(&rule.zone);
-            let end_ms = dates.read(text)?.map(|moment| zone.end(&moment));
-            schedule.end = Some(end_ms.map_or(End::Never, End::At));
-            schedule.end_text = end_ms.map_or("never expires".into(), |ms| format!("expires {}", zone.end_text(ms)));
+            let zone = row.expires_zone.as_ref().unwrap_or(&rule.zone);
+            let end = End::from(dates.read(text)?.map(|moment| self.zone.or(zone).end(&moment)));
+            schedule.end = Some(end);
+            schedule.end_text = self.end_text(end, zone);
+            schedule.has_expired = end.ms().is_some_and(|end_ms| end_ms <= self.now_ms);
         }
         Ok(schedule)
     }
@@ -89,9 +153,40 @@ impl ScheduleReader<'_> {
             None => self.from.ok_or("a refill needs its payer, in the column refill from or in --from")?,
         };
         let zone = self.zone.or(&ZoneName::default());
+        let mut read = |cell: &Option<String>| {
+            dates.read(cell.as_deref().unwrap_or_default()).map(|moment| moment.map(|moment| zone.of(&moment).0))
+        };
         let mut refill = Refill::new(source, total, every);
         refill.zone = zone.bank_name().map_err(|failure| failure.message)?;
-        refill.start_ms = dates.read(row.refill_start.as_deref().unwrap_or_default())?.map(|start| zone.of(&start).0);
+        refill.start_ms = read(&row.refill_start)?;
+        match read(&row.refill_next)? {
+            // A day that has passed only tells when the periods begin.
+            Some(next_ms) if next_ms <= self.now_ms => refill.start_ms = refill.start_ms.or(Some(next_ms)),
+            next_ms => refill.wanted_next_ms = next_ms,
+        }
+        if refill.wants_too_late(self.now_ms) {
+            return Err(format!("refill next can be at most one {} ahead", refill.every.name()));
+        }
         Ok(Some(refill))
+    }
+}
+
+/// Prints the warnings about cells that do not have the effect that their author expects.
+fn warn_of_cells(rows: &[ScheduleCells], schedules: &Schedules) {
+    let first = |is_doubtful: fn(&ScheduleCells, Option<End>) -> bool| {
+        rows.iter().find(|row| is_doubtful(row, schedules[&row.account].end)).map(|row| row.account)
+    };
+    if let Some(account) = first(|row, end| end.is_none() && row.expires.as_ref().is_some_and(|text| !text.is_empty()))
+    {
+        remark(format_args!("accounts such as {account} get no end: first give them a rule, with paxbank expiry"));
+    }
+    if let Some(account) = first(|row, _| row.refill_every.is_some() && row.refill_to.is_none()) {
+        remark(format_args!("accounts such as {account} get no refill: give their total in the column refill to"));
+    }
+    if let Some(account) = first(|_, end| end.and_then(End::ms).is_some_and(|end_ms| end_ms < 2 * DAY_MS)) {
+        remark(format_args!(
+            "accounts such as {account} end on 1970-01-01, which some systems write for no end; if so, write never in \
+             those cells, and add --update"
+        ));
     }
 }

@@ -13,35 +13,33 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
-use serde_json::json;
 use tokio::sync::Semaphore;
 
+use super::outlook::RowEffects;
 use super::plan::{Card, cards, note_warnings};
 use super::schedules::{ScheduleReader, Schedules};
 use super::spelling::{Customer, Spelling};
+use super::summary::{Done, RowResult, summary};
 use crate::cli::commands::long_reference::fit_reference;
 use crate::cli::commands::run::{DoubtfulPayment, opened, progress, shown};
 use crate::cli::files::genesis_table::{GenesisTable, former_account};
 use crate::cli::files::table::{DateOrder, TableOptions};
-use crate::cli::genesis::{renamed_json, report_reading};
+use crate::cli::genesis::report_reading;
 use crate::cli::moment::OtherZone;
-use crate::cli::{CommandFailure, Finished, Report, remark};
+use crate::cli::{CommandFailure, Finished, remark};
 use crate::client::json::OutcomeJson;
-use crate::client::render::{outcome_text, set_amount, set_unit};
+use crate::client::render::outcome_text;
 use crate::client::{Client, ClientError, Details, Order, Outcome, Payment, Receipt};
 use crate::ledger::{Action, Cause, Reason, Wait};
 use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
 use crate::wire::client::Referred;
 
 /// Number of accounts in progress. They share their blocks and syncs.
-const ACCOUNTS_IN_FLIGHT: usize = 256;
+pub(super) const ACCOUNTS_IN_FLIGHT: usize = 256;
 
 /// Number of searches for earlier payments in progress. A node answers one at a time, so further searches would time
 /// out in its queue.
 pub(super) const SEARCHES_IN_FLIGHT: usize = 8;
-
-/// Number of failed accounts in the output for people. JSON has all of them.
-const FAILURES_SHOWN: usize = 20;
 
 /// Settings for the accounts of a table.
 pub(super) struct TableOpener {
@@ -55,6 +53,10 @@ pub(super) struct TableOpener {
     pub(super) within: Duration,
     /// True if the user has said that no account belongs to another customer with a similar name.
     pub(super) are_same_customers: bool,
+    /// True if accounts that exist get the ends and refills of their rows.
+    pub(super) updates: bool,
+    /// True if an account that exists could not be compared with its row.
+    pub(super) has_unread_accounts: Cell<bool>,
     /// Homes that did not answer. They get no further requests, each of which would take the whole time limit.
     pub(super) silent_homes: RefCell<BTreeSet<NodeId>>,
     /// Has [`SEARCHES_IN_FLIGHT`] permits.
@@ -65,22 +67,6 @@ pub(super) struct TableOpener {
     pub(super) schedules: Schedules,
 }
 
-/// Result of opening or of loading an account.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Done {
-    Now,
-    Before,
-}
-
-/// Result of a row of the table.
-struct RowResult {
-    account: AccountId,
-    balance: Amount,
-    opened: Option<Done>,
-    loaded: Option<Done>,
-    failure: Option<CommandFailure>,
-}
-
 impl TableOpener {
     /// Opens and loads the accounts of a table.
     pub(super) async fn run(&self, table: &GenesisTable) -> Finished {
@@ -88,11 +74,10 @@ impl TableOpener {
         let rows = iter(cards(table)).map(|card| self.open_row(card));
         let rows: Vec<RowResult> = rows.buffered(ACCOUNTS_IN_FLIGHT).inspect(|_| bar.inc(1)).collect().await;
         bar.finish_and_clear();
-        let has_end = |row: &RowResult| self.schedules.get(&row.account).is_some_and(|schedule| schedule.end.is_some());
-        if rows.iter().any(|row| row.opened == Some(Done::Before) && has_end(row)) {
-            remark("accounts that existed keep their ends; paxbank expire changes one");
+        if self.has_unread_accounts.get() {
+            remark("accounts that existed keep their ends, and could not be read; paxbank expire changes one");
         }
-        summary(&rows, table, self.from)
+        summary(&rows, table, &self.schedules, self.from)
     }
 
     /// Reads and checks a whole table, and prints the warnings about it. A preview needs no payer.
@@ -102,7 +87,7 @@ impl TableOpener {
         options: &TableOptions,
         is_preview: bool,
     ) -> Result<GenesisTable, CommandFailure> {
-        let input = opened(file)?;
+        let input = opened(file, options)?;
         let shown = shown(file);
         // The units of the bank determine how the balances are read.
         self.client.units_for_parsing(self.within).await?;
@@ -116,12 +101,16 @@ impl TableOpener {
         let table = GenesisTable::read_with_options(input, &nodes, self.home, options);
         let invalid = |error| CommandFailure::usage(format!("{shown}, {error}"));
         let mut table = table.map_err(invalid)?;
-        if !table.schedules.is_empty() {
-            let rules = self.client.expiry_rules(self.within).await?;
-            let reader =
-                ScheduleReader { rules: &rules, zone: &self.zone, date_order: self.date_order, from: self.from };
-            self.schedules = reader.read(&mut table).map_err(invalid)?;
-        }
+        let rules = match self.client.expiry_rules(self.within).await {
+            // Without such columns, the rules only complete the report.
+            Err(_) if table.schedules.is_empty() => Vec::new(),
+            rules => rules?,
+        };
+        // New ids have the time of the nodes.
+        let now_ms = self.client.new_id().unix_ms();
+        let reader =
+            ScheduleReader { rules: &rules, zone: &self.zone, date_order: self.date_order, from: self.from, now_ms };
+        self.schedules = reader.read(&mut table).map_err(invalid)?;
         if self.from.is_some() || !is_preview {
             self.check_payer(&table, &shown)?;
         }
@@ -173,7 +162,8 @@ impl TableOpener {
 
     async fn open_and_load(&self, card: &Card<'_>) -> RowResult {
         let Card { account, balance, .. } = *card;
-        let mut row = RowResult { account, balance, opened: None, loaded: None, failure: None };
+        let mut row =
+            RowResult { account, balance, opened: None, loaded: None, effects: RowEffects::default(), failure: None };
         let steps = async {
             if let Some(paid) = self.find_former_load(card).await? {
                 row.account = paid.to;
@@ -186,12 +176,18 @@ impl TableOpener {
             }
             let opened = self.open(card).await?;
             row.opened = Some(opened);
+            row.effects.is_new = opened == Done::Now;
+            let present = if opened == Done::Before { self.read_existing(card).await? } else { None };
+            if let Some(present) = &present {
+                self.update_end(card, present, &mut row.effects).await?;
+            }
             match self.from.filter(|_| balance > Amount::ZERO) {
                 Some(from) => row.loaded = Some(self.load(from, card, opened).await?),
                 None if opened == Done::Before => self.check_opening(card).await?,
                 None => {}
             }
-            self.set_refill(card).await
+            let loaded = if row.loaded == Some(Done::Now) { balance } else { Amount::ZERO };
+            self.set_refill(card, present.as_ref(), loaded, &mut row.effects).await
         };
         let failure = steps.await.err();
         RowResult { failure, ..row }
@@ -208,18 +204,6 @@ impl TableOpener {
             Outcome::Refused(Reason::AccountExists { .. }) => Ok(Done::Before),
             _ => check_approved(id, account, &receipt, Wait::Settled).map(|()| Done::Now),
         }
-    }
-
-    /// Sets the refill of a row. Its reference keeps a later run from undoing a change of that refill.
-    async fn set_refill(&self, card: &Card<'_>) -> Result<(), CommandFailure> {
-        let account = card.account;
-        let Some(refill) = self.schedules.get(&account).and_then(|schedule| schedule.refill.clone()) else {
-            return Ok(());
-        };
-        let order = Order::refill(account, refill).reference(&fit_reference(&format!("refill {account}")));
-        let send = |id, left| self.client.try_change(&order, id, self.wait, left);
-        let (id, receipt) = self.send(card, order.action(), send).await?;
-        check_approved(id, account, &receipt, self.wait)
     }
 
     async fn load(&self, from: AccountId, card: &Card<'_>, opened: Done) -> Result<Done, CommandFailure> {
@@ -294,7 +278,7 @@ impl TableOpener {
     }
 
     /// Sends a request with a new id, unless its home has failed to answer another one.
-    async fn send<F: Future<Output = Result<Receipt, ClientError>>>(
+    pub(super) async fn send<F: Future<Output = Result<Receipt, ClientError>>>(
         &self,
         card: &Card<'_>,
         action: Action,
@@ -329,7 +313,12 @@ fn load_reference(account: impl Display) -> String {
 }
 
 /// Fails unless a request is approved, and settled if `wait` asks for that.
-fn check_approved(id: TransferId, account: AccountId, receipt: &Receipt, wait: Wait) -> Result<(), CommandFailure> {
+pub(super) fn check_approved(
+    id: TransferId,
+    account: AccountId,
+    receipt: &Receipt,
+    wait: Wait,
+) -> Result<(), CommandFailure> {
     let message = || outcome_text(&OutcomeJson::of(id, receipt, account));
     match &receipt.outcome {
         Outcome::Approved(approval) if approval.height.is_some() || wait == Wait::Local => Ok(()),
@@ -347,54 +336,4 @@ fn other_amount(account: AccountId, loaded: Amount) -> CommandFailure {
     let loaded = Unit::of(account).show(loaded);
     let message = format!("it was loaded before, with {loaded}; to change its balance, use paxbank transfer");
     CommandFailure { code: "conflict", status: 2, message }
-}
-
-impl RowResult {
-    fn json(&self) -> serde_json::Value {
-        let word = |done: Option<Done>| done.map(|done| if done == Done::Now { "now" } else { "before" });
-        let mut json = json!({ "account": self.account, "opened": word(self.opened), "loaded": word(self.loaded) });
-        set_amount(&mut json, "balance", self.balance);
-        set_unit(&mut json, self.account);
-        if let Some(CommandFailure { code, message, .. }) = &self.failure {
-            json["error"] = json!({ "code": code, "message": message });
-        }
-        json
-    }
-}
-
-/// Returns the failed rows and the totals. The exit status is the highest of all rows.
-fn summary(rows: &[RowResult], table: &GenesisTable, payer: Option<AccountId>) -> Finished {
-    let opened = |done| rows.iter().filter(|row| row.opened == Some(done)).count();
-    let loaded = |done| rows.iter().filter(move |row| row.loaded == Some(done));
-    // All loads are in one unit, and the reader of the table has checked that their sum fits.
-    let paid = Amount::new(loaded(Done::Now).map(|row| row.balance.units()).sum());
-    let failures: Vec<_> = rows.iter().filter_map(|row| Some((row.account, row.failure.as_ref()?))).collect();
-    let line = |(account, failure): &(AccountId, &CommandFailure)| format!("{account}  {}", failure.message);
-    let mut lines: Vec<String> = failures.iter().take(FAILURES_SHOWN).map(line).collect();
-    if failures.len() > FAILURES_SHOWN {
-        lines.push(format!("and {} more; --output json lists all", failures.len() - FAILURES_SHOWN));
-    }
-    lines.push(format!(
-        "{} opened, {} existed; {} loaded with {} in all, {} loaded before; {} failed",
-        opened(Done::Now),
-        opened(Done::Before),
-        loaded(Done::Now).count(),
-        payer.map_or_else(Unit::spoken, Unit::of).show(paid),
-        loaded(Done::Before).count(),
-        failures.len()
-    ));
-    if !failures.is_empty() {
-        lines.push("Correct the cause, and repeat the command: no account is loaded twice.".to_owned());
-    }
-    let mut json = json!({
-        "accounts": rows.iter().map(RowResult::json).collect::<Vec<_>>(),
-        "columns": table.columns.json(), "renamed": renamed_json(table),
-        "opened": opened(Done::Now), "loaded": loaded(Done::Now).count(), "failed": failures.len(),
-    });
-    set_amount(&mut json, "paid", paid);
-    if let Some(payer) = payer {
-        set_unit(&mut json, payer);
-    }
-    let status = failures.iter().map(|(_, failure)| failure.status).max().unwrap_or(0);
-    Finished { report: Some(Report { human: lines.join("\n"), json }), status }
 }

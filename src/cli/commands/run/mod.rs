@@ -37,7 +37,7 @@ use tokio::time::Instant;
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::files::approvals;
-use crate::cli::files::table::TableOptions;
+use crate::cli::files::table::{TableOptions, as_text};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, count, remark};
 use crate::client::{Client, ClockLead};
@@ -96,8 +96,8 @@ the outcome of a line is unknown: its home may still decide it.";
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct RunFile {
-    /// A file with one payment per line, (FROM, TO, AMOUNT), or a table with these columns, CSV or TSV. Empty lines
-    /// and # comments are allowed. - reads stdin.
+    /// A file with one payment per line, (FROM, TO, AMOUNT), or a table with these columns: CSV, TSV or a workbook.
+    /// Empty lines and # comments are allowed. - reads stdin.
     file: PathBuf,
     /// Maximum number of payments in progress. With more than one, they are not decided in the order of the file. More
     /// than 50000 count as 50000.
@@ -145,7 +145,7 @@ impl RunFile {
         // The units of the bank determine how the amounts are read.
         client.units_for_parsing(within).await?;
         // A table from `paxbank members lost` is recognized by its header, and is replayed instead.
-        let peeked = approvals::peek(opened(&self.file)?);
+        let peeked = approvals::peek(opened(&self.file, &self.table)?);
         let (has_lost_approvals, input) =
             peeked.map_err(|error| CommandFailure::usage(format!("{shown} cannot be read: {error}")))?;
         if has_lost_approvals {
@@ -244,18 +244,20 @@ async fn new_id(client: &Client) -> TransferId {
     TransferId::from_parts(wall_clock_ms().saturating_add_signed(lead), client.new_id().into())
 }
 
-/// Opens a file for reading, or stdin for `-`.
-pub(super) fn opened(file: &Path) -> Result<Box<dyn Read>, CommandFailure> {
-    if file.as_os_str() == "-" {
-        return Ok(Box::new(std::io::stdin().lock()));
-    }
-    let opened = File::open(file);
-    let opened = opened.map_err(|error| CommandFailure::usage(format!("cannot read {}: {error}", shown(file))))?;
-    Ok(Box::new(opened))
+/// Opens a table for reading, or stdin for `-`. A workbook is read as text.
+pub(in crate::cli) fn opened(file: &Path, options: &TableOptions) -> Result<Box<dyn Read>, CommandFailure> {
+    let shown = shown(file);
+    let input: Box<dyn Read> = match file.as_os_str() == "-" {
+        true => Box::new(std::io::stdin().lock()),
+        false => {
+            Box::new(File::open(file).map_err(|error| CommandFailure::usage(format!("cannot read {shown}: {error}")))?)
+        }
+    };
+    as_text(input, options.sheet.as_deref()).map_err(|what| CommandFailure::usage(format!("{shown}: {what}")))
 }
 
 /// Returns the name of a file in messages.
-pub(super) fn shown(file: &Path) -> String {
+pub(in crate::cli) fn shown(file: &Path) -> String {
     if file.as_os_str() == "-" { "stdin".to_owned() } else { file.display().to_string() }
 }
 

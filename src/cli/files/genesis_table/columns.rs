@@ -19,6 +19,7 @@ pub(super) enum GenesisColumnKind {
     RefillEvery,
     RefillFrom,
     RefillStart,
+    RefillNext,
 }
 
 /// The exports of shop systems have many further columns.
@@ -31,7 +32,7 @@ const fn optional(kind: GenesisColumnKind, names: &'static [&'static str]) -> Co
     Column { kind, names, fallback: Fallback::NONE, number: ColumnCount::AtMostOne, content: CellContent::Name }
 }
 
-static COLUMNS: [Column<GenesisColumnKind>; 11] = [
+static COLUMNS: [Column<GenesisColumnKind>; 12] = [
     Column {
         kind: GenesisColumnKind::Account,
         names: &[
@@ -139,12 +140,43 @@ static COLUMNS: [Column<GenesisColumnKind>; 11] = [
             "validthrough",
             "enddate",
         ],
-        fallback: Fallback::NONE,
+        fallback: Fallback {
+            names: &[
+                "expiredat",
+                "expiredon",
+                "expireddate",
+                "dateexpired",
+                "expireat",
+                "expireon",
+                "expiresdate",
+                "expiryat",
+                "expirytime",
+                "expirationtime",
+                "expirydatetime",
+                "expirationdatetime",
+                "expdate",
+                "dateofexpiry",
+                "dateofexpiration",
+                "cardexpiry",
+                "cardexpirydate",
+                "validtill",
+                "validthru",
+                "goodthrough",
+                "goodthru",
+                "gooduntil",
+                "useby",
+                "redeemby",
+                "endsat",
+                "endson",
+            ],
+            rivals: &[],
+        },
         number: ColumnCount::First,
-        content: CellContent::Text,
+        content: CellContent::Date,
     },
     optional(GenesisColumnKind::RefillTo, &["refillto"]),
     optional(GenesisColumnKind::RefillEvery, &["refillevery"]),
     optional(GenesisColumnKind::RefillFrom, &["refillfrom"]),
     optional(GenesisColumnKind::RefillStart, &["refillstart"]),
+    optional(GenesisColumnKind::RefillNext, &["refillnext", "nextrefill"]),
 ];

@@ -12,8 +12,8 @@ use super::sum_labels::SumLabel;
 use super::sums::{SumRows, sum_message};
 use super::{GenesisTable, Renamed, ScheduleCells, TableError};
 use crate::cli::files::table::{
-    Amounts, Header, Identifiers, ProvenMark, RivalColumns, RowReader, RowText, TableOptions, heading, may_be_rounded,
-    note_without_mark,
+    Amounts, DateColumns, Header, Identifiers, ProvenMark, RivalColumns, RowReader, RowText, TableOptions, heading,
+    may_be_rounded, note_without_mark, split_date_title,
 };
 use crate::types::text_file::TextReader;
 use crate::types::{AccountId, Amount, NodeId, Unit};
@@ -34,6 +34,8 @@ pub(super) struct TableReader<'a> {
     rivals: RivalColumns,
     /// Notices rows that are sums of other rows, and no accounts.
     sums: SumRows,
+    /// Notices if the ends may be in a column whose heading is unknown.
+    dates: DateColumns,
 }
 
 impl<'a> TableReader<'a> {
@@ -51,6 +53,7 @@ impl<'a> TableReader<'a> {
             balances,
             rivals: RivalColumns::default(),
             sums: SumRows::default(),
+            dates: DateColumns::default(),
         }
     }
 
@@ -92,7 +95,8 @@ impl<'a> TableReader<'a> {
                 });
             }
         }
-        self.table.reading_warnings.extend(rows.warning().into_iter().chain(self.balances.warning()));
+        let warnings = [rows.warning(), self.balances.warning(), self.dates.warning(&self.options.ignored)];
+        self.table.reading_warnings.extend(warnings.into_iter().flatten());
         Ok(())
     }
 
@@ -174,6 +178,10 @@ impl<'a> TableReader<'a> {
 
     fn add_schedule(&mut self, line: u64, account: AccountId, row: &AccountCells<'_>) -> Result<(), String> {
         let Some(header) = &self.header else { return Ok(()) };
+        let expires_title = header.title(GenesisColumnKind::Expires);
+        if expires_title.is_none() && self.options.allows_schedules {
+            self.dates.add(header, &row.cells);
+        }
         let cell = |kind| {
             let text = row.cells.get(header.position(kind)?).map_or("", |cell| without_apostrophe(&cell.text));
             Some(text.to_owned())
@@ -184,12 +192,15 @@ impl<'a> TableReader<'a> {
             line,
             account,
             expires: cell(GenesisColumnKind::Expires),
+            expires_zone: expires_title.and_then(|title| split_date_title(title).1),
+            names_refill: header.position(GenesisColumnKind::RefillTo).is_some(),
             refill_to: total.transpose().map_err(|error| format!("the refill of {account}: {error}"))?,
             refill_every: filled(GenesisColumnKind::RefillEvery),
             refill_from: filled(GenesisColumnKind::RefillFrom),
             refill_start: filled(GenesisColumnKind::RefillStart),
+            refill_next: filled(GenesisColumnKind::RefillNext),
         };
-        if cells.expires.is_some() || cells.refill_to.is_some() || cells.refill_every.is_some() {
+        if cells.expires.is_some() || cells.names_refill || cells.refill_every.is_some() {
             self.table.schedules.push(cells);
         }
         Ok(())

@@ -3,7 +3,7 @@
 //! A flag names a column best, then one of its usual names, and last a *fallback* name such as `amount` for a balance.
 //! A *rival* is an unknown column that may be meant instead of one that has only a fallback name.
 
-use super::{Denomination, TableOptions};
+use super::{Denomination, TableOptions, split_date_title};
 use crate::ledger::details::canonical;
 
 /// Words that show that a number or a code in a title does not identify its row.
@@ -60,6 +60,8 @@ pub(crate) enum CellContent {
     Amount,
     /// Any text, in which a `#` does not begin a comment.
     Text,
+    /// A day or a time. The title may add a zone or a format.
+    Date,
 }
 
 /// The allowed number of columns of a kind.
@@ -92,7 +94,11 @@ pub(super) struct Matches<'a, K: 'static> {
 
 impl<K> Column<K> {
     fn rank_of(&self, title: &str) -> Option<Rank> {
-        let name = key(if self.content == CellContent::Amount { Denomination::split(title).0 } else { title });
+        let name = key(match self.content {
+            CellContent::Amount => Denomination::split(title).0,
+            CellContent::Date => split_date_title(title).0,
+            CellContent::Name | CellContent::Text => title,
+        });
         let rank = |names: &[&str], rank| names.contains(&name.as_str()).then_some(rank);
         rank(self.names, Rank::Named).or(rank(self.fallback.names, Rank::Fallback))
     }

@@ -29,13 +29,16 @@ const MONTHS: [&str; 12] = [
     "december",
 ];
 
-/// The order of day and month in dates such as 03/04/2027.
+/// The order of the numbers in dates such as 03/04/2027.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[expect(clippy::enum_variant_names, reason = "these are the values of a flag")]
 pub(crate) enum DateOrder {
     /// 03/04/2027 is 3 April.
     DayFirst,
     /// 03/04/2027 is 4 March.
     MonthFirst,
+    /// 27/03/04 is 4 March 2027.
+    YearFirst,
 }
 
 /// A column of dates, with the order of day and month that all its cells have.
@@ -46,28 +49,43 @@ pub(in crate::cli) struct Dates {
     proof: Option<u64>,
     /// True if a cell was read whose day and month could be swapped.
     has_relied_on_order: bool,
+    /// The first cell that is another day with the year first, unless a flag or another cell excludes that order.
+    short_year: Option<String>,
 }
 
 impl Dates {
     /// Finds the order of a column: the given one, or that of the first cell that can be read in only one way.
-    pub(in crate::cli) fn new<'a>(given: Option<DateOrder>, mut cells: impl Iterator<Item = (u64, &'a str)>) -> Self {
+    pub(in crate::cli) fn new<'a>(
+        given: Option<DateOrder>,
+        cells: impl Iterator<Item = (u64, &'a str)> + Clone,
+    ) -> Self {
         let proven = |(line, text)| match readings(text) {
             [Some(_), None] => Some((DateOrder::DayFirst, line)),
             [None, Some(_)] => Some((DateOrder::MonthFirst, line)),
             _ => None,
         };
-        let (order, proof) = if given.is_some() { (given, None) } else { cells.find_map(proven).unzip() };
-        Self { order, proof, has_relied_on_order: false }
+        let (order, proof) = if given.is_some() { (given, None) } else { cells.clone().find_map(proven).unzip() };
+        let year_first = |text| reading(text, DateOrder::YearFirst);
+        let mut texts = cells.map(|(_, text)| text).filter(|text| !is_never(text));
+        let may_be_year_first = given.is_none() && texts.clone().all(|text| year_first(text).is_some());
+        let short_year = texts.find(|text| may_be_year_first && !readings(text).contains(&year_first(text)));
+        Self { order, proof, has_relied_on_order: false, short_year: short_year.map(str::to_owned) }
     }
 
     /// Reads a cell. Returns `None` if it is empty, or says that there is no end.
     pub(in crate::cli) fn read(&mut self, text: &str) -> Result<Option<Moment>, String> {
-        if NEVER.split('|').any(|never| text.eq_ignore_ascii_case(never)) {
+        if is_never(text) {
             return Ok(None);
         }
         let shown = brief(text, 40);
         let iso = match (readings(text), self.order) {
-            ([None, None], _) => return Err(format!("{shown:?} is no date; write one such as 2027-03-31, or never")),
+            (_, Some(DateOrder::YearFirst)) => reading(text, DateOrder::YearFirst)
+                .ok_or_else(|| format!("{shown:?} is no date with the year first; write one such as 2027-03-31"))?,
+            ([None, None], _) => {
+                let is_year_first = reading(text, DateOrder::YearFirst).is_some();
+                let flag = if is_year_first { "; if the year comes first, give --date-order year-first" } else { "" };
+                return Err(format!("{shown:?} is no date; write one such as 2027-03-31, or never{flag}"));
+            }
             ([Some(one), Some(other)], _) if one == other => one,
             // Countries that write points put the day first.
             ([Some(day_first), Some(_)], None) if text.split(' ').next().is_some_and(|day| day.contains('.')) => {
@@ -93,22 +111,41 @@ impl Dates {
         if NEVER_DAYS.iter().any(|day| iso.starts_with(day)) { Ok(None) } else { moment(&iso).map(Some) }
     }
 
-    /// Returns a sentence about the order, if one cell has decided it for others.
-    pub(in crate::cli) fn warning(&self) -> Option<String> {
-        let first = if self.order? == DateOrder::DayFirst { "day" } else { "month" };
-        let line = self.proof.filter(|_| self.has_relied_on_order)?;
-        Some(format!("the dates are read with the {first} first, as line {line} has it"))
+    /// Returns sentences about the order, if one cell has decided it for others, or if the year could come first.
+    pub(in crate::cli) fn warnings(&self) -> impl Iterator<Item = String> {
+        let first = if self.order == Some(DateOrder::MonthFirst) { "month" } else { "day" };
+        let line = self.proof.filter(|_| self.has_relied_on_order);
+        let proven = line.map(|line| format!("the dates are read with the {first} first, as line {line} has it"));
+        let year = self.short_year.as_ref().map(|text| {
+            format!(
+                "dates such as {text:?} are read with the year last; if it comes first, add --date-order year-first"
+            )
+        });
+        proven.into_iter().chain(year)
     }
+}
+
+/// Returns true if a cell is empty, or says that there is no end.
+pub(super) fn is_never(text: &str) -> bool {
+    NEVER.split('|').any(|never| text.eq_ignore_ascii_case(never))
+}
+
+/// Returns true if a cell is a date in some order.
+pub(super) fn is_date(text: &str) -> bool {
+    DateOrder::value_variants().iter().any(|order| reading(text, *order).is_some())
 }
 
 /// Returns a cell in ISO 8601: read with the day first, and with the month first.
 fn readings(text: &str) -> [Option<String>; 2] {
-    let is_valid = |iso: &String| match NEVER_DAYS.iter().find_map(|year| iso.strip_prefix(year)) {
+    [DateOrder::DayFirst, DateOrder::MonthFirst].map(|order| reading(text, order))
+}
+
+fn reading(text: &str, order: DateOrder) -> Option<String> {
+    iso_text(text, order).filter(|iso| match NEVER_DAYS.iter().find_map(|year| iso.strip_prefix(year)) {
         // No moment can have such a year. The rest of 12/31/9999 still proves an order.
         Some(rest) => rest.starts_with("00-00") || moment(&format!("2000-{rest}")).is_ok(),
         None => moment(iso).is_ok(),
-    };
-    [DateOrder::DayFirst, DateOrder::MonthFirst].map(|order| iso_text(text, order).filter(is_valid))
+    })
 }
 
 fn iso_text(text: &str, order: DateOrder) -> Option<String> {
@@ -136,6 +173,7 @@ fn iso_day(text: &str, order: DateOrder) -> Option<String> {
         _ if is_name(first) => [third, first, second],
         _ if first.len() == 4 => [first, second, third],
         _ if is_name(second) => [third, second, first],
+        DateOrder::YearFirst => [first, second, third],
         // In 27-03-31, the year could also be the first number.
         _ if third.len() == 2 && text.contains('-') => return None,
         DateOrder::DayFirst => [third, second, first],
@@ -168,4 +206,32 @@ fn iso_time(text: &str) -> Option<String> {
         "UTC" | "GMT" => format!("T{time}Z"),
         _ => format!("T{time}{offset}"),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the days of a column, and its warnings.
+    fn read(column: &str, order: Option<DateOrder>) -> Result<(Vec<String>, String), String> {
+        let mut dates = Dates::new(order, column.split(' ').map(|text| (2, text)));
+        let days: Result<Vec<_>, _> = column.split(' ').map(|text| dates.read(text)).collect();
+        Ok((days?.into_iter().flatten().map(|day| day.text).collect(), dates.warnings().collect()))
+    }
+
+    #[test]
+    fn a_short_year_that_could_come_first_is_named_until_a_flag_or_a_cell_decides() {
+        let (days, warnings) = read("30/03/15 never 31/12/28", None).unwrap();
+        assert_eq!(days, ["2015-03-30", "2028-12-31"]);
+        assert!(warnings.contains("--date-order year-first"), "{warnings}");
+        for (column, order) in
+            [("30/03/15 31/12/45", None), ("30/03/2015", None), ("30/03/15", Some(DateOrder::DayFirst))]
+        {
+            assert_eq!(read(column, order).unwrap().1, "", "{column}");
+        }
+        let (days, warnings) = read("30/03/15 31-12-28 2027-01-02", Some(DateOrder::YearFirst)).unwrap();
+        assert_eq!((days.join(" "), warnings), ("2030-03-15 2031-12-28 2027-01-02".to_owned(), String::new()));
+        assert!(read("30-03-15", None).unwrap_err().contains("--date-order year-first"));
+        assert!(read("15/03/2030", Some(DateOrder::YearFirst)).is_err());
+    }
 }

@@ -7,7 +7,7 @@ use std::io::Read;
 use super::columns::Matches;
 use super::{
     Cell, CellContent, Column, ColumnCount, Denomination, Layout, OPEN_QUOTE, Separator, TableOptions, cells,
-    split_number,
+    check_readable, split_number,
 };
 use crate::types::Unit;
 use crate::types::currency::is_currency;
@@ -144,7 +144,10 @@ impl<K: Copy + PartialEq> Header<K> {
     }
 
     fn is_text(&self, at: usize) -> bool {
-        self.column(at).map_or_else(|| self.has_title(at), |column| column.content == CellContent::Text)
+        self.column(at).map_or_else(
+            || self.has_title(at),
+            |column| matches!(column.content, CellContent::Text | CellContent::Date),
+        )
     }
 
     fn has_title(&self, at: usize) -> bool {
@@ -176,6 +179,8 @@ impl<K: Copy + PartialEq> Header<K> {
                 false => Ok(Vec::new()),
             };
         }
+        let is_read = |at: &usize| self.column(*at).is_some_and(|column| column.number != ColumnCount::Ignored);
+        (0..cells.len()).filter(is_read).try_for_each(|at| check_readable(&cells[at]))?;
         self.check_amount(&cells, self.separator_of(row))?;
         match (0..cells.len()).find(|at| !cells[*at].text.is_empty() && !self.has_title(*at)) {
             None => Ok(cells),
@@ -194,7 +199,7 @@ impl<K: Copy + PartialEq> Header<K> {
         let first = &first.text;
         let second = &second.text;
         match self.column(at + 1) {
-            Some(column) if column.content == CellContent::Text => Err(format!(
+            Some(column) if self.is_text(at + 1) => Err(format!(
                 "this may be {first} with the {} {second:?}, or {written:?}; write {instead}, or the {0} in quotes, or semicolons \
                  between the cells",
                 column.names[0]
@@ -214,6 +219,17 @@ impl<K: Copy + PartialEq> Header<K> {
 
     fn column(&self, at: usize) -> Option<&'static Column<K>> {
         self.columns.get(at).copied().flatten()
+    }
+
+    /// Returns the title of the column of a kind.
+    pub(crate) fn title(&self, kind: K) -> Option<&str> {
+        Some(&self.titles[self.position(kind)?])
+    }
+
+    /// Returns the titles that name no known column, with their positions.
+    pub(crate) fn unknown_titles(&self) -> impl Iterator<Item = (usize, &str)> {
+        let titles = self.titles.iter().map(String::as_str).enumerate();
+        titles.filter(|(at, title)| self.column(*at).is_none() && !title.is_empty())
     }
 
     /// Returns the position of the column of a kind.

@@ -7,6 +7,9 @@ use super::{Denomination, ProvenMark};
 /// Facts about a table that its header does not tell.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TableOptions {
+    /// The sheet of a workbook, if several have rows.
+    #[arg(long, value_name = "NAME")]
+    pub sheet: Option<String>,
     /// Reads the column with this title as COLUMN, such as amount=Betrag. May be repeated.
     #[arg(long = "column", value_name = "COLUMN=TITLE", value_parser = parse_choice)]
     pub chosen: Vec<ColumnChoice>,
@@ -52,6 +55,11 @@ fn parse_choice(text: &str) -> Result<ColumnChoice, &'static str> {
 }
 
 impl TableOptions {
+    /// Returns true if a flag is about the columns or their amounts.
+    pub(crate) fn names_columns(&self) -> bool {
+        !self.chosen.is_empty() || !self.ignored.is_empty() || self.amounts_in.is_some()
+    }
+
     /// Fails if the flags name columns. For a file that has turned out to have no header.
     pub(crate) fn check_without_header(&self) -> Result<(), String> {
         match self.chosen.first() {

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::answers::day;
 use super::{APRIL_2099_MS, run_all};
 use crate::common::bank::{Bank, Stores};
 use crate::common::commands::run_json;
@@ -80,8 +81,64 @@ async fn cards_move_in_with_their_ends_and_refills_and_a_later_run_undoes_no_cha
     assert_eq!(field("plan-1@A", "total").await, 100);
 
     run_all(&bank, &["expire gift-1@A --never", "refill plan-1@A --stop"]).await;
-    let (answer, _) = open(&bank, table, "").await;
-    assert_eq!((&answer["paid"], &answer["failed"]), (&json!(0), &json!(0)), "{answer}");
+    let (answer, remarks) = open(&bank, table, "").await;
+    assert_eq!([&answer["paid"], &answer["failed"], &answer["differing"]], [0, 0, 2], "{answer}");
+    assert!(remarks.contains("plan-1@A exists with another refill") && !remarks.contains("not loaded"), "{remarks}");
     assert_eq!(field("gift-1@A", "expires_ms").await, Value::Null);
     assert_eq!(field("plan-1@A", "refill").await, Value::Null);
+}
+
+#[tokio::test]
+async fn a_misread_table_is_corrected_by_an_update_which_can_be_repeated() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    run_all(&bank, &["expiry --for gift-* --rest-to A"]).await;
+    let cards = "card,balance,expires,refill to,refill every\ngift-1,70,70/03/15,,\ngift-2,30,71/12/08,,";
+    let misread = "card,balance,expires,refill to,refill every\ngift-1,70,2015-03-07,,\ngift-2,30,2088-12-07,,";
+    let (answer, _) = open(&bank, &format!("{misread}\nplan-1,0,,10,day\nplan-2,0,,10,day"), "").await;
+    assert_eq!([&answer["paid"], &answer["first_refills"]], [30, 20], "{answer}");
+    let table = format!("{cards}\nplan-1,0,,20,week\nplan-2,0,,,");
+    let counts = async |flags: &str| {
+        let (answer, _) = open(&bank, &table, &format!("--date-order year-first {flags}")).await;
+        json!([answer["differing"], answer["updated"], answer["paid"], answer["first_refills"]])
+    };
+    assert_eq!(counts("--dry-run").await, json!([4, 0, null, 0]));
+    assert_eq!(counts("--dry-run --update").await, json!([0, 4, null, 0]));
+    assert_eq!(counts("--update").await, json!([0, 4, 70, 0]));
+    assert_eq!(counts("--update").await, json!([0, 0, 0, 0]));
+    let balance = async |account: &str| run_json(&bank, &format!("balance {account} --read fresh")).await.1;
+    let card = balance("gift-1@A").await;
+    assert_eq!((&card["can_spend"], &card["expires"]), (&json!(70), &json!("2070-03-16T00:00:00Z")));
+    let plan = balance("plan-1@A").await;
+    assert_eq!((&plan["total"], &plan["refill"]["every"]), (&json!(10), &json!("week")));
+    assert_eq!(balance("plan-2@A").await["refill"], Value::Null);
+}
+
+#[tokio::test]
+async fn the_preview_and_the_result_name_the_ends_of_rules_and_the_first_refills() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    run_all(&bank, &["expiry --for gift-* --rest-to A --after 1y"]).await;
+    let next = day(15);
+    let table = format!(
+        "card,balance,refill to,refill every,refill next,Gilt bis,Issued\n\
+         gift-1,5,,,,2099-03-31,2020-01-01\nplan-1,12,100,month,,,\nplan-2,12,100,month,{next},,"
+    );
+    for flags in ["--dry-run", ""] {
+        let (answer, remarks) = open(&bank, &table, flags).await;
+        assert!(answer["first_refills"] == 88 && answer["accounts"][0]["expires_ms"].is_u64(), "{answer}");
+        assert!(remarks.contains("add --column 'expires=Gilt bis'\n"), "{remarks}");
+    }
+    let (answer, _) = open(&bank, &table, "").await;
+    assert_eq!([&answer["paid"], &answer["first_refills"], &answer["differing"]], [0, 0, 0], "{answer}");
+    for (plan, total) in [("plan-1@A", 100), ("plan-2@A", 12)] {
+        assert_eq!(run_json(&bank, &format!("balance {plan} --read fresh")).await.1["total"], total);
+    }
+    for title in ["expired_at", "Expiry Date (UTC)", "expires_at_utc", "Exp. date", "Valid till", "Expiry (DD/MM/YYYY)"]
+    {
+        let (answer, _) = open(&bank, &format!("card,balance,{title}\ngift-2,5,2099-03-31"), "--dry-run").await;
+        assert_eq!(answer["accounts"][0]["expires"], "2099-04-01T00:00:00Z", "{title}");
+    }
+    let (answer, _) = open(&bank, "card,balance,Expires (Europe/Berlin)\ngift-2,5,2099-03-31", "--dry-run").await;
+    assert_eq!(answer["accounts"][0]["expires_ms"], APRIL_2099_MS);
+    let (_, remarks) = open(&bank, "card,balance,expires\ngift-2,5,1970-01-01 00:00:00", "--dry-run").await;
+    assert!(remarks.contains("end on 1970-01-01"), "{remarks}");
 }

@@ -1,0 +1,155 @@
+//! Compares the accounts that exist with their rows, and sets the ends and refills of a table.
+
+use std::cell::Cell;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
+
+use super::outlook::RowEffects;
+use super::plan::{Card, cards};
+use super::schedules::{Differences, RowSchedule};
+use super::table::{ACCOUNTS_IN_FLIGHT, TableOpener, check_approved};
+use crate::cli::commands::long_reference::fit_reference;
+use crate::cli::commands::schedule::sweep_text;
+use crate::cli::files::genesis_table::GenesisTable;
+use crate::cli::{CommandFailure, remark};
+use crate::client::{AccountChange, ClientError, Order, ReadLevel, Receipt};
+use crate::ledger::{Cause, Wait, WholeBalance};
+use crate::types::{AccountId, Amount, sum};
+
+impl TableOpener {
+    /// Returns the effects that each row would have, in their order. Sends nothing.
+    pub(super) async fn foresee(&self, table: &GenesisTable) -> Vec<RowEffects> {
+        let failure = Cell::new(None);
+        let is_readable = Cell::new(true);
+        let foresee = async |card: Card<'_>| {
+            let Some(schedule) = self.schedules.get(&card.account) else { return RowEffects::default() };
+            let new =
+                RowEffects { is_new: true, first_refill: schedule.first_refill(card.balance), ..Default::default() };
+            if !is_readable.get() {
+                return new;
+            }
+            match self.present(card.account, ReadLevel::Settled).await {
+                Ok(present) => self.effects_on(schedule, &present),
+                Err(error) if error.code() == "unknown_account" => new,
+                Err(error) => {
+                    is_readable.set(false);
+                    failure.set(Some(error));
+                    new
+                }
+            }
+        };
+        let effects = iter(cards(table)).map(foresee).buffered(ACCOUNTS_IN_FLIGHT).collect().await;
+        if let Some(error) = failure.take() {
+            remark(format_args!("the preview takes accounts for new, because it cannot read them: {error}"));
+        }
+        effects
+    }
+
+    fn effects_on(&self, schedule: &RowSchedule, present: &WholeBalance) -> RowEffects {
+        let mut differences = schedule.compare(present);
+        let mut effects = RowEffects::default();
+        // An account without a refill gets that of its row.
+        if present.refill.is_none() {
+            differences.refill = false;
+            effects.first_refill = schedule.first_refill(present.total);
+        }
+        if self.updates {
+            RowEffects { updated: differences, ..effects }
+        } else {
+            RowEffects { kept: differences, ..effects }
+        }
+    }
+
+    async fn present(&self, account: AccountId, read: ReadLevel) -> Result<WholeBalance, ClientError> {
+        Ok(self.client.whole_balance(account, read, self.within).await?.told)
+    }
+
+    /// Reads an account that exists, if its row has values to compare. Only `--update` needs the right for that.
+    pub(super) async fn read_existing(&self, card: &Card<'_>) -> Result<Option<WholeBalance>, CommandFailure> {
+        if !self.schedules.get(&card.account).is_some_and(RowSchedule::has_values) {
+            return Ok(None);
+        }
+        // The account of another customer must not get these values.
+        if self.updates {
+            self.check_opening(card).await?;
+        }
+        match self.present(card.account, ReadLevel::Local).await {
+            Err(error) if self.updates => Err(error.into()),
+            Err(_) => {
+                self.has_unread_accounts.set(true);
+                Ok(None)
+            }
+            present => Ok(present.ok()),
+        }
+    }
+
+    /// Gives an account that exists the end of its row, or notes that it keeps another. This comes before the load,
+    /// which an expired account would refuse.
+    pub(super) async fn update_end(
+        &self,
+        card: &Card<'_>,
+        present: &WholeBalance,
+        effects: &mut RowEffects,
+    ) -> Result<(), CommandFailure> {
+        let account = card.account;
+        let schedule = self.schedules.get(&account).filter(|schedule| schedule.compare(present).end);
+        let Some(end) = schedule.and_then(|schedule| schedule.end) else { return Ok(()) };
+        effects.kept.end = true;
+        if self.updates {
+            let receipt = self.change(card, &Order::expire(account, end), Wait::Settled).await?;
+            receipt.swept.iter().for_each(|sweep| remark(format_args!("{account}: {}", sweep_text(account, sweep))));
+            effects.kept.end = false;
+            effects.updated.end = true;
+        }
+        Ok(())
+    }
+
+    /// Sets the refill of a row, once. Only `--update` undoes a later change. `loaded` is the sum that this run has paid.
+    pub(super) async fn set_refill(
+        &self,
+        card: &Card<'_>,
+        present: Option<&WholeBalance>,
+        loaded: Amount,
+        effects: &mut RowEffects,
+    ) -> Result<(), CommandFailure> {
+        let account = card.account;
+        let Some(schedule) = self.schedules.get(&account) else { return Ok(()) };
+        let Differences { refill: differs, .. } = present.map(|present| schedule.compare(present)).unwrap_or_default();
+        let has_refill = present.is_some_and(|present| present.refill.is_some());
+        let order =
+            schedule.refill.clone().map_or(Order::stop_refill(account), |refill| Order::refill(account, refill));
+        let mut is_set = false;
+        if schedule.refill.is_some() && !(has_refill && differs) {
+            let once = order.clone().reference(&fit_reference(&format!("refill {account}")));
+            is_set = match self.change(card, &once, self.wait).await {
+                Ok(receipt) => !matches!(receipt.cause, Some(Cause::PaidBefore(_))),
+                // An earlier table had another refill.
+                Err(failure) if failure.code == "conflict" && present.is_some() => false,
+                Err(failure) => return Err(failure),
+            };
+        }
+        effects.kept.refill = differs && !is_set;
+        if effects.kept.refill && self.updates {
+            self.change(card, &order, self.wait).await?;
+            effects.kept.refill = false;
+            effects.updated.refill = true;
+        }
+        if is_set && !has_refill {
+            let had = present.map_or(card.balance.saturating_sub(loaded), |present| present.total);
+            effects.first_refill = schedule.first_refill(sum([had, loaded]));
+        }
+        Ok(())
+    }
+
+    async fn change(
+        &self,
+        card: &Card<'_>,
+        order: &Order<AccountChange>,
+        wait: Wait,
+    ) -> Result<Receipt, CommandFailure> {
+        let send = |id, left| self.client.try_change(order, id, wait, left);
+        let (id, receipt) = self.send(card, order.action(), send).await?;
+        check_approved(id, card.account, &receipt, wait).map(|()| receipt)
+    }
+}

@@ -1,0 +1,81 @@
+//! Tests that the answers about ends and refills name what their reader would not expect.
+
+use jiff::{Timestamp, ToSpan as _};
+use serde_json::{Value, json};
+
+use super::{run_all, until};
+use crate::common::bank::{Bank, Stores};
+use crate::common::commands::{ends, succeeds};
+use crate::common::proxy::Way;
+
+/// Runs a command that must succeed, and returns what it has printed on stderr.
+pub(super) async fn remarks(bank: &Bank, command: &str) -> String {
+    let output = bank.shell(&format!("paxbank {command}")).await;
+    assert!(output.status.success(), "{command}: {output:?}");
+    String::from_utf8(output.stderr).unwrap()
+}
+
+/// Runs the command that ends a remark.
+async fn follow_advice(bank: &Bank, remarks: &str) {
+    let (_, command) = remarks.trim_end().rsplit_once(": paxbank ").unwrap_or_else(|| panic!("{remarks}"));
+    self::remarks(bank, command).await;
+}
+
+/// Returns the day in UTC that is so many days from now.
+pub(super) fn day(days: i64) -> String {
+    (Timestamp::now() + (24 * days).hours()).strftime("%F").to_string()
+}
+
+#[tokio::test]
+async fn f2_a_plan_waits_for_its_named_day_and_a_new_period_names_the_way_to_keep_it() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let balance = async || succeeds(&bank, "balance plan@A --read fresh").await;
+    run_all(&bank, &["open plan@A"]).await;
+    let monthly = "refill plan@A --to 100 --from A --every month";
+    let too_late = ends(&bank, 2, &format!("{monthly} --next {}", day(40))).await;
+    assert!(too_late.to_string().contains("at most one period ahead"), "{too_late}");
+    let next_day = day(10);
+    for _ in 0..2 {
+        assert!(remarks(&bank, &format!("{monthly} --next {next_day}")).await.contains(&next_day));
+        assert_eq!(balance().await["total"], 0);
+    }
+    let next_ms = balance().await["refill"]["next_ms"].clone();
+    let yearly = format!("refill plan@A --to 1200 --from A --every year --start {}", day(-1));
+    let advice = remarks(&bank, &yearly).await;
+    assert!(balance().await["refill"]["next_ms"].as_u64() > next_ms.as_u64());
+    follow_advice(&bank, &advice).await;
+    assert_eq!(balance().await["refill"]["next_ms"], next_ms);
+    assert_eq!(balance().await["total"], 0);
+}
+
+#[tokio::test]
+async fn ends_that_nobody_has_asked_for_are_named_with_the_command_that_removes_them() {
+    let mut bank = Bank::prepared(Stores::Redb, 1_000).await;
+    for name in ["A", "B"] {
+        bank.run(name).await;
+    }
+    bank.run_with("C", &[bank.arguments("C"), vec!["--advance".into(), "float@C=20".into()]].concat()).await;
+    bank.all_ready().await;
+    let rule = remarks(&bank, "expiry --for '*' --after 1y --zone Asia/Tokyo --rest-to A").await;
+    assert!(rule.contains("--never-expires"), "{rule}");
+    follow_advice(&bank, &remarks(&bank, "open sales@A").await).await;
+    assert_eq!(succeeds(&bank, "balance sales@A").await["expires_ms"], Value::Null);
+    assert!(succeeds(&bank, "open float@C").await["expires_ms"].is_u64());
+    until(&bank, "doctor", |doctor| doctor.to_string().contains("paxbank expire float@C --never")).await;
+    assert!(remarks(&bank, "accounts --expires-before 2099-01-01").await.contains("add --zone Asia/Tokyo"));
+    assert_eq!(remarks(&bank, "accounts --expires-before 2099-01-01 --zone Asia/Tokyo").await, "");
+
+    run_all(&bank, &["open old@A", "open new@A", "refill old@A --to 5 --from A --every year", "replace old@A new@A"])
+        .await;
+    until(&bank, "balance new@A", |balance| balance["refill"]["total"] == 5).await;
+    assert_eq!(succeeds(&bank, "refill old@A --stop").await["refill_moved_to"], "new@A");
+    follow_advice(&bank, &remarks(&bank, "refill old@A --stop").await).await;
+    assert_eq!(succeeds(&bank, "balance new@A").await["refill"], Value::Null);
+
+    assert_eq!(succeeds(&bank, "expire new@A --on 2099-01-01").await["may_be_swept"], Value::Null);
+    bank.settled().await;
+    bank.set_around("C", Way::Cut);
+    let cut_off = "expire new@A --never --at C --wait local";
+    assert!(remarks(&bank, cut_off).await.contains("may sweep it by its old end"));
+    assert_eq!(succeeds(&bank, cut_off).await["may_be_swept"], json!(true));
+}
