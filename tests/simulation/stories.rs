@@ -7,7 +7,7 @@
 //! - `chain`: the facts about each order, read from the entries alone.
 //! - `changing`: orders that differ from an earlier one in one field.
 //! - `asking`: the questions, whose answers must agree with these facts.
-//! - `expiry`, `lost_cards`, `lost_sales`: campaigns of their own in the same bank.
+//! - `expiry`, `lost_cards`, `lost_sales`, `plans`: campaigns of their own in the same bank.
 
 mod asking;
 mod chain;
@@ -16,6 +16,7 @@ mod draw;
 mod expiry;
 mod lost_cards;
 mod lost_sales;
+mod plans;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -248,6 +248,7 @@ impl Dice {
                 refill.every = self.pick(&[Period::Day, Period::Week, Period::Month]);
                 refill.zone = ZoneName::new(self.pick(&["UTC", "Asia/Kolkata"])).unwrap();
                 refill.start_ms = soon.ms().filter(|_| self.one_in(2));
+                refill.wanted_next_ms = soon.ms().filter(|_| self.one_in(3));
                 Order::refill(card, refill)
             }
         };

@@ -3,7 +3,7 @@
 //! The checks read only the chain. A site may lack the last ends, so an entry must fit one that the site may have known.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -92,6 +92,8 @@ struct Audit {
     refills: BTreeMap<AccountId, Refill>,
     /// The end of the last period that was paid.
     paid_until_ms: BTreeMap<AccountId, u64>,
+    /// The accounts that were replaced, or have got an advance. Money may pass through them after their ends.
+    passages: BTreeSet<AccountId>,
     counts: Counts,
 }
 
@@ -103,6 +105,7 @@ impl Audit {
             ends: BTreeMap::new(),
             refills: BTreeMap::new(),
             paid_until_ms: BTreeMap::new(),
+            passages: BTreeSet::new(),
             counts: Counts::default(),
         };
         for block in (1..=chain.height().0).filter_map(|height| chain.block(Height(height))) {
@@ -133,7 +136,8 @@ impl Audit {
             return;
         }
         let is_forwarded = details.replaces.is_some() && details.refund_of.is_none();
-        for account in [to].into_iter().chain((!is_forwarded).then_some(from)) {
+        let may_pass = details.debt.is_none() && self.passages.contains(&to.whole());
+        for account in (!may_pass).then_some(to).into_iter().chain((!is_forwarded).then_some(from)) {
             let ends = self.ends_at(entry.origin, account);
             let has_end = !ends.is_empty();
             let is_in_time = ends.iter().any(|end| end.ms().is_none_or(|end_ms| time_ms < end_ms));
@@ -145,7 +149,9 @@ impl Audit {
     /// E4, F2: nothing is swept or refilled before its time by the right clocks, and no period is paid twice.
     fn check_due(&mut self, entry: &Entry, time_ms: u64, details: &Details) {
         let (from, to, amount) = entry.operation.parts();
-        let right_ms = time_ms.saturating_add_signed(if entry.origin == self.wrong_site { -ERROR_MS.get() } else { 0 });
+        // E9: a clock that is behind does not date these entries.
+        let ahead_ms = if entry.origin == self.wrong_site { ERROR_MS.get().max(0) } else { 0 };
+        let right_ms = time_ms.saturating_add_signed(-ahead_ms);
         match (details.due, details.schedule.as_deref()) {
             (None, _) => {}
             (Some(DueMark::Expired), None) => {
@@ -176,6 +182,9 @@ impl Audit {
 
     fn learn(&mut self, entry: &Entry, details: &Details, is_known_to_all: bool) {
         let account = entry.operation.account().whole();
+        let (_, payee, _) = entry.operation.parts();
+        self.passages.extend(details.successor.is_some().then_some(account));
+        self.passages.extend((details.debt == Some(DebtMark::Advance)).then_some(payee.whole()));
         match details.schedule.as_deref() {
             Some(&Schedule::End(end)) => {
                 let is_opening = matches!(entry.operation.action, Action::Open { .. });
