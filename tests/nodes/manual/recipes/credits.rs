@@ -13,7 +13,8 @@ pub(super) const PAGE: &str = include_str!("../../../../docs/credits.md");
 /// Follows the recipe on a page.
 pub(super) async fn follow(page: &'static str, directory: &Path, nodes: &str) {
     let mut ids = BTreeMap::new();
-    for (_, block) in blocks_of(page, "Credits of an API") {
+    for (_, block) in ["Credits of an API", "Changing a plan"].into_iter().flat_map(|heading| blocks_of(page, heading))
+    {
         run_examples(block, directory, nodes, &mut ids).await;
     }
 }
