@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use super::bank::{Bank, BlockFault};
 use super::block::{Block, Genesis};
+use super::verified_bank::VerifiedBank;
 use crate::types::{Amount, Hash, Height};
 
-/// A chain that was computed from its genesis up to some height.
+/// A chain that was computed from its genesis up to some height. It keeps the hash of each block.
 #[derive(Clone, Debug)]
 pub struct Replay {
-    bank: Bank,
+    verified: VerifiedBank,
     hashes: Vec<Hash>,
 }
 
@@ -28,26 +29,23 @@ pub enum ReplayError {
 impl Replay {
     /// Begins with the genesis.
     pub fn new(genesis: &Genesis) -> Self {
-        Self { bank: Bank::new(genesis), hashes: vec![genesis.id()] }
+        Self { verified: VerifiedBank::new(genesis), hashes: vec![genesis.id()] }
     }
 
     /// Applies the next block with all checks of a node, and then checks the sum of all balances in each unit (R12).
+    /// On average, that takes time for the accounts that the block changes, however many others there are.
     ///
     /// # Errors
     /// The fault of the block. Nothing after it can be trusted.
     pub fn advance(&mut self, block: &Arc<Block>) -> Result<(), ReplayError> {
-        let delta = self.bank.check(block)?;
-        self.bank.advance(delta);
-        if !self.bank.is_conserved() {
-            return Err(ReplayError::NotConserved);
-        }
+        self.verified.advance(block)?;
         self.hashes.push(block.hash());
         Ok(())
     }
 
     /// Returns the last state.
     pub fn bank(&self) -> &Bank {
-        &self.bank
+        self.verified.bank()
     }
 
     /// Returns the hashes of all blocks, from the genesis on.
@@ -57,17 +55,17 @@ impl Replay {
 
     /// Returns the height of the last block.
     pub fn height(&self) -> Height {
-        self.bank.height()
+        self.verified.height()
     }
 
     /// Returns the hash of the last block.
     pub fn tip(&self) -> Hash {
-        self.bank.tip()
+        self.verified.tip()
     }
 
     /// Returns the total of all balances in the bank's own unit.
     pub fn total(&self) -> Amount {
-        self.bank.total()
+        self.bank().total()
     }
 
     /// Returns the first height at which another chain has another block, as far as both go.

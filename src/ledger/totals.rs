@@ -37,6 +37,20 @@ impl Totals {
         Some(Self { units, amounts })
     }
 
+    /// Adds the balance of an account. Returns `None` if the sum does not fit.
+    pub(super) fn with(mut self, account: AccountId, balance: Amount) -> Option<Self> {
+        let sum = &mut self.amounts[self.units.position_of(account)];
+        *sum = sum.checked_add(balance)?;
+        Some(self)
+    }
+
+    /// Subtracts the balance of an account. Returns `None` if the sum is smaller.
+    pub(super) fn without(mut self, account: AccountId, balance: Amount) -> Option<Self> {
+        let sum = &mut self.amounts[self.units.position_of(account)];
+        *sum = sum.checked_sub(balance)?;
+        Some(self)
+    }
+
     /// Creates the totals that a checkpoint states.
     pub(super) fn stated(own: (Unit, Amount), further: &[(FurtherUnit, Amount)]) -> Result<Self, UnitTableError> {
         let units = UnitTable::new(own.0).with(further.iter().map(|(unit, _)| *unit))?;

@@ -5,12 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::ledger::{Action, Bank, Block, BlockFault, Change, Entry, Genesis};
+use crate::ledger::{Action, Bank, Block, BlockFault, Change, Entry, Genesis, VerifiedBank};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq};
 
 /// A chain from its genesis on. It stores the changes at each height, and not each state.
 pub struct Chain {
-    tip: Bank,
+    tip: VerifiedBank,
     blocks: Vec<Arc<Block>>,
     /// For each height from the genesis on, the hashes of the last block and of the state.
     hashes: Vec<(Hash, Hash)>,
@@ -34,7 +34,8 @@ pub struct ChainState<'a> {
 impl Chain {
     /// Creates a chain without blocks.
     pub fn new(genesis: &Genesis) -> Self {
-        let tip = Bank::new(genesis);
+        let verified = VerifiedBank::new(genesis);
+        let tip = verified.bank();
         Self {
             blocks: Vec::new(),
             hashes: vec![(tip.tip(), tip.state())],
@@ -42,7 +43,7 @@ impl Chain {
             holders: BTreeSet::new(),
             settled: BTreeMap::new(),
             watermarks: BTreeMap::new(),
-            tip,
+            tip: verified,
         }
     }
 
@@ -53,7 +54,7 @@ impl Chain {
 
     /// Returns the state after the last block.
     pub fn tip(&self) -> &Bank {
-        &self.tip
+        self.tip.bank()
     }
 
     /// Returns the state at a height, or `None` if the chain is shorter.
@@ -71,10 +72,11 @@ impl Chain {
     /// # Errors
     /// The reason why the block does not continue the chain. Then nothing is changed.
     pub fn append(&mut self, block: &Arc<Block>) -> Result<(), BlockFault> {
-        let before = self.tip.watermarks().clone();
-        self.tip.advance(self.tip.check(block)?);
+        let before = self.tip().watermarks().clone();
+        self.tip.apply(block)?;
+        let tip = self.tip.bank();
         let height = block.height();
-        for (origin, seq) in self.tip.watermarks().iter().filter(|(origin, seq)| before.get(*origin) != Some(*seq)) {
+        for (origin, seq) in tip.watermarks().iter().filter(|(origin, seq)| before.get(*origin) != Some(*seq)) {
             self.watermarks.entry(*origin).or_default().push((height, *seq));
         }
         let mut touched = BTreeSet::new();
@@ -90,17 +92,23 @@ impl Chain {
             touched.insert(more.to);
         }
         for account in touched {
-            let amount = self.tip.balance(account).unwrap_or_default();
+            let amount = tip.balance(account).unwrap_or_default();
             self.balances.entry(account).or_default().push((height, amount));
         }
-        self.hashes.push((self.tip.tip(), self.tip.state()));
+        self.hashes.push((tip.tip(), tip.state()));
         self.blocks.push(block.clone());
         Ok(())
     }
 
     /// Returns true if the balances add up to the total of the bank (R12). Their type excludes negative balances.
     pub fn is_conserved(&self) -> bool {
-        self.tip.is_conserved()
+        self.tip().is_conserved()
+    }
+
+    /// Like [`Chain::is_conserved`], for a check after each block: it reads no balance again.
+    #[cfg(feature = "cli")]
+    pub(crate) fn has_right_sums(&self) -> bool {
+        self.tip.check_sums().is_ok()
     }
 
     /// Returns true if money on an account was ever held for a payee.

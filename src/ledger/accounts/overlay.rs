@@ -147,6 +147,11 @@ impl<V: Copy> Changes<V> {
         self.changed.len() + self.added.len()
     }
 
+    /// Returns the positions of the changed accounts, without the new ones.
+    pub(in crate::ledger) fn places(&self) -> impl Iterator<Item = Place> {
+        self.changed.iter().map(|(place, _)| *place)
+    }
+
     /// Visits the changed and new accounts in account order. `base` is the table of the overlay.
     pub(in crate::ledger) fn for_each(&self, base: &Accounts<V>, mut visit: impl FnMut(&AccountId, V)) {
         let mut added = self.added.iter().peekable();

@@ -5,7 +5,8 @@
 
 use std::sync::Arc;
 
-use super::{Bank, BlockFault, EntryFault, Trial};
+use super::{Bank, BlockFault, Delta, EntryFault, Trial};
+use crate::ledger::accounts::Place;
 use crate::ledger::change::{Change, Supply};
 use crate::ledger::entry::Operation;
 use crate::ledger::totals::Totals;
@@ -20,6 +21,19 @@ impl Bank {
     /// Returns the first account that would count in this unit. The bank can get the unit only if there is none (U1).
     pub(crate) fn first_account_of(&self, further: FurtherUnit) -> Option<AccountId> {
         self.balances.names().filter(|account| further.covers(*account)).min()
+    }
+
+    /// Sets a balance as a bug would.
+    #[cfg(test)]
+    pub(in crate::ledger) fn plant_balance(&mut self, account: AccountId, balance: Amount) {
+        self.balances.insert(account, balance);
+    }
+}
+
+impl Delta {
+    /// Returns the positions of the existing accounts whose balances change.
+    pub(in crate::ledger) fn changed_places(&self) -> impl Iterator<Item = Place> {
+        self.balances.places()
     }
 }
 
