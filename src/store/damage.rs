@@ -102,4 +102,10 @@ impl DamagedBlocks {
         };
         Some(format!("{} {state} damaged here{more} ({what}): {advice}", Stream::Chain.key(*height)))
     }
+
+    /// Returns true if the `reason` in a node's status has the message of [`Self::told`] about unrepaired blocks.
+    #[cfg(feature = "cli")]
+    pub(crate) fn are_reported_in(reason: &str) -> bool {
+        reason.contains(" is damaged here")
+    }
 }

@@ -21,3 +21,4 @@ mod runs;
 mod shell;
 mod statements;
 mod transfers;
+mod verify;

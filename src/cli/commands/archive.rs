@@ -5,15 +5,16 @@
 //! which `paxbank export --follow` appends, announces none, and its last line may be incomplete.
 
 use std::fs::File;
-use std::io::{BufRead, BufReader};
+use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 use std::sync::Arc;
 
 use serde::Deserialize;
 
-use crate::cli::CommandFailure;
+use super::progress::ChainProgress;
+use crate::cli::{CommandFailure, remark};
 use crate::client::json::export::{BlockLine, GenesisLine, NEWEST};
-use crate::ledger::{Block, Change, Genesis, Replay};
+use crate::ledger::{Block, Change, Genesis, VerifiedBank};
 use crate::types::text::brief;
 use crate::types::text_file::{TextError, TextFault, TextLine, TextReader};
 use crate::types::{Hash, Height};
@@ -24,6 +25,8 @@ const HEADER: &[u8] = b"{\"format\":";
 const FIRST_LINE: &str = "the genesis of an exported chain";
 /// Longest line in bytes: room for a block of the largest reply, each byte of which takes less than four in JSON.
 pub(super) const LINE_BYTES_MAX: usize = 64 << 20;
+/// Bytes at the end of a file that have room for the line of any restore block, and of most others.
+const LAST_LINE_BYTES: u64 = 64 << 10;
 
 /// Number of the file format, which the first line has in every format.
 #[derive(Deserialize)]
@@ -35,8 +38,8 @@ struct FormatLine {
 pub(super) struct VerifiedArchive {
     /// The genesis, with the cluster id after the last block.
     pub(super) genesis: Genesis,
-    /// The chain of the file, and the state of the bank at its end.
-    pub(super) replay: Replay,
+    /// The state of the bank after the last block.
+    pub(super) replay: VerifiedBank,
     /// Number of entries in all blocks.
     pub(super) entries: usize,
 }
@@ -47,23 +50,40 @@ impl VerifiedArchive {
     ///
     /// Error messages call the file `name`, and have the line of the first fault.
     pub(super) fn read(name: &str, input: impl BufRead) -> Result<Self, CommandFailure> {
-        Self::read_each(name, input, |_, _| Ok(()))
+        Self::read_each(ArchiveReader::new(name, input)?, |_, _| Ok(()))
+    }
+
+    /// Like [`Self::read`], and returns the hashes of the genesis and, with `keeps_hashes`, of all blocks. They take
+    /// 32 bytes for each block.
+    pub(super) fn with_hashes(
+        reader: ArchiveReader<impl BufRead>,
+        keeps_hashes: bool,
+    ) -> Result<(Self, Vec<Hash>), CommandFailure> {
+        let mut hashes = vec![reader.genesis.id()];
+        let archive = Self::read_each(reader, |_, block| {
+            hashes.extend(keeps_hashes.then(|| block.hash()));
+            Ok(())
+        })?;
+        Ok((archive, hashes))
     }
 
     /// Like [`Self::read`], and calls `each` with every verified block.
     pub(super) fn read_each(
-        name: &str,
-        input: impl BufRead,
+        mut reader: ArchiveReader<impl BufRead>,
         mut each: impl FnMut(&Genesis, &Arc<Block>) -> Result<(), String>,
     ) -> Result<Self, CommandFailure> {
-        let mut reader = ArchiveReader::new(name, input)?;
-        let mut replay = Replay::new(&reader.genesis);
+        let mut replay = VerifiedBank::new(&reader.genesis);
         let mut entries = 0;
+        let mut progress = ChainProgress::if_long(reader.expected);
         while let Some(block) = reader.next_block()? {
             replay.advance(&block).map_err(|what| reader.damage(&format!("block {}: {what}", block.height())))?;
             entries += block.entry_count();
             each(&reader.genesis, &block).map_err(|what| reader.damage(&what))?;
+            if let Some(progress) = progress.note(&block) {
+                remark(format_args!("verifying {}: {progress}", reader.name()));
+            }
         }
+        replay.check_all_balances().map_err(|what| reader.damage(&format!("block {}: {what}", reader.height)))?;
         Ok(Self { genesis: reader.genesis.restored_as(reader.cluster), replay, entries })
     }
 }
@@ -75,6 +95,8 @@ pub(in crate::cli) struct ArchiveReader<R> {
     genesis: Genesis,
     /// The height of the last block, according to the first line. `None` for a growing file.
     announced: Option<Height>,
+    /// The height of the last block when the file was opened, if it is known. It only serves to show progress.
+    expected: Option<Height>,
     /// The cluster id after the blocks so far.
     cluster: Hash,
     /// The height of the block that was read last.
@@ -91,17 +113,38 @@ impl ArchiveReader<BufReader<File>> {
     pub(super) fn of_file(path: &Path) -> Result<Self, CommandFailure> {
         let name = path.display().to_string();
         let file = File::open(path).map_err(|error| CommandFailure::usage(format!("cannot read {name}: {error}")))?;
-        Self::new(&name, BufReader::new(file))
+        Ok(Self::new(&name, BufReader::new(file))?.stored_at(path))
     }
 }
 
 impl<R: BufRead> ArchiveReader<R> {
     /// Reads and verifies the first line. Error messages call the file `name`.
-    fn new(name: &str, input: R) -> Result<Self, CommandFailure> {
+    pub(super) fn new(name: &str, input: R) -> Result<Self, CommandFailure> {
         let mut lines = FileLines { name: name.to_owned(), text: TextReader::new(input, LINE_BYTES_MAX) };
         let (genesis, announced) = lines.read_genesis()?;
         let cluster = genesis.id();
-        Ok(Self { lines, genesis, announced, cluster, height: Height(0), line: 1, has_torn_end: false, is_over: false })
+        Ok(Self {
+            lines,
+            genesis,
+            announced,
+            expected: announced,
+            cluster,
+            height: Height(0),
+            line: 1,
+            has_torn_end: false,
+            is_over: false,
+        })
+    }
+
+    /// Returns a reader that expects the blocks which a growing file at `path` has now.
+    pub(super) fn stored_at(self, path: &Path) -> Self {
+        // A pipe must not be opened twice.
+        let last_in_file = || Some(path.is_file().then(|| last_block(path))?.ok()??.height());
+        Self { expected: self.announced.or_else(last_in_file), ..self }
+    }
+
+    pub(super) fn expected(&self) -> Option<Height> {
+        self.expected
     }
 
     pub(super) fn name(&self) -> &str {
@@ -185,6 +228,16 @@ impl<R: BufRead> ArchiveReader<R> {
     pub(super) fn damage(&self, what: &str) -> CommandFailure {
         CommandFailure::damage(format!("{}, line {}: {what}", self.name(), self.line))
     }
+}
+
+/// Returns the last block of a file without reading the others, if its line is short and intact.
+pub(super) fn last_block(path: &Path) -> io::Result<Option<Arc<Block>>> {
+    let mut file = File::open(path)?;
+    let mut end = Vec::new();
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(LAST_LINE_BYTES)))?;
+    file.take(LAST_LINE_BYTES).read_to_end(&mut end)?;
+    let line = end.trim_ascii_end().rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
+    Ok(serde_json::from_slice::<BlockLine>(line).ok().and_then(|line| line.block().ok()).map(Arc::new))
 }
 
 /// A reader that keeps only the current line of a file in memory.

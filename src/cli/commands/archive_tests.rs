@@ -7,7 +7,7 @@ use crate::types::{Amount, Height, NodeId, Seq};
 fn file() -> Vec<String> {
     let nodes: Vec<NodeId> = ["A", "B", "C"].map(|name| name.parse().unwrap()).into();
     let genesis = Genesis::with_equal_openings(nodes.clone(), Amount::new(100)).unwrap();
-    let mut replay = Replay::new(&genesis);
+    let mut replay = VerifiedBank::new(&genesis);
     let mut lines = vec![genesis_line(&genesis, Height(2), LEVEL_FIRST)];
     let account = "alice@A".parse().unwrap();
     let pay = |from: &str, to: &str, amount| Action::Transfer {
@@ -45,10 +45,15 @@ fn fault(lines: &[String]) -> (u8, String) {
 #[test]
 fn a_file_reads_back_what_was_written() {
     let archive = read(&file()).unwrap();
-    assert_eq!((archive.replay.height(), archive.entries, archive.replay.hashes().len()), (Height(2), 4, 3));
+    assert_eq!((archive.replay.height(), archive.entries), (Height(2), 4));
     let balances: Vec<_> = archive.replay.bank().balances().iter().map(|(name, sum)| format!("{name} {sum}")).collect();
     assert_eq!(balances, ["A 60", "alice@A 25", "B 110", "C 105"]);
-    assert_eq!(archive.replay.hashes()[2], archive.replay.tip());
+    for (keeps_hashes, expected) in [(false, 1), (true, 3)] {
+        let text = file().join("\n");
+        let reader = ArchiveReader::new("bank", text.as_bytes()).unwrap();
+        let (_, hashes) = VerifiedArchive::with_hashes(reader, keeps_hashes).unwrap();
+        assert_eq!((hashes.len(), hashes.last() == Some(&archive.replay.tip())), (expected, keeps_hashes));
+    }
 }
 
 #[test]
@@ -63,7 +68,7 @@ fn every_flipped_character_is_named_by_its_line_or_changes_nothing() {
             damaged[number] = String::from_utf8(flipped).unwrap();
             // Some accounts and ids can be written in several ways, which have the same hashes.
             match read(&damaged) {
-                Ok(archive) => assert_eq!(archive.replay.hashes(), whole.replay.hashes()),
+                Ok(archive) => assert_eq!(archive.replay.tip(), whole.replay.tip()),
                 Err(failure) => {
                     // A wrong height in the first line only shows at the end of the file.
                     let expected = format!("bank, line {}: ", number + 1);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::archive::VerifiedArchive;
+use super::archive::{ArchiveReader, VerifiedArchive};
 use super::run::shown;
 use super::verify::VerifyError;
 use super::{DeadlineArgs, NodesArgs};
@@ -108,7 +108,8 @@ fn open_input(file: &Path) -> Result<Box<dyn BufRead>, CommandFailure> {
 /// Reads the chain from an exported file, which has no logs.
 fn read_export(file: &Path) -> Result<ChainAndLogs, CommandFailure> {
     let mut chain = None;
-    let archive = VerifiedArchive::read_each(&shown(file), open_input(file)?, |genesis, block| {
+    let reader = ArchiveReader::new(&shown(file), open_input(file)?)?;
+    let archive = VerifiedArchive::read_each(reader, |genesis, block| {
         chain.get_or_insert_with(|| Chain::new(genesis)).append(block).map_err(|fault| fault.to_string())
     })?;
     let chain = chain.unwrap_or_else(|| Chain::new(&archive.genesis));
@@ -169,6 +170,8 @@ async fn log(client: &Client, node: NodeId, within: Duration) -> Result<Vec<Entr
 /// Compares the chain of a node with the known chain, and appends its additional blocks.
 async fn extend(client: &Client, chain: &mut Chain, node: NodeId, within: Duration) -> Result<(), VerifyError> {
     let damage = |what: String| VerifyError::Damage(CommandFailure::damage(what));
+    let not_conserved =
+        |height| damage(format!("after block {height} the balances do not add up to all the money that there is"));
     let mut pages = client.chain(Some(node), Height(1), None, within);
     while let Some(page) = pages.next().await.map_err(|error| VerifyError::of(node, error))? {
         for block in page {
@@ -183,16 +186,14 @@ async fn extend(client: &Client, chain: &mut Chain, node: NodeId, within: Durati
                 None => {
                     let fault = |fault| damage(format!("block {height} of node {node}: {fault}"));
                     chain.append(&block).map_err(fault)?;
-                    if !chain.is_conserved() {
-                        return Err(damage(format!(
-                            "after block {height} the balances do not add up to all the money that there is"
-                        )));
+                    if !chain.has_right_sums() {
+                        return Err(not_conserved(height));
                     }
                 }
             }
         }
     }
-    Ok(())
+    if chain.is_conserved() { Ok(()) } else { Err(not_conserved(chain.height())) }
 }
 
 /// Numbers of the checked calls, for the report.

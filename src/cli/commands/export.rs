@@ -13,6 +13,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::feed::{ChainFollower, FollowError};
+use super::progress::ChainProgress;
 use super::ready::ReadyBank;
 use super::unsettled::{ApprovalCounts, UnsettledCounts};
 use super::{DeadlineArgs, NodesArgs};
@@ -20,7 +21,7 @@ use crate::cli::signals::{self, Signals};
 use crate::cli::{CommandFailure, Finished, Output, Printed, Report, conclude, remark};
 use crate::client::json::export::{block_line, genesis_line};
 use crate::client::{Client, FromNode, Gaps};
-use crate::ledger::{Genesis, LEVEL_FIRST, Lineage, Replay};
+use crate::ledger::{Genesis, LEVEL_FIRST, Lineage, VerifiedBank};
 use crate::store::durable::sync_name;
 use crate::types::Height;
 use follow::GrowingFile;
@@ -69,7 +70,7 @@ pub(in crate::cli) struct Export {
 
 /// The exported chain, for the report.
 struct ExportedChain {
-    replay: Replay,
+    replay: VerifiedBank,
     genesis: Genesis,
     entries: usize,
     unsettled: UnsettledCounts,
@@ -176,7 +177,8 @@ impl Export {
         let mut approved = ApprovalCounts::new(genesis.nodes(), &bank.report);
         write(&genesis_line(&genesis, last, level))?;
         let mut feed = ChainFollower::new(client.clone(), Height(1), Some(genesis.id()));
-        let mut replay = Replay::new(&genesis);
+        let mut replay = VerifiedBank::new(&genesis);
+        let mut progress = ChainProgress::if_long(Some(last));
         let mut entries = 0;
         approved.observe(replay.bank());
         let mut last_progress = Instant::now();
@@ -206,8 +208,12 @@ impl Export {
                 approved.observe(replay.bank());
                 entries += block.entry_count();
                 write(&block_line(block))?;
+                if let Some(progress) = progress.note(block) {
+                    remark(format_args!("exporting {progress}"));
+                }
             }
         }
+        replay.check_all_balances().map_err(|what| CommandFailure::damage(format!("block {last}: {what}")))?;
         let unsettled = approved.beyond(replay.bank());
         Ok(ExportedChain { replay, genesis, entries, unsettled, gaps: bank.report.chain_gaps(), kept: None })
     }

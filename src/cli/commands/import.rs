@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::archive::VerifiedArchive;
+use super::archive::{ArchiveReader, VerifiedArchive};
 use super::forks::successor;
 use super::run::shown;
 use super::verify::VerifyError;
@@ -67,20 +67,21 @@ struct Compared {
 impl Import {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let name = shown(&self.file);
-        let archive = match self.file.as_os_str() == "-" {
-            true => VerifiedArchive::read(&name, stdin().lock())?,
+        let (archive, hashes) = match self.file.as_os_str() == "-" {
+            true => VerifiedArchive::with_hashes(ArchiveReader::new(&name, stdin().lock())?, self.compare)?,
             false => {
                 let opened = File::open(&self.file);
                 let cannot =
                     |error| CommandFailure::usage(format!("cannot read {name}: {error}; was it exported there?"));
-                VerifiedArchive::read(&name, BufReader::new(opened.map_err(cannot)?))?
+                let reader = ArchiveReader::new(&name, BufReader::new(opened.map_err(cannot)?))?;
+                VerifiedArchive::with_hashes(reader.stored_at(&self.file), self.compare)?
             }
         };
-        let compared = if self.compare { Some(self.compare(&archive).await?) } else { None };
+        let compared = if self.compare { Some(self.compare(&archive, &hashes).await?) } else { None };
         Ok(finished(&name, &archive, compared.as_ref()))
     }
 
-    async fn compare(&self, archive: &VerifiedArchive) -> Result<Compared, CommandFailure> {
+    async fn compare(&self, archive: &VerifiedArchive, hashes: &[Hash]) -> Result<Compared, CommandFailure> {
         let options = ClientOptions { cluster: Some(archive.genesis.cluster()), ..ClientOptions::default() };
         let mut client = self.nodes.client_with(options)?;
         let mut answers = client.geneses(self.deadline.deadline).await;
@@ -96,7 +97,7 @@ impl Import {
             compared.record_failure(node, error)?;
         }
         for node in geneses.into_keys() {
-            match self.relation(&client, node, archive.replay.hashes()).await {
+            match self.relation(&client, node, hashes).await {
                 Ok(relation) => drop(compared.nodes.insert(node, relation)),
                 Err(error) => compared.record_failure(node, error)?,
             }

@@ -5,25 +5,22 @@
 
 mod continuing;
 mod file;
-mod progress;
 mod report;
 mod sites;
 mod sources;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::fs::File;
-use std::io::BufReader;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
 
 pub(in crate::cli) use self::file::RestoredFile;
-pub(in crate::cli) use self::progress::ChainProgress;
 use self::sites::SiteReturn;
 use super::again::{hold_command, repay_command};
-use super::archive::VerifiedArchive;
+use super::archive::{ArchiveReader, VerifiedArchive};
+use super::progress::ChainProgress;
 use crate::cli::check::audits;
 use crate::cli::files::genesis_file::beginning;
 use crate::cli::signals::unless_interrupted;
@@ -95,6 +92,7 @@ pub(in crate::cli) struct Restore {
 struct RestoreSource {
     name: String,
     genesis: Genesis,
+    /// The hashes of the genesis and the blocks. Those of a file are only kept if there are other sources.
     hashes: Vec<Hash>,
     bank: Bank,
     /// `None` for an exported file.
@@ -151,10 +149,10 @@ impl Restore {
             if let Some(address) = self.store_address(name)? {
                 sources.extend(audits(address)?.into_iter().map(|audit| RestoreSource::of_store(name, audit)));
             } else {
-                let file =
-                    File::open(name).map_err(|error| CommandFailure::usage(format!("cannot read {name}: {error}")))?;
-                let VerifiedArchive { genesis, replay, .. } = VerifiedArchive::read(name, BufReader::new(file))?;
-                let hashes = replay.hashes().to_vec();
+                let reader = ArchiveReader::of_file(Path::new(name))?;
+                let keeps_hashes = self.sources.len() > 1;
+                let (VerifiedArchive { genesis, replay, .. }, hashes) =
+                    VerifiedArchive::with_hashes(reader, keeps_hashes)?;
                 let bank = replay.bank().clone();
                 sources.push(RestoreSource { name: name.clone(), genesis, hashes, bank, log: None });
             }
@@ -165,7 +163,7 @@ impl Restore {
     /// Writes the genesis of a new bank that begins with the balances of the old one.
     fn keep_balances(self) -> Result<Finished, CommandFailure> {
         let sources = self.read_sources()?;
-        let longest = sources.iter().max_by_key(|source| source.hashes.len());
+        let longest = sources.iter().max_by_key(|source| source.bank.height());
         let longest = longest.ok_or_else(|| CommandFailure::usage("no source holds anything"))?;
         check_sources_agree(&sources, longest)?;
         self.check_trust(sources.iter().filter_map(|source| source.log.as_ref()), &longest.bank)?;

@@ -15,6 +15,8 @@ use crate::types::{Height, NodeId, Seq, nodes_text};
 pub(super) struct ApprovalCounts {
     /// Height of each home and number of its unsettled entries, as reported. `None` if the home did not report them.
     reported: BTreeMap<NodeId, Option<(Height, u64)>>,
+    /// The heights in `reported`.
+    heights: BTreeSet<Height>,
     /// The seq of each home's last approval, once the chain was read up to its height.
     last: BTreeMap<NodeId, Seq>,
 }
@@ -33,12 +35,20 @@ impl ApprovalCounts {
         let has_left = |node: &&NodeId| report.nodes.values().flatten().any(|status| status.heirs.contains_key(*node));
         // Nodes may have been added after the genesis.
         let nodes = nodes.iter().chain(report.nodes.keys()).filter(|node| !has_left(node));
-        Self { reported: nodes.map(|node| (*node, of(node))).collect(), last: BTreeMap::new() }
+        Self::of_reports(nodes.map(|node| (*node, of(node))).collect())
+    }
+
+    fn of_reports(reported: BTreeMap<NodeId, Option<(Height, u64)>>) -> Self {
+        let heights = reported.values().flatten().map(|(height, _)| *height).collect();
+        Self { reported, heights, last: BTreeMap::new() }
     }
 
     /// Counts the approvals of the homes that have reported them at the height of `bank`. Called for the state after
     /// each block.
     pub(super) fn observe(&mut self, bank: &Bank) {
+        if !self.heights.contains(&bank.height()) {
+            return;
+        }
         for (node, reported) in &self.reported {
             if let Some((_, unsettled)) = reported.filter(|(height, _)| *height == bank.height()) {
                 self.last.insert(*node, bank.watermark(*node).plus(unsettled));
@@ -100,8 +110,7 @@ mod tests {
         let nodes = ["A", "B", "C"].map(|name| name.parse().unwrap());
         let bank = Bank::new(&Genesis::with_equal_openings(nodes, Amount::new(100)).unwrap());
         let reported = [Some((Height(0), 3)), Some((Height(0), 0)), None];
-        let mut approved =
-            ApprovalCounts { reported: nodes.into_iter().zip(reported).collect(), last: BTreeMap::new() };
+        let mut approved = ApprovalCounts::of_reports(nodes.into_iter().zip(reported).collect());
         approved.observe(&bank);
         let unsettled = approved.beyond(&bank);
         assert_eq!(unsettled.json(), serde_json::json!({ "A": 3, "B": 0, "C": null }));

@@ -1,28 +1,36 @@
 //! `paxbank verify`: verifies the chains of all nodes, and trusts none of them.
 
-use std::collections::BTreeMap;
+mod comparison;
+
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
 use futures_util::future::join;
 use serde_json::json;
 
+use self::comparison::{Comparison, NodeChain, NodeResults};
 use super::unsettled::{ApprovalCounts, UnsettledCounts};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Report};
-use crate::client::render::{replays_json, replays_text, two_histories};
-use crate::client::{Client, ClientError, NodeError};
-use crate::ledger::{Genesis, Replay};
+use crate::client::render::{chain_ends_json, chain_ends_text, two_histories_at};
+use crate::client::{Client, ClientError, NodeError, StatusReport};
+use crate::ledger::Genesis;
+use crate::store::DamagedBlocks;
 use crate::types::{Height, NodeId};
 
 const EXAMPLES: &str = "Examples:
   paxbank verify
+  paxbank verify --quick       for a chain of shops: spares their lines
   paxbank verify --output json";
 
 const NOTES: &str = "\
-The whole chain of each node is fetched, page by page, and computed again: every hash, every parent, every entry,
-every balance, and that no money is made or lost. Then the chains are compared in pairs, up to the end of the shorter
-one. Unsettled approvals are not verified: they are counted by home.
+The whole chain of each node is fetched, page by page, up to the height that it has at the beginning. Each block is
+computed again: every hash, every parent, every entry, every balance, and that no money is made or lost. All nodes that
+reach so far must have the same block. Unsettled approvals are not verified: they are counted by home.
+
+With --quick, a shop sends only its last block, whose hash covers its whole history. A shop with an embedded store reads
+its older blocks by itself in the background, and the damage that it has found is reported.
 
 Exit status: 0 all fetched chains are sound (nodes that did not answer are named), 3 no node reachable, 5 a chain is
 damaged, or two differ.";
@@ -31,6 +39,9 @@ damaged, or two differ.";
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct Verify {
+    /// Fetch only the last block of each shop, and the whole chains of the voters.
+    #[arg(long)]
+    quick: bool,
     /// How long to try to reach the nodes, all at the same time, and then for each page: 500ms, 10s, 2m.
     #[command(flatten)]
     deadline: DeadlineArgs,
@@ -40,66 +51,88 @@ pub(in crate::cli) struct Verify {
 
 impl Verify {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
-        ask(&self.nodes.client()?, self.deadline.deadline).await
+        verify(&self.nodes.client()?, self.deadline.deadline, self.quick).await
     }
 }
 
 /// Fetches the chains of all nodes, verifies and compares them.
 pub(super) async fn ask(client: &Client, within: Duration) -> Result<Finished, CommandFailure> {
-    // Both requests run at the same time, so that silent nodes cost only one timeout.
-    let (report, geneses) = join(client.status(), client.geneses(within)).await;
-    let (geneses, missing) = geneses?;
-    let nodes = geneses.values().next().map(|genesis| genesis.nodes().clone()).unwrap_or_default();
-    let mut approved = ApprovalCounts::new(&nodes, &report.unwrap_or_default());
-    let mut verified = BTreeMap::new();
-    let mut not_heard = BTreeMap::new();
-    for (node, error) in missing {
-        match VerifyError::of(node, error) {
-            VerifyError::Damage(failure) => return Err(failure),
-            VerifyError::NotHeard(error) => drop(not_heard.insert(node, error)),
-        }
-    }
-    for (node, genesis) in geneses {
-        match verify(client, within, node, &genesis, &mut approved).await {
-            Ok(replay) => {
-                if let Some(different) = two_histories(node, &replay, &verified) {
-                    return Err(CommandFailure::damage(different));
-                }
-                verified.insert(node, replay);
-            }
-            Err(VerifyError::Damage(failure)) => return Err(failure),
-            Err(VerifyError::NotHeard(error)) => drop(not_heard.insert(node, error)),
-        }
-    }
-    match not_heard.values().next() {
-        Some(error) if verified.is_empty() => Err(error.clone().into()),
-        _ => {
-            let longest = verified.values().max_by_key(|replay| replay.height());
-            let unsettled = longest.map(|replay| approved.beyond(replay.bank()));
-            Ok(finished(client, &verified, &not_heard, unsettled).into())
-        }
-    }
+    let is_quick = false;
+    verify(client, within, is_quick).await
 }
 
-/// Fetches the chain of a node, and computes it again.
-async fn verify(
-    client: &Client,
-    within: Duration,
-    node: NodeId,
-    genesis: &Genesis,
-    approved: &mut ApprovalCounts,
-) -> Result<Replay, VerifyError> {
-    let mut replay = Replay::new(genesis);
-    approved.observe(replay.bank());
-    let mut pages = client.chain(Some(node), Height(1), None, within);
-    while let Some(page) = pages.next().await.map_err(|error| VerifyError::of(node, error))? {
-        for block in page {
-            let fault = |what| VerifyError::damage(format!("block {} of node {node}: {what}", block.height()));
-            replay.advance(&block).map_err(|error| fault(error.to_string()))?;
-            approved.observe(replay.bank());
+async fn verify(client: &Client, within: Duration, is_quick: bool) -> Result<Finished, CommandFailure> {
+    // Both requests run at the same time, so that silent nodes cost only one timeout.
+    let (report, heights) = join(client.status(), client.chain_heights(within)).await;
+    let report = report.unwrap_or_default();
+    let (heights, missing) = heights?;
+    let mut results = NodeResults::default();
+    for (node, error) in missing {
+        results.record_failure(node, error)?;
+    }
+    let chain_of = |(node, last)| {
+        let is_shop = report.is_site(node);
+        NodeChain { node, last, is_shop, is_whole: !(is_quick && is_shop) }
+    };
+    let mut chains: Vec<_> = heights.into_iter().map(chain_of).collect();
+    check_reported_damage(&chains, &report, &mut results)?;
+    let Some(genesis) = common_genesis(client, within, &chains, &mut results).await? else {
+        return Err(none_verified(&results, &report));
+    };
+    chains.retain(|chain| !results.not_heard.contains_key(&chain.node));
+    let approved = ApprovalCounts::new(genesis.nodes(), &report);
+    let unsettled = Comparison::new(client, within, &genesis, chains, approved, &mut results).run().await?;
+    if !results.sound.values().any(|end| end.is_whole) {
+        return Err(none_verified(&results, &report));
+    }
+    Ok(finished(client, &results, &unsettled).into())
+}
+
+/// Fails if a node whose older blocks are not fetched has found one of them damaged.
+fn check_reported_damage(
+    chains: &[NodeChain],
+    report: &StatusReport,
+    results: &mut NodeResults,
+) -> Result<(), CommandFailure> {
+    for node in chains.iter().filter(|chain| !chain.is_whole).map(|chain| chain.node) {
+        let Some(Some(status)) = report.nodes.get(&node) else {
+            results.record_failure(node, ClientError::Late(Arc::new(NodeError::Silent { node })))?;
+            continue;
+        };
+        if let Some(reason) = status.reason.as_ref().filter(|reason| DamagedBlocks::are_reported_in(reason)) {
+            return Err(CommandFailure::damage(format!("the chain of node {node}: {reason}")));
         }
     }
-    Ok(replay)
+    Ok(())
+}
+
+/// Fetches the genesis of each whole chain, and fails unless all are equal. Returns `None` if no node has sent one.
+async fn common_genesis(
+    client: &Client,
+    within: Duration,
+    chains: &[NodeChain],
+    results: &mut NodeResults,
+) -> Result<Option<Genesis>, CommandFailure> {
+    let mut first: Option<(NodeId, Genesis)> = None;
+    for node in chains.iter().filter(|chain| chain.is_whole).map(|chain| chain.node) {
+        match (client.genesis(Some(node), within).await, &first) {
+            (Ok(genesis), None) => first = Some((node, genesis.told)),
+            (Ok(genesis), Some((other, known))) if genesis.told.id() != known.id() => {
+                return Err(CommandFailure::damage(two_histories_at(*other, node, Height(0))));
+            }
+            (Ok(_), Some(_)) => {}
+            (Err(error), _) => results.record_failure(node, error)?,
+        }
+    }
+    Ok(first.map(|(_, genesis)| genesis))
+}
+
+/// Returns the failure if no node has sent its whole chain: that of a voter, because shops may be off.
+fn none_verified(results: &NodeResults, report: &StatusReport) -> CommandFailure {
+    match results.not_heard.iter().min_by_key(|(node, _)| report.is_site(**node)) {
+        Some((_, error)) => error.clone().into(),
+        None => CommandFailure { code: "no_node", status: 3, message: "no voter has answered; try again".to_owned() },
+    }
 }
 
 /// Reason why a chain is not verified.
@@ -137,23 +170,16 @@ impl VerifyError {
     }
 }
 
-fn finished(
-    client: &Client,
-    verified: &BTreeMap<NodeId, Replay>,
-    not_heard: &BTreeMap<NodeId, ClientError>,
-    unsettled: Option<UnsettledCounts>,
-) -> Report {
-    let mut human = replays_text(verified);
-    let mut json = replays_json(verified);
+fn finished(client: &Client, NodeResults { sound, not_heard }: &NodeResults, unsettled: &UnsettledCounts) -> Report {
+    let mut human = chain_ends_text(sound);
+    let mut json = chain_ends_json(sound);
     for (node, error) in not_heard {
         human.push_str(&format!("\n{node}  not heard: {error}"));
     }
+    human.push_str(&unsettled.lines());
     let not_heard = not_heard.iter().map(|(node, error)| (node.to_string(), json!(error.to_string())));
     json["cluster"] = json!(client.cluster());
     json["not_heard"] = not_heard.collect::<serde_json::Map<_, _>>().into();
-    if let Some(unsettled) = unsettled {
-        human.push_str(&unsettled.lines());
-        json["unsettled"] = unsettled.json();
-    }
+    json["unsettled"] = unsettled.json();
     Report { human, json }
 }

@@ -18,13 +18,13 @@ pub use values::{
     set_amount, set_balances, settled_json,
 };
 #[cfg(feature = "cli")]
-pub(crate) use values::{set_totals, set_unit};
+pub(crate) use values::{chain_ends_json, set_totals, set_unit};
 
 use crate::client::json::{self, HeldMoney, OutcomeCode};
-use crate::ledger::{AccountState, Action, Block, Change, Details, Entry, Genesis, Removal, Replay};
+use crate::ledger::{AccountState, Action, Block, Change, Details, Entry, Genesis, Removal, Replay, Totals};
 pub use crate::types::nodes_text;
 use crate::types::text::printable;
-use crate::types::{AccountId, Amount, Height, NodeId, Unit};
+use crate::types::{AccountId, Amount, Hash, Height, NodeId, Unit};
 
 /// Returns the details of a payment as text that follows the payment: ` for R-1042 (thank you)`.
 ///
@@ -116,37 +116,60 @@ pub fn settled_text(height: Height, not_heard: &BTreeSet<NodeId>, node: NodeId) 
     text
 }
 
+/// The end of a node's chain that was found sound.
+pub(crate) struct ChainEnd {
+    pub(crate) height: Height,
+    pub(crate) tip: Hash,
+    pub(crate) totals: Totals,
+    /// False if only the last block was fetched from the node.
+    pub(crate) is_whole: bool,
+}
+
+fn ends_of(replays: &BTreeMap<NodeId, Replay>) -> BTreeMap<NodeId, ChainEnd> {
+    let end = |replay: &Replay| {
+        let totals = replay.bank().totals().clone();
+        ChainEnd { height: replay.height(), tip: replay.tip(), totals, is_whole: true }
+    };
+    replays.iter().map(|(node, replay)| (*node, end(replay))).collect()
+}
+
 /// Returns the results of replayed chains as text.
 pub fn replays_text(replays: &BTreeMap<NodeId, Replay>) -> String {
-    let line = |(node, replay): (&NodeId, &Replay)| {
-        let height = replay.height();
-        let tip = replay.tip().short();
-        let total = replay.bank().totals();
-        format!("{node}  sound up to height {height}, tip {tip}, {total} in all")
+    chain_ends_text(&ends_of(replays))
+}
+
+pub(crate) fn chain_ends_text(ends: &BTreeMap<NodeId, ChainEnd>) -> String {
+    let line = |(node, ChainEnd { height, tip, totals, is_whole }): (&NodeId, &ChainEnd)| {
+        let finding = if *is_whole { "sound up to" } else { "has the right last block at" };
+        format!("{node}  {finding} height {height}, tip {}, {totals} in all", tip.short())
     };
-    let mut lines: Vec<_> = replays.iter().map(line).collect();
-    lines.push(match replays.keys().next() {
-        Some(node) if replays.len() == 1 => {
+    let mut lines: Vec<_> = ends.iter().map(line).collect();
+    lines.push(match ends.keys().next() {
+        Some(node) if ends.len() == 1 => {
             format!("Only {node} was heard: there is no other chain to compare this one with.")
         }
         _ => {
-            let common = common_height(replays);
+            let common = common_height(ends);
             format!("The chains agree, and all of them reach height {common}.")
         }
     });
     lines.join("\n")
 }
 
-fn common_height(replays: &BTreeMap<NodeId, Replay>) -> Height {
-    replays.values().map(Replay::height).min().unwrap_or_default()
+fn common_height(ends: &BTreeMap<NodeId, ChainEnd>) -> Height {
+    ends.values().map(|end| end.height).min().unwrap_or_default()
 }
 
 /// Returns a message if the chain of `node` has another block than one of the others at the same height.
 pub fn two_histories(node: NodeId, replay: &Replay, others: &BTreeMap<NodeId, Replay>) -> Option<String> {
     others.iter().find_map(|(other, known)| {
         let height = known.differs_from(replay)?;
-        Some(format!("{other} and {node} hold different blocks at height {height}: two histories"))
+        Some(two_histories_at(*other, node, Height(height as u64)))
     })
+}
+
+pub(crate) fn two_histories_at(one: NodeId, other: NodeId, height: Height) -> String {
+    format!("{one} and {other} hold different blocks at height {height}: two histories")
 }
 
 /// Returns all entries of a block in their order.

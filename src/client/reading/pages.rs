@@ -1,13 +1,15 @@
 //! Logs and chains of nodes, read page by page. Only one page is in memory.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use crate::client::Client;
+use super::reads::MoreAnswers;
 use crate::client::error::ClientError;
+use crate::client::{Client, moment_after};
 use crate::ledger::{Block, Entry, Extras};
 use crate::types::{Height, NodeId, Seq};
 use crate::wire::client::{CallBody, LogEntry, ReplyBody};
@@ -44,6 +46,25 @@ impl Client {
     /// genesis is not a block.
     pub fn chain(&self, node: Option<NodeId>, from: Height, to: Option<Height>, page_within: Duration) -> ChainPages {
         ChainPages { client: self.clone(), node, next: Some(from.max(Height(1))), last: to, height: None, page_within }
+    }
+
+    /// Returns the height of each node's chain, and the errors of nodes that did not answer. Asks all nodes at the same
+    /// time, and fetches no block.
+    #[cfg(feature = "cli")]
+    pub(crate) async fn chain_heights(
+        &self,
+        deadline: Duration,
+    ) -> Result<(BTreeMap<NodeId, Height>, BTreeMap<NodeId, ClientError>), ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        let nodes = self.nodes(deadline).await?;
+        let mut heights = BTreeMap::new();
+        let ask = |node| self.try_once(node, until, CallBody::Chain { from: Height(1), to: Height(0) });
+        let take = |node, response| {
+            heights.insert(node, height_of(&response).ok_or_else(|| self.unexpected_response(node, "its chain"))?);
+            Ok(MoreAnswers::Needed)
+        };
+        let not_heard = self.ask_each(nodes.into_keys(), until, ask, take).await;
+        Ok((heights, not_heard))
     }
 }
 

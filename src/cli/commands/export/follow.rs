@@ -15,7 +15,7 @@ use super::write_error;
 use crate::cli::{CommandFailure, remark};
 use crate::client::Client;
 use crate::client::json::export::{block_line, growing_header, growing_line};
-use crate::ledger::{Block, Replay};
+use crate::ledger::{Block, VerifiedBank};
 use crate::store::durable::{is_at, sync_name};
 
 /// Pause before the next request if there was no new block.
@@ -30,7 +30,7 @@ pub(super) struct GrowingFile<'a> {
     file: File,
     /// The length of the file, as this process has left it.
     length: u64,
-    pub(super) replay: Replay,
+    pub(super) replay: VerifiedBank,
     pub(super) entries: usize,
 }
 
@@ -45,7 +45,7 @@ impl<'a> GrowingFile<'a> {
             return Err(CommandFailure::usage(format!("{} is being written by another process", path.display())));
         }
         sync_name(path).map_err(|error| write_error(path, &error))?;
-        let mut growing = Self { path, file, length: 0, replay: Replay::new(&genesis), entries: 0 };
+        let mut growing = Self { path, file, length: 0, replay: VerifiedBank::new(&genesis), entries: 0 };
         let foreign_file_error = || {
             let shown = path.display();
             CommandFailure::usage(format!(

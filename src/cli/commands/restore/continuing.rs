@@ -38,7 +38,7 @@ impl Restore {
         file.line(&" ".repeat(first_line_bytes))?;
 
         let mut chain = Continuation::new(&genesis, sources.stores().map(|store| store.log.clone()).collect());
-        let mut progress = ChainProgress::new(sources.iter().map(ChainSource::height).max());
+        let mut progress = ChainProgress::new(sources.iter().filter_map(ChainSource::expected_height).max());
         while let Some(block) = sources.advance(&mut chain).map_err(with_advice)? {
             file.line(&block_line(&block))?;
             if let Some(progress) = progress.count(&block).await {

@@ -2,7 +2,7 @@
 //! the new voters, and its hash is the cluster id of the restored bank.
 
 use std::fs::File;
-use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom};
+use std::io::BufReader;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -10,13 +10,9 @@ use tracing::info;
 
 use super::ChainProgress;
 use crate::cli::CommandFailure;
-use crate::cli::commands::archive::ArchiveReader;
-use crate::client::json::export::BlockLine;
+use crate::cli::commands::archive::{ArchiveReader, last_block};
 use crate::ledger::{Bank, Block, Change, Genesis, Restoration};
 use crate::types::Height;
-
-/// Bytes at the end of a file that have room for the line of any restore block.
-const LAST_LINE_BYTES: u64 = 64 << 10;
 
 /// An opened file. Only its first and its last line were read, so opening is quick however long the chain is.
 pub(in crate::cli) struct RestoredFile {
@@ -80,14 +76,4 @@ impl RestoredFile {
         }
         Ok(())
     }
-}
-
-/// Returns the block in the last line of a file, if that line is short and intact.
-fn last_block(path: &Path) -> io::Result<Option<Arc<Block>>> {
-    let mut file = File::open(path)?;
-    let mut end = Vec::new();
-    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(LAST_LINE_BYTES)))?;
-    file.take(LAST_LINE_BYTES).read_to_end(&mut end)?;
-    let line = end.trim_ascii_end().rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
-    Ok(serde_json::from_slice::<BlockLine>(line).ok().and_then(|line| line.block().ok()).map(Arc::new))
 }

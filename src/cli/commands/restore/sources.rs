@@ -49,6 +49,14 @@ impl ChainSource {
         }
     }
 
+    /// Returns the height of the last block as far as it is known before the blocks are read.
+    pub(super) fn expected_height(&self) -> Option<Height> {
+        match self {
+            Self::Export(reader) => reader.expected(),
+            Self::Store(_) => Some(self.height()),
+        }
+    }
+
     fn next_block(&mut self) -> Result<Option<Arc<Block>>, CommandFailure> {
         match self {
             Self::Export(reader) => reader.next_block(),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::common_height;
+use super::{ChainEnd, common_height, ends_of};
 use crate::client::json;
 use crate::ledger::{Block, Cause, Entry, Genesis, Reason, Replay, Totals};
 use crate::types::{AccountId, Amount, Height, NodeId, Unit};
@@ -90,14 +90,21 @@ pub fn balances_json<'a>(balances: impl IntoIterator<Item = (&'a AccountId, &'a 
 
 /// Returns the results of replayed chains as JSON, by node.
 pub fn replays_json(replays: &BTreeMap<NodeId, Replay>) -> Value {
-    let json = |replay: &Replay| {
-        let mut json = json!({ "height": replay.height(), "tip": replay.tip() });
-        set_totals(&mut json, replay.bank().totals());
+    chain_ends_json(&ends_of(replays))
+}
+
+pub(crate) fn chain_ends_json(ends: &BTreeMap<NodeId, ChainEnd>) -> Value {
+    let json = |end: &ChainEnd| {
+        let mut json = json!({ "height": end.height, "tip": end.tip });
+        set_totals(&mut json, &end.totals);
+        if !end.is_whole {
+            json["last_block_only"] = json!(true);
+        }
         json
     };
-    let nodes = replays.iter().map(|(node, replay)| (node.to_string(), json(replay)));
+    let nodes = ends.iter().map(|(node, end)| (node.to_string(), json(end)));
     let nodes: serde_json::Map<String, Value> = nodes.collect();
-    json!({ "nodes": nodes, "height": common_height(replays) })
+    json!({ "nodes": nodes, "height": common_height(ends) })
 }
 
 /// Returns the reason for a refusal as JSON.
