@@ -33,6 +33,14 @@ pub struct ReportCall {
     /// Only the accounts whose names contain this text. Nodes before version 9 ignore it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) contains: Option<NameFragment>,
+    /// The client adds up the lines of each home, so one line may have the balances of several of its accounts. Nodes
+    /// before release 0.8.0 ignore it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) by_site: bool,
+    /// The client drops the accounts that have not moved, so the node may leave them out. Nodes before release 0.8.0
+    /// ignore it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) moved: bool,
 }
 
 #[cfg(feature = "node")]

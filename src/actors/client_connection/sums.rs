@@ -3,7 +3,7 @@
 //! The index computes sums with a [`Scan`], which works in short *turns* so that look-ups for payments get in between.
 //! *Gaps* say which sites may have payments that an answer lacks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use tokio::sync::oneshot;
@@ -14,8 +14,8 @@ use super::questions::Answerer;
 use super::{Service, failure, stopped};
 use crate::actors::index::ReadPast;
 use crate::ledger::{Action, Details, Operation};
-use crate::store::index::{Question, Scan};
-use crate::types::{Amount, Height, Seq, UnitWord};
+use crate::store::index::{IdleAccounts, Question, Scan};
+use crate::types::{AccountId, Amount, Height, Seq, UnitWord};
 use crate::wire::client::{
     Failure, FailureCode, Gaps, PeriodSums, ReplyBody, ReportCall, ReportCursor, ReportPage, Sellers, Turnover,
     TurnoverPage, TurnoverQuery,
@@ -35,7 +35,10 @@ impl Answerer {
             ReportCursor { height, log: Some(first), .. } => {
                 self.service.unsettled_report(&call, height, first, reads).await.map(ReplyBody::Report)
             }
-            cursor => self.scan(Scan::report(call, cursor, Box::new(reads.clone())), height).await,
+            cursor => {
+                let idle = self.service.idle_accounts(&call, cursor.height).await;
+                self.scan(Scan::report(call, cursor, idle, Box::new(reads.clone())), height).await
+            }
         }
     }
 
@@ -76,6 +79,17 @@ impl Answerer {
 }
 
 impl Service {
+    /// Returns how a page of the report at `height` treats the accounts that have not moved.
+    async fn idle_accounts(&self, call: &ReportCall, height: Height) -> IdleAccounts {
+        let mut unsettled = BTreeSet::<AccountId>::new();
+        let visit = |_, operation: Operation, _, _: Option<&Details>| unsettled.extend(operation.action.accounts());
+        // The chain may have grown too far to tell which entries were unsettled. All lines are always right.
+        if call.unsettled && call.moved && self.visit_own_entries(height, Seq(0)..Seq(u64::MAX), visit).await.is_err() {
+            return IdleAccounts::Listed;
+        }
+        IdleAccounts::of(call, self.ports.ordinary.units().clone(), unsettled)
+    }
+
     /// Returns a page with the entries of this node from `first` on that the chain lacks at `height`.
     async fn unsettled_report(
         &self,

@@ -145,6 +145,8 @@ impl Client {
             after: None,
             separates_due: true,
             contains: tally::fragment_for_node(query),
+            by_site: query.by_site,
+            moved: query.moved,
         };
         let mut tally = PeriodTally::default();
         loop {

@@ -48,5 +48,5 @@ pub(crate) use names::{ReadAccess, SortedNames};
 pub(crate) use new_references::ReferenceFilter;
 pub(crate) use replacements::Replacements;
 pub(crate) use sales::{PossiblePayer, SaleQuery};
-pub(crate) use sums::Scan;
+pub(crate) use sums::{IdleAccounts, Scan};
 pub(crate) use thread::{IndexThread, PastQuery, Question, Reached, Statement};

@@ -1,12 +1,14 @@
 //! Reports and turnover.
 //!
-//! - [`report`] follows the entries of each account through a period, and passes most of them in [`spans`].
+//! - [`report`] follows the entries of each account through a period, and passes most of them in [`spans`]. [`idle`] has
+//!   the accounts without such entries.
 //! - [`summary`] adds up each stretch of the file once, and [`turnover`] answers from these summaries.
 //!
 //! Both questions may take long, so they are a [`Scan`]: it works for a short turn, and then queues again behind the
 //! look-ups of payments.
 
 mod entries;
+mod idle;
 mod report;
 mod row;
 mod spans;
@@ -18,6 +20,7 @@ mod turnover;
 use std::io;
 use std::ops::ControlFlow;
 
+pub(crate) use self::idle::IdleAccounts;
 use self::report::ReportScan;
 pub(super) use self::row::SumsRow;
 pub(super) use self::summary::Summaries;
@@ -46,8 +49,13 @@ pub(crate) type ScanTurn = ControlFlow<ReplyBody, Scan>;
 
 impl Scan {
     /// Creates the scan for the page of a report that begins at `cursor`.
-    pub(crate) fn report(call: ReportCall, cursor: ReportCursor, access: Box<dyn ReadAccess>) -> Self {
-        Self { work: Work::Report(Box::new(ReportScan::new(call, cursor, access))), seal: None }
+    pub(crate) fn report(
+        call: ReportCall,
+        cursor: ReportCursor,
+        idle: IdleAccounts,
+        access: Box<dyn ReadAccess>,
+    ) -> Self {
+        Self { work: Work::Report(Box::new(ReportScan::new(call, cursor, idle, access))), seal: None }
     }
 
     /// Creates the scan for a valid query.

@@ -12,17 +12,21 @@ use std::io;
 use std::ops::Range;
 
 use super::entries::{Movement, take_window};
+use super::idle::IdleAccounts;
 use super::spans::SpanEnd;
 use super::unreadable;
 use crate::store::index::book::ChainIndex;
 use crate::store::index::names::ReadAccess;
 use crate::store::index::past::Cursor;
-use crate::types::AccountId;
+use crate::types::{AccountId, Amount};
 use crate::wire::client::{PeriodSums, ReportCall, ReportCursor, ReportPage};
 use crate::wire::report::{Booking, REPORT_PAGE_MAX};
 
 /// Number of accounts and entries that are visited in one turn.
 const TURN_STEPS: u64 = if cfg!(test) { 16 } else { 512 };
+
+/// Number of accounts without a read that count as one step.
+const IDLE_ACCOUNTS_IN_A_STEP: u32 = 4;
 
 /// Number of turns after which a page ends.
 const PAGE_TURNS: u32 = if cfg!(test) { 8 } else { 128 };
@@ -30,6 +34,7 @@ const PAGE_TURNS: u32 = if cfg!(test) { 8 } else { 128 };
 pub(super) struct ReportScan {
     call: ReportCall,
     access: Box<dyn ReadAccess>,
+    idle: IdleAccounts,
     /// The point at which the scan continues after `walk`.
     next: ReportCursor,
     walk: Option<AccountWalk>,
@@ -53,9 +58,9 @@ struct AccountWalk {
 }
 
 impl ReportScan {
-    pub(super) fn new(call: ReportCall, next: ReportCursor, access: Box<dyn ReadAccess>) -> Self {
+    pub(super) fn new(call: ReportCall, next: ReportCursor, idle: IdleAccounts, access: Box<dyn ReadAccess>) -> Self {
         let page = ReportPage { height: next.height, ..ReportPage::default() };
-        Self { call, access, next, walk: None, rows: 0..0, tail: 0..0, first_ms: 0, turns: 0, page }
+        Self { call, access, idle, next, walk: None, rows: 0..0, tail: 0..0, first_ms: 0, turns: 0, page }
     }
 
     pub(super) fn begin(&mut self, index: &mut ChainIndex) -> io::Result<()> {
@@ -77,6 +82,9 @@ impl ReportScan {
             self.page.has_advances = index.transfers_in(take_window(&mut self.tail))?.iter().any(|one| one.is_debt());
             return Ok(None);
         }
+        if self.turns == 0 && self.idle.prepare(index, self.rows.start) {
+            return Ok(None);
+        }
         let mut steps = 0;
         while steps < TURN_STEPS {
             steps += 1;
@@ -87,9 +95,10 @@ impl ReportScan {
                     self.page.add(walk.whole, walk.sums);
                 }
                 Some(walk) => self.walk = Some(self.step(index, walk)?),
+                None if self.pass_idle_accounts(index) => {}
                 None => match index.newest_entry(self.next.account) {
                     Some(newest) => steps += self.begin_account(index, newest)?,
-                    None => return Ok(Some(std::mem::take(&mut self.page))),
+                    None => return Ok(Some(self.end_page(None))),
                 },
             }
         }
@@ -102,7 +111,37 @@ impl ReportScan {
             self.next.account = cursor.account;
             self.next.entry = Some(cursor.at.number);
         }
-        Ok(Some(ReportPage { next: Some(self.next), ..std::mem::take(&mut self.page) }))
+        Ok(Some(self.end_page(Some(self.next))))
+    }
+
+    fn end_page(&mut self, next: Option<ReportCursor>) -> ReportPage {
+        self.idle.end_page(&mut self.page);
+        ReportPage { next, ..std::mem::take(&mut self.page) }
+    }
+
+    /// Passes some accounts that have not moved since before the period. Returns false if the next one has.
+    fn pass_idle_accounts(&mut self, index: &ChainIndex) -> bool {
+        let first = self.next.account;
+        // An account within which the last page has ended is walked to its end.
+        while self.next.entry.is_none()
+            && self.next.account - first < IDLE_ACCOUNTS_IN_A_STEP
+            && let Some((part, account)) = index.accounts.nth(self.next.account as usize)
+            && account.last() < self.rows.start
+        {
+            self.next.account += 1;
+            if account.balance > Amount::ZERO
+                && let Some(whole) = self.wanted_whole(index, part)
+            {
+                self.idle.add(index, whole, account.balance.units().into(), &mut self.page);
+            }
+        }
+        self.next.account > first
+    }
+
+    /// Returns the account of a part, if the report has it.
+    fn wanted_whole(&self, index: &ChainIndex, part: AccountId) -> Option<AccountId> {
+        let whole = index.whole_of(part);
+        (self.call.covers(whole) && self.access.may_read(whole) && self.access.may_read(part)).then_some(whole)
     }
 
     /// Begins the walk through the next account, if it is wanted. Returns the number of entries that it has passed.
@@ -110,10 +149,7 @@ impl ReportScan {
         let newest_wanted = self.next.entry.take().unwrap_or(u64::MAX);
         self.next.account += 1;
         let Some((part, _)) = index.accounts.nth(cursor.account as usize) else { return Ok(0) };
-        let whole = index.whole_of(part);
-        if !self.call.covers(whole) || !self.access.may_read(whole) || !self.access.may_read(part) {
-            return Ok(0);
-        }
+        let Some(whole) = self.wanted_whole(index, part) else { return Ok(0) };
         let steps = index.rewind(&mut cursor, |at| at.position >= self.rows.end || at.number > newest_wanted)?;
         self.walk = Some(AccountWalk { whole, cursor, span_end: None, sums: PeriodSums::default() });
         Ok(steps)

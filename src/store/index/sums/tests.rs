@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 
-use super::Scan;
+use super::{IdleAccounts, Scan};
 use crate::ledger::{Action, Block, DebtMark, Details, DueMark, Extras, Operation, Run};
 use crate::store::index::book::ChainIndex;
 use crate::store::index::names::ReadAccess;
@@ -101,10 +101,21 @@ fn finish(mut scan: Scan, index: &mut ChainIndex) -> (ReplyBody, usize) {
 fn report(index: &mut ChainIndex, height: Height, period_ms: &Range<u64>) -> (BTreeMap<AccountId, PeriodSums>, usize) {
     let call =
         ReportCall { from_ms: period_ms.start, to_ms: period_ms.end, separates_due: true, ..ReportCall::default() };
+    answer(index, height, call, &[])
+}
+
+/// Like [`report`], for any call at a node with these accounts in its log.
+fn answer(
+    index: &mut ChainIndex,
+    height: Height,
+    call: ReportCall,
+    unsettled: &[AccountId],
+) -> (BTreeMap<AccountId, PeriodSums>, usize) {
     let (mut lines, mut all_turns) = (BTreeMap::<_, PeriodSums>::new(), 0);
     let mut next = Some(ReportCursor { height, ..ReportCursor::default() });
     while let Some(cursor) = next {
-        let (answer, turns) = finish(Scan::report(call, cursor, Box::new(Everything)), index);
+        let idle = IdleAccounts::of(&call, units(), unsettled.iter().copied().collect());
+        let (answer, turns) = finish(Scan::report(call, cursor, idle, Box::new(Everything)), index);
         let ReplyBody::Report(page) = answer else { panic!("{answer:?}") };
         page.lines.iter().for_each(|(account, sums)| lines.entry(*account).or_default().add(sums));
         (next, all_turns) = (page.next, all_turns + turns);
@@ -186,6 +197,46 @@ fn a_report_costs_its_period_and_not_the_history() {
         |hours: Range<u64>| report(&mut index, Height(200), &(hours.start * HOUR_MS..hours.end * HOUR_MS)).1;
     let (all, hours) = (turns(0..200), [turns(0..1), turns(100..101), turns(199..200)]);
     assert!(hours.iter().all(|hour| hour * 10 < all), "{hours:?} of {all}");
+}
+
+#[test]
+fn a_report_by_site_or_of_moved_accounts_has_no_more_lines_for_ten_times_the_idle_accounts() {
+    let line_counts = [100, 1_000].map(|cards| {
+        let named = ["shop@A", "c1..A@C", "c1@A", "c2@A", "pts-1@A", "pts-2@A"].map(str::to_owned);
+        let names = named.into_iter().chain((3..cards).map(|number| format!("c{number}@{}", ["A", "B"][number % 2])));
+        let mut chain = RandomChain::of(0, names.map(|name| name.parse().unwrap()).collect());
+        trade(&mut chain, 0..20, 20, false);
+        // From now on only the shop and a remote part move.
+        let all = chain.accounts.clone();
+        chain.accounts.retain(|account| ["shop", "c1..A"].contains(&account.name()));
+        trade(&mut chain, 20..60, 20, false);
+        chain.accounts = all;
+        let directory = TempDir::new().unwrap();
+        let mut index = chain.open(&directory.path().join("index"));
+        chain.add_missing_blocks(&mut index);
+        let period_ms = 50 * HOUR_MS..55 * HOUR_MS;
+        let mut expected = lines_of_blocks(&chain, &period_ms);
+        let call =
+            ReportCall { from_ms: period_ms.start, to_ms: period_ms.end, separates_due: true, ..ReportCall::default() };
+
+        let by_site = |lines: &BTreeMap<AccountId, PeriodSums>| {
+            let mut sums = BTreeMap::<_, PeriodSums>::new();
+            for (account, line) in lines {
+                sums.entry((account.home(), units().position_of(*account))).or_default().add(line);
+            }
+            sums
+        };
+        let (summed, _) = answer(&mut index, Height(60), ReportCall { by_site: true, ..call }, &[]);
+        assert_eq!(by_site(&summed), by_site(&expected));
+
+        let in_log = "c2..A@B".parse().unwrap();
+        let (moved, _) = answer(&mut index, Height(60), ReportCall { moved: true, ..call }, &[in_log]);
+        expected.retain(|account, _| ["shop", "c1", "c2"].contains(&account.name()));
+        assert_eq!(moved, expected);
+        summed.len()
+    });
+    // Each page has its own sums, and the pages of tests are short.
+    assert!(line_counts[1] <= line_counts[0] + 6, "{line_counts:?}");
 }
 
 #[test]
