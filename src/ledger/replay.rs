@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use super::bank::{Bank, BlockFault};
+use super::bank::Bank;
 use super::block::{Block, Genesis};
+pub use super::verified_bank::ReplayError;
 use super::verified_bank::VerifiedBank;
 use crate::types::{Amount, Hash, Height};
 
@@ -12,18 +13,6 @@ use crate::types::{Amount, Hash, Height};
 pub struct Replay {
     verified: VerifiedBank,
     hashes: Vec<Hash>,
-}
-
-/// The reason why a block does not continue a chain.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum ReplayError {
-    /// A node would reject the block.
-    #[error(transparent)]
-    Block(#[from] BlockFault),
-    /// The block makes or destroys money.
-    #[error("after it, the balances do not add up to the bank's total")]
-    NotConserved,
 }
 
 impl Replay {

@@ -6,7 +6,6 @@
 use super::accounts::Place;
 use super::bank::{Bank, BlockFault, Delta};
 use super::block::{Block, Genesis};
-use super::replay::ReplayError;
 use super::totals::Totals;
 use crate::types::{AccountId, Amount, Hash, Height};
 
@@ -20,6 +19,18 @@ pub(crate) struct VerifiedBank {
     visited: u64,
     /// The value of `visited` after the last sum of all balances.
     visited_at_recount: u64,
+}
+
+/// The reason why a block does not continue a chain.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReplayError {
+    /// A node would reject the block.
+    #[error(transparent)]
+    Block(#[from] BlockFault),
+    /// The block makes or destroys money.
+    #[error("after it, the balances do not add up to the bank's total")]
+    NotConserved,
 }
 
 impl VerifiedBank {
