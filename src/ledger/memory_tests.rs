@@ -129,7 +129,7 @@ fn r10_outcomes_move_from_the_shared_shelf_when_their_account_is_opened() {
         memory.refused(&refusal(id, from), false);
         memory.close_record();
     }
-    memory.give_shelves(&BTreeSet::from([opened]));
+    memory.give_shelves(&existing(), &BTreeSet::from([opened]));
     for id in 100..200 {
         memory.refused(&refusal(id, &format!("ghost{id}@A")), false);
         memory.close_record();
@@ -206,7 +206,7 @@ fn r10_counts_and_records_stay_true_whatever_is_decided_opened_and_forgotten() {
             match entropy.below(16) {
                 0..=5 => memory.refused(&refusal(id, name), exists),
                 6..=11 if exists => approve(&mut memory, id, name, step),
-                12 if open.insert(from) => memory.give_shelves(&BTreeSet::from([from])),
+                12 if open.insert(from) => memory.give_shelves(&existing(), &BTreeSet::from([from])),
                 13 => {
                     let carried = memory.carry_over();
                     carried
@@ -325,4 +325,16 @@ fn refusals_are_carried_over_only_when_records_far_outnumber_them() {
     let carried: usize = (1..=60).chain(2..=41).map(&mut refuse).sum();
     assert_eq!(carried, 0, "100 records for 60 refusals");
     assert_eq!((2..=41).map(&mut refuse).max(), Some(1), "140 records: the oldest holds them all back");
+}
+
+#[test]
+fn a_settled_opening_becomes_a_row() {
+    let mut memory = Memory::new(16);
+    let opening = Operation { id: 5.into(), action: Action::Open { account: account("A") } };
+    memory.opening_approved(&opening, Seq(1));
+    memory.give_shelves(&existing(), &BTreeSet::from([account("A")]));
+    let mut restarted = Memory::new(16);
+    restarted.approved(&existing(), &opening, Seq(1));
+    assert_eq!(memory, restarted);
+    assert_eq!(memory.shelves[&account("A")].others(Bound::Unbounded).count(), 0);
 }

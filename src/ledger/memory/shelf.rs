@@ -4,11 +4,13 @@
 //! is the number (seq) of the home's last settled entry.
 //!
 //! A shelf has two containers. Plain approvals that arrive in ascending order are compact *rows* in the queue `recent`.
-//! All other outcomes are in the map `others`.
+//! All other outcomes are in `others`.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Bound;
 
+use super::RequestKey;
+use super::others::OtherOutcomes;
 use crate::ledger::accounts::{Accounts, Place};
 use crate::ledger::entry::Action;
 use crate::ledger::ignored_in_eq::IgnoredInEq;
@@ -89,10 +91,15 @@ pub(in crate::ledger) struct Forgotten {
 /// Fields that most shelves do not need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Rare {
-    horizon: Option<TransferId>,
+    horizon: Option<PackedId>,
     /// All outcomes that are not in `recent`.
-    others: BTreeMap<(TransferId, AccountId), Known>,
+    others: OtherOutcomes,
 }
+
+/// An id without the padding that its alignment needs. In a large bank, most accounts have a horizon.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[repr(C, packed(8))]
+struct PackedId(TransferId);
 
 impl Default for Shelf {
     fn default() -> Self {
@@ -102,7 +109,7 @@ impl Default for Shelf {
 
 impl Shelf {
     pub(in crate::ledger) fn len(&self) -> usize {
-        self.recent.len() + self.others().len()
+        self.recent.len() + self.rare.as_ref().map_or(0, |rare| rare.others.len())
     }
 
     /// Prefetches the shelf into the processor's cache.
@@ -127,24 +134,24 @@ impl Shelf {
 
     /// Returns the largest forgotten id.
     pub(in crate::ledger) fn horizon(&self) -> Option<TransferId> {
-        self.rare.as_ref().and_then(|rare| rare.horizon)
+        self.rare.as_ref()?.horizon.map(|packed| packed.0)
     }
 
     /// Raises the horizon. A horizon never falls.
     pub(in crate::ledger) fn raise_horizon(&mut self, id: TransferId) {
         self.greatest.0 = self.greatest.0.max(id);
-        let rare = self.rare.get_or_insert_default();
-        rare.horizon = rare.horizon.max(Some(id));
+        let horizon = self.horizon().max(Some(id));
+        self.rare.get_or_insert_default().horizon = horizon.map(PackedId);
     }
 
-    /// Returns the outcomes that are not in `recent`.
-    pub(in crate::ledger) fn others(&self) -> &BTreeMap<(TransferId, AccountId), Known> {
-        static NONE: BTreeMap<(TransferId, AccountId), Known> = BTreeMap::new();
-        self.rare.as_ref().map_or(&NONE, |rare| &rare.others)
+    /// Iterates over the outcomes that are not in `recent`, from a key on.
+    pub(super) fn others(&self, start: Bound<RequestKey>) -> impl DoubleEndedIterator<Item = (&RequestKey, &Known)> {
+        self.rare.iter().flat_map(move |rare| rare.others.starting_at(start))
     }
 
-    fn others_mut(&mut self) -> &mut BTreeMap<(TransferId, AccountId), Known> {
-        &mut self.rare.get_or_insert_default().others
+    /// Returns an outcome that is not in `recent`.
+    pub(super) fn other(&self, key: &RequestKey) -> Option<&Known> {
+        self.rare.as_ref()?.others.get(key)
     }
 
     /// Removes an outcome that is not in `recent`.
@@ -152,7 +159,7 @@ impl Shelf {
         let rare = self.rare.as_mut()?;
         let known = rare.others.remove(key);
         // Shelves with the same content must be equal, whatever they had before.
-        if rare.others.is_empty() && rare.horizon.is_none() {
+        if rare.others.len() == 0 && rare.horizon.is_none() {
             self.rare = None;
         }
         known
@@ -177,7 +184,7 @@ impl Shelf {
                 let approved = &self.recent[row];
                 Some((approved.content(key.1, existing), Outcome::Approved(approved.seq)))
             }
-            Err(_) => self.others().get(key).cloned(),
+            Err(_) => self.other(key).cloned(),
         }
     }
 
@@ -213,7 +220,7 @@ impl Shelf {
             *cursor = ShelfCursor { is_in_others: true, id: None };
         }
         let first = cursor.id.map_or(Bound::Unbounded, |last| Bound::Excluded((last, account)));
-        for ((id, _), (content, outcome)) in self.others().range((first, Bound::Unbounded)) {
+        for ((id, _), (content, outcome)) in self.others(first) {
             if !advance(cursor, *id) {
                 return false;
             }
@@ -249,8 +256,8 @@ impl Shelf {
 
     #[inline]
     fn push_row(&mut self, approved: Approved) {
-        // In a large bank, most shelves never have a second row.
-        if self.recent.capacity() == 0 {
+        // In a large bank, most shelves have one or two rows, and a queue would make room for four.
+        if self.recent.len() < 2 {
             self.recent.reserve_exact(1);
         }
         self.recent.push_back(approved);
@@ -285,7 +292,7 @@ impl Shelf {
                 self.last_seq = seq;
                 self.push_row(Approved { id: key.0, seq, amount: content.amount(), to });
             }
-            (outcome, _) => drop(self.others_mut().insert(key, (content, outcome))),
+            (outcome, _) => self.rare.get_or_insert_default().others.insert(key, (content, outcome)),
         }
         before
     }
@@ -294,8 +301,9 @@ impl Shelf {
     /// shelves with a low estimate, which hold the oldest ids.
     pub(super) fn eviction_bound(&self, count: usize) -> Option<TransferId> {
         let recent = self.recent.get(count - 1).map(Approved::id);
-        let other = self.rare.as_ref().and_then(|rare| rare.others.keys().nth(count - 1)).map(|(id, _)| *id);
-        let last = || self.recent.back().map(Approved::id).max(self.others().keys().next_back().map(|(id, _)| *id));
+        let other_ids = || self.others(Bound::Unbounded).map(|((id, _), _)| *id);
+        let other = other_ids().nth(count - 1);
+        let last = || self.recent.back().map(Approved::id).max(other_ids().next_back());
         recent.into_iter().chain(other).min().or_else(last)
     }
 
@@ -308,7 +316,7 @@ impl Shelf {
         // Merges both containers by id. Each turn finds the next forgettable outcome in `others`, forgets the rows
         // before it, and then that outcome.
         loop {
-            let others = self.others().range((after, Bound::Unbounded)).take(reads_left).inspect(|_| reads_left -= 1);
+            let others = self.others(after).take(reads_left).inspect(|_| reads_left -= 1);
             let other = others.filter(|(_, known)| forgettable(known)).map(|(key, _)| *key).next();
             let run = self.count_evictable(count - forgotten.count, other.map(|(id, _)| id), watermark);
             if let Some(last) = run.checked_sub(1) {

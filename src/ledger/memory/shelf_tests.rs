@@ -1,3 +1,5 @@
+use std::collections::BTreeMap;
+
 use super::*;
 use crate::ledger::Reason;
 use crate::types::entropy::Entropy;
@@ -97,6 +99,21 @@ fn r10_the_shared_shelf_forgets_its_smallest_ids_first_and_none_of_the_local_log
 fn a_remembered_approval_takes_40_bytes_and_a_shelf_one_line_of_a_cache() {
     assert_eq!(size_of::<Approved>(), 40, "docs/internals/measurements.md tells it");
     assert_eq!(size_of::<Shelf>(), 64);
+    assert!(size_of::<Rare>() <= 40, "each account with a horizon has one");
+}
+
+#[test]
+fn a_few_other_outcomes_take_no_tree_and_none_take_nothing() {
+    let account: AccountId = "A".parse().unwrap();
+    let mut shelf = Shelf::default();
+    for id in 1..=20_u128 {
+        let refused = Outcome::Refused(Box::new(Reason::AmountZero.into()), 1);
+        shelf.insert((id.into(), account), Content::transfer(account, Amount::ZERO), None, refused);
+        assert_eq!(matches!(shelf.rare.as_ref().unwrap().others, OtherOutcomes::Few(_)), id <= 8);
+    }
+    shelf.raise_horizon(0.into());
+    shelf.forget(20, Seq(0));
+    assert_eq!(shelf.rare.unwrap().others, OtherOutcomes::default());
 }
 
 #[test]
@@ -109,13 +126,17 @@ fn ids_that_ascend_go_into_the_row_and_only_others_into_the_tree() {
     }
     let row: Vec<_> = shelf.recent.iter().map(Approved::id).collect();
     assert_eq!(row, [3, 5, 9].map(TransferId::from));
-    assert!(shelf.others().keys().map(|(id, _)| *id).eq([4, 7].map(TransferId::from)));
+    assert!(shelf.others(Bound::Unbounded).map(|((id, _), _)| *id).eq([4, 7].map(TransferId::from)));
     // A reader of approvals up to a seq stops at the first larger seq in the row. So seqs must ascend in a row.
     shelf.insert((10.into(), account), content, place, Outcome::Approved(Seq(8)));
-    assert_eq!((shelf.recent.len(), shelf.others().len()), (3, 3), "the seq is lower than that of id 9");
+    assert_eq!(
+        (shelf.recent.len(), shelf.others(Bound::Unbounded).count()),
+        (3, 3),
+        "the seq is lower than that of id 9"
+    );
     // Refusals, and approvals with an unknown credit account, are not kept in the row.
     shelf.insert((11.into(), account), content, place, Outcome::Refused(Box::new(Reason::AmountZero.into()), 1));
     shelf.insert((12.into(), account), content, None, Outcome::Approved(Seq(10)));
     shelf.insert((13.into(), account), content, place, Outcome::Approved(Seq(11)));
-    assert_eq!((shelf.recent.len(), shelf.others().len()), (4, 5));
+    assert_eq!((shelf.recent.len(), shelf.others(Bound::Unbounded).count()), (4, 5));
 }

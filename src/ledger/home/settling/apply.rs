@@ -154,7 +154,7 @@ impl Home {
                 effects.push(Effect::Persist(Record::Horizon { owner: Some(*account), id }));
             }
         }
-        self.memory.give_shelves(&opened);
+        self.memory.give_shelves(self.local.bank.balances(), &opened);
     }
 
     /// Applies the ends and refills of a settled block, and finds the accounts that it makes due.
