@@ -15,6 +15,8 @@ mod level;
 mod money;
 mod places;
 mod schedules;
+#[cfg(test)]
+mod start_tests;
 
 use super::Mode;
 use super::book::Book;

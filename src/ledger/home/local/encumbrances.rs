@@ -76,6 +76,7 @@ impl LocalBank {
     }
 
     /// Computes holds, debts and states again, from the chain and the log. The book must have no reservations yet.
+    /// [`Self::rebuild_schedules`] must follow, which passes the states on to the remote parts.
     pub(in crate::ledger::home) fn rebuild_encumbrances(&mut self) {
         let own = self.bank.marks().holds().filter(|((from, _), _)| self.is_home_of(*from));
         let settled = own.map(|(id, held)| AccountEvent::Held(id, held.clone()));
@@ -93,6 +94,26 @@ impl LocalBank {
         }
         let states: Vec<_> = open.states().collect();
         self.encumbrances = open;
-        states.into_iter().for_each(|(account, _)| self.cache_state(account));
+        states.into_iter().for_each(|(account, _)| self.cache_state_of_whole(account));
+    }
+
+    /// Copies the state that a part gives its account into the book. [`Self::copy_rules_to_parts`] must follow.
+    fn cache_state_of_whole(&mut self, part: AccountId) {
+        let whole = self.bank.whole_of(part);
+        let state = match self.encumbrances.state(whole) {
+            AccountState::Open if self.is_frozen_part(part) => AccountState::Frozen,
+            AccountState::Open => return,
+            state => state,
+        };
+        self.usable_place(whole).into_iter().for_each(|at| self.book.set_state(at, state));
+    }
+
+    /// Gives all remote parts the state and the end of their accounts, without a search for the parts of each.
+    pub(super) fn copy_rules_to_parts(&mut self) {
+        if self.encumbrances.states().next().is_some() || !self.bank.schedules().ends.is_empty() {
+            self.bank.remote_parts().for_each(|(part, whole)| self.book.copy_rules(whole, part));
+        }
+        let new_parts: Vec<_> = self.book.openings().filter(|account| account.is_remote_part()).collect();
+        new_parts.into_iter().for_each(|part| self.cache_state(part));
     }
 }

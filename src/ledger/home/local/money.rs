@@ -131,12 +131,12 @@ impl LocalBank {
         }
     }
 
-    /// Marks the parts of all accounts as shared.
+    /// Marks the parts of all accounts that have several as shared.
     pub(super) fn mark_all_parts_shared(&mut self) {
-        let accounts = self.bank.balances().names();
-        let remote_parts: Vec<_> =
-            accounts.filter(|account| self.bank.whole_of_remote_part(*account).is_some()).collect();
-        remote_parts.into_iter().for_each(|remote_part| self.mark_parts_shared(remote_part));
+        for (part, whole) in self.bank.remote_parts() {
+            self.book.mark_shared(part);
+            self.book.mark_shared(whole);
+        }
     }
 
     /// Returns the debts of this home's parts, including unsettled ones.

@@ -76,11 +76,10 @@ impl LocalBank {
 
     /// Computes ends and refills again, from the chain and the log.
     pub(in crate::ledger::home) fn rebuild_schedules(&mut self) {
-        for number in 0..self.bank.schedules().ends.len() {
-            if let Some((account, _)) = self.bank.schedules().ends.nth(number) {
-                self.cache_end(account);
-            }
+        for at in self.bank.schedules().ends.names().filter_map(|account| self.bank.balances().place(account)) {
+            self.book.mark_end(at);
         }
+        self.copy_rules_to_parts();
         self.apply_logged_schedules();
     }
 
