@@ -299,6 +299,11 @@ impl<V> Accounts<V> {
         Self { names, values: Vec::with_capacity(capacity), ..Self::new() }
     }
 
+    /// Returns a table of the same accounts with other values. Both share the names until one of them grows.
+    pub(crate) fn map<W>(&self, value: impl FnMut(&V) -> W) -> Accounts<W> {
+        Accounts { names: self.names.clone(), values: self.values.iter().map(value).collect(), ..Accounts::new() }
+    }
+
     /// Appends an account. Returns false if it exists already.
     pub(crate) fn push(&mut self, account: AccountId, value: V) -> bool {
         self.find(&account).is_none().then(|| self.append(&account, value)).is_some()

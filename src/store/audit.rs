@@ -9,7 +9,7 @@ use super::recover::{CHUNK_BYTES, RecoverOptions, StoredFields, is_new, load_log
 use super::replay::{ChainReplay, Replayed};
 use super::{Head, Store, StoreError, Stream};
 use crate::ledger::lineage::may_descend_from;
-use crate::ledger::{Extras, Genesis, HomeStart, LEVEL_FIFTH, Memory};
+use crate::ledger::{Extras, Genesis, HomeStart, LEVEL_FIFTH};
 use crate::types::{Hash, Height, Incarnation, NodeId};
 
 /// Content of a store that was read completely and found intact.

@@ -4,7 +4,10 @@
 //! *horizon* is the largest of its ids that the node has forgotten. A request with an unknown id up to the horizon may
 //! have been executed, so the node does not execute it (R10).
 
-use crate::ledger::Accounts;
+use super::journal::horizon_field;
+use super::record::{self, Horizon, Kind};
+use super::{StoreError, field};
+use crate::ledger::{Accounts, Memory};
 use crate::types::{AccountId, TransferId};
 
 /// The horizon of each account that has one. All accounts that do not exist share one more, whose owner is `None`.
@@ -32,9 +35,22 @@ impl Horizons {
         *horizon
     }
 
-    /// Iterates over all horizons with their owners.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (Option<AccountId>, TransferId)> {
-        let of_accounts = self.of_accounts.entries().map(|(account, id)| (Some(account), *id));
-        self.shared.map(|id| (None, id)).into_iter().chain(of_accounts)
+    /// Adds the horizon in a stored field. Returns false for a field of another kind.
+    pub(super) fn decode_field(&mut self, name: &str, bytes: &[u8]) -> Result<bool, StoreError> {
+        let Some(text) = name.strip_prefix(field::HORIZON) else { return Ok(false) };
+        let unknown = || StoreError::corrupt(name, "unknown field name");
+        let owner = if text.is_empty() { None } else { Some(text.parse().map_err(|_| unknown())?) };
+        // Reject other spellings of an account. Otherwise it could have two horizons.
+        if horizon_field(owner) != name {
+            return Err(unknown());
+        }
+        let Horizon { id } = record::decode(name, Kind::Horizon, bytes)?;
+        self.raise(owner, id);
+        Ok(true)
+    }
+
+    /// Returns a memory for about `capacity` ids, which has these horizons and no outcomes.
+    pub(super) fn to_memory(&self, capacity: usize) -> Memory {
+        Memory::with_horizons(capacity, &self.of_accounts, self.shared)
     }
 }

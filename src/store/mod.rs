@@ -156,6 +156,10 @@ pub struct Write<B = Vec<u8>> {
     pub fields: BTreeMap<String, Option<B>>,
 }
 
+/// A function that takes the name and the value of a field.
+#[doc(hidden)]
+pub type VisitField<'a> = dyn FnMut(&str, &[u8]) -> Result<(), StoreError> + 'a;
+
 /// A container of bytes that one process owns at a time.
 ///
 /// All calls block. A node therefore runs its store on a separate thread, behind [`StoreHost`].
@@ -181,6 +185,16 @@ pub trait Store: Send {
     /// # Errors
     /// Errors of the container. The values are not checked.
     fn fields(&mut self) -> Result<BTreeMap<String, Vec<u8>>, StoreError>;
+
+    /// Calls `each` for all fields, in any order. A large bank has a field for each account, so a store may spare the
+    /// memory for all of them.
+    ///
+    /// # Errors
+    /// Like [`Store::fields`], and the first error of `each`.
+    #[doc(hidden)]
+    fn for_each_field(&mut self, each: &mut VisitField<'_>) -> Result<(), StoreError> {
+        self.fields()?.iter().try_for_each(|(name, bytes)| each(name, bytes))
+    }
 
     /// Returns one field. A large bank has a field for each account, so a store may have a quicker way to it.
     ///

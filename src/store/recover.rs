@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::horizons::Horizons;
-use super::journal::{Head, Journal, StoredVote, creation_write, horizon_field};
-use super::record::{self, Horizon, Kind, LogBatch, Peer, RefusedBatch, StoreIdentity};
+use super::journal::{Head, Journal, StoredVote, creation_write};
+use super::record::{self, Kind, LogBatch, Peer, RefusedBatch, StoreIdentity};
 use super::replay::{ChainReplay, Replayed};
 use super::{Store, StoreError, Stream, field};
 use crate::ledger::effect::{Record, Slot};
@@ -72,8 +72,8 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
     // A process with a wrong address must not take the store from its owner, so this check comes before the epoch.
     check_owner(store, start.me, start.genesis.cluster())?;
     let epoch = store.take_epoch(start.token)?;
-    let mut stored = store.fields()?;
-    let fresh = is_new(store, &stored)?;
+    let (mut stored, horizons) = read_fields(store)?;
+    let fresh = horizons.len() == 0 && is_new(store, &stored)?;
     if fresh {
         let bank = start.genesis.cluster();
         let node = start.me;
@@ -114,6 +114,19 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
         extras,
         journal,
     })
+}
+
+/// Returns the horizons of a store, and its other fields. There may be a million horizons, so each is decoded at once.
+fn read_fields(store: &mut dyn Store) -> Result<(BTreeMap<String, Vec<u8>>, Horizons), StoreError> {
+    let mut others = BTreeMap::new();
+    let mut horizons = Horizons::default();
+    store.for_each_field(&mut |name, bytes| {
+        if !horizons.decode_field(name, bytes)? {
+            others.insert(name.to_owned(), bytes.to_vec());
+        }
+        Ok(())
+    })?;
+    Ok((others, horizons))
 }
 
 /// Checks that a store is new or belongs to node `me` of this bank. Changes nothing.
@@ -251,12 +264,17 @@ pub(super) struct StoredFields {
 
 impl StoredFields {
     pub(super) fn load(stored: &BTreeMap<String, Vec<u8>>) -> Result<Self, StoreError> {
+        Self::load_with(stored, Horizons::default())
+    }
+
+    /// Like [`StoredFields::load`], if these horizons were taken out of the fields.
+    fn load_with(stored: &BTreeMap<String, Vec<u8>>, horizons: Horizons) -> Result<Self, StoreError> {
         let get = |name: &str| stored.get(name).ok_or_else(|| StoreError::missing(name));
         let identity: StoreIdentity = record::decode(field::IDENTITY, Kind::Identity, get(field::IDENTITY)?)?;
         let head: Head = record::decode(field::HEAD, Kind::Head, get(field::HEAD)?)?;
         // A node has already checked the epoch when it took the store. An audit takes no epoch, so check it here.
         record::decode::<Epoch>(field::EPOCH, Kind::Epoch, get(field::EPOCH)?)?;
-        let mut fields = Self { identity, head, slot: None, peers: BTreeMap::new(), horizons: Horizons::default() };
+        let mut fields = Self { identity, head, slot: None, peers: BTreeMap::new(), horizons };
         for (name, bytes) in stored {
             fields.decode_field(name, bytes)?;
         }
@@ -273,15 +291,7 @@ impl StoredFields {
                 if let Some(text) = name.strip_prefix(field::PEER) {
                     let node = text.parse().map_err(|_| unknown())?;
                     self.peers.insert(node, record::decode(name, Kind::Peer, bytes)?);
-                } else if let Some(text) = name.strip_prefix(field::HORIZON) {
-                    let owner = if text.is_empty() { None } else { Some(text.parse().map_err(|_| unknown())?) };
-                    // Reject other spellings of an account. Otherwise it could have two horizons.
-                    if horizon_field(owner) != name {
-                        return Err(unknown());
-                    }
-                    let Horizon { id } = record::decode(name, Kind::Horizon, bytes)?;
-                    self.horizons.raise(owner, id);
-                } else {
+                } else if !self.horizons.decode_field(name, bytes)? {
                     return Err(unknown());
                 }
             }

@@ -34,7 +34,7 @@ use self::segment::{MergedView, Segment, UnfoldedSegments};
 use self::wal::{AppendError, Wal, WalError};
 use super::check::{CheckedStore as _, WriteCheck, check_write, encode_epoch, next_epoch};
 use super::record::{WalHeader, WalState};
-use super::{DamagedBlocks, Store, StoreError, Stream, Write, field};
+use super::{DamagedBlocks, Store, StoreError, Stream, VisitField, Write, field};
 use crate::types::{Epoch, Hash};
 
 pub(super) mod archive;
@@ -154,7 +154,9 @@ impl RedbStore {
         let (settled, has_blocks_in_database) = database.run(StoreError::Unread, |open| {
             let snapshot = open.snapshot()?;
             let settled = snapshot.blocks_file_end()?;
-            Ok((settled, snapshot.first_id(Stream::Chain, settled.height + 1)?.is_some()))
+            let has_blocks =
+                !snapshot.has_only_genesis()? && snapshot.first_id(Stream::Chain, settled.height + 1)?.is_some();
+            Ok((settled, has_blocks))
         })?;
         let blocks =
             place.blocks().map(|place| SettledBlocks::open(&name, place, state.store, &settled)).transpose()?;
@@ -351,15 +353,21 @@ impl Store for RedbStore {
     }
 
     fn fields(&mut self) -> Result<BTreeMap<String, Vec<u8>>, StoreError> {
+        let mut fields = BTreeMap::new();
+        self.for_each_field(&mut |name, bytes| {
+            fields.insert(name.to_owned(), bytes.to_vec());
+            Ok(())
+        })?;
+        Ok(fields)
+    }
+
+    fn for_each_field(&mut self, each: &mut VisitField<'_>) -> Result<(), StoreError> {
         self.with_view(StoreError::Unread, |view| {
-            let mut fields = view.database.fields()?;
-            for (name, value) in view.unfolded.segments().flat_map(|segment| &segment.fields) {
-                match value {
-                    Some(bytes) => fields.insert(name.clone(), bytes.clone()),
-                    None => fields.remove(name),
-                };
-            }
-            Ok(fields)
+            let changes = view.unfolded.segments().flat_map(|segment| &segment.fields);
+            let changed: BTreeMap<_, _> = changes.map(|(name, value)| (name.as_str(), value.as_deref())).collect();
+            view.database
+                .fields(&mut |name, bytes| if changed.contains_key(name) { Ok(()) } else { each(name, bytes) })?;
+            changed.into_iter().try_for_each(|(name, value)| value.map_or(Ok(()), |bytes| each(name, bytes)))
         })
     }
 

@@ -9,18 +9,17 @@
 //! - A damaged file can cause a panic. It is caught and returned as an error.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use ::redb::{
     Builder, CompactionError, Database, DatabaseError, Durability, ReadOnlyTable, ReadTransaction, ReadableDatabase,
-    ReadableTable, StorageError, TableDefinition, TableError,
+    ReadableTable, ReadableTableMetadata as _, StorageError, TableDefinition, TableError,
 };
 
 use super::super::record::{self, BlocksFileEnd, Kind, WalState};
-use super::super::{StoreError, Stream};
+use super::super::{StoreError, Stream, VisitField};
 use super::file::{LockedFile, WritePriority};
 use super::tables::Tables;
 
@@ -29,8 +28,9 @@ pub(super) const FIELDS: TableDefinition<'static, &str, &[u8]> = TableDefinition
 /// State of the other files: the [`WalState`], and [`BlocksFileEnd`] if there is a blocks file.
 pub(super) const WAL: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("wal");
 
-/// Cache of the database. The default of redb would grow to a gigabyte for each node.
-pub(super) const CACHE_BYTES: usize = 64 << 20;
+/// Cache of the database. The default of redb would grow to a gigabyte for each node. Only a start reads much, and
+/// it reads each record once.
+pub(super) const CACHE_BYTES: usize = 16 << 20;
 
 pub(super) const fn table(stream: Stream) -> TableDefinition<'static, u64, &'static [u8]> {
     TableDefinition::new(stream.name())
@@ -256,11 +256,14 @@ impl Snapshot<'_> {
         })
     }
 
-    pub(super) fn fields(&self) -> Result<BTreeMap<String, Vec<u8>>, StoreError> {
-        let Some(table) = self.table(FIELDS)? else { return Ok(BTreeMap::new()) };
-        let entries = table.iter().map_err(|error| self.failed(error))?;
-        let fields = entries.map(|entry| entry.map(|(name, bytes)| (name.value().to_owned(), bytes.value().to_vec())));
-        fields.collect::<Result<_, _>>().map_err(|error| self.failed(error))
+    /// Calls `each` for all fields.
+    pub(super) fn fields(&self, each: &mut VisitField<'_>) -> Result<(), StoreError> {
+        let Some(table) = self.table(FIELDS)? else { return Ok(()) };
+        for entry in table.iter().map_err(|error| self.failed(error))? {
+            let (name, bytes) = entry.map_err(|error| self.failed(error))?;
+            each(name.value(), bytes.value())?;
+        }
+        Ok(())
     }
 
     /// Calls `each` for the records of a stream with ids in `from..=to`, in order, until it returns false.
@@ -291,6 +294,13 @@ impl Snapshot<'_> {
         let Some(table) = self.table(table(stream))? else { return Ok(None) };
         let value = table.get(id).map_err(|error| self.failed(error))?;
         Ok(value.map(|bytes| bytes.value().to_vec()))
+    }
+
+    /// Returns true if the table of the chain has one record, which in a store is the genesis. This reads no page of
+    /// the table. Any search would load the genesis, which can have many megabytes.
+    pub(super) fn has_only_genesis(&self) -> Result<bool, StoreError> {
+        let Some(table) = self.table(table(Stream::Chain))? else { return Ok(false) };
+        Ok(table.len().map_err(|error| self.failed(error))? == 1)
     }
 
     /// Returns the first id of a stream that is at least `from`.

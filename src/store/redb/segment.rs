@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_bytes::{ByteBuf, Bytes};
 
 use super::super::check::CheckedStore;
-use super::super::record::{BlocksFileEnd, HEADER_BYTES};
+use super::super::record::HEADER_BYTES;
 use super::super::{Append, StoreError, Stream, Write, field};
 use super::blocks::SettledBlocks;
 use super::database::Snapshot;
@@ -205,7 +205,6 @@ impl MergedView<'_> {
         to: u64,
         each: &mut dyn FnMut(u64, &[u8]) -> bool,
     ) -> Result<bool, StoreError> {
-        let settled = if stream == Stream::Chain { self.database.blocks_file_end()? } else { BlocksFileEnd::default() };
         let in_database = |from, to, each: &mut dyn FnMut(u64, &[u8]) -> bool| {
             let mut more = true;
             let records = self.database.records(stream, from, to, |id, bytes| {
@@ -214,11 +213,19 @@ impl MergedView<'_> {
             });
             records.map(|()| more)
         };
-        let Some(blocks) = self.blocks.filter(|_| settled.height > 0) else { return in_database(from, to, each) };
+        let Some(blocks) = self.blocks.filter(|_| stream == Stream::Chain) else { return in_database(from, to, each) };
+        let settled = self.database.blocks_file_end()?;
         // The database contains the genesis, and perhaps blocks from an older program.
         Ok(in_database(from, 0, each)?
             && blocks.read(&settled, from, to, &mut *each)?
-            && in_database(from.max(settled.height + 1), to, each)?)
+            && (self.database.has_only_genesis()? || in_database(from.max(settled.height + 1), to, each)?))
+    }
+
+    fn last_folded_id(&self, stream: Stream) -> Result<Option<u64>, StoreError> {
+        if stream == Stream::Chain && self.blocks.is_some() && self.database.has_only_genesis()? {
+            return Ok(Some(self.database.blocks_file_end()?.height));
+        }
+        self.database.last_id(stream)
     }
 }
 
@@ -252,7 +259,7 @@ impl CheckedStore for MergedView<'_> {
         let from = self.unfolded.first_kept(stream);
         match self.unfolded.segments().rev().find_map(|segment| segment.records(stream, from, u64::MAX).next_back()) {
             Some((id, _)) => Ok(Some(id)),
-            None => Ok(self.database.last_id(stream)?.filter(|id| *id >= from)),
+            None => Ok(self.last_folded_id(stream)?.filter(|id| *id >= from)),
         }
     }
 }
