@@ -83,6 +83,7 @@ impl Busy {
             settled_at: SettledAt::default(),
             saved: 0,
             read_from: Progress::default(),
+            read_bytes: 0,
         };
         let batches = 2 * limits.ids_remembered_max as u64 / BATCH;
         let (mut home, _) = Home::new(node("A"), 1, limits, start).expect("a home");

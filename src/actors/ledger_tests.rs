@@ -546,6 +546,6 @@ async fn a_checkpoint_keeps_pace_with_the_store_and_has_the_balances_of_its_heig
         recorder.confirm_all_writes();
         apply(id..id + 1);
     }
-    assert!(is_complete && parts.len() == 10);
+    assert!(is_complete && parts.len() == 11, "20 balances, and the newest id of B");
     assert_eq!(Checkpoint::joined(parts).unwrap().bank(&genesis), Ok(saved));
 }

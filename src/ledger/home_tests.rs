@@ -21,6 +21,7 @@ pub(super) fn start() -> HomeStart {
         settled_at: SettledAt::default(),
         saved: 0,
         read_from: Progress::default(),
+        read_bytes: 0,
     }
 }
 
@@ -268,6 +269,7 @@ fn a_restart_from_the_same_records_gives_the_same_answers() {
         settled_at,
         saved: 0,
         read_from: Progress::default(),
+        read_bytes: 0,
     };
     let (mut again, _) = Home::new(node("A"), 2, home.limits, stored).unwrap();
     again.set_ready();

@@ -42,10 +42,9 @@ pub fn audit(store: &mut dyn Store) -> Result<Audit, StoreError> {
     let genesis = stored_genesis(store, &identity, &head)?;
     let StoreIdentity { node, incarnation, .. } = identity;
     let options = RecoverOptions { me: node, genesis, token: 0, incarnation, ids_remembered_max: usize::MAX };
-    let mut memory = Memory::new(usize::MAX);
-    horizons.iter().for_each(|(owner, id)| memory.raise_horizon(owner, id));
+    let mut memory = horizons.to_memory(usize::MAX);
     let chain = ChainReplay::from_genesis(store, &options, &head, &mut memory)?;
-    let Replayed { bank, settled_at, saved, read_from } = chain.run(store, &head, &mut BTreeMap::new())?;
+    let Replayed { bank, settled_at, saved, read_from, read_bytes } = chain.run(store, &head, &mut BTreeMap::new())?;
     load_refused(store, &head, &bank, &mut memory)?;
     let (log, extras) = load_log(store, &head)?;
     let mut hashes = vec![options.genesis.id()];
@@ -56,7 +55,7 @@ pub fn audit(store: &mut dyn Store) -> Result<Audit, StoreError> {
     Ok(Audit {
         node,
         genesis: options.genesis,
-        home: HomeStart { bank, log, memory, settled_at, saved, read_from },
+        home: HomeStart { bank, log, memory, settled_at, saved, read_from, read_bytes },
         extras,
         hashes,
         incarnation,

@@ -82,14 +82,12 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
         store.write(&creation_write(&identity, &start.genesis, epoch))?;
         stored = store.fields()?;
     }
-    let StoredFields { identity, head, slot, peers, horizons } = StoredFields::load(&stored)?;
-    drop(stored);
+    let StoredFields { identity, head, slot, peers, horizons } = StoredFields::load_with(&stored, horizons)?;
 
-    let mut memory = Memory::new(start.ids_remembered_max);
-    horizons.iter().for_each(|(owner, id)| memory.raise_horizon(owner, id));
+    let mut memory = horizons.to_memory(start.ids_remembered_max);
     let mut raised = BTreeMap::new();
     let chain = ChainReplay::from_checkpoint(store, start, &head, &mut memory)?;
-    let Replayed { bank, settled_at, saved, read_from } = chain.run(store, &head, &mut raised)?;
+    let Replayed { bank, settled_at, saved, read_from, read_bytes } = chain.run(store, &head, &mut raised)?;
     load_refused(store, &head, &bank, &mut memory)?;
     let (log, extras) = load_log(store, &head)?;
 
@@ -110,7 +108,7 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
         promise: head.promise,
         slot: slot.filter(|slot| slot.block.height() > head.height),
         peers,
-        home: HomeStart { bank, log, memory, settled_at, saved, read_from },
+        home: HomeStart { bank, log, memory, settled_at, saved, read_from, read_bytes },
         extras,
         journal,
     })

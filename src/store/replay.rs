@@ -26,6 +26,8 @@ pub(super) struct Replayed {
     pub(super) saved: u64,
     /// Position of the first block that was read.
     pub(super) read_from: Progress,
+    /// Size of the blocks that were read.
+    pub(super) read_bytes: usize,
 }
 
 /// Horizons that a replay has raised. A horizon is the largest forgotten transfer id of an account.
@@ -121,7 +123,9 @@ impl<'a> ChainReplay<'a> {
         head: &Head,
         raised: &mut RaisedHorizons,
     ) -> Result<Replayed, StoreError> {
+        let mut read_bytes = 0_usize;
         for_each_record(store, Stream::Chain, self.next.0, |id, bytes| {
+            read_bytes = read_bytes.saturating_add(bytes.len());
             if id != self.next.0 {
                 return Err(StoreError::missing(Stream::Chain.key(self.next.0)));
             }
@@ -149,7 +153,8 @@ impl<'a> ChainReplay<'a> {
                 format!("it gives {} as the first unsettled entry, which does not match the chain", head.log_first);
             return Err(StoreError::corrupt(field::HEAD, what));
         }
-        Ok(Replayed { bank: self.bank, settled_at: self.settled_at, saved: self.saved, read_from: self.read_from })
+        let Self { bank, settled_at, saved, read_from, .. } = self;
+        Ok(Replayed { bank, settled_at, saved, read_from, read_bytes })
     }
 
     fn replay_block(&mut self, block: &Block, raised: &mut RaisedHorizons) -> Result<(), StoreError> {
@@ -210,6 +215,7 @@ impl<'a> ChainReplay<'a> {
         found.tidy(self.memory);
         computed.tidy(self.memory);
         computed.forget_holds_unknown_to(&found);
+        computed.forget_ids_unknown_to(&found);
         if found == computed && stored.bank.balances() == self.bank.balances() {
             Ok(())
         } else {

@@ -46,7 +46,7 @@ pub fn start_home(me: NodeId, bank: Bank, chain: &[Arc<Block>], log: Vec<Operati
         }
     }
     let limits = HomeLimits { settle_at_entries: None, block_bytes_max: BLOCK_BYTES_MAX, ..HomeLimits::default() };
-    let start = HomeStart { bank, log, memory, settled_at, saved: 0, read_from: Progress::default() };
+    let start = HomeStart { bank, log, memory, settled_at, saved: 0, read_from: Progress::default(), read_bytes: 0 };
     let (home, _) = Home::new(me, 2, limits, start).unwrap();
     let mut home = home.with_extras(extras);
     home.set_ready();

@@ -96,6 +96,7 @@ impl Saving {
             debts: bank.marks().debts().iter().collect(),
             successors: bank.marks().successors().collect(),
             expiry_rules: bank.expiry_history().cloned().collect(),
+            newest_ids: bank.newest_ids().collect(),
             ..Checkpoint::empty(at.clone())
         };
         Self {
@@ -128,8 +129,9 @@ impl Saving {
         if !(self.amounts.is_done() && self.ends.is_done() && self.refills.is_done()) {
             return;
         }
-        if let Some(Checkpoint { settled, holds, states, debts, successors, expiry_rules, .. }) = self.other_rows.take()
-        {
+        if let Some(other_rows) = self.other_rows.take() {
+            let Checkpoint { settled, holds, states, debts, successors, expiry_rules, newest_ids, .. } = other_rows;
+            newest_ids.into_iter().for_each(|newest| self.reserve_row().newest_ids.push(newest));
             expiry_rules.into_iter().for_each(|rule| self.reserve_row().expiry_rules.push(rule));
             settled.into_iter().for_each(|block| self.reserve_row().settled.push(block));
             holds.into_iter().for_each(|hold| self.reserve_row().holds.push(hold));

@@ -93,6 +93,7 @@ impl Home {
     pub(in crate::ledger::home) fn apply_to_accounts(&mut self, block: &Block, effects: &mut Vec<Effect<HomeAction>>) {
         let mut opened = BTreeSet::new();
         self.local.bank.learn_ids(block);
+        self.checkpoints.count(block);
         if block.change().is_some() {
             self.limited.read_site_limits(&self.local);
         }
@@ -167,7 +168,8 @@ impl Home {
 
     /// Begins a checkpoint of the settled state if one is due.
     pub(in crate::ledger::home) fn begin_checkpoint(&mut self) -> Option<Record> {
-        self.checkpoints.begin_if_due(&self.local, &self.memory, &self.settled_at, &self.limits)
+        let is_limited = self.limited.is_limited();
+        self.checkpoints.begin_if_due(&self.local, &self.memory, &self.settled_at, &self.limits, is_limited)
     }
 
     /// Returns true if a checkpoint is being written, which [`Home::save`] continues.

@@ -2,7 +2,8 @@ use super::*;
 use crate::ledger::effect::Effect;
 use crate::ledger::home::tests::{block, from_b, home_with, node, request, start, submit};
 use crate::ledger::home::{Home, HomeAction, HomeLimits, HomeStart};
-use crate::ledger::{Checkpoint, Memory};
+use crate::ledger::{Checkpoint, Genesis, Memory};
+use crate::types::Amount;
 
 /// Returns the checkpoint in these effects, and its position.
 fn checkpoint(effects: &[Effect<HomeAction>]) -> Option<(usize, Checkpoint)> {
@@ -65,8 +66,66 @@ fn the_tail_of_a_checkpoint_is_bounded_for_a_home_with_few_entries() {
     assert!(tails(1_000).iter().all(|found| *found == (0, 0)), "it has none");
     assert_eq!(*tails(1).last().unwrap(), (10, 64 - 10), "the last ten are left to the blocks, others are listed");
     let seldom = tails(10);
-    assert!(seldom.iter().all(|(blocks, _)| *blocks <= 40), "three nodes and one more, ten entries each: {seldom:?}");
+    assert!(seldom.iter().all(|(blocks, _)| *blocks <= 40), "four entries for each id: {seldom:?}");
     assert!(seldom.last().unwrap().1 >= 4, "older ones are listed: {seldom:?}");
+    let scattered = tails(30);
+    assert_eq!(scattered.last(), Some(&(0, 3)), "a few are not worth the blocks of others: {scattered:?}");
+}
+
+/// Returns the tail of a checkpoint at which a home has all entries, with this many in each block.
+fn tail_blocks(entries_per_block: u64) -> u64 {
+    let at = |height| Progress {
+        height: Height(height),
+        own: Seq(height * entries_per_block),
+        entries: height * entries_per_block,
+    };
+    let settled_at: SettledAt = (1..=200_000).map(|height| (at(height).own, Height(height))).collect();
+    let mut checkpoints = Checkpoints::new(0, Progress::default(), 0);
+    let tails = (1..=4).map(|number| checkpoints.tail(at(number * 50_000), 1_000_000, &settled_at));
+    200_000 - tails.collect::<Vec<_>>()[3].height.0
+}
+
+#[test]
+fn a_tail_of_small_blocks_is_short() {
+    assert_eq!(tail_blocks(100), 10_000);
+    assert_eq!(tail_blocks(1), 50_000);
+}
+
+#[test]
+fn many_bytes_make_a_checkpoint_due_and_that_of_a_limited_site_has_no_tail() {
+    let start = HomeStart { read_bytes: CHECKPOINT_AFTER_BYTES - 1, ..start() };
+    let (mut home, _) = Home::new(node("A"), 2, HomeLimits::default(), start).unwrap();
+    home.set_ready();
+    submit(&mut home, request(1, "B", 1));
+    let mut limited = home.clone();
+    limited.limit_site(node("A"));
+    let tail_after_block = |home: &mut Home, id| {
+        let next = block(home, Some(from_b(id, "A", 1)));
+        checkpoint(&home.apply(&next)).map(|(_, found)| (found.at.tail.0, found.approvals.len()))
+    };
+    assert_eq!(tail_after_block(&mut home, 7), Some((0, 0)));
+    assert_eq!(tail_after_block(&mut limited, 7), Some((1, 1)));
+    assert_eq!(tail_after_block(&mut home, 8), None, "the bytes count from the checkpoint on");
+}
+
+#[test]
+fn r16_a_checkpoint_without_a_tail_keeps_the_newest_id_of_each_node() {
+    let start = HomeStart { read_bytes: CHECKPOINT_AFTER_BYTES, ..start() };
+    let (mut home, _) = Home::new(node("A"), 2, HomeLimits::default(), start).unwrap();
+    let next = block(&home, Some(from_b(77, "A", 1)));
+    let (_, found) = checkpoint(&home.apply(&next)).unwrap();
+    assert_eq!(found.at.tail, found.at.height);
+    let genesis = Genesis::with_equal_openings(["A", "B", "C"].map(node), Amount::new(100)).unwrap();
+    assert_eq!(found.bank(&genesis).unwrap().newest_id_of(node("B")), Some(77.into()));
+
+    let passes_audit = |newest_ids: Vec<_>| {
+        let stored = Checkpoint { newest_ids, ..found.clone() };
+        let mut computed = found.clone();
+        computed.forget_ids_unknown_to(&stored);
+        computed == stored
+    };
+    assert!(passes_audit(Vec::new()) && passes_audit(vec![(node("B"), 76.into())]), "after an upgrade");
+    assert!(!passes_audit(vec![(node("B"), 78.into())]) && !passes_audit(vec![(node("C"), 1.into())]));
 }
 
 #[test]

@@ -228,6 +228,7 @@ impl Homes {
                 settled_at: SettledAt::default(),
                 saved: 0,
                 read_from: Progress::default(),
+                read_bytes: 0,
             };
             let (mut home, effects) = Home::new(me, 2, HomeLimits::default(), start).unwrap();
             assert_eq!(effects, []);
