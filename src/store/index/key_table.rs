@@ -2,13 +2,14 @@
 //!
 //! This is a log-structured merge tree of hashes and positions. New keys are in memory. When there are enough, another
 //! thread writes them into a sorted file, and a third one merges files of equal size. Nearly all references are new,
-//! which the Bloom filters show without a read.
+//! which the Bloom filters show without a read, or with one for each of the largest files.
 //!
 //! A *position* is the number of a row in the index, and a *seal* is a row that ends a batch of blocks. The rows are
 //! the write-ahead log of this tree, and no key is ever removed. A file names the seal at which it ends, and is valid
 //! only while the index has that seal.
 
 mod bloom;
+mod pages;
 mod recent;
 mod sorted_file;
 #[cfg(test)]
@@ -16,7 +17,7 @@ mod tests;
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
@@ -29,13 +30,17 @@ use super::snapshot::IndexSnapshot;
 use crate::store::durable;
 pub(super) use bloom::BloomFilter;
 use recent::RecentKeys;
-use sorted_file::SortedFile;
+use sorted_file::{FileSettings, SortedFile};
 
 /// Number of keys in memory at which they are written to a file. A start reads the rows of up to that many again.
 pub(super) const RECENT_KEYS_MAX: usize = 1 << 20;
 
 /// Number of files of one size that are merged.
 const MERGED_FILES: usize = 4;
+
+/// Size of the filter and the directory of a file, above which they are not kept in memory. Three files of each size wait
+/// for a merge, and the sizes grow fourfold. So all files together keep less than 256 MiB.
+const RESIDENT_BYTES_MAX: usize = 48 << 20;
 
 /// Number of seals after which a failed write is repeated.
 const RETRY_SEALS: u32 = 256;
@@ -112,7 +117,7 @@ type FileJob = JoinHandle<io::Result<SortedFile>>;
 
 /// The keys of all rows of an index. `files`, `unwritten` and `recent` cover consecutive rows, the oldest first.
 pub(super) struct KeyTable {
-    rows_path: PathBuf,
+    settings: FileSettings,
     files: Vec<Arc<SortedFile>>,
     unwritten: VecDeque<Arc<FullBatch>>,
     recent: RecentKeys,
@@ -131,8 +136,12 @@ pub(super) struct KeyTable {
 impl KeyTable {
     /// Creates a table without keys.
     pub(super) fn new(rows_path: &Path) -> Self {
+        Self::with_settings(FileSettings { rows_path: rows_path.to_owned(), resident_bytes_max: RESIDENT_BYTES_MAX })
+    }
+
+    fn with_settings(settings: FileSettings) -> Self {
         Self {
-            rows_path: rows_path.to_owned(),
+            settings,
             files: Vec::new(),
             unwritten: VecDeque::new(),
             recent: RecentKeys::default(),
@@ -148,9 +157,9 @@ impl KeyTable {
     /// Forgets all keys, and opens the files that cover the rows from the first one up to a valid seal. Deletes the
     /// other files.
     pub(super) fn reopen(&mut self, is_valid: impl Fn(&SealMark) -> bool) {
-        *self = Self::new(&self.rows_path);
-        for (first_row, path) in sorted_file::list(&self.rows_path) {
-            let file = (first_row == self.recent_from).then(|| SortedFile::open(&path).ok()).flatten();
+        *self = Self::with_settings(self.settings.clone());
+        for (first_row, path) in sorted_file::list(&self.settings.rows_path) {
+            let file = (first_row == self.recent_from).then(|| SortedFile::open(&path, &self.settings).ok()).flatten();
             match file.filter(|file| file.first_row() == first_row && is_valid(file.seal())) {
                 Some(file) => {
                     self.recent_from = file.seal().end;
@@ -194,10 +203,10 @@ impl KeyTable {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Returns filters that together have all filtered keys so far.
-    pub(super) fn filters(&self) -> Vec<Arc<BloomFilter>> {
-        let of_files = self.files.iter().map(|file| file.filter());
-        self.in_memory().filter_map(RecentKeys::filter).chain(of_files).cloned().collect()
+    /// Returns filters that together have all filtered keys so far, or `None` if one of them is not in memory.
+    pub(super) fn filters(&self) -> Option<Vec<Arc<BloomFilter>>> {
+        let of_files = self.files.iter().map(|file| file.filter().cloned());
+        self.in_memory().filter_map(RecentKeys::filter).cloned().map(Some).chain(of_files).collect()
     }
 
     fn in_memory(&self) -> impl Iterator<Item = &RecentKeys> {
@@ -240,12 +249,12 @@ impl KeyTable {
 
     fn start_write(&self) -> Option<FileJob> {
         let batch = self.unwritten.front()?.clone();
-        let rows_path = self.rows_path.clone();
+        let settings = self.settings.clone();
         spawn(move || {
             // A start does not read these rows again, so they must survive a power failure.
-            durable::sync(&rows_path)?;
-            let file = SortedFile::write(&rows_path, batch.first_row, &batch.seal, batch.keys.sorted())?;
-            if let Some(Err(error)) = batch.snapshot.as_ref().map(|snapshot| snapshot.write(&rows_path)) {
+            durable::sync(&settings.rows_path)?;
+            let file = SortedFile::write(&settings, batch.first_row, &batch.seal, batch.keys.sorted())?;
+            if let Some(Err(error)) = batch.snapshot.as_ref().map(|snapshot| snapshot.write(&settings.rows_path)) {
                 warn!(%error, "could not write a snapshot of the index; the next start takes longer");
             }
             Ok(file)
@@ -257,8 +266,8 @@ impl KeyTable {
         let first = self.files.windows(MERGED_FILES).position(are_alike)?;
         let files = self.files[first..][..MERGED_FILES].to_vec();
         let is_cancelled = self.is_cancelled.clone();
-        let rows_path = self.rows_path.clone();
-        Some((spawn(move || SortedFile::merge(&rows_path, &files, &is_cancelled))?, first))
+        let settings = self.settings.clone();
+        Some((spawn(move || SortedFile::merge(&settings, &files, &is_cancelled))?, first))
     }
 }
 

@@ -12,7 +12,7 @@ use super::references::SearchKey;
 use crate::ledger::{Described, Past};
 use crate::types::Height;
 
-/// The Bloom filters of an index, or none while it is not open. Clones share them.
+/// The Bloom filters of an index, or none while it is not open or has a filter that is not in memory. Clones share them.
 #[derive(Clone, Default)]
 pub(crate) struct ReferenceFilter(Arc<RwLock<Option<Filters>>>);
 
@@ -25,7 +25,7 @@ struct Filters {
 impl ReferenceFilter {
     /// Shares the current filters of the index, or none if it is closed.
     pub(super) fn publish(&self, index: Option<&ChainIndex>) {
-        let mut filters = index.map(|index| Filters { height: index.height, all: index.keys.filters() });
+        let mut filters = index.and_then(|index| Some(Filters { height: index.height, all: index.keys.filters()? }));
         // A swap, so that the old filters are freed after the lock is released.
         std::mem::swap(&mut *self.0.write().unwrap_or_else(PoisonError::into_inner), &mut filters);
     }

@@ -2,14 +2,14 @@
 //! (`rows_path`), a dot and a suffix.
 
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
 use super::rows::check_room_for;
 use crate::store::durable;
 
 /// Number of bytes that are synced at once. More would delay the syncs for which payments wait.
-const PORTION_BYTES: usize = 1 << 20;
+pub(super) const PORTION_BYTES: usize = 1 << 20;
 
 pub(super) fn path_of(rows_path: &Path, suffix: &str) -> PathBuf {
     let mut name = rows_path.as_os_str().to_owned();
@@ -44,6 +44,13 @@ impl NewFile {
     pub(super) fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.portion.extend_from_slice(bytes);
         if self.portion.len() < PORTION_BYTES { Ok(()) } else { self.write_portion() }
+    }
+
+    /// Writes a portion at a position. This is for files to which nothing is appended.
+    pub(super) fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.file.seek(SeekFrom::Start(offset))?;
+        self.portion.extend_from_slice(bytes);
+        self.write_portion()
     }
 
     /// Replaces any earlier file of this name.

@@ -2,36 +2,28 @@
 //!
 //! A *posting* is the hash of a key with the position of its row. A *seal* is a row that ends a batch of blocks.
 //!
-//! All pages have one size, and end with a checksum. The first has the [`FileHead`]. Then follow the postings, the first
-//! posting of each of their pages, and the Bloom filter. The last two are also in memory, so a search reads one page.
+//! The first page has the [`FileHead`]. Then follow the postings, the *directory* with the first posting of each of
+//! their pages, and the Bloom filter. A small file has the last two in memory, so a search reads one page at most. A
+//! large one has nothing in memory: a search for a new key reads one page of its filter.
 
 use std::cmp::Reverse;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
-use std::ops::{ControlFlow, Range};
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use redb::StorageBackend as _;
 use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::bloom::LINE_BYTES;
+use super::bloom::{self, LINE_BYTES};
+use super::pages::{CONTENT_BYTES, PageWriter, READ_PAGES, read_item, read_items, read_pages};
 use super::{BloomFilter, KeyHash, Posting, Searched};
 use crate::store::index::rows::SealMark;
 use crate::store::index::side_files::{NewFile, path_of, suffixes};
 use crate::store::redb::Lock;
 
-/// The version of the format and of the hashes. It seeds the checksums, so a file of another version is made again.
-const FORMAT: u64 = 1;
-
-const PAGE_BYTES: usize = 4096;
-const CONTENT_BYTES: usize = PAGE_BYTES - 4;
 const PAGE_POSTINGS: usize = CONTENT_BYTES / Posting::BYTES;
-
-/// Number of consecutive pages that are read at once.
-const READ_PAGES: usize = 32;
 
 #[derive(Serialize, Deserialize)]
 struct FileHead {
@@ -48,13 +40,53 @@ impl FileHead {
     fn path_beside(&self, rows_path: &Path) -> PathBuf {
         path_of(rows_path, &format!("keys-{}-{}", self.first_row, self.seal.end))
     }
+
+    /// Returns the number of pages with postings, which is the length of the directory.
+    fn pages(&self) -> usize {
+        self.postings.div_ceil(PAGE_POSTINGS)
+    }
+
+    fn directory_page(&self) -> usize {
+        1 + self.pages()
+    }
+
+    fn filter_page(&self) -> usize {
+        self.directory_page() + self.pages().div_ceil(PAGE_POSTINGS)
+    }
+
+    fn filter_lines(&self) -> usize {
+        bloom::lines_for(self.filtered)
+    }
 }
 
 pub(super) struct SortedFile {
     file: Lock,
     head: FileHead,
-    first_by_page: Vec<Posting>,
+    /// `None` for a large file.
+    resident: Option<Resident>,
+}
+
+/// The parts of a file that are also in memory.
+struct Resident {
+    directory: Vec<Posting>,
     filter: Arc<BloomFilter>,
+}
+
+impl Resident {
+    fn read(file: &Lock, head: &FileHead) -> io::Result<Self> {
+        let mut directory = Vec::with_capacity(head.pages());
+        read_items(file, head.directory_page(), head.pages(), |_, bytes| directory.push(Posting::from_bytes(bytes)))?;
+        let mut filter = BloomFilter::with_room_for(head.filtered);
+        read_items(file, head.filter_page(), head.filter_lines(), |number, bytes| filter.set_line(number, bytes))?;
+        Ok(Self { directory, filter: filter.into() })
+    }
+}
+
+/// The location of an index, and the largest directory and filter that one of its files may keep in memory.
+#[derive(Clone)]
+pub(super) struct FileSettings {
+    pub(super) rows_path: PathBuf,
+    pub(super) resident_bytes_max: usize,
 }
 
 /// Returns the files of an index by their first row. A merged file comes before those that it replaces.
@@ -72,26 +104,29 @@ pub(super) fn list(rows_path: &Path) -> impl Iterator<Item = (u64, PathBuf)> + u
 }
 
 impl SortedFile {
-    pub(super) fn open(path: &Path) -> io::Result<Self> {
+    pub(super) fn open(path: &Path, settings: &FileSettings) -> io::Result<Self> {
         let file = Lock(File::open(path)?);
         let head: FileHead = rmp_serde::from_slice(&read_pages(&file, 0..1)?).map_err(io::Error::other)?;
-        let pages = head.postings.div_ceil(PAGE_POSTINGS);
-        let mut first_by_page = Vec::new();
-        let end = read_items(&file, 1 + pages, pages, |_, bytes| first_by_page.push(Posting::from_bytes(bytes)))?;
-        let mut filter = BloomFilter::with_room_for(head.filtered);
-        read_items::<LINE_BYTES>(&file, end, filter.len(), |number, bytes| filter.set_line(number, bytes))?;
-        Ok(Self { file, head, first_by_page, filter: filter.into() })
+        let bytes =
+            (head.pages() * size_of::<Posting>()).saturating_add(head.filter_lines().saturating_mul(LINE_BYTES));
+        let resident = (bytes <= settings.resident_bytes_max).then(|| Resident::read(&file, &head)).transpose()?;
+        Ok(Self { file, head, resident })
     }
 
     /// Writes the sorted postings of the rows from `first_row` up to a seal.
-    pub(super) fn write(rows_path: &Path, first_row: u64, seal: &SealMark, sorted: Vec<Posting>) -> io::Result<Self> {
+    pub(super) fn write(
+        settings: &FileSettings,
+        first_row: u64,
+        seal: &SealMark,
+        sorted: Vec<Posting>,
+    ) -> io::Result<Self> {
         let filtered = sorted.iter().filter(|posting| posting.hash().is_filtered()).count() as u64;
         let head = FileHead { first_row, seal: seal.clone(), merges: 0, postings: sorted.len(), filtered };
-        Self::create(rows_path, head, |number| Ok(sorted[number]))
+        Self::create(settings, head, |number| Ok(sorted[number]))
     }
 
     /// Replaces files with consecutive rows by one. They stay readable while they are open.
-    pub(super) fn merge(rows_path: &Path, files: &[Arc<Self>], is_cancelled: &AtomicBool) -> io::Result<Self> {
+    pub(super) fn merge(settings: &FileSettings, files: &[Arc<Self>], is_cancelled: &AtomicBool) -> io::Result<Self> {
         let head = FileHead {
             first_row: files[0].first_row(),
             seal: files[files.len() - 1].seal().clone(),
@@ -101,7 +136,7 @@ impl SortedFile {
         };
         let mut readers: Vec<_> = files.iter().map(|file| PostingReader { file, read: 0, ahead: Vec::new() }).collect();
         let mut next = readers.iter_mut().map(PostingReader::next).collect::<io::Result<Vec<_>>>()?;
-        let merged = Self::create(rows_path, head, |_| {
+        let merged = Self::create(settings, head, |_| {
             if is_cancelled.load(Ordering::Relaxed) {
                 return Err(ErrorKind::Interrupted.into());
             }
@@ -109,40 +144,47 @@ impl SortedFile {
             Ok(std::mem::replace(&mut next[least], readers[least].next()?))
         })?;
         // If a file cannot be deleted now, the next start deletes it.
-        files.iter().for_each(|file| drop(fs::remove_file(file.head.path_beside(rows_path))));
+        files.iter().for_each(|file| drop(fs::remove_file(file.head.path_beside(&settings.rows_path))));
         Ok(merged)
     }
 
+    /// Writes postings, directory and filter side by side, so that a file of any size needs little memory.
     fn create(
-        rows_path: &Path,
+        settings: &FileSettings,
         head: FileHead,
         mut next: impl FnMut(usize) -> io::Result<Posting>,
     ) -> io::Result<Self> {
-        let path = head.path_beside(rows_path);
+        let path = head.path_beside(&settings.rows_path);
         // An estimate: the filter needs less than 4 bytes for each key.
-        let bytes = (head.postings * Posting::BYTES) as u64 + 4 * head.filtered;
-        let mut pages = PageWriter { file: NewFile::create(&path, bytes)?, page: Vec::new(), number: 0 };
-        pages.push(&rmp_serde::to_vec(&head).map_err(io::Error::other)?)?;
-        pages.end_page()?;
-        let filter = BloomFilter::with_room_for(head.filtered);
-        let mut first_by_page = Vec::new();
+        let mut file = NewFile::create(&path, (head.postings * Posting::BYTES) as u64 + 4 * head.filtered)?;
+        let mut first_page = PageWriter::starting_at(0);
+        first_page.push(&mut file, &rmp_serde::to_vec(&head).map_err(io::Error::other)?)?;
+        let mut postings = PageWriter::starting_at(1);
+        let mut directory = PageWriter::starting_at(head.directory_page());
+        let mut filter = PageWriter::starting_at(head.filter_page());
+        let lines = head.filter_lines();
+        let mut written_lines = 0;
+        let mut line = [0; LINE_BYTES];
         for number in 0..head.postings {
             let posting = next(number)?;
+            postings.push(&mut file, &posting.to_bytes())?;
             if number.is_multiple_of(PAGE_POSTINGS) {
-                first_by_page.push(posting);
+                directory.push(&mut file, &posting.to_bytes())?;
             }
             if posting.hash().is_filtered() {
-                filter.add(posting.hash());
+                while written_lines < bloom::line_of(posting.hash(), lines) {
+                    filter.push(&mut file, &std::mem::replace(&mut line, [0; LINE_BYTES]))?;
+                    written_lines += 1;
+                }
+                bloom::add_to_line(&mut line, posting.hash());
             }
-            pages.push(&posting.to_bytes())?;
         }
-        pages.end_page()?;
-        first_by_page.iter().try_for_each(|posting| pages.push(&posting.to_bytes()))?;
-        pages.end_page()?;
-        (0..filter.len()).try_for_each(|number| pages.push(filter.line(number).as_flattened()))?;
-        pages.end_page()?;
-        pages.file.finish()?;
-        Ok(Self { file: Lock(File::open(path)?), head, first_by_page, filter: filter.into() })
+        for _ in written_lines..lines {
+            filter.push(&mut file, &std::mem::replace(&mut line, [0; LINE_BYTES]))?;
+        }
+        [first_page, postings, directory, filter].iter_mut().try_for_each(|pages| pages.flush(&mut file))?;
+        file.finish()?;
+        Self::open(&path, settings)
     }
 
     pub(super) fn first_row(&self) -> u64 {
@@ -157,17 +199,44 @@ impl SortedFile {
         self.head.merges
     }
 
-    pub(super) fn filter(&self) -> &Arc<BloomFilter> {
-        &self.filter
+    /// Returns the Bloom filter, if it is in memory.
+    pub(super) fn filter(&self) -> Option<&Arc<BloomFilter>> {
+        Some(&self.resident.as_ref()?.filter)
+    }
+
+    /// Returns false if the file certainly lacks a filtered key.
+    fn may_have(&self, hash: KeyHash) -> io::Result<bool> {
+        if let Some(filter) = self.filter() {
+            return Ok(filter.may_have(hash));
+        }
+        let line = read_item(&self.file, self.head.filter_page(), bloom::line_of(hash, self.head.filter_lines()))?;
+        Ok(bloom::line_may_have(&line, hash))
+    }
+
+    /// Returns the number of pages that begin below a posting.
+    fn pages_before(&self, end: Posting) -> io::Result<usize> {
+        if let Some(resident) = &self.resident {
+            return Ok(resident.directory.partition_point(|first| *first < end));
+        }
+        let mut low = 0;
+        let mut high = self.head.pages();
+        while low < high {
+            let middle = low.midpoint(high);
+            match Posting::from_bytes(&read_item(&self.file, self.head.directory_page(), middle)?) < end {
+                true => low = middle + 1,
+                false => high = middle,
+            }
+        }
+        Ok(low)
     }
 
     /// Visits the positions before `end` with a hash, the newest first.
     pub(super) fn search(&self, hash: KeyHash, end: u64, visit: &mut dyn FnMut(u64) -> Searched) -> Searched {
-        if end <= self.first_row() || hash.is_filtered() && !self.filter.may_have(hash) {
+        if end <= self.first_row() || hash.is_filtered() && !self.may_have(hash)? {
             return Ok(ControlFlow::Continue(()));
         }
         let end = Posting::new(hash, end);
-        for page in (0..self.first_by_page.partition_point(|first| *first < end)).rev() {
+        for page in (0..self.pages_before(end)?).rev() {
             for posting in self.postings_of(page, 1)?.into_iter().rev().skip_while(|posting| *posting >= end) {
                 if posting.hash() != hash {
                     return Ok(ControlFlow::Continue(()));
@@ -209,65 +278,4 @@ impl PostingReader<'_> {
         }
         Ok(self.ahead.pop().unwrap_or(Posting(u128::MAX)))
     }
-}
-
-struct PageWriter {
-    file: NewFile,
-    page: Vec<u8>,
-    number: usize,
-}
-
-impl PageWriter {
-    /// Appends an item. It begins a page if the current one has no room for it.
-    #[inline]
-    fn push(&mut self, item: &[u8]) -> io::Result<()> {
-        if self.page.len() + item.len() > CONTENT_BYTES {
-            self.end_page()?;
-        }
-        self.page.extend_from_slice(item);
-        Ok(())
-    }
-
-    fn end_page(&mut self) -> io::Result<()> {
-        if !self.page.is_empty() {
-            self.page.resize(CONTENT_BYTES, 0);
-            self.page.extend(checksum(self.number, &self.page));
-            self.file.append(&self.page)?;
-            self.page.clear();
-            self.number += 1;
-        }
-        Ok(())
-    }
-}
-
-/// Passes `count` items of `N` bytes to `take`, with their numbers. Returns the page after them.
-fn read_items<const N: usize>(
-    file: &Lock,
-    first_page: usize,
-    count: usize,
-    mut take: impl FnMut(usize, &[u8; N]),
-) -> io::Result<usize> {
-    let end = first_page + count.div_ceil(CONTENT_BYTES / N);
-    let mut numbers = 0..count;
-    for first in (first_page..end).step_by(READ_PAGES) {
-        for page in read_pages(file, first..end.min(first + READ_PAGES))?.chunks(PAGE_BYTES) {
-            let items = page[..CONTENT_BYTES].as_chunks().0;
-            items.iter().zip(&mut numbers).for_each(|(item, number)| take(number, item));
-        }
-    }
-    Ok(end)
-}
-
-fn read_pages(file: &Lock, pages: Range<usize>) -> io::Result<Vec<u8>> {
-    let mut bytes = vec![0; pages.len() * PAGE_BYTES];
-    file.read(pages.start as u64 * PAGE_BYTES as u64, &mut bytes)?;
-    let is_intact = |(number, page): (usize, &[u8])| checksum(number, &page[..CONTENT_BYTES]) == page[CONTENT_BYTES..];
-    match pages.zip(bytes.chunks(PAGE_BYTES)).all(is_intact) {
-        true => Ok(bytes),
-        false => Err(io::Error::new(ErrorKind::InvalidData, "a file of its keys is damaged")),
-    }
-}
-
-fn checksum(page: usize, content: &[u8]) -> [u8; 4] {
-    (xxh3_64_with_seed(content, FORMAT << 56 | page as u64) as u32).to_le_bytes()
 }

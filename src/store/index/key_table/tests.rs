@@ -51,7 +51,7 @@ fn assert_matches(table: &KeyTable, model: &Model) {
     let filters = table.filters();
     for (number, (hash, positions)) in model.iter().enumerate() {
         let key = KeyHash(*hash);
-        assert!(!key.is_filtered() || filters.iter().any(|filter| filter.may_have(key)));
+        assert!(!key.is_filtered() || filters.as_ref().is_none_or(|all| all.iter().any(|filter| filter.may_have(key))));
         if number % 7 == 0 || positions.len() > 1 {
             assert_eq!(table.positions(*hash, u64::MAX).unwrap(), *positions);
             let half = positions.len() / 2;
@@ -68,7 +68,7 @@ fn new_table() -> (tempfile::TempDir, KeyTable) {
 }
 
 fn file_names(table: &KeyTable) -> Vec<String> {
-    let files = sorted_file::list(&table.rows_path);
+    let files = sorted_file::list(&table.settings.rows_path);
     files.map(|(_, path)| path.file_name().unwrap().to_str().unwrap().replace("index.keys-", "")).collect()
 }
 
@@ -91,18 +91,36 @@ fn a_start_deletes_files_that_are_unfinished_merged_or_of_other_rows() {
     fill(&mut table, 7);
     table.finish_all();
     for left_over in ["0-700", "700-1400", "0-4900.new"] {
-        fs::write(path_of(&table.rows_path, &format!("keys-{left_over}")), "").unwrap();
+        fs::write(path_of(&table.settings.rows_path, &format!("keys-{left_over}")), "").unwrap();
     }
     table.reopen(|seal| seal.end != 4_200);
     assert_eq!((table.covered_rows(), file_names(&table)), (3_500, ["0-2800", "2800-3500"].map(String::from).to_vec()));
 }
 
 #[test]
-fn a_flipped_bit_never_hides_a_key() {
+fn large_files_keep_nothing_in_memory_and_all_their_keys_are_found() {
     let (_directory, mut table) = new_table();
+    table.settings.resident_bytes_max = 4_096;
+    let model = fill(&mut table, 21);
+    table.finish_all();
+    let in_memory: Vec<_> = table.files.iter().map(|file| file.filter().is_some()).collect();
+    assert_eq!(in_memory, [false, true, true]);
+    assert!(table.filters().is_none(), "the others do not prove that a key is new");
+    assert_matches(&table, &model);
+    assert!(table.positions(KeyHash::filtered(1).0, u64::MAX).unwrap().is_empty());
+}
+
+#[test]
+fn a_flipped_bit_never_hides_a_key() {
+    [RESIDENT_BYTES_MAX, 0].into_iter().for_each(assert_damage_is_noticed);
+}
+
+fn assert_damage_is_noticed(resident_bytes_max: usize) {
+    let (_directory, mut table) = new_table();
+    table.settings.resident_bytes_max = resident_bytes_max;
     let model = fill(&mut table, 1);
     table.finish_all();
-    let path = path_of(&table.rows_path, "keys-0-700");
+    let path = path_of(&table.settings.rows_path, "keys-0-700");
     let whole = fs::read(&path).unwrap();
     for offset in (5..whole.len()).step_by(4_096) {
         let mut bytes = whole.clone();
@@ -125,7 +143,7 @@ fn a_flipped_bit_never_hides_a_key() {
 #[test]
 fn keys_stay_in_memory_until_their_file_can_be_written() {
     let (_directory, mut table) = new_table();
-    let obstacle = path_of(&table.rows_path, "keys-0-700.new");
+    let obstacle = path_of(&table.settings.rows_path, "keys-0-700.new");
     fs::create_dir(&obstacle).unwrap();
     let model = fill(&mut table, 4);
     table.finish_all();
