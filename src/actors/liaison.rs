@@ -1,7 +1,7 @@
 //! The Liaison, which connects *shops* (sites without a vote) with the voters. At a shop it asks a voter for
 //! settlements, and at a voter it serves the shops. Only a bank with named voters has this role.
 //!
-//! The rules D1 and D2 are in [`Liaison`]; this actor adds the timers. It writes nothing. At a voter it waits on the
+//! The rules D1, D2 and D9 are in [`Liaison`]; this actor adds the timers. It writes nothing. At a voter it waits on the
 //! Ledger and the Proposer.
 
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use super::links::LinkPort;
 use super::message::{ROLE_MAILBOX, Stop};
 use super::neighbours::Neighbours;
 use crate::ledger::Voters;
-use crate::paxos::liaison::{Liaison, LiaisonTimer, RelayedSite, ShopMessage};
+use crate::paxos::liaison::{BEAT, Liaison, LiaisonTimer, RelayedSite, ShopMessage};
 use crate::paxos::roles::{RoleStep, ToLiaison};
 use crate::types::{Epoch, Height, NodeId};
 
@@ -93,6 +93,7 @@ impl LiaisonActor {
             // SETTLE and PREPARE are one round trip, PROMISE and SETTLED another.
             LiaisonTimer::Repeat => self.repeat.max(2 * self.distances.majority_answers_within()),
             LiaisonTimer::Poll => POLL_INTERVAL,
+            LiaisonTimer::Beat => BEAT,
             LiaisonTimer::Publish => PUBLISH_DELAY.max(PUBLISH_DELAY_PER_SHOP * self.core.shops_on()),
         };
         let handle = ctx.run_later(delay, move |actor, ctx| {

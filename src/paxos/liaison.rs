@@ -1,5 +1,6 @@
 //! The liaison between shops and voters. A *shop* is a site without a vote. It may have links to the voters only, so a
-//! voter collects the logs for it, passes its requests for money on, and tells it which sites are on. Rules D1 and D2.
+//! voter collects the logs for it, passes its requests for money on, and tells it which sites are on. Rules D1, D2
+//! and D9.
 //!
 //! - [`Liaison::handle`] and [`Liaison::on_timer`] return messages for other roles, and timers to start.
 //! - [`ShopMessage`]: all that the two sides tell each other.
@@ -19,9 +20,14 @@ pub use view::RelayedSite;
 use voter::VoterSide;
 pub use voter::is_for_shop;
 
+use std::time::Duration;
+
 use super::roles::{RoleMessage, RoleStep, ToLiaison};
 use crate::ledger::Bank;
 use crate::types::{Ballot, Epoch, NodeId};
+
+/// Time for which a voter gathers the shops whose entries nobody waits for, so that these share a block (D9).
+pub(crate) const BEAT: Duration = Duration::from_millis(1_700);
 
 /// A timer of the liaison. A new timer replaces the previous one of the same kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -32,6 +38,8 @@ pub enum LiaisonTimer {
     Poll,
     /// Time in which a voter gathers changes for one ROSTER.
     Publish,
+    /// Time in which a voter gathers shops for one block.
+    Beat,
 }
 
 /// State of the liaison.
@@ -82,6 +90,7 @@ impl Liaison {
             (Side::Shop(shop), LiaisonTimer::Repeat) => shop.on_silence(),
             (Side::Shop(shop), LiaisonTimer::Poll) => shop.view.poll(),
             (Side::Voter(voter), LiaisonTimer::Publish) => voter.roster.publish(),
+            (Side::Voter(voter), LiaisonTimer::Beat) => voter.on_beat(),
             _ => Vec::new(),
         }
     }

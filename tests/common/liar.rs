@@ -112,7 +112,14 @@ impl Liar {
             ShopMessage::Settle(Settle { number, only: self.any([None, Some(bank.nodes().collect())]) }),
             ShopMessage::Settled(Settled { number, height: Height(u64::MAX), not_heard: None }),
             ShopMessage::RosterRequest { has: Some(number) },
-            ShopMessage::Roster(Roster { version: number, since: 0, has_majority: false, sites: [].into() }),
+            ShopMessage::Routine {},
+            ShopMessage::Roster(Roster {
+                version: number,
+                since: 0,
+                has_majority: false,
+                has_beat: true,
+                sites: [].into(),
+            }),
             ShopMessage::Allowance(AllowanceNotice {
                 is_held: true,
                 last_seq: Seq(0),

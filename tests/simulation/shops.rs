@@ -1,4 +1,4 @@
-//! Shops that have links only to the voters, which settle for them (D1, D2).
+//! Shops that have links only to the voters, which settle for them (D1, D2, D9).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -121,5 +121,37 @@ fn d2_each_idle_shop_costs_the_same_messages_and_its_arrival_restarts_no_other_n
             assert!(sent.abs_diff(expected) <= 2 + shops, "{sent} messages with {shops} shops");
         }
         assert_eq!(epochs(&bank), before);
+    });
+}
+
+#[test]
+fn d9_sales_that_nobody_waits_for_share_blocks_and_are_settled_within_two_seconds() {
+    simulate(async {
+        let shops = ["east", "mall", "north", "port", "south", "west"].map(node);
+        let bank = chain_of(&shops, 1).await;
+        let height = |bank: &Shops| bank.0.record.borrow().chain.tip().height().0;
+        let entries = |bank: &Shops| bank.0.record.borrow().chain.tip().entries();
+        // The first lines are short, and the others as long as those between cities.
+        for delay_max in [1, 40].map(Duration::from_millis) {
+            bank.0.set(Set::NetworkQuality(NetworkQuality { delay_max, ..NetworkQuality::CALM })).await;
+            sleep(Duration::from_secs(3)).await;
+            let height_before = height(&bank);
+            let entries_before = entries(&bank);
+            // This is about the pace of 250 shops.
+            for (sales, shop) in (0..36_u64).zip(shops.into_iter().cycle()) {
+                pay(&bank, shop, node("A"), 1).await.unwrap();
+                sleep(Duration::from_millis(500)).await;
+                assert!(entries(&bank) - entries_before >= sales.saturating_sub(2), "sale {sales} finds older ones");
+            }
+            sleep(Duration::from_millis(1_500)).await;
+            assert_eq!(entries(&bank) - entries_before, 36);
+            let blocks = height(&bank) - height_before;
+            assert!(blocks <= 12, "{blocks} blocks for 36 sales");
+        }
+        pay(&bank, shops[0], node("A"), 1).await.unwrap();
+        sleep(Duration::from_millis(300)).await;
+        let took = bank.settle(AccountId::of_node(shops[0]), AccountId::of_node(node("A")), 1).await;
+        assert!(took < Duration::from_millis(500), "a client that waits has waited for the beat: {took:?}");
+        bank.0.assert_no_violation();
     });
 }

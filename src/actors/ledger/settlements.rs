@@ -1,7 +1,8 @@
 //! Decides when the Ledger asks for a settlement.
 //!
 //! Such a request may be deferred until applied blocks are written, or until clients that were just answered have sent
-//! their next payments (`far.rs`). An entry that has been in the log for too long starts a settlement, too.
+//! their next payments (`far.rs`). An entry that has been in the log for too long starts a settlement, too
+//! (`pace.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,10 +10,11 @@ use std::time::Duration;
 use actix::{AsyncContext as _, Context};
 use tokio::time::Instant;
 
-use super::LedgerActor;
 use super::far::Far;
+use super::{LedgerActor, pace};
 use crate::actors::message::RoleMessage;
 use crate::actors::neighbours::Neighbours;
+use crate::ledger::home::Demand;
 use crate::ledger::{ArrivalNumber, BLOCKS_AHEAD_MAX, Home};
 use crate::types::Seq;
 
@@ -30,6 +32,8 @@ pub(super) struct Settlements {
     age_max: Option<Duration>,
     is_age_timer_running: bool,
     oldest: Option<OldestEntry>,
+    /// The last entry for which a shop has set a timer to ask for the beat.
+    beat_for: Option<Seq>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,6 +67,7 @@ impl Settlements {
             age_max,
             is_age_timer_running: false,
             oldest: None,
+            beat_for: None,
         }
     }
 
@@ -104,7 +109,13 @@ impl Settlements {
         if std::mem::replace(&mut self.is_age_timer_running, true) {
             return None;
         }
-        Some(AgeTimer { seq, delay: self.far.settles_after(age_max.saturating_sub(since.elapsed())) })
+        let left = age_max.saturating_sub(since.elapsed());
+        Some(AgeTimer { seq, delay: if self.age_for_beat().is_some() { left } else { self.far.settles_after(left) } })
+    }
+
+    /// Returns the age at which this node asks for the beat, if it is a shop whose entries can wait for one.
+    fn age_for_beat(&self) -> Option<Duration> {
+        self.age_max.filter(|_| self.delegates).and_then(pace::age_for_beat)
     }
 
     /// Returns true if the entry `seq`, whose timer has ended, is still unsettled. Otherwise later entries get a timer
@@ -147,6 +158,20 @@ impl LedgerActor {
             Some(effects) => self.run(effects, ctx),
             None => self.settlements.request(&self.core, all_logs_for),
         }
+    }
+
+    /// Has a shop ask for the beat, once for each entry that stays the first of its log.
+    pub(super) fn watch_beat(&mut self, ctx: &mut Context<Self>) {
+        let Some(age) = self.settlements.age_for_beat().filter(|_| self.core.log().len() > 0) else { return };
+        let seq = self.core.log_first();
+        if self.settlements.beat_for.replace(seq) == Some(seq) {
+            return;
+        }
+        ctx.run_later(age, move |actor, _| {
+            if actor.core.log_first() == seq && actor.core.demand(None).is_some() {
+                actor.neighbours.send(RoleMessage::Delegate(Demand::Routine));
+            }
+        });
     }
 
     /// Keeps a timer running while the log has entries, so that a settlement starts when the oldest one reaches its

@@ -53,7 +53,7 @@ impl Link {
         let deliver = |message| vec![act(LinkAction::DeliverShop(message))];
         match message {
             ShopMessage::Pull(pull) => deliver(ShopMessage::Pull(Pull { by: self.peer, ..pull })),
-            ShopMessage::Settle(_) | ShopMessage::RosterRequest { .. } => deliver(message),
+            ShopMessage::Settle(_) | ShopMessage::Routine {} | ShopMessage::RosterRequest { .. } => deliver(message),
             ShopMessage::Settled(_) | ShopMessage::Roster(_) | ShopMessage::Allowance(_) => {
                 self.refuse_limited("message of voters")
             }

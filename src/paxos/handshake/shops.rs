@@ -31,6 +31,7 @@ impl Link {
             ShopMessage::Settle(settle) => settle.number.epoch == epoch,
             ShopMessage::Roster(roster) => roster.version.epoch == epoch,
             ShopMessage::Settled(_)
+            | ShopMessage::Routine {}
             | ShopMessage::Pull(_)
             | ShopMessage::RosterRequest { .. }
             | ShopMessage::Allowance(_) => true,

@@ -22,6 +22,9 @@ pub enum ShopMessage {
     Settle(Settle),
     /// From a voter: answers SETTLE.
     Settled(Settled),
+    /// From a shop: asks to have its log collected on the next beat. There is no answer. Only a voter whose roster says
+    /// `has_beat` knows this message.
+    Routine {},
     /// Asks another site for money.
     Pull(Pull),
     /// Asks for the changes of the roster, unless the sender has its newest version.
@@ -76,6 +79,9 @@ pub struct Roster {
     pub since: u64,
     /// True if the sender and the voters to which it has links are a majority.
     pub has_majority: bool,
+    /// True if the sender takes ROUTINE, which releases up to 0.7.0 do not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_beat: bool,
     pub sites: BTreeMap<NodeId, SiteState>,
 }
 

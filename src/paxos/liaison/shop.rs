@@ -1,7 +1,8 @@
 //! The liaison of a *shop*, a site without a vote. It has a voter settle in its place, and waits for one settlement at
-//! a time (D1). There are three ways, from the cheapest on:
+//! a time (D1). There are four ways, from the cheapest on:
 //!
-//! - If only the shop's own entries wait, it *offers* its log to the voter that has the ballot.
+//! - If nobody waits, it sends ROUTINE. The voter collects the logs of all such shops on one *beat* (D9).
+//! - If a client waits only for the shop's own entries, it *offers* its log to the voter that has the ballot.
 //! - If an order lacks money, the shop asks other sites for it (PULL). Its SETTLE then names these *givers*, and the
 //!   voter collects only their logs.
 //! - Before an order is refused, SETTLE asks for the logs of all nodes.
@@ -146,10 +147,15 @@ impl ShopSide {
             return Vec::new();
         }
         // Voters of earlier releases do not know SETTLE, so this shop's own proposer settles.
-        if self.view.has_only_old_voters() {
+        if self.view.has_only_old_voters() && demand != Demand::Routine {
             return vec![RoleStep::Send(RoleMessage::Settle(demand.last()))];
         }
         match demand {
+            // The shop does not wait for the beat. If that fails, the age of the log leads to another demand.
+            Demand::Routine => {
+                let voter = self.contact().filter(|voter| self.view.has_beat(*voter));
+                voter.map(|voter| send(voter, ShopMessage::Routine {})).into_iter().collect()
+            }
             Demand::OwnLog => self.offer().unwrap_or_else(|| self.ask(None)),
             Demand::Money { oldest, last } => {
                 // If asking only the givers has not helped the oldest order, it needs all logs, to be refused.

@@ -54,6 +54,10 @@ impl ShopView {
         self.has_useful_link(voter) && !self.without_settle.contains(&voter) && self.held_by.is_empty()
     }
 
+    pub(super) fn has_beat(&self, voter: NodeId) -> bool {
+        self.rosters.get(&voter).is_some_and(|roster| roster.has_beat)
+    }
+
     /// Returns true if only voters of earlier releases are left, with which a shop must propose by itself.
     pub(super) fn has_only_old_voters(&self) -> bool {
         self.serving_voters(self.me).next().is_none()

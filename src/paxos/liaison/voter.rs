@@ -2,12 +2,12 @@
 //! block (D1), and PULL to ask another site for money (D2).
 //!
 //! A SETTLE for all logs waits in the ledger, like a client that asks for a settlement. So R9 holds for its answer, and
-//! one collection answers all that wait.
+//! one collection answers all that wait. Shops that send ROUTINE wait for the next *beat*, and share its block (D9).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::roster::OwnRoster;
-use super::{Pull, Serial, Settle, Settled, ShopMessage, Steps, send};
+use super::{LiaisonTimer, Pull, Serial, Settle, Settled, ShopMessage, Steps, send};
 use crate::ledger::{Bank, Ticket};
 use crate::paxos::roles::{RoleMessage, RoleStep, ToLiaison};
 use crate::types::{Epoch, Height, NodeId};
@@ -16,6 +16,9 @@ use crate::types::{Epoch, Height, NodeId};
 /// batches count from 1.
 const SHOP_INDEX: u32 = u32::MAX;
 
+/// The ticket of the collection on a beat. No SETTLE has it, so its end is reported to nobody.
+const BEAT_TICKET: Ticket = Ticket { batch: u64::MAX, index: SHOP_INDEX };
+
 /// Returns true if the liaison waits for a collection with this ticket, and no client.
 pub fn is_for_shop(ticket: Ticket) -> bool {
     ticket.batch > 0 && ticket.index == SHOP_INDEX
@@ -23,11 +26,14 @@ pub fn is_for_shop(ticket: Ticket) -> bool {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct VoterSide {
+    me: NodeId,
     pub(super) roster: OwnRoster,
     /// The heir of each node that has left.
     heirs: BTreeMap<NodeId, NodeId>,
     by_shop: BTreeMap<NodeId, LastSettle>,
     last_batch: u64,
+    /// The shops that wait for the beat. `None` while its timer does not run.
+    routine: Option<BTreeSet<NodeId>>,
 }
 
 /// The last SETTLE of a shop.
@@ -41,13 +47,15 @@ struct LastSettle {
 impl VoterSide {
     pub(super) fn new(me: NodeId, epoch: Epoch, bank: &Bank, is_admitted: bool) -> Self {
         let heirs = bank.members().heirs().iter().map(|(node, heir)| (*node, heir.node)).collect();
-        Self { roster: OwnRoster::new(me, epoch, bank, is_admitted), heirs, by_shop: BTreeMap::new(), last_batch: 0 }
+        let roster = OwnRoster::new(me, epoch, bank, is_admitted);
+        Self { me, roster, heirs, by_shop: BTreeMap::new(), last_batch: 0, routine: None }
     }
 
     pub(super) fn handle(&mut self, message: ToLiaison) -> Steps {
         match message {
             ToLiaison::Delivered(from, _) if !self.roster.is_member(from) => Vec::new(),
             ToLiaison::Delivered(shop, ShopMessage::Settle(settle)) => self.on_settle(shop, settle),
+            ToLiaison::Delivered(shop, ShopMessage::Routine {}) => self.on_routine(shop),
             ToLiaison::Delivered(shop, ShopMessage::Pull(pull)) => self.pass_on(shop, pull),
             ToLiaison::Delivered(shop, ShopMessage::RosterRequest { has }) => self.roster.on_request(shop, has),
             ToLiaison::CollectedFor(ticket, height, not_heard) => self.answer(ticket, height, not_heard),
@@ -84,6 +92,20 @@ impl VoterSide {
         steps
     }
 
+    /// Adds a shop to the next beat. The first one starts its timer, so an idle bank has no beat.
+    fn on_routine(&mut self, shop: NodeId) -> Steps {
+        let is_first = self.routine.is_none();
+        self.routine.get_or_insert_default().insert(shop);
+        is_first.then_some(RoleStep::Own(LiaisonTimer::Beat)).into_iter().collect()
+    }
+
+    /// Collects the logs of the shops that wait for the beat.
+    pub(super) fn on_beat(&mut self) -> Steps {
+        let Some(shops) = self.routine.take().filter(|shops| !shops.is_empty()) else { return Vec::new() };
+        // The voter asks in its own name, so that it replaces the request of no shop.
+        vec![RoleStep::Send(RoleMessage::Gather { ticket: BEAT_TICKET, shop: self.me, givers: shops })]
+    }
+
     fn answer(&mut self, ticket: Ticket, height: Height, not_heard: Option<BTreeSet<NodeId>>) -> Steps {
         let Some((shop, last)) = self.by_shop.iter_mut().find(|(_, last)| last.ticket == ticket) else {
             return Vec::new();
@@ -92,8 +114,9 @@ impl VoterSide {
         vec![send(*shop, ShopMessage::Settled(answer.clone()))]
     }
 
-    /// Forgets the last SETTLE of a shop, and stops waiting for its collection.
+    /// Forgets the last SETTLE and ROUTINE of a shop, and stops waiting for its collection.
     fn forget(&mut self, shop: NodeId) -> Steps {
+        self.routine.iter_mut().for_each(|shops| _ = shops.remove(&shop));
         let unanswered = self.by_shop.remove(&shop).filter(|last| last.answer.is_none());
         unanswered.map(|last| RoleStep::Send(RoleMessage::StopCollectingFor(last.ticket))).into_iter().collect()
     }
@@ -103,5 +126,27 @@ impl VoterSide {
         let home_of = |named_home: NodeId| *self.heirs.get(&named_home).unwrap_or(&named_home);
         lacks.retain(|lack| home_of(lack.to.home()) == shop);
         vec![send(giver, ShopMessage::Pull(Pull { by: shop, giver, lacks }))]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::testing::{bank, node};
+
+    #[test]
+    fn d9_routine_requests_share_one_collection_and_an_urgent_one_replaces_its_own() {
+        let epoch = Epoch { number: 1, token: 7 };
+        let mut voter = VoterSide::new(node("A"), epoch, &bank(&[]), true);
+        let mut receive = |shop, message| voter.handle(ToLiaison::Delivered(node(shop), message));
+        assert_eq!(receive("B", ShopMessage::Routine {}), [RoleStep::Own(LiaisonTimer::Beat)]);
+        assert_eq!(receive("C", ShopMessage::Routine {}), []);
+        assert_eq!(receive("stranger", ShopMessage::Routine {}), []);
+        let settle = Settle { number: Serial { epoch, count: 1 }, only: Some(BTreeSet::new()) };
+        assert!(matches!(receive("B", ShopMessage::Settle(settle))[..], [RoleStep::Send(RoleMessage::Gather { .. })]));
+        let gather = RoleMessage::Gather { ticket: BEAT_TICKET, shop: node("A"), givers: [node("C")].into() };
+        assert_eq!(voter.on_beat(), [RoleStep::Send(gather)]);
+        assert_eq!(voter.handle(ToLiaison::CollectedFor(BEAT_TICKET, Height(1), None)), []);
+        assert_eq!(voter.on_beat(), []);
     }
 }

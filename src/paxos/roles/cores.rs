@@ -17,6 +17,7 @@ use crate::types::{Ballot, Height, NodeId};
 /// An action of a core, as its caller performs it.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "most steps are messages, and none is stored")]
+#[cfg_attr(test, derive(PartialEq))]
 pub enum RoleStep<T> {
     /// A message for other roles.
     Send(RoleMessage),

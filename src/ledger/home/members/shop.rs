@@ -15,6 +15,8 @@ use crate::types::NodeId;
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Demand {
+    /// Nobody waits, so the log can share a block with those of other shops (D9). This demand gets no answer.
+    Routine,
     /// No request waits for another node.
     OwnLog,
     /// The orders from `oldest` to `last` wait for money that the chain shows at sites that are on.
@@ -27,7 +29,7 @@ impl Demand {
     /// Returns the content of the [`HomeAction::Settle`] for which this stands.
     pub fn last(self) -> Option<ArrivalNumber> {
         match self {
-            Self::OwnLog => None,
+            Self::Routine | Self::OwnLog => None,
             Self::Money { last, .. } | Self::AllLogs(last) => Some(last),
         }
     }
