@@ -6,13 +6,14 @@
 //! - [`WhenHalted`] and [`Serve`] subscribe to the node's halt.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use actix::{Actor, Context, Handler, Message as ActixMessage, Recipient};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 pub(crate) use absences::{Absences, BacklogsKnown, FloatsHeard, ReadPeerFloats, ReadSiteNews, SiteClosed, SiteEvent};
-use room::Room;
+pub(crate) use room::Room;
 pub(crate) use shops::{BankGrown, Relayed, WhenGrown};
 pub(crate) use status::Remark;
 pub(crate) use stores::ReturnShown;
@@ -264,10 +265,10 @@ impl Board {
         Self { no_new_bank, ..self }
     }
 
-    /// Adds a warning to the status if the disk of the store fills up.
+    /// Adds a warning to the status if the disk or the memory of the store fills up.
     #[must_use]
-    pub(crate) fn with_room(self, room: Option<watch::Receiver<Option<u64>>>) -> Self {
-        Self { room: Room(room), ..self }
+    pub(crate) fn with_room(self, room: Room) -> Self {
+        Self { room, ..self }
     }
 
     /// Adds a warning to the status if the node has no index.

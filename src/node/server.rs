@@ -17,9 +17,9 @@ use super::monitor::Monitor;
 use super::reporter::Reporter;
 use super::{Node, NodeConfig, NotRunning, Others, Seams};
 use crate::actors::board::{
-    Absences, BankSummary, HadLink, ReadStatus, Remark, Serve, TimeKeeper, WhenGrown, WhenHalted,
+    Absences, BankSummary, HadLink, ReadStatus, Remark, Room, Serve, TimeKeeper, WhenGrown, WhenHalted,
 };
-use crate::actors::client_connection::{OwnClient, Service};
+use crate::actors::client_connection::{ChainSearches, OwnClient, Service};
 use crate::actors::counts::{CountWith, Counts};
 use crate::actors::index::{Feed, IndexActor, IndexHealth, IndexPort};
 use crate::actors::ledger::{KeepOrdinary, OpenShop, ReadUndrained, ShareTime};
@@ -82,6 +82,8 @@ pub struct MoreListeners {
     pub access: Option<Access>,
     /// The current number of free bytes on the disk of the store.
     pub room: Option<watch::Receiver<Option<u64>>>,
+    /// The number of free bytes below which the status warns.
+    pub(crate) little_room: Option<watch::Receiver<u64>>,
     /// The floats out of which the node advances money while it is cut off, one for each unit (A5).
     pub floats: Vec<Float>,
     /// The names of the accounts whose money stays at a site without a vote when it is drained, such as `cash` (V8).
@@ -149,7 +151,7 @@ impl Server {
         let index_health = index.as_ref().ok().map(IndexActor::health);
         let filter = index.as_ref().map(IndexActor::filter).unwrap_or_default();
         let index = index.map(IndexActor::start);
-        let board = new_board(&node, store.describe(), &addresses, &more)
+        let board = new_board(&node, &*store, &addresses, &more)
             .with_settings(Some(peers_at.clone()), peers.is_empty() && !more.others.no_new_bank)
             .with_missing_index(index_place.warning.clone());
         let absences =
@@ -453,10 +455,10 @@ impl LocalAddresses {
 }
 
 /// Returns the Board of a node, with the settings that its status shows.
-fn new_board(node: &NodeConfig, store: String, addresses: &LocalAddresses, more: &MoreListeners) -> Board {
-    Board::new(node.id, node.genesis.nodes(), store, node.client_address.clone())
+fn new_board(node: &NodeConfig, store: &dyn Store, addresses: &LocalAddresses, more: &MoreListeners) -> Board {
+    Board::new(node.id, node.genesis.nodes(), store.describe(), node.client_address.clone())
         .with_access(more.access.clone(), addresses.is_reachable())
-        .with_room(more.room.clone())
+        .with_room(Room { free: more.room.clone(), little: more.little_room.clone(), memory: store.memory_warning() })
         .with_no_new_bank(more.others.no_new_bank)
 }
 

@@ -245,6 +245,12 @@ pub trait Store: Send {
         DamagedBlocks::default()
     }
 
+    /// Returns a warning that is set while the store's memory fills up, if that memory can have a limit.
+    #[doc(hidden)]
+    fn memory_warning(&self) -> Option<tokio::sync::watch::Receiver<Option<String>>> {
+        None
+    }
+
     /// Returns the path for a file that is computed from the chain, and can be deleted at any time.
     ///
     /// # Errors

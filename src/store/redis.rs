@@ -25,6 +25,8 @@
 use std::collections::BTreeMap;
 
 use ::redis::Value;
+use tokio::sync::watch;
+use tracing::warn;
 
 use super::check::{conflict, encode_epoch, epoch_after, other_epoch, other_head};
 use super::{STORE_WAIT, Store, StoreError, Stream, Write, field};
@@ -88,6 +90,8 @@ pub struct RedisStore {
     replicas: u8,
     /// The replicas and subscribers of the server at the last check.
     watchers: Watchers,
+    /// Set while the memory of the server fills up.
+    memory_warning: watch::Sender<Option<String>>,
 }
 
 impl RedisStore {
@@ -122,6 +126,7 @@ impl RedisStore {
             is_read_only,
             replicas: 0,
             watchers: Watchers::default(),
+            memory_warning: watch::Sender::new(None),
         };
         let mut connection = store.new_connection()?;
         connection.check_log_persists(&store.address, &mut store.warned)?;
@@ -280,7 +285,10 @@ impl Store for RedisStore {
         // A new connection is always checked. If the check of an existing one fails, the connection is dropped, so that
         // the server is checked again before the next write.
         if let Some(mut connection) = self.connection.take() {
-            connection.check_again(&self.address, &mut self.warned)?;
+            let warning = connection.check_again(&self.address, &mut self.warned)?.warning();
+            if let (None, Some(warning)) = (self.memory_warning.send_replace(warning.clone()), warning) {
+                warn!("{}: {warning}", self.address);
+            }
             self.warn_of_failover(&mut connection)?;
             self.connection = Some(connection);
         }
@@ -366,6 +374,10 @@ impl Store for RedisStore {
             }
             _ => Err(self.invalid_reply(StoreError::Unknown)),
         }
+    }
+
+    fn memory_warning(&self) -> Option<watch::Receiver<Option<String>>> {
+        Some(self.memory_warning.subscribe())
     }
 
     fn describe(&self) -> String {

@@ -1,19 +1,29 @@
-//! Warnings in the node's status when the disk of its store fills up.
+//! Warnings in the node's status when the disk or the memory of its store fills up.
 
 use std::ops::Range;
 
 use tokio::sync::watch;
 
+use crate::actors::advice::join_reasons;
 use crate::store::room::{HARDLY_ANY_ROOM, LITTLE_ROOM};
 
-/// The number of free bytes on that disk, or `None` if nothing measures it.
+/// The measures of the room for a store. Each is `None` if nothing measures it.
 #[derive(Default)]
-pub(super) struct Room(pub(super) Option<watch::Receiver<Option<u64>>>);
+pub(crate) struct Room {
+    /// The number of free bytes on its disk.
+    pub(crate) free: Option<watch::Receiver<Option<u64>>>,
+    /// The number of free bytes below which the disk is filling up.
+    pub(crate) little: Option<watch::Receiver<u64>>,
+    /// The store's own warning about its memory.
+    pub(crate) memory: Option<watch::Receiver<Option<String>>>,
+}
 
 impl Room {
     /// Returns advice if little space is left.
     pub(super) fn low_space_warning(&self) -> Option<String> {
-        self.advice(HARDLY_ANY_ROOM..LITTLE_ROOM)
+        let little = self.little.as_ref().map_or(LITTLE_ROOM, |little| *little.borrow());
+        let memory = self.memory.as_ref().and_then(|warning| warning.borrow().clone());
+        join_reasons([self.advice(HARDLY_ANY_ROOM..little), memory])
     }
 
     /// Returns advice if hardly any space is left.
@@ -23,7 +33,7 @@ impl Room {
 
     /// Returns the warning if the number of free bytes is in this range.
     fn advice(&self, bytes: Range<u64>) -> Option<String> {
-        let left = self.0.as_ref().and_then(|room| *room.borrow()).filter(|left| bytes.contains(left))?;
+        let left = self.free.as_ref().and_then(|room| *room.borrow()).filter(|left| bytes.contains(left))?;
         let advice = "make room there, or the node will approve and settle nothing";
         Some(format!("the disk of its store is filling up, with {} MiB left: {advice}", left >> 20))
     }

@@ -1,3 +1,5 @@
+use tokio::sync::watch;
+
 use super::*;
 use crate::node::testing::{chain, genesis, node};
 use crate::types::Incarnation;

@@ -6,21 +6,31 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tracing::{debug, warn};
 
-use crate::store::room::{LITTLE_ROOM, free_bytes};
+use crate::store::room::{free_bytes, little_room_in};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Returns the free bytes, which are updated until the receiver is dropped.
-pub(super) fn watch_free_space(disk: PathBuf) -> watch::Receiver<Option<u64>> {
-    let (sender, room) = watch::channel(None);
+/// The free bytes on a disk, and the number below which it is filling up.
+pub(super) struct WatchedDisk {
+    pub(super) free: watch::Receiver<Option<u64>>,
+    pub(super) little: watch::Receiver<u64>,
+}
+
+/// Returns the figures of a disk, which are updated until they are dropped.
+pub(super) fn watch_free_space(disk: PathBuf) -> WatchedDisk {
+    let (sender, free) = watch::channel(None);
+    let (little_sender, little) = watch::channel(0);
     let poll = move || {
+        let mut was_low = false;
         while !sender.is_closed() {
-            let before = *sender.borrow();
             let now = free_bytes(&disk);
-            let is_low = |free: Option<u64>| free.is_some_and(|free| free < LITTLE_ROOM);
-            if is_low(now) && !is_low(before) {
+            let little = little_room_in(&disk);
+            let is_low = now.is_some_and(|free| free < little);
+            if is_low && !was_low {
                 warn!(free = now, "{} fills up: free some space there, or this node will stop", disk.display());
             }
+            was_low = is_low;
+            little_sender.send_replace(little);
             sender.send_replace(now);
             std::thread::park_timeout(CHECK_INTERVAL);
         }
@@ -28,5 +38,5 @@ pub(super) fn watch_free_space(disk: PathBuf) -> watch::Receiver<Option<u64>> {
     if let Err(error) = std::thread::Builder::new().name("room".to_owned()).spawn(poll) {
         debug!(%error, "cannot start the thread that watches the disk");
     }
-    room
+    WatchedDisk { free, little }
 }

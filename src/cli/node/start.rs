@@ -89,12 +89,14 @@ pub(super) async fn start(
         peers,
         network: NetworkTiming::default(),
     };
+    let disk = directory.clone().map(watch_free_space);
     let more = MoreListeners {
         peers: peer_listeners,
         clients: client_listeners,
         others,
         access: access.clone(),
-        room: directory.clone().map(watch_free_space),
+        little_room: disk.as_ref().map(|disk| disk.little.clone()),
+        room: disk.map(|disk| disk.free),
         floats: flags.floats,
         kept_names: flags.kept_names.into_iter().collect(),
         voter_addresses,

@@ -294,6 +294,10 @@ impl Store for ArchivedRedis {
         Ok(beside(path, ".index"))
     }
 
+    fn memory_warning(&self) -> Option<tokio::sync::watch::Receiver<Option<String>>> {
+        self.redis.memory_warning()
+    }
+
     fn describe(&self) -> String {
         self.redis.describe()
     }

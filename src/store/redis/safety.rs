@@ -58,6 +58,25 @@ pub struct RedisMemory {
     pub max: Option<u64>,
 }
 
+impl RedisMemory {
+    fn of(info: &Info<'_>) -> Self {
+        let number = |name| info.get(name).parse::<u64>().unwrap_or(0);
+        let used = number("used_memory").saturating_sub(number("mem_not_counted_for_evict"));
+        Self { used, max: Some(number("maxmemory")).filter(|max| *max > 0) }
+    }
+
+    /// Returns a warning with advice if less than a fifth of the memory is left.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let max = self.max.filter(|max| crate::store::room::is_nearly_full(self.used, *max))?;
+        Some(format!(
+            "the memory of the Redis is filling up, with {} MiB of {} MiB left: raise maxmemory there, or give its nodes an \
+             --archive",
+            max.saturating_sub(self.used) >> 20,
+            max >> 20
+        ))
+    }
+}
+
 impl RedisConnection {
     /// Checks the server of a new connection, and selects the database. `warned` is true once a warning about accepted
     /// unsafe settings was logged.
@@ -92,7 +111,7 @@ impl RedisConnection {
     }
 
     /// Checks the server again, because its settings can change while the connection is open.
-    pub(super) fn check_again(&mut self, address: &RedisAddress, warned: &mut bool) -> Result<(), StoreError> {
+    pub(super) fn check_again(&mut self, address: &RedisAddress, warned: &mut bool) -> Result<RedisMemory, StoreError> {
         let output = self.info(address)?;
         let info = Info::parse(&output);
         let last = &mut self.last_state;
@@ -105,7 +124,7 @@ impl RedisConnection {
             // The log may have been off in between, and the server may just be creating a new one.
             return Err(not_ready_error(address, "its settings were changed, and it is writing a new log", &info));
         }
-        self.check_settings(address, &info, warned)
+        self.check_settings(address, &info, warned).map(|()| RedisMemory::of(&info))
     }
 
     /// Makes a server with an old log write a new one, before the first write of this node.
@@ -362,10 +381,7 @@ impl RedisConnection {
         let mut command = ::redis::cmd("INFO");
         command.arg("memory");
         let info: String = self.query(command).map_err(|error| connection_error(address, &error))?;
-        let info = Info::parse(&info);
-        let number = |name| info.get(name).parse::<u64>().unwrap_or(0);
-        let used = number("used_memory").saturating_sub(number("mem_not_counted_for_evict"));
-        Ok(RedisMemory { used, max: Some(number("maxmemory")).filter(|max| *max > 0) })
+        Ok(RedisMemory::of(&Info::parse(&info)))
     }
 }
 

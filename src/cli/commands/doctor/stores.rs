@@ -127,7 +127,7 @@ fn check_redis_memory(subject: &str, address: &RedisAddress, findings: &mut Chec
                           themselves";
             findings.problem(subject, message, advice);
         }
-        Ok(_) => {}
+        Ok(memory) => memory.warning().into_iter().for_each(|warning| findings.warning(subject, warning, None)),
         Err(error) => findings.problem(subject, store_error_text(&error), None),
     }
 }
@@ -165,7 +165,7 @@ mod machine {
     use rustix::fs::{Access, access};
 
     use super::CheckResults;
-    use crate::store::room::{HARDLY_ANY_ROOM, LITTLE_ROOM, free_bytes};
+    use crate::store::room::{HARDLY_ANY_ROOM, free_bytes, little_room_in};
 
     pub(super) fn check_directory(subject: &str, directory: &Path, findings: &mut CheckResults) {
         if access(directory, Access::WRITE_OK | Access::EXEC_OK).is_err() {
@@ -174,7 +174,7 @@ mod machine {
         }
         check_permissions(subject, directory, findings);
         match free_bytes(directory) {
-            Some(bytes) => check_free_space(subject, bytes, findings),
+            Some(bytes) => check_free_space(subject, bytes, little_room_in(directory), findings),
             None => findings.warning(subject, "the free disk space cannot be determined", None),
         }
     }
@@ -187,13 +187,13 @@ mod machine {
         check_permissions(subject, file, findings);
     }
 
-    pub(super) fn check_free_space(subject: &str, bytes: u64, findings: &mut CheckResults) {
+    pub(super) fn check_free_space(subject: &str, bytes: u64, little: u64, findings: &mut CheckResults) {
         let message = format!("{} MiB of room on the disk", bytes >> 20);
         let less = |than: u64| format!("{message}, less than {} MiB", than >> 20);
         let advice = "make room: a node whose disk is full approves and settles nothing, until there is some again";
         match bytes {
             bytes if bytes < HARDLY_ANY_ROOM => findings.problem(subject, less(HARDLY_ANY_ROOM), advice),
-            bytes if bytes < LITTLE_ROOM => findings.warning(subject, less(LITTLE_ROOM), advice),
+            bytes if bytes < little => findings.warning(subject, less(little), advice),
             _ => findings.ok(subject, message),
         }
     }
@@ -249,7 +249,7 @@ mod tests {
     fn a_disk_that_is_nearly_full_is_a_warning_and_a_full_one_a_problem() {
         let mut findings = CheckResults::default();
         for bytes in [5 << 30, 500 << 20, 1 << 20] {
-            machine::check_free_space("redb:A", bytes, &mut findings);
+            machine::check_free_space("redb:A", bytes, 1 << 30, &mut findings);
         }
         assert_eq!(levels(&findings), [Level::Ok, Level::Warning, Level::Problem]);
         assert_eq!(findings.0[2].message, "1 MiB of room on the disk, less than 100 MiB");
