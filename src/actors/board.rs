@@ -23,10 +23,12 @@ pub(crate) use time::{TimeKeeper, TimeKnown};
 
 use super::index::IndexHealth;
 use super::message::{Applied, Happened, HelloHeard, LinkChanged, NodeEvent};
+use super::time_left::BlockProgress;
 use crate::actors::advice::halt_text;
 use crate::ledger::effect::HaltReason;
-use crate::ledger::{Change, Totals};
+use crate::ledger::{Block, Change, Totals};
 use crate::paxos::liaison::SiteState;
+use crate::store::id_ranges::SharedIdRanges;
 use crate::types::text::brief;
 use crate::types::{Hash, Height, NodeId};
 use crate::wire::access::Access;
@@ -126,12 +128,18 @@ impl Handler<BankSummary> for Board {
 const TROUBLE_MAX: usize = 240;
 /// The mailbox has room for the events of many rounds.
 const MAILBOX: usize = 4_096;
+/// Number of missing blocks from which the status shows how the node fetches them.
+const FAR_BEHIND: u64 = 1_024;
 
 /// The Board of one node.
 pub struct Board {
     status: Status,
     /// The greatest height that each peer has reported, to tell how far this node is behind.
     heights: BTreeMap<NodeId, Height>,
+    /// The greatest height that a voter has reported.
+    voters_height: Height,
+    /// Set while the node is far behind the voters.
+    fetching: Option<BlockProgress>,
     /// The newest version of the protocol that each peer speaks, or spoke when it was last connected.
     peer_versions: BTreeMap<NodeId, u32>,
     /// The peers that have confirmed that they know this node.
@@ -164,6 +172,7 @@ pub struct Board {
     index_health: Option<IndexHealth>,
     /// Advice for the operator, if the node has found no place for an index.
     missing_index: Option<String>,
+    id_ranges: SharedIdRanges,
     /// Credentials to check others.
     access: Option<Access>,
     /// Other machines can reach the node's ports.
@@ -219,6 +228,8 @@ impl Board {
         Self {
             status,
             heights: BTreeMap::new(),
+            voters_height: Height(0),
+            fetching: None,
             peer_versions: BTreeMap::new(),
             confirmed_by: BTreeSet::new(),
             troubles: BTreeMap::new(),
@@ -239,6 +250,7 @@ impl Board {
             indexes: None,
             index_health: None,
             missing_index: None,
+            id_ranges: SharedIdRanges::default(),
             access: None,
             is_reachable: false,
             peers_at: None,
@@ -283,11 +295,37 @@ impl Board {
         Self { access, is_reachable, ..self }
     }
 
-    /// Sends each applied block to the role that writes the index. If that is too slow, it misses some, and reads them
-    /// from the store. The status reports if the index is not usable.
+    /// Sends each applied block to the role that writes the index. The status reports if the index is not usable.
     #[must_use]
     pub(crate) fn indexed_by(self, indexes: Option<Recipient<Applied>>, index_health: Option<IndexHealth>) -> Self {
         Self { indexes, index_health, ..self }
+    }
+
+    /// Adds each applied block to the ranges by which searches find an id.
+    #[must_use]
+    pub(crate) fn with_id_ranges(self, id_ranges: SharedIdRanges) -> Self {
+        Self { id_ranges, ..self }
+    }
+
+    fn record_block(&mut self, block: Arc<Block>) {
+        let height = block.height();
+        self.status.height = height;
+        self.status.tip = block.hash();
+        let is_far_behind = self.voters_height.0.saturating_sub(height.0) > FAR_BEHIND;
+        self.fetching = is_far_behind.then(|| BlockProgress::after(self.fetching, height, self.voters_height));
+        if let (Some(totals), Some(change)) = (&mut self.money, block.change()) {
+            // The Ledger has checked the block.
+            let _ = totals.apply(change);
+        }
+        if let Some(addition) = block.change().and_then(Change::added_site) {
+            self.add_site(addition.node);
+        }
+        self.id_ranges.lock().learn(&block);
+        if let Some(indexes) = &self.indexes {
+            // No block may be dropped here, or the index would not learn the newest height. Its actor empties its
+            // mailbox at each turn, and bounds the blocks that it keeps.
+            indexes.do_send(Applied(block));
+        }
     }
 
     fn record(&mut self, event: Happened) {
@@ -317,25 +355,15 @@ impl Board {
                 }
                 let highest = self.heights.entry(peer).or_default();
                 *highest = height.max(*highest);
+                if self.voters.is_empty() || self.voters.contains(&peer) {
+                    self.voters_height = height.max(self.voters_height);
+                }
                 // A node that has left stays removed.
                 if let Some(at) = status.homes.get_mut(&peer) {
                     *at = client_address;
                 }
             }
-            Happened::Applied(block) => {
-                status.height = block.height();
-                status.tip = block.hash();
-                if let (Some(totals), Some(change)) = (&mut self.money, block.change()) {
-                    // The Ledger has checked the block.
-                    let _ = totals.apply(change);
-                }
-                if let Some(addition) = block.change().and_then(Change::added_site) {
-                    self.add_site(addition.node);
-                }
-                if let Some(indexes) = &self.indexes {
-                    drop(indexes.try_send(Applied(block)));
-                }
-            }
+            Happened::Applied(block) => self.record_block(block),
             Happened::Halted(reason) => {
                 status.state = State::Stopped;
                 status.reason = Some(halt_text(&reason));

@@ -1,7 +1,7 @@
 //! Feeds the index, and passes questions about past payments to it.
 //!
 //! The Board, which collects the events of the node, sends each block once it is applied and durable. The actor reads
-//! all other blocks from the store: after a start, after an upgrade, or if blocks arrive faster than its mailbox takes
+//! all other blocks from the store: after a start, after an upgrade, or if blocks arrive faster than the index takes
 //! them. It reads a few blocks at a time and pauses between them, so that payments go first.
 
 mod health;
@@ -20,6 +20,7 @@ use tracing::{info, warn};
 
 use super::counts::{CountWith, Counts};
 use super::message::{Applied, BlocksRead, BlocksReader, ReadBlocks, ReadHead};
+use super::time_left::BlockProgress;
 use crate::ledger::{Block, Genesis};
 use crate::paxos::BlocksRequest;
 use crate::store::index::{IndexThread, Question, Reached, ReferenceFilter};
@@ -130,7 +131,7 @@ impl IndexActor {
             is_due: false,
             is_timer_running: false,
             is_busy: false,
-            state: watch::Sender::new(IndexState::Building(Instant::now())),
+            state: watch::Sender::new(IndexState::Building(Instant::now(), None)),
             pause: RETRY_DELAY,
             waiting: Vec::new(),
             counts: None,
@@ -170,7 +171,7 @@ impl IndexActor {
                     Ok(height) => {
                         if actor.has_failed() {
                             info!("the index is available again");
-                            actor.state.send_replace(IndexState::Building(Instant::now()));
+                            actor.state.send_replace(IndexState::Building(Instant::now(), None));
                         }
                         actor.indexed = Some(height);
                         actor.feed_next(ctx);
@@ -204,6 +205,7 @@ impl IndexActor {
         }
         let follows = self.recent.front().is_some_and(|block| block.height() == indexed.next());
         if !follows && indexed < self.durable {
+            self.report_progress(indexed);
             return self.read(indexed, ctx);
         }
         self.state.send_if_modified(|state| std::mem::replace(state, IndexState::Usable) != IndexState::Usable);
@@ -224,6 +226,17 @@ impl IndexActor {
                 actor.feed_next(ctx);
             });
         }
+    }
+
+    /// Shows how far the index is while it reads from the store. It is being built again once it refuses questions.
+    fn report_progress(&self, indexed: Height) {
+        let (since, earlier) = match *self.state.borrow() {
+            IndexState::Building(since, progress) => (since, progress),
+            IndexState::Usable if self.durable.0 - indexed.0 > MISSING_BLOCKS_MAX => (Instant::now(), None),
+            IndexState::Usable | IndexState::Failed(_) => return,
+        };
+        self.state
+            .send_replace(IndexState::Building(since, Some(BlockProgress::after(earlier, indexed, self.durable))));
     }
 
     fn forget_oldest(&mut self) {
@@ -350,7 +363,7 @@ impl Handler<Feed> for IndexActor {
 
     fn handle(&mut self, feed: Feed, ctx: &mut Context<Self>) {
         self.feed = Some(feed);
-        self.state.send_replace(IndexState::Building(Instant::now()));
+        self.state.send_replace(IndexState::Building(Instant::now(), None));
         self.open(ctx);
     }
 }

@@ -129,3 +129,17 @@ async fn only_missed_blocks_are_read_from_the_store_and_only_once() {
     let reads = reads.lock().unwrap();
     assert!(reads.is_sorted_by(|one, next| one < next) && reads.last() <= Some(missed.end()), "{reads:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_status_shows_an_index_that_has_fallen_far_behind() {
+    let mut index = IndexActor::new(PathBuf::new(), RandomChain::new(1, 4).genesis);
+    let health = index.health();
+    index.state.send_replace(IndexState::Usable);
+    index.durable = Height(5_000);
+    index.report_progress(Height(4_000));
+    assert_eq!(*index.state.borrow(), IndexState::Usable, "questions wait for a few blocks");
+    index.report_progress(Height(1_000));
+    tokio::time::advance(Duration::from_secs(10)).await;
+    index.report_progress(Height(2_000));
+    assert!(health.trouble().unwrap().ends_with("until that is done (block 2000 of 5000, about 30 s left)"));
+}

@@ -46,6 +46,7 @@ mod released;
 #[doc(hidden)]
 pub mod steady;
 pub(crate) mod task;
+mod time_left;
 
 pub use acceptor::AcceptorActor;
 pub use board::Board;

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use actix::prelude::SendError;
 use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message as ActixMessage, Recipient, SpawnHandle};
 use tokio::sync::oneshot;
 use tracing::error;
@@ -32,6 +33,9 @@ const SECOND_REASON_WAIT: Duration = Duration::from_millis(100);
 /// Time after which the links of a bank with named voters learn the node's height, which they need for their HELLOs. If
 /// each block went to each link, its cost would grow with the number of sites.
 const LINKS_TOLD_AFTER: Duration = Duration::from_millis(200);
+
+/// Time after which an observer with a full mailbox is offered the newest block again.
+const REPORT_AGAIN_AFTER: Duration = Duration::from_millis(10);
 
 /// Time for which a restart waits for a block that adds a further site. A node that catches up may get dozens of them.
 const FURTHER_SITES_WAIT: Duration = Duration::from_millis(50);
@@ -61,6 +65,8 @@ pub(super) struct Root {
     tells_links: bool,
     /// The last block, until the links know it.
     unannounced_block: Option<Arc<Block>>,
+    /// The newest block, if the observer had no room for it.
+    unreported_block: Option<Arc<Block>>,
     restart_timer: Option<SpawnHandle>,
     shop_network: Option<Recipient<ToShopNetwork>>,
     /// True if the process goes on after a block that adds a site (V6).
@@ -88,6 +94,7 @@ impl Root {
             asks_strangers: false,
             tells_links: false,
             unannounced_block: None,
+            unreported_block: None,
             restart_timer: None,
             shop_network: None,
             grows: false,
@@ -135,7 +142,7 @@ impl Root {
     }
 
     fn on_applied(&mut self, block: Arc<Block>, ctx: &mut Context<Self>) {
-        self.emit(Happened::Applied(block.clone()));
+        self.report_block(block.clone(), ctx);
         match block.change() {
             // The links take in the new site without a restart; see `links.rs`.
             Some(change) if change.adds_site() && self.grows => {}
@@ -151,6 +158,23 @@ impl Root {
                 }
             }
             Some(_) | None => {}
+        }
+    }
+
+    /// Tells the observer of a block. One that is too slow misses ordinary blocks, but never the newest: without it, the
+    /// status and the index would stay behind until the next block.
+    fn report_block(&mut self, block: Arc<Block>, ctx: &mut Context<Self>) {
+        let was_waiting = self.unreported_block.take().is_some();
+        let event = NodeEvent { node: self.id, what: Happened::Applied(block.clone()) };
+        if block.change().is_some() {
+            return self.events.do_send(event);
+        }
+        let Err(SendError::Full(_)) = self.events.try_send(event) else { return };
+        self.unreported_block = Some(block);
+        if !was_waiting {
+            ctx.run_later(REPORT_AGAIN_AFTER, |root, ctx| {
+                root.unreported_block.take().into_iter().for_each(|block| root.report_block(block, ctx));
+            });
         }
     }
 
@@ -176,7 +200,6 @@ impl Root {
         match &event.what {
             // These events are rare, and no observer may miss them.
             Happened::Admitted | Happened::Ready | Happened::Halted(_) => self.events.do_send(event),
-            Happened::Applied(block) if block.change().is_some() => self.events.do_send(event),
             // Drop the event if an observer is too slow. The node does not wait for it.
             _ => drop(self.events.try_send(event)),
         }
@@ -278,5 +301,47 @@ impl Handler<ToRoot> for Root {
             ToRoot::HelloHeard(hello) => self.emit(Happened::Heard(hello)),
             ToRoot::Applied(block) => self.on_applied(block, ctx),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use tokio::sync::mpsc;
+
+    use super::*;
+    use crate::node::testing::{chain, node};
+    use crate::types::Height;
+
+    /// An observer with a small mailbox, which passes the heights of blocks on.
+    struct Observer(mpsc::UnboundedSender<Height>);
+
+    impl Actor for Observer {
+        type Context = Context<Self>;
+    }
+
+    impl Handler<NodeEvent> for Observer {
+        type Result = ();
+
+        fn handle(&mut self, event: NodeEvent, _: &mut Context<Self>) {
+            if let Happened::Applied(block) = event.what {
+                self.0.send(block.height()).unwrap();
+            }
+        }
+    }
+
+    #[actix_rt::test]
+    async fn a_slow_observer_misses_blocks_of_a_burst_but_not_the_last() {
+        tokio::time::pause();
+        let (sender, mut received) = mpsc::unbounded_channel();
+        let observer = Observer(sender).start().recipient();
+        let root = Root::new(node("A"), Vec::new(), Links::new(BTreeMap::new(), None), observer).start();
+        chain(40).into_iter().for_each(|block| root.do_send(ToRoot::Applied(block)));
+        let mut heights = Vec::new();
+        while let Ok(Some(height)) = tokio::time::timeout(Duration::from_secs(1), received.recv()).await {
+            heights.push(height);
+        }
+        assert!(heights.len() < 40 && heights.is_sorted() && heights.last() == Some(&Height(40)), "{heights:?}");
     }
 }

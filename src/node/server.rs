@@ -33,6 +33,7 @@ use crate::actors::task::Task;
 use crate::actors::{Board, ListenerActor, TcpNetwork};
 use crate::ledger::effect::HaltReason;
 use crate::ledger::{Float, Genesis};
+use crate::store::redb::beside;
 use crate::store::{Store, StoreError, StoreThread};
 use crate::types::entropy::Entropy;
 use crate::types::{Height, NodeId};
@@ -118,6 +119,7 @@ pub struct Server {
     peer_address: SocketAddr,
     client_address: SocketAddr,
     service: Service,
+    _keeping_id_ranges: Task,
     _following_floats: Task,
     _following_limits: Option<Task>,
     /// Reports to the voters, if the node is a shop.
@@ -160,6 +162,9 @@ impl Server {
         let time_file = store.index_place().ok().map(|index| index.with_extension("time"));
         let time_keeper = TimeKeeper::new(time_file, more.sets_process_time);
         let saved_time = time_keeper.saved.clone();
+        let ids_file = index_place.path.as_ref().ok().map(|index| beside(index, ".ids"));
+        let searches = Arc::<ChainSearches>::default();
+        let board = board.with_id_ranges(searches.ranges.clone());
         let board = board.with_absences(absences.unwrap_or_default()).with_time_keeper(time_keeper);
         let board =
             board.indexed_by(index.as_ref().ok().map(|index| index.clone().recipient()), index_health.clone()).start();
@@ -200,7 +205,7 @@ impl Server {
             let added = node.summary().added.clone();
             index.do_send(Feed { blocks: ports.blocks.clone(), head: ports.head.clone(), added });
         }
-        let service = Service { node: id, genesis, ports, searches: Arc::default() };
+        let service = Service { node: id, genesis, ports, searches };
         let listener =
             ListenerActor::new(client_listener, service.clone()).and_at(more.clients).with_clock(node.clock());
         let statements = index.clone().map(|actor| IndexPort { questions: actor.recipient(), filter });
@@ -222,6 +227,7 @@ impl Server {
             index_health,
             peer_address,
             client_address,
+            _keeping_id_ranges: Task::spawn(service.clone().keep_id_ranges(ids_file)),
             service,
             _following_floats: following_floats,
             _following_limits: following_limits,

@@ -35,6 +35,7 @@ pub(crate) mod durable;
 mod horizons;
 #[doc(hidden)]
 pub mod host;
+pub(crate) mod id_ranges;
 pub(crate) mod index;
 pub(crate) mod index_folder;
 #[doc(hidden)]

@@ -56,7 +56,7 @@ mod wal;
 
 pub use database::panics_are_contained;
 pub(crate) use file::Lock;
-pub(super) use places::beside;
+pub(crate) use places::beside;
 pub use wal::WalPlace;
 
 /// An embedded store.

@@ -9,7 +9,7 @@ use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{Genesis, HomeLimits};
 use paxos_banking::node::NodeConfig;
 use paxos_banking::node::server::{MoreListeners, Server, ServerConfig};
-use paxos_banking::store::{Disk, StoreAddress};
+use paxos_banking::store::{Disk, Store, StoreAddress};
 use paxos_banking::types::{AccountId, Amount, NodeId};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket};
@@ -65,6 +65,12 @@ impl Plan {
     }
 
     pub async fn start(self, sockets: Sockets, peers: &[(&str, String)]) -> Server {
+        let store = self.store.open(node(self.name), &self.disk).unwrap();
+        self.start_on(store, sockets, peers).await
+    }
+
+    /// Like [`Plan::start`], with a store that is open.
+    pub async fn start_on(self, store: Box<dyn Store>, sockets: Sockets, peers: &[(&str, String)]) -> Server {
         let genesis =
             Genesis::with_equal_openings(self.nodes.iter().map(|name| node(name)), Amount::new(self.opening)).unwrap();
         let id = node(self.name);
@@ -72,7 +78,7 @@ impl Plan {
         settings.timing.settle_age.take_if(|_| !self.settles_by_age);
         let config = ServerConfig {
             node: settings,
-            store: self.store.open(id, &self.disk).unwrap(),
+            store,
             peer_listener: sockets.peer,
             client_listener: sockets.client,
             peers: peers.iter().map(|(name, at)| (node(name), at.clone())).collect(),

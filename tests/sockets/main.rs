@@ -14,4 +14,5 @@ mod mixed;
 mod names;
 mod peers;
 mod runs;
+mod searches;
 mod units;

@@ -58,7 +58,9 @@ impl Board {
             return Some(reason.clone());
         }
         let index = self.index_health.as_ref().filter(|_| self.status.state == State::Ready);
-        let troubles = join_reasons([self.trouble(), index.and_then(IndexHealth::trouble)]);
+        let fetching = self.fetching.map(|progress| format!("it fetches the history ({})", progress.text()));
+        let troubles = join_reasons([fetching, self.trouble()]);
+        let troubles = join_reasons([troubles, index.and_then(IndexHealth::trouble)]);
         join_reasons([troubles, self.remark.clone()])
     }
 

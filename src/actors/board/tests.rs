@@ -109,3 +109,68 @@ async fn the_status_names_missing_peers_and_the_reasons() {
     send_event(&board, Happened::Link(LinkChanged { peer: node("C"), up: true, votes: true }));
     assert_eq!(reason().await, "", "with a majority there is nothing to tell");
 }
+
+/// Returns a block of this height. The Board does not check it.
+fn block_at(height: u64) -> Happened {
+    let run = chain(1)[0].runs()[0].clone();
+    Happened::Applied(Block::new(Height(height), Hash::ZERO, Hash::ZERO, vec![run]).unwrap().into())
+}
+
+#[actix_rt::test]
+async fn a_node_that_is_far_behind_shows_its_progress() {
+    tokio::time::pause();
+    let board = board();
+    let height = Height(9_001);
+    let heard =
+        HelloHeard { peer: node("B"), knows: None, height, client_address: None, newest: 4, members: Height(0) };
+    send_event(&board, Happened::Heard(heard));
+    let reason_at = async |height| {
+        send_event(&board, block_at(height));
+        board.send(ReadStatus).await.unwrap().reason.unwrap()
+    };
+    assert!(reason_at(1).await.starts_with("it fetches the history (block 1 of 9001); "));
+    tokio::time::advance(std::time::Duration::from_secs(10)).await;
+    assert!(reason_at(3_001).await.starts_with("it fetches the history (block 3001 of 9001, about 20 s left)"));
+    assert!(!reason_at(9_000).await.contains("fetches"));
+}
+
+/// An index with a small mailbox, which counts its blocks.
+struct CountingIndex(watch::Sender<u64>);
+
+impl Actor for CountingIndex {
+    type Context = Context<Self>;
+}
+
+impl Handler<Applied> for CountingIndex {
+    type Result = ();
+
+    fn handle(&mut self, _: Applied, _: &mut Context<Self>) {
+        self.0.send_modify(|count| *count += 1);
+    }
+}
+
+#[actix_rt::test]
+async fn the_index_gets_all_blocks_of_a_burst() {
+    let (counter, count) = watch::channel(0);
+    let index = CountingIndex(counter).start();
+    let board = Board::new(node("A"), genesis().nodes(), "memory".to_owned(), None);
+    let board = board.indexed_by(Some(index.clone().recipient()), None).start();
+    (1..=100).for_each(|height| send_event(&board, block_at(height)));
+    board.send(ReadStatus).await.unwrap();
+    index.send(Applied(chain(1).remove(0))).await.unwrap();
+    assert_eq!(*count.borrow(), 101);
+}
+
+#[actix_rt::test]
+async fn the_status_warns_of_a_disk_and_a_redis_that_fill_up() {
+    let (free, room) = watch::channel(Some(13 << 30));
+    let (memory, warning) = watch::channel(None);
+    let room = Room { free: Some(room), little: Some(watch::channel(12 << 30).1), memory: Some(warning) };
+    let board = Board::new(node("A"), genesis().nodes(), "memory".to_owned(), None).with_room(room).start();
+    let trouble = async || board.send(ReadStatus).await.unwrap().access.and_then(|access| access.trouble);
+    assert_eq!(trouble().await, None);
+    memory.send_replace(Some("its Redis fills up".to_owned()));
+    assert_eq!(trouble().await.unwrap(), "its Redis fills up");
+    free.send_replace(Some(11 << 30));
+    assert!(trouble().await.unwrap().starts_with("the disk of its store is filling up, with 11264 MiB left"));
+}

@@ -6,14 +6,17 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::actors::time_left::BlockProgress;
+
 /// Time in which a start opens a small index. Until then, the status does not mention it.
 const OPENED_WITHIN: Duration = Duration::from_secs(1);
 
 /// The state of an index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum IndexState {
-    /// The index is being opened, or lacks blocks that it reads from the store, since this time.
-    Building(Instant),
+    /// The index is being opened, or lacks blocks that it reads from the store, since this time. It has no progress while
+    /// it is being opened.
+    Building(Instant, Option<BlockProgress>),
     Usable,
     /// The index cannot be used, for this reason.
     Failed(String),
@@ -29,7 +32,7 @@ impl IndexHealth {
     pub(crate) async fn is_usable(&self) -> bool {
         let mut state = self.0.clone();
         let since = match *state.borrow() {
-            IndexState::Building(since) => since,
+            IndexState::Building(since, _) => since,
             ref other => return *other == IndexState::Usable,
         };
         let opened = tokio::time::timeout_at(since + OPENED_WITHIN, state.wait_for(|now| *now == IndexState::Usable));
@@ -40,13 +43,14 @@ impl IndexHealth {
     pub(crate) fn trouble(&self) -> Option<String> {
         const EFFECT: &str = "payments with a reference, refunds and statements fail here";
         match &*self.0.borrow() {
-            IndexState::Building(since) if since.elapsed() >= OPENED_WITHIN => {
-                Some(format!("its index is being built: {EFFECT} until that is done"))
+            IndexState::Building(since, progress) if since.elapsed() >= OPENED_WITHIN => {
+                let progress = progress.map(|progress| format!(" ({})", progress.text())).unwrap_or_default();
+                Some(format!("its index is being built: {EFFECT} until that is done{progress}"))
             }
             IndexState::Failed(reason) => {
                 Some(format!("its index cannot be used ({reason}): {EFFECT} until the cause is fixed"))
             }
-            IndexState::Building(_) | IndexState::Usable => None,
+            IndexState::Building(..) | IndexState::Usable => None,
         }
     }
 }

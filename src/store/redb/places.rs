@@ -43,7 +43,7 @@ impl LastOpened {
 }
 
 /// Returns the path of a file whose name is the name of the database with an additional extension.
-pub(in crate::store) fn beside(database: &Path, extension: &str) -> PathBuf {
+pub(crate) fn beside(database: &Path, extension: &str) -> PathBuf {
     let mut name = database.file_name().unwrap_or_default().to_owned();
     name.push(extension);
     database.with_file_name(name)
