@@ -216,6 +216,7 @@ impl<'a> ChainReplay<'a> {
         computed.tidy(self.memory);
         computed.forget_holds_unknown_to(&found);
         computed.forget_ids_unknown_to(&found);
+        computed.take_first_entry_of(&found);
         if found == computed && stored.bank.balances() == self.bank.balances() {
             Ok(())
         } else {
