@@ -163,7 +163,7 @@ pub struct Board {
     /// The sites whose entries wait for their limits (T7).
     waiting_sites: BTreeSet<NodeId>,
     halted: Option<HaltReason>,
-    remark: Option<String>,
+    remark: Remark,
     /// Senders of `WhenHalted` that wait for the halt.
     waiting: Vec<oneshot::Sender<HaltReason>>,
     listener: Option<Recipient<Halted>>,
@@ -244,7 +244,7 @@ impl Board {
             time: TimeKeeper::default(),
             waiting_sites: BTreeSet::new(),
             halted: None,
-            remark: None,
+            remark: Remark::Done,
             waiting: Vec::new(),
             listener: None,
             indexes: None,

@@ -39,8 +39,8 @@ use super::counts::{Counted, Counts};
 use super::index::{NO_INDEX, Statements};
 use super::message::{ReadClock, StopWaiting};
 use super::task::Task;
+use crate::ledger::Answers;
 use crate::ledger::answers::Facts;
-use crate::ledger::{Answers, Split};
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{BALANCES, Failure, FailureCode, ORDERS, ReplyBody, TRANSFERS_MAX, TransferOutcome};
@@ -59,6 +59,7 @@ mod caller;
 mod calls;
 mod floats;
 mod forwarding;
+mod hold_states;
 mod keys;
 mod limited;
 mod lists;
@@ -403,15 +404,14 @@ impl ClientConnection {
             let Some(outcome) = outcomes.find(|outcome| outcome.index() == slot_and_index(*number).1) else { break };
             paid.iter().for_each(|paid| outcome.set_paid(*paid));
             if let Some(split) = split.as_deref().filter(|_| self.pulse.newest_version() >= BALANCES) {
-                outcome.set_split(split.clone());
+                let mut split = split.clone();
+                if !split.accounts.is_empty() {
+                    self.caller.reads().filter_accounts(&mut split.accounts);
+                }
+                outcome.set_split(split);
             }
         }
-        for outcome in call.decided[before..].iter_mut().filter(|_| !refunds.is_empty()) {
-            if let Some(refunded) = refunds.get(&request_number(slot, outcome.index())) {
-                let split = outcome.take_split().unwrap_or_default();
-                outcome.set_split(Split { refunded: Some(*refunded), ..split });
-            }
-        }
+        refunds.add_to(slot, &mut call.decided[before..]);
     }
 
     /// Ends a call with a failure, which replaces the missing outcomes.
@@ -492,7 +492,7 @@ impl Handler<Answers> for ClientConnection {
             if !repeated.is_empty() && self.pulse.newest_version() >= ORDERS {
                 return self.answer_with_refunds(slot, answers, repeated, ctx);
             }
-            self.add_outcomes(slot, &answers, &RefundSums::new());
+            self.add_outcomes(slot, &answers, &RefundSums::default());
         }
         self.flush();
     }

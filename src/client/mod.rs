@@ -62,6 +62,7 @@ use std::time::Duration;
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use tokio::time::Instant;
 
+#[cfg(feature = "cli")]
 pub(crate) use administration::members;
 pub(crate) use administration::shops::Concern;
 pub use administration::status::{ClockLead, STATUS_WITHIN, StatusReport};
@@ -77,7 +78,6 @@ pub use output::render;
 #[doc(hidden)]
 pub use paying::cancelling::{Decision, decision};
 pub(crate) use paying::delivery::Delivery;
-pub use paying::hold_state::HoldState;
 #[cfg(feature = "http")]
 pub(crate) use paying::keys;
 pub(crate) use paying::leg::CheckedLeg;
@@ -103,8 +103,8 @@ pub(crate) use sites::payer::Payer;
 pub use sites::payer::parts_at;
 
 pub use crate::ledger::{
-    Debt, DebtMark, DebtsPage, Details, DetailsError, DueMark, End, ExpiryRule, LeftBehind, Obstacle, PartBalance,
-    PayerBalance, PaymentPart, Period, Refill, Term, WholeBalance, ZoneName,
+    Debt, DebtMark, DebtsPage, Details, DetailsError, DueMark, End, ExpiryRule, HoldState, LeftBehind, Obstacle,
+    PartBalance, PayerBalance, PaymentPart, Period, ReceiptAccount, Refill, Term, WholeBalance, ZoneName,
 };
 pub use crate::wire::client::{
     AccountsPage, AccountsQuery, Balance, CursorError, FloatReport, Gaps, Hold, HoldPage, LastHeard, ListedAccount,
@@ -374,7 +374,7 @@ pub(crate) fn millis(duration: Duration) -> u64 {
 }
 
 /// Returns the time `wait` after `moment`. Limits the wait to 30 years, which any clock can represent.
-fn moment_after(moment: Instant, wait: Duration) -> Instant {
+pub(crate) fn moment_after(moment: Instant, wait: Duration) -> Instant {
     const NEVER: Duration = Duration::from_secs(30 * 365 * 24 * 3_600);
     moment.checked_add(wait.min(NEVER)).unwrap_or(moment)
 }

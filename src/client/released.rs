@@ -1,7 +1,8 @@
-//! Calls and types of earlier releases, for programs that still use them.
+//! Calls and types of earlier releases, for programs that still use them, and a search for nodes that still run them.
 
 mod balancing;
 mod draft;
+mod hold_scan;
 mod payments;
 
 use std::collections::BTreeMap;

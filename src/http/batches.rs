@@ -111,7 +111,7 @@ pub(super) async fn make_transfers(
     }
     let within = within_ms.left(&request);
     let pay_all = move |client: Borrowed| async move {
-        let key = readings.choose(&client, &transfers, KeyUse::Batch, within).await;
+        let key = readings.choose(&client, &transfers, KeyUse::Batch, within).await?;
         let keys = key.into_iter().chain(reference).collect();
         pay(client, transfers, keys, together, (wait.into(), within)).await
     };

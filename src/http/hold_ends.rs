@@ -133,10 +133,10 @@ pub(super) async fn replace_hold(
 #[schema(as = Ends)]
 pub(super) struct HoldAccounts {
     /// The account whose money is held. Of a hold over a list, that list or any one of its accounts.
-    #[schema(required, nullable = false)]
+    #[schema(nullable = false)]
     from: Option<ShortList>,
     /// The payee.
-    #[schema(required, nullable = false)]
+    #[schema(nullable = false)]
     to: Option<ShortName>,
     /// The site of the hold, which is then the only one that is asked [default: the site is searched].
     #[serde(default)]

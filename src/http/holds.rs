@@ -141,7 +141,7 @@ pub(super) async fn make_hold(
     let has_reference = payment.reference.as_deref().is_some_and(|text| !text.trim().is_empty());
     let readings = KeyReadings::new(request, key)?;
     let hold = move |client: Borrowed| async move {
-        let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Hold, within_ms.0).await;
+        let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Hold, within_ms.0).await?;
         let unit = payment.unit.take();
         let mut hold = match payment.into_leg(key.as_ref(), &client) {
             Ok(leg) => OneLeg { is_hold: true, instead_of, ..leg },
@@ -184,7 +184,7 @@ async fn hold_with_key(
         // The first try may have come before the bank had that level.
         let record = Details { reference: Some(reference_for(key, "hold").into()), ..Details::default() };
         let part = hold.site.and_then(|site| payer.at(site).ok()).unwrap_or(payer);
-        id = client.find_use(part, &record, left()).await.map(|(record, _)| id_at(record, 0));
+        id = client.find_use(part, &record, left()).await?.map(|(record, _)| id_at(record, 0));
     }
     if id == hold.id {
         match send(client, &hold, wait, until).await {
@@ -224,8 +224,7 @@ async fn id_for_key(client: &Client, key: &str, hold: &OneLeg, within: Duration)
     record.add_texts(Details::new(&reference_for(key, "hold"), "", None));
     let outcome = match sendable(&record, client.check_leg(&record, within).await, client)? {
         Ok(leg) => {
-            let mut leg = CheckedLeg { is_record: true, ..leg };
-            send_checked(client, &mut leg, false, Delivery::new(Wait::Local, within)).await?
+            send_checked(client, &CheckedLeg { is_record: true, ..leg }, Delivery::new(Wait::Local, within)).await?
         }
         Err(outcome) => outcome,
     };

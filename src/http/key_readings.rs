@@ -38,14 +38,17 @@ impl KeyReadings {
     }
 
     /// Returns the reading under which the bank knows one of these payments, or else the present one.
+    ///
+    /// # Errors
+    /// The deciding site is silent, so it may know the other reading.
     pub(super) async fn choose(
         self,
         client: &Client,
         payments: &[NewPayment],
         key_use: KeyUse,
         within: Duration,
-    ) -> Option<Key> {
-        let Some(other) = self.other else { return self.present };
+    ) -> Result<Option<Key>, Problem> {
+        let Some(other) = self.other else { return Ok(self.present) };
         // Its own id or reference, or the end of its hold, keeps any other payment from being made twice.
         let is_named_by_key = |new: &NewPayment| {
             new.id.or(new.from_hold).is_none() && new.reference.as_deref().is_none_or(|text| text.trim().is_empty())
@@ -56,6 +59,6 @@ impl KeyReadings {
             let leg = new.clone().into_leg(Some(&key), client).ok();
             legs.extend(leg.map(|leg| OneLeg { is_hold: key_use == KeyUse::Hold, ..leg }));
         }
-        if client.knows_any(legs, within).await { Some(other) } else { self.present }
+        Ok(if client.knows_any(legs, within).await? { Some(other) } else { self.present })
     }
 }

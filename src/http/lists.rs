@@ -13,7 +13,7 @@ use super::waiting::Within;
 use crate::client::json::{GapsJson, ListedAccountJson, ListedPaymentJson};
 use crate::client::{AccountsQuery, Client, CursorError, FromNode, PaymentCursor, PaymentsQuery};
 use crate::ledger::AccountState;
-use crate::types::{AccountId, Amount, Height, NodeId};
+use crate::types::{AccountId, Amount, Height, NodeId, ShortName};
 use crate::wire::client::LIST_PAGE_MAX;
 use crate::wire::lists::QUERY_ACCOUNTS_MAX;
 
@@ -125,13 +125,13 @@ pub(super) struct PaymentConditions {
     to_ms: Option<NumberParam>,
     /// Only payments out of this account or into it.
     #[param(required = false)]
-    account: Option<AccountId>,
+    account: Option<ShortName>,
     /// Only payments out of this account, at any site.
     #[param(required = false)]
-    payer: Option<AccountId>,
+    payer: Option<ShortName>,
     /// Only payments into this account.
     #[param(required = false)]
-    payee: Option<AccountId>,
+    payee: Option<ShortName>,
     /// Only payments with this reference.
     #[param(required = false)]
     reference: Option<String>,
@@ -175,14 +175,21 @@ pub(super) struct PaymentPaging {
 }
 
 impl PaymentConditions {
-    pub(super) fn query(self) -> Result<PaymentsQuery, Problem> {
-        let accounts: Result<Vec<AccountId>, _> =
+    pub(super) async fn query(self, caller: &HttpCaller) -> Result<PaymentsQuery, Problem> {
+        let names: Result<Vec<ShortName>, _> =
             self.accounts.iter().flat_map(|all| all.split(',')).map(str::parse).collect();
-        let accounts = accounts.map_err(|error| Problem::usage(format!("accounts: {error}")))?;
-        if accounts.len() > QUERY_ACCOUNTS_MAX {
+        let names = names.map_err(|error| Problem::usage(format!("accounts: {error}")))?;
+        if names.len() > QUERY_ACCOUNTS_MAX {
             return Err(Problem::usage(format!("accounts: give at most {QUERY_ACCOUNTS_MAX}")));
         }
-        let Self { from_ms, to_ms, account, payer, payee, reference, note, unsettled, .. } = self;
+        let mut accounts = Vec::new();
+        for name in names {
+            accounts.push(caller.full_name(name).await?);
+        }
+        let account = caller.full_name_if_given(self.account).await?;
+        let payer = caller.full_name_if_given(self.payer).await?;
+        let payee = caller.full_name_if_given(self.payee).await?;
+        let Self { from_ms, to_ms, reference, note, unsettled, .. } = self;
         let all = PaymentsQuery::default();
         let amounts =
             |bound: Option<NumberParam>| [bound, self.amount].into_iter().flatten().map(|amount| Amount::new(amount.0));
@@ -239,7 +246,7 @@ pub(super) async fn list_payments(
     let before = before.map(|before| before.parse()).transpose();
     let before = before.map_err(|error: CursorError| Problem::usage(format!("before: {error}")))?;
     let within = within_ms.0;
-    let all = conditions.query()?;
+    let all = conditions.query(&caller).await?;
     let query = PaymentsQuery { before, count: check_count(count.unwrap_or(all.count))?, ..all };
     let client = caller.client().await?;
     if let Some(PaymentCursor { height, .. }) = query.before {

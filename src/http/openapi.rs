@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use actix_web::{App, HttpRequest, HttpResponse, get, web};
+use utoipa::IntoParams as _;
 use utoipa::openapi::path::PathItem;
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::{InfoBuilder, Object, OpenApi, RefOr, Required, Schema};
 use utoipa_actix_web::AppExt as _;
 
 use super::answer::{Failed, Problem};
+use super::till::TillHeader;
 
 /// Schemas that no handler names.
 #[derive(utoipa::OpenApi)]
@@ -28,6 +30,10 @@ const LATER_PARAMETERS: [(&str, &[&str]); 8] = [
     ("/v1/report.csv", &["site", "contains", "moved"]),
 ];
 
+/// The beginnings of the paths for which the header `Paxbank-Till` counts.
+const TILL_PATHS: [&str; 7] =
+    ["/v1/accounts", "/v1/batches", "/v1/holds", "/v1/payments", "/v1/refunds", "/v1/transfers", "/v1/turnover"];
+
 /// Returns the document for all routes.
 pub(super) fn document() -> OpenApi {
     let app = App::new().into_utoipa_app().openapi(<Rest as utoipa::OpenApi>::openapi());
@@ -46,6 +52,11 @@ pub(super) fn document() -> OpenApi {
         for parameters in operations.flatten().filter_map(|operation| operation.parameters.as_mut()) {
             parameters.sort_by_key(|parameter| later.iter().position(|name| parameter.name == *name));
         }
+    }
+    // The header comes last for the same reason.
+    let items = api.paths.paths.iter_mut().filter(|(path, _)| TILL_PATHS.iter().any(|first| path.starts_with(first)));
+    for operation in items.flat_map(|(_, item)| [&mut item.get, &mut item.post]).flatten() {
+        operation.parameters.get_or_insert_default().extend(TillHeader::into_params(|| None));
     }
     let release = api.paths.paths.get_mut("/v1/holds/{id}/release").and_then(|item| item.post.as_mut());
     if let Some(body) = release.and_then(|operation| operation.request_body.as_mut()) {

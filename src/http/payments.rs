@@ -3,7 +3,6 @@
 //! A *site* is a node that can pay out of an account: its home, or another node that has a part of its money. A *leg*
 //! is the client's form of one payment or hold.
 
-use std::cell::Cell;
 use std::time::Duration;
 
 use actix_web::http::StatusCode;
@@ -73,7 +72,7 @@ pub(super) async fn pay(
     let is_sale = id.or(refund_of).or(from_hold).is_none() && payment.of.is_none() && !matches!(key, Some(Key::Id(_)));
     let readings = KeyReadings::new(request, key)?;
     let pay = move |client: Borrowed| async move {
-        let key = readings.choose(&client, std::slice::from_ref(&*payment), KeyUse::Payment, within).await;
+        let key = readings.choose(&client, std::slice::from_ref(&*payment), KeyUse::Payment, within).await?;
         let unit = payment.unit.take();
         let outcome = match payment.into_leg(key.as_ref(), &client) {
             Ok(ref mut leg) => match complete(&client, leg, key.as_ref(), unit.as_deref(), within).await? {
@@ -104,7 +103,7 @@ pub(super) async fn send(
 ) -> Result<Box<OutcomeJson>, Problem> {
     let delivery = Delivery::ending_at(wait, until);
     match sendable(asked, client.check_leg(asked, delivery.left()).await, client)? {
-        Ok(ref mut leg) => send_checked(client, leg, asked.id.is_some(), delivery).await,
+        Ok(ref leg) => send_checked(client, leg, delivery).await,
         Err(outcome) => Ok(outcome),
     }
 }
@@ -112,12 +111,11 @@ pub(super) async fn send(
 /// Like [`send`], for a leg that is checked.
 pub(super) async fn send_checked(
     client: &Client,
-    leg: &mut CheckedLeg,
-    is_id_given: bool,
+    leg: &CheckedLeg,
     delivery: Delivery,
 ) -> Result<Box<OutcomeJson>, Problem> {
-    let result = client.send_checked(leg, is_id_given, delivery).await;
-    let mut outcome = outcome_of_order(leg.id(), asked(leg), delivery.wait, &result)?;
+    let (id, result) = client.send_checked(leg, delivery).await;
+    let mut outcome = outcome_of_order(id, asked(leg), delivery.wait, &result)?;
     outcome.keep_to_leg(leg);
     Ok(outcome)
 }
@@ -133,15 +131,14 @@ pub(super) fn asked(leg: &CheckedLeg) -> AskedAction<'_> {
 /// time.
 pub(super) async fn send_until_decided<F: Future<Output = Result<Receipt, ClientError>>>(
     client: &Client,
-    (id, is_given): (TransferId, bool),
+    first: (TransferId, bool),
     asked: AskedAction<'_>,
     wait: Wait,
     within: Duration,
     send: impl Fn(TransferId, Duration) -> F,
 ) -> Result<Box<OutcomeJson>, Problem> {
-    let id = Cell::new(id);
-    let result = client.send_with_valid_id(&id, is_given, asked.0, within, send, |_| {}).await;
-    outcome_of_order(id.get(), asked, wait, &result)
+    let (id, result) = client.send_with_valid_id(first, asked.0, Instant::now() + within, send, drop).await;
+    outcome_of_order(id, asked, wait, &result)
 }
 
 /// Like [`outcome_of_receipt`], for a request that is an order of its own.

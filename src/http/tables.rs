@@ -115,6 +115,7 @@ pub(super) async fn download_payments(
     params: Queries<PaymentConditions, TableParams>,
 ) -> Result<HttpResponse, Problem> {
     let Queries(conditions, table) = params;
+    let all = conditions.query(&caller).await?;
     let caller = Rc::new(caller);
     let (dialect, zone) = table.form()?;
     let within = table.within_ms.0;
@@ -129,7 +130,7 @@ pub(super) async fn download_payments(
             Ok(TablePart { node, gaps: page.gaps, rows, next })
         }
     };
-    download("payments", header, PaymentsQuery { count: LIST_PAGE_MAX as u64, ..conditions.query()? }, fetch).await
+    download("payments", header, PaymentsQuery { count: LIST_PAGE_MAX as u64, ..all }, fetch).await
 }
 
 /// The rows of one page, and the query for the next.

@@ -6,7 +6,8 @@ use actix_web::dev::Payload;
 use actix_web::http::header::HeaderName;
 use actix_web::{FromRequest, HttpRequest, web};
 use futures_util::FutureExt as _;
-use futures_util::future::LocalBoxFuture;
+use futures_util::future::{LocalBoxFuture, OptionFuture};
+use utoipa::IntoParams;
 
 use super::answer::Problem;
 use super::clients::HttpCaller;
@@ -14,6 +15,17 @@ use super::waiting::Within;
 use crate::types::{AccountId, AccountList, NodeId, ShortList, ShortName};
 
 static HEADER: HeaderName = HeaderName::from_static("paxbank-till");
+
+/// The header in the OpenAPI document.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Header)]
+#[expect(dead_code, reason = "[`site_of`] reads it")]
+pub(super) struct TillHeader {
+    /// The site whose till sends the request, unless its token says that. The site decides alone, a name without `@` is
+    /// one of its accounts, and the answer to a single order has `accounts`.
+    #[param(rename = "Paxbank-Till", value_type = NodeId, required = false)]
+    site: Option<NodeId>,
+}
 
 /// Returns the site in the header `Paxbank-Till`.
 pub(super) fn site_of(request: &HttpRequest) -> Result<Option<NodeId>, Problem> {
@@ -26,6 +38,10 @@ impl HttpCaller {
     /// Returns the account that the caller means.
     pub(super) async fn full_name(&self, name: ShortName) -> Result<AccountId, Problem> {
         Ok(self.full_names(ShortList(name.0.into())).await?.first())
+    }
+
+    pub(super) async fn full_name_if_given(&self, name: Option<ShortName>) -> Result<Option<AccountId>, Problem> {
+        OptionFuture::from(name.map(|name| self.full_name(name))).await.transpose()
     }
 
     /// Like [`HttpCaller::full_name`], for a list.

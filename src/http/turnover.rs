@@ -16,7 +16,7 @@ use super::tables::time_zone;
 use super::waiting::TimeoutParams;
 use crate::client::json::{GapsJson, UnitJson, sum};
 use crate::client::{FromNode, Sellers, Turnover, TurnoverQuery};
-use crate::types::{AccountId, Height, NodeId, UnitWord};
+use crate::types::{AccountId, Height, NodeId, ShortName, UnitWord};
 use crate::wire::turnover::PERIODS_MAX;
 
 /// The subject of each line.
@@ -49,7 +49,7 @@ pub(super) struct TurnoverParams {
     zone: Option<String>,
     /// Only this account.
     #[param(required = false)]
-    account: Option<AccountId>,
+    account: Option<ShortName>,
     /// Only the account with this name at each site, such as `sales`, as far as the caller may read them.
     #[param(required = false, pattern = "^[A-Za-z0-9_.:-]{1,46}$")]
     name: Option<String>,
@@ -122,7 +122,7 @@ pub(super) async fn get_turnover(
     caller: HttpCaller,
     params: Queries<TurnoverParams, TimeoutParams>,
 ) -> Result<web::Json<TurnoverResponse>, Problem> {
-    let query = params.0.query()?;
+    let query = params.0.query(caller.full_name_if_given(params.0.account).await?)?;
     let client = caller.client().await?;
     let FromNode { node, told: page } = client.turnover(&query, params.1.within_ms.0).await?;
     let units = client.units(params.1.within_ms.0).await?;
@@ -159,8 +159,8 @@ pub(super) async fn get_turnover(
 }
 
 impl TurnoverParams {
-    fn query(&self) -> Result<TurnoverQuery, Problem> {
-        let of = match (self.account, self.name.as_deref()) {
+    fn query(&self, account: Option<AccountId>) -> Result<TurnoverQuery, Problem> {
+        let of = match (account, self.name.as_deref()) {
             (None, None) => Sellers::All,
             (Some(account), None) => Sellers::Account(account),
             (None, Some(name)) => match AccountId::new(name, AccountId::FIRST.home()) {

@@ -122,6 +122,11 @@ impl ZoneName {
         unix_ms(&self.at(ms)?.start_of_day().ok()?)
     }
 
+    /// Returns the day of the last moment before `ms`, as `YYYY-MM-DD`.
+    pub(crate) fn last_day_before(&self, ms: u64) -> Option<String> {
+        Some(self.at(ms.saturating_sub(1))?.date().to_string())
+    }
+
     /// Returns the end of the day that is a `term` after the day of `ms`.
     pub(crate) fn day_end_after(&self, term: Term, ms: u64) -> Option<u64> {
         let now = self.at(ms)?;

@@ -43,6 +43,10 @@ macro_rules! causes {
         }
 
         impl Cause {
+            /// The codes of all causes of refusals.
+            #[cfg(feature = "http")]
+            pub(crate) const CODES: &[&str] = &[CUT_OFF, $($code),*];
+
             /// Returns the stable, machine-readable name of the cause.
             pub fn code(&self) -> &str {
                 match self {

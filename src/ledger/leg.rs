@@ -9,6 +9,7 @@ use super::cause::Deadline;
 use super::details::Details;
 use super::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_WITH_UNIT};
 use super::past::{Described, Past};
+use super::payment_parts::LeastPaid;
 use super::request::Request;
 use super::split::Price;
 use crate::types::{AccountId, Amount};
@@ -60,6 +61,8 @@ pub struct Leg {
     pub tells_balance: bool,
     /// True if the answer has the balance of the payees, if they are paid at this site.
     pub tells_payee_balance: bool,
+    /// True if the answer has the payers and the payees, also after a refusal.
+    pub tells_accounts: bool,
     /// True if the leg pays 0, and only records its reference.
     pub is_record: bool,
     /// If the reference is the key of the request: a question about that key for each payer (K4).
@@ -78,6 +81,7 @@ impl From<Described> for Leg {
             allowance: Allowance::default(),
             tells_balance: false,
             tells_payee_balance: false,
+            tells_accounts: false,
             is_record: false,
             key_questions: Vec::new(),
         }
@@ -122,7 +126,11 @@ impl Leg {
 
     /// Returns true if the leg is approved even if it pays 0 (L17).
     pub(crate) fn may_pay_nothing(&self) -> bool {
-        self.is_record || !self.price.is_fixed() && self.payment.details.until_ms.is_none()
+        self.is_record || self.least_paid() == LeastPaid::Nothing
+    }
+
+    pub(crate) fn least_paid(&self) -> LeastPaid {
+        LeastPaid::of(self.price, self.manner, &self.payment.details)
     }
 
     /// Returns true for a refund to several payers (L16).

@@ -3,12 +3,58 @@
 //! Such a payment is in one group. Its entries have one id and one payee, and a payer that pays nothing has an entry of
 //! 0. The entries of a refund to several payers have one payer instead, so all but the first have derived ids, and no
 //! reference.
+//!
+//! [`pays`] tells whether entries are the payment that a request asks for. Sites and clients both go by it.
 
 use super::details::Details;
 use super::entry::{Action, Operation};
 use super::extras::Extras;
-use super::split::{PaymentPart, refund_part_id};
-use crate::types::{AccountId, Amount, Seq, TransferId};
+use super::leg::Manner;
+use super::split::{PaymentPart, Price, refund_part_id};
+use crate::types::{AccountId, Amount, Seq, TransferId, sum};
+
+/// The smallest share of its amount for which a request is approved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LeastPaid {
+    All,
+    Something,
+    Nothing,
+}
+
+impl LeastPaid {
+    pub(crate) fn of(price: Price, manner: Manner, details: &Details) -> Self {
+        match price {
+            Price::Fixed if !manner.pays_part => Self::All,
+            Price::FillTo | Price::All if details.until_ms.is_none() => Self::Nothing,
+            _ => Self::Something,
+        }
+    }
+}
+
+/// Returns true if entries pay a request for `amount` that names these pairs of a payer and a payee (R10, R15). Any site of
+/// a payer may have paid. Callers compare the details, because an id and a reference have different rules for them.
+pub(crate) fn pays(
+    entries: &[PaymentPart],
+    named: impl IntoIterator<Item = (AccountId, AccountId), IntoIter: Clone>,
+    amount: Amount,
+    least: LeastPaid,
+) -> bool {
+    let named = named.into_iter();
+    let least = match least {
+        LeastPaid::All => amount,
+        LeastPaid::Something => amount.min(Amount::new(1)),
+        LeastPaid::Nothing => Amount::ZERO,
+    };
+    (least..=amount).contains(&sum(entries.iter().map(|entry| entry.amount)))
+        && entries.iter().all(|entry| named.clone().any(|(from, to)| entry.is_between(from, to)))
+}
+
+impl PaymentPart {
+    /// Returns true if this entry goes from any site of `from` to `to`.
+    pub(crate) fn is_between(&self, from: AccountId, to: AccountId) -> bool {
+        (self.from.whole(), self.to) == (from.whole(), to)
+    }
+}
 
 /// Returns the note by which an entry of 0 keeps the position of its payer in the list of a hold. The log does not show
 /// it, because the entries with money come first.
@@ -105,6 +151,31 @@ mod tests {
         };
         let amounts = |seq| parts_around(Seq(seq), operation_at, &extras).into_iter().map(|part| part.amount.units());
         (1..=log.len() as u64).map(|seq| amounts(seq).collect()).collect()
+    }
+
+    #[test]
+    fn r15_entries_pay_a_request_with_their_accounts_and_a_sum_that_it_allows() {
+        use LeastPaid::{All, Nothing, Something};
+        let account = |name: &str| name.parse::<AccountId>().unwrap();
+        let named = ["promo@A", "ann@A"].map(|payer| (account(payer), account("shop@B")));
+        let table: [(&[(&str, &str, u64)], &[LeastPaid]); 8] = [
+            (&[("ann@A", "shop@B", 30)], &[All, Something, Nothing]),
+            (&[("promo..A@C", "shop@B", 10), ("ann..A@C", "shop@B", 20)], &[All, Something, Nothing]),
+            (&[("ann@A", "shop@B", 29)], &[Something, Nothing]),
+            (&[("promo@A", "shop@B", 0)], &[Nothing]),
+            (&[("promo@A", "shop@B", 11), ("ann@A", "shop@B", 20)], &[]),
+            (&[("promo@A", "shop@B", 10), ("bob@A", "shop@B", 20)], &[]),
+            (&[("ann@B", "shop@B", 30)], &[]),
+            (&[("ann@A", "shop..B@A", 30)], &[]),
+        ];
+        for (entries, expected) in table {
+            let entry = |&(from, to, amount)| PaymentPart::new(account(from), account(to), Amount::new(amount));
+            let entries: Vec<_> = entries.iter().map(entry).collect();
+            for least in [All, Something, Nothing] {
+                let is_paid = pays(&entries, named, Amount::new(30), least);
+                assert_eq!(is_paid, expected.contains(&least), "{entries:?}, {least:?}");
+            }
+        }
     }
 
     #[test]

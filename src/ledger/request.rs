@@ -172,6 +172,9 @@ pub struct Found {
     /// True if `parts` lacks entries that the client may not read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_hidden_payers: bool,
+    /// The state of this account's part of a hold, if the call has asked for it, and the node can prove it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold_state: Option<super::HoldState>,
 }
 
 impl Found {
@@ -244,6 +247,7 @@ impl From<Trace> for Found {
             is_hold: false,
             parts: Vec::new(),
             has_hidden_payers: false,
+            hold_state: None,
         }
     }
 }

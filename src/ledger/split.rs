@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Obstacle;
+use super::{Obstacle, ReceiptAccount};
 use crate::types::{AccountId, Amount, Hasher, NodeId, TransferId};
 
 /// The meaning of a payment's amount.
@@ -114,6 +114,15 @@ pub struct Split {
     /// The sites whose waiting entries may have caused a refusal (T7).
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub waiting: BTreeSet<NodeId>,
+    /// The payers and then the payees, if the leg has asked for them (Q6).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accounts: Vec<ReceiptAccount>,
+    /// What the payers that a refund names can still get back, if it is refused as too large.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refund_left: Option<Amount>,
+    /// True if `refunded` may be too small, because the index could not be read.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_refunds: bool,
 }
 
 /// Returns the id of an entry of a refund to several payers. The first entry has the id of the request.

@@ -9,6 +9,7 @@ use std::iter::once;
 
 use serde::{Deserialize, Serialize};
 
+use super::calendar::ZoneName;
 use super::entry::AccountState;
 use super::schedule::Refill;
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, sum};
@@ -46,6 +47,12 @@ pub struct WholeBalance {
     /// The account that has replaced this one, and has its refill now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refill_moved_to: Option<AccountId>,
+    /// The time zone of the rule by which the account expires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<ZoneName>,
+    /// The last account that has taken the place of this one, if the client may read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaced_by: Option<AccountId>,
 }
 
 /// The money of an account at one site.
@@ -113,6 +120,8 @@ impl WholeBalance {
             is_expired: false,
             refill: None,
             refill_moved_to: None,
+            zone: None,
+            replaced_by: None,
         }
     }
 
@@ -122,6 +131,18 @@ impl WholeBalance {
         let parts = self.current_parts().filter(|_| self.state.is_open() && !self.is_expired);
         let free = sum(parts.map(|part| part.amount.checked_sub(part.held).unwrap_or_default()));
         free.checked_sub(self.owed).unwrap_or_default()
+    }
+
+    /// Returns the money at all sites, less holds and debts: 0 if the account is frozen, closed or expired. This is the
+    /// amount to show to a customer.
+    pub fn available(&self) -> Amount {
+        let total = if self.state.is_open() && !self.is_expired { self.total } else { Amount::ZERO };
+        total.saturating_sub(self.held).saturating_sub(self.owed)
+    }
+
+    /// Returns the last day on which the account is valid, as `YYYY-MM-DD`, or `None` if it has no end.
+    pub fn valid_through(&self) -> Option<String> {
+        self.zone.as_ref()?.last_day_before(self.expires_ms?)
     }
 
     /// Returns the balance of all parts in the chain.
@@ -145,12 +166,13 @@ impl WholeBalance {
     /// Returns the same balance with only these parts.
     pub(crate) fn with_parts(&self, parts: Vec<PartBalance>) -> Self {
         let balance = Self::new(self.account, self.height, self.state, parts);
-        Self { not_heard: self.not_heard.clone(), ..balance }.with_schedule_of(self)
+        Self { not_heard: self.not_heard.clone(), replaced_by: self.replaced_by, ..balance }.with_schedule_of(self)
     }
 
     fn with_schedule_of(self, other: &Self) -> Self {
         let Self { expires_ms, is_expired, refill_moved_to, .. } = *other;
-        Self { expires_ms, is_expired, refill: other.refill.clone(), refill_moved_to, ..self }
+        let zone = other.zone.clone().or(self.zone);
+        Self { expires_ms, is_expired, refill: other.refill.clone(), refill_moved_to, zone, ..self }
     }
 
     /// Adds the unsettled entries from the answers of other sites, which may have any heights.
@@ -181,9 +203,11 @@ impl WholeBalance {
             once(self).chain(others).filter(|answer| answer.height >= chain.height || answer.continues(chain));
         // The log of the home has the last refill, and most changes of the end.
         let at_home = current.clone().find(|answer| answer.parts.first().is_some_and(|own| own.spendable.is_some()));
-        let mut states = once(chain).chain(current).map(|answer| answer.state);
-        let state = states.find(|state| !state.is_open()).unwrap_or(AccountState::Open);
-        Self { height: chain.height, state, ..self.with_parts(parts) }.with_schedule_of(at_home.unwrap_or(chain))
+        let current = once(chain).chain(current);
+        let replaced_by = current.clone().find_map(|answer| answer.replaced_by);
+        let state = current.map(|answer| answer.state).find(|state| !state.is_open()).unwrap_or(AccountState::Open);
+        Self { height: chain.height, state, replaced_by, ..self.with_parts(parts) }
+            .with_schedule_of(at_home.unwrap_or(chain))
     }
 
     /// Returns true if the chains of both answers have the same money in each part, and the same state.

@@ -487,6 +487,7 @@ impl Node {
             recall: self.ledger.clone().recipient(),
             find_use: self.ledger.clone().recipient(),
             trace_hold: self.ledger.clone().recipient(),
+            conditions: self.ledger.clone().recipient(),
             replacements: self.ledger.clone().recipient(),
             cannot_write: self.persistence.clone().recipient(),
             collect: self.ledger.clone().recipient(),

@@ -70,6 +70,12 @@ impl AccountPattern {
         !self.is_prefix && self.home.is_some()
     }
 
+    /// Returns true if the pattern matches accounts of this home only.
+    #[doc(hidden)]
+    pub fn is_at(&self, home: NodeId) -> bool {
+        self.home == Some(home)
+    }
+
     /// Returns true for `*@*`.
     pub fn is_all(&self) -> bool {
         self.home.is_none() && self.is_prefix && self.name.is_empty()

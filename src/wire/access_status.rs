@@ -51,6 +51,9 @@ pub struct AccessStatus {
     /// At a shop: the periods for which it had to guess the time. Version 9.
     #[serde(default, skip_serializing_if = "Guesses::is_empty")]
     pub guesses: Guesses,
+    /// The sites without `parts` whose tills may take a customer's card for a shop's account (C6). Version 10.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub lack_parts: BTreeSet<NodeId>,
     /// Advice about what has to be fixed.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub trouble: Option<String>,

@@ -9,8 +9,8 @@ use std::fmt::Display;
 use super::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, KNOWS_ALL_SITES, ORDERS, READS_EXTENDED, RECALLS, Sellers, Transfer,
 };
-use super::version::{LISTS_UNSETTLED, SCHEDULES, SUMS_UP, TRACES_HOLDS};
-use crate::ledger::{Details, LEVEL_SIXTH};
+use super::version::{LISTS_UNSETTLED, RECEIPTS, SCHEDULES, SUMS_UP, TRACES_HOLDS};
+use crate::ledger::{Details, LEVEL_SIXTH, ReferenceKind};
 use crate::types::{AccountId, FurtherUnit, TransferId};
 
 /// The properties of a call.
@@ -123,6 +123,9 @@ impl CallBody {
                 (if opens { "open" } else { "schedule" }, SCHEDULES, right, About(account), Order(id))
             }
             Self::Expiry { rule, .. } => ("expiry", SCHEDULES, Right::Members, About(&rule.prefix), Question),
+            Self::Used { account, key } if key.reference_kind == ReferenceKind::Opening && key.order_key.is_none() => {
+                ("used", ORDERS, Right::Read(*account), Never, Lookup)
+            }
             Self::Used { account, .. } => ("used", ORDERS, Right::Cancel(*account), Never, Lookup),
             Self::Lenders { account } => ("lenders", ORDERS, Right::Read(*account), Never, Question),
             Self::Holds { account } => ("holds", 5, Right::Read(*account), About(account), Question),
@@ -131,6 +134,7 @@ impl CallBody {
             }
             Self::Debts { float, .. } => ("debts", 7, Right::Read(*float), About(float), Lookup),
             Self::Trace { id } => ("outcome", FIRST, Right::Known, About(id), Lookup),
+            Self::TraceHold { id, state: true, .. } => ("outcome", RECEIPTS, Right::Known, About(id), Lookup),
             Self::TraceHold { id, .. } => ("outcome", TRACES_HOLDS, Right::Known, About(id), Lookup),
             Self::Recall { .. } => ("recall", RECALLS, Right::Known, Never, Question),
             Self::Balance { account, .. } => ("balance", FIRST, Right::Read(*account), About(account), Lookup),

@@ -31,6 +31,9 @@ pub struct CallLeg {
     /// True if a call that asks for the balance of the payers also asks for that of the payees. Version 9.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub payee_balance: bool,
+    /// True if the answer is to have the accounts of the leg, also after a refusal. Version 10.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accounts: bool,
 }
 
 impl CallLeg {

@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use super::access_status::AccessStatus;
 use super::last_heard::LastHeard;
 use super::members::PeerStatuses;
+use super::remarks::Conditions;
 use super::welcome::homes;
 use crate::ledger::{DueWork, ExpiryRule, SiteAllowance, Totals, Voters};
 use crate::types::text;
@@ -210,6 +211,9 @@ pub struct Levels {
     /// The sweeps and refills that the node has to make. Version 9.
     #[serde(default, skip_serializing_if = "DueWork::is_empty")]
     pub due: DueWork,
+    /// Version 10.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) conditions: Option<Conditions>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
@@ -231,6 +235,7 @@ impl Levels {
             voters: BTreeSet::new(),
             expiry_rules: Vec::new(),
             due: DueWork::default(),
+            conditions: None,
         }
     }
 

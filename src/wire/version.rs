@@ -26,7 +26,8 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 ///   two decimals; advances; the calls `debts` and `recall`; named voters, and banks of more than 15 nodes.
 /// - 8: chains of format level 6; the calls `order`, `account`, `used`, `report` and `turnover`.
 /// - 9: the calls of release 0.7.0.
-pub const CLIENT_PROTOCOL_NEWEST: u32 = 9;
+/// - 10: the accounts of a receipt, the state of a hold, and the other optional fields of release 0.8.0.
+pub const CLIENT_PROTOCOL_NEWEST: u32 = 10;
 
 /// Lowest version with which a node refuses payments after their deadline.
 pub const KEEPS_DEADLINES: u32 = 3;
@@ -82,6 +83,9 @@ pub(crate) const TRACES_HOLDS: u32 = 9;
 
 /// Lowest version with which the status of a voter has the reports of the shops.
 pub(crate) const SEES_SHOPS: u32 = 9;
+
+/// Lowest version with which a site adds the accounts to a receipt, and a node tells how a hold has ended.
+pub(crate) const RECEIPTS: u32 = 10;
 
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {

@@ -227,7 +227,7 @@ async fn a_transfer_reports_its_outcome_as_text_json_and_exit_status() {
     let (status, value) = json_of(&transfer("1")).await;
     let approved = json!({
         "id": ID, "outcome": "approved", "origin": "A", "seq": 5, "height": 2, "reason": null,
-        "from": "A", "to": "bob@B", "amount": 1, "amount_text": "1",
+        "from": "A", "to": "bob@B", "amount": 1, "amount_text": "1", "kept": 1, "kept_text": "1",
     });
     assert_eq!((status, value), (0, approved));
     let (status, value) = json_of(&transfer("2")).await;
@@ -501,7 +501,7 @@ async fn balances_settlements_and_the_state_of_nodes_are_shown_as_text_and_json(
     let expected = json!({
         "account": "A", "spendable": 70, "spendable_text": "70", "settled": 80, "settled_text": "80", "height": 2,
         "node": "A", "not_heard": ["C"], "total": 70, "total_text": "70", "held": 0, "held_text": "0",
-        "can_spend": 70, "can_spend_text": "70", "owed": 0, "owed_text": "0",
+        "can_spend": 70, "can_spend_text": "70", "owed": 0, "owed_text": "0", "available": 70, "available_text": "70",
         "sites": [{ "site": "A", "amount": 70, "amount_text": "70", "held": 0, "held_text": "0", "owed": 0, "owed_text": "0" }],
     });
     assert_eq!((status, value), (0, expected));

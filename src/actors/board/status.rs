@@ -17,19 +17,25 @@ use crate::types::NodeId;
 use crate::types::shell::{option, paxbank};
 use crate::wire::client::{AccessStatus, Levels, PeerStatus, PeerStatuses, State, Status};
 use crate::wire::connect::is_dial_out;
+use crate::wire::remarks::{Conditions, NOT_REPEATED, REPEATING};
 
 /// The largest number of missing peers that the status names.
 const NAMED_MAX: usize = 4;
 
-/// Sets or removes a reason that the owner of the node adds to its status.
+/// The progress of a shop that repeats its approvals of a lost bank (B8), for its status.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
-pub(crate) struct Remark(pub(crate) Option<String>);
+pub(crate) enum Remark {
+    Repeating,
+    /// Some approvals are missing, for this reason.
+    NotRepeated(String),
+    Done,
+}
 
 impl Handler<Remark> for Board {
     type Result = ();
 
-    fn handle(&mut self, Remark(remark): Remark, _: &mut Context<Self>) {
+    fn handle(&mut self, remark: Remark, _: &mut Context<Self>) {
         self.remark = remark;
     }
 }
@@ -61,7 +67,12 @@ impl Board {
         let fetching = self.fetching.map(|progress| format!("it fetches the history ({})", progress.text()));
         let troubles = join_reasons([fetching, self.trouble()]);
         let troubles = join_reasons([troubles, index.and_then(IndexHealth::trouble)]);
-        join_reasons([troubles, self.remark.clone()])
+        let remark = match &self.remark {
+            Remark::Repeating => Some(REPEATING.to_owned()),
+            Remark::NotRepeated(why) => Some(format!("{NOT_REPEATED}: {why}")),
+            Remark::Done => None,
+        };
+        join_reasons([troubles, remark])
     }
 
     /// Returns the format level that each node can read. `Levels` also carries the voters and the totals of money.
@@ -70,6 +81,9 @@ impl Board {
         // `LEVEL_FIRST` is a placeholder for the level of the chain, which the store knows and the Board does not.
         let mut levels = Levels::new(LEVEL_FIRST, readable_levels.chain([(self.status.node, LEVEL_NEWEST)]).collect());
         levels.voters.clone_from(&self.voters);
+        let is_repeating = matches!(self.remark, Remark::Repeating);
+        let not_repeated = if let Remark::NotRepeated(why) = &self.remark { Some(why.clone()) } else { None };
+        levels.conditions = Some(Conditions { is_repeating, not_repeated, ..Conditions::default() });
         if let Some(totals) = &self.money {
             levels.set_totals(totals);
         }

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use super::failure;
 use super::units::uses_unit_of;
-use crate::ledger::{Details, Found, LEVEL_FIRST, LEVEL_NEWEST, Verdict};
+use super::{bad_call, failure};
+use crate::ledger::{Details, Found, LEVEL_FIRST, LEVEL_NEWEST, ReceiptAccount, Verdict};
 use crate::types::{AccountId, ClientName, NodeId};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::{Denial, Grants, PLAIN};
@@ -24,6 +24,8 @@ pub(crate) enum Caller {
     Node,
     /// A client with the rights in the access file.
     Known(Access, Authentication),
+    /// A client of a simulation, which has no access file.
+    Simulated(Arc<Grants>, OrdinaryAccounts),
 }
 
 /// Credentials of a client.
@@ -44,6 +46,8 @@ pub(super) enum Reads {
     All,
     /// The client can read the accounts that the access file grants.
     Some(Arc<Credentials>, ClientName, OrdinaryAccounts),
+    /// See [`Caller::Simulated`].
+    Simulated(Arc<Grants>, OrdinaryAccounts),
     /// The client is no longer known, and can read nothing.
     Nothing,
     /// The client's program has an earlier version, so lists leave out the accounts that it cannot use (U7, N3).
@@ -121,11 +125,20 @@ impl Reads {
         match self {
             Self::All => true,
             Self::Nothing => false,
+            Self::Simulated(grants, ordinary) => allows(grants, ordinary),
             Self::Older(reads, ..) => reads.is_granted(allows),
             Self::Some(credentials, name, ordinary) => {
                 let grants = credentials.rights().ok().and_then(|rights| rights.clients.get(name));
                 grants.is_some_and(|grants| allows(grants, ordinary))
             }
+        }
+    }
+
+    /// Removes the accounts that the client must not see from a receipt.
+    pub(super) fn filter_accounts(&self, accounts: &mut Vec<ReceiptAccount>) {
+        accounts.retain(|row| self.may_read(row.account));
+        for row in accounts {
+            row.replaced_by.take_if(|successor| !self.may_read(*successor));
         }
     }
 
@@ -142,6 +155,7 @@ impl Reads {
             ReplyBody::WholeBalance { balance, .. } => {
                 let readable = balance.parts.iter().filter(|part| self.may_read(part.account));
                 *balance = balance.with_parts(readable.copied().collect());
+                balance.replaced_by.take_if(|successor| !self.may_read(*successor));
             }
             ReplyBody::ShutOut(left) => {
                 left.frozen.retain(|account| self.may_read(*account));
@@ -218,7 +232,13 @@ impl Caller {
         ask: &CallBody,
         allow: impl FnOnce(&Grants, &OrdinaryAccounts) -> Result<(), Denial>,
     ) -> Result<(), Failure> {
-        let Self::Known(access, authentication) = self else { return Ok(()) };
+        let (access, authentication) = match self {
+            Self::Known(access, authentication) => (access, authentication),
+            Self::Simulated(grants, ordinary) => {
+                return allow(grants, ordinary).map_err(|what| bad_call(what.to_string()));
+            }
+            Self::Anybody | Self::Node => return Ok(()),
+        };
         let credentials = access.now();
         let (rights, name) = identify(&credentials, authentication)?;
         // `identify` has rejected unknown clients.
@@ -231,7 +251,11 @@ impl Caller {
 
     /// Returns the read access of the client.
     pub(super) fn reads(&self) -> Reads {
-        let Self::Known(access, authentication) = self else { return Reads::All };
+        let (access, authentication) = match self {
+            Self::Known(access, authentication) => (access, authentication),
+            Self::Simulated(grants, ordinary) => return Reads::Simulated(grants.clone(), ordinary.clone()),
+            Self::Anybody | Self::Node => return Reads::All,
+        };
         let credentials = access.now();
         match identify(&credentials, authentication).map(|(_, name)| name) {
             Ok(name) => Reads::Some(credentials, name, access.ordinary().clone()),
@@ -310,58 +334,4 @@ pub(super) fn level_of_client(client_version: u32) -> u8 {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::ledger::{Bank, Genesis, PartBalance, WholeBalance};
-    use crate::store::index::ReadAccess as _;
-    use crate::types::{Amount, FurtherUnit, Seq, UnitTable};
-    use crate::wire::client::{StatementEntry, StatementPage};
-
-    #[test]
-    fn a_balance_has_only_the_parts_that_the_client_may_read() {
-        let part = PartBalance::new("A".parse().unwrap(), "A".parse().unwrap(), Amount::new(5), Amount::new(1), Seq(0));
-        let balance = WholeBalance::new(part.account, Default::default(), Default::default(), vec![part]);
-        for (reads, parts, total) in [(Reads::All, 1, 5), (Reads::Nothing, 0, 0)] {
-            let mut response = ReplyBody::WholeBalance { balance: balance.clone(), peers_up: [].into() };
-            reads.filter_response(&mut response, 6);
-            let ReplyBody::WholeBalance { balance, .. } = response else { unreachable!() };
-            assert_eq!((balance.parts.len(), balance.total.units()), (parts, total));
-        }
-    }
-
-    #[test]
-    fn u7_an_old_client_sees_the_accounts_around_those_of_a_further_unit() {
-        let points = FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap());
-        let units = UnitTable::default().with([points]).unwrap();
-        let ordinary = OrdinaryAccounts::default();
-        ordinary.update(&Bank::new(&Genesis::with_units(["A".parse().unwrap()], [], &units).unwrap()), 0);
-        let [hidden, later] = ["pts-shop@A", "zoe@A"].map(|name| name.parse().unwrap());
-        assert!(Reads::All.for_version(6, &ordinary).may_read(hidden));
-        let old = Reads::All.for_version(5, &ordinary);
-        assert!(!old.may_read(hidden) && old.may_read(later));
-        // Without a unit, all accounts are alike for this client.
-        assert!(!Reads::Nothing.for_version(5, &ordinary).treats_alike(hidden, later));
-    }
-
-    #[test]
-    fn an_old_client_gets_only_details_that_it_knows_and_an_unknown_client_no_holds() {
-        let entry = || {
-            let details = Details::new("INV-9", "", None).unwrap().out_of(7.into());
-            StatementEntry { details: Some(details), ..StatementEntry::new(1) }
-        };
-        let page =
-            || StatementPage { entries: vec![entry()], ..StatementPage::new("A".parse().unwrap(), Default::default()) };
-        for (client_version, hold) in [(4, None), (5, Some(7.into()))] {
-            let mut response = ReplyBody::Statement(page());
-            Reads::All.filter_response(&mut response, client_version);
-            let ReplyBody::Statement(StatementPage { entries, .. }) = response else { unreachable!() };
-            let details = entries[0].details.as_ref().unwrap();
-            assert_eq!((details.reference.as_deref(), details.from_hold), (Some("INV-9"), hold));
-        }
-        let (from, to) = ("A".parse().unwrap(), "B".parse().unwrap());
-        let hold = Hold { id: 7.into(), from, to, amount: Amount::new(1), until_ms: 1, note: None };
-        let mut response = ReplyBody::Holds(vec![hold]);
-        Reads::Nothing.filter_response(&mut response, 5);
-        assert_eq!(response, ReplyBody::Holds(Vec::new()));
-    }
-}
+mod tests;

@@ -103,7 +103,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
     check_count(legs.iter().map(|leg| leg.transfers.len()).sum())?;
     let read_leg = |leg: CallLeg| {
         let is_record = leg.record && leg.has_form_of_record();
-        let CallLeg { transfers, details, price, up_to, alone, payee_balance, .. } = leg;
+        let CallLeg { transfers, details, price, up_to, alone, payee_balance, accounts, .. } = leg;
         let mut parts = transfers.iter().map(|transfer| {
             let amount = if price == Price::All { Amount::new(u64::MAX) } else { transfer.3 };
             let request = Request { amount, ..transfer.request(wait) };
@@ -120,6 +120,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
             allowance: Allowance::default(),
             tells_balance,
             tells_payee_balance: tells_balance && payee_balance,
+            tells_accounts: accounts,
             is_record,
             key_questions: Vec::new(),
         })

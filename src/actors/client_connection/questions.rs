@@ -18,8 +18,8 @@ use crate::actors::advice::{join_reasons, store_error_text};
 use crate::actors::board::ReadStatus;
 use crate::actors::index::{NO_INDEX, ReadPast, Statements};
 use crate::actors::message::{
-    AccountView, AdminCommand, BlocksReader, ClockView, Collect, Collected, ReadAccount, ReadBlocks, ReadClock,
-    ReadHead, ReadLog, StoreView,
+    AccountView, AddConditions, AdminCommand, BlocksReader, ClockView, Collect, Collected, ReadAccount, ReadBlocks,
+    ReadClock, ReadHead, ReadLog, StoreView,
 };
 use crate::actors::network::ReadSent;
 use crate::ledger::{Block, Entry, Extras};
@@ -97,7 +97,10 @@ impl Answerer {
                 CallBody::Report(call) => self.report(call, &reads).await,
                 CallBody::Turnover(query) => self.turnover(query, &reads).await,
                 CallBody::Trace { id } => self.trace(id, TraceScope::All, &reads, client_version).await,
-                CallBody::TraceHold { id, in_chain } => {
+                CallBody::TraceHold { id, in_chain, state: true } => {
+                    self.trace_with_states(id, TraceScope::Holds { in_chain }, &reads, client_version).await
+                }
+                CallBody::TraceHold { id, in_chain, .. } => {
                     self.trace(id, TraceScope::Holds { in_chain }, &reads, client_version).await
                 }
                 CallBody::Recall { ids } => self.service.recall(ids, &reads).await,
@@ -184,7 +187,11 @@ impl Service {
         match ask {
             CallBody::Hello { .. } | CallBody::Greet { .. } => self.welcome().await,
             CallBody::Status => {
-                let status = self.status_with_shops(client_version).await?;
+                let mut status = self.status_with_shops(client_version).await?;
+                if let Some(levels) = &mut status.levels {
+                    let others = AddConditions(levels.conditions.take().unwrap_or_default());
+                    levels.conditions = self.ports.conditions.send(others).await.ok();
+                }
                 Ok(ReplyBody::Status(self.with_schedules(status).await))
             }
             CallBody::Genesis { .. } | CallBody::Chain { .. } if self.ports.earlier.is_none() => {
@@ -194,7 +201,7 @@ impl Service {
             CallBody::Log { from } => self.log(from).await,
             CallBody::Chain { from, to } => self.chain(from, to).await,
             CallBody::Trace { id } => self.trace_within(id, TraceScope::All, &Reads::All).await,
-            CallBody::TraceHold { id, in_chain } => {
+            CallBody::TraceHold { id, in_chain, .. } => {
                 self.trace_within(id, TraceScope::Holds { in_chain }, &Reads::All).await
             }
             CallBody::Recall { ids } => self.recall(ids, &Reads::All).await,

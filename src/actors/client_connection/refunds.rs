@@ -38,8 +38,8 @@ impl Service {
         for leg in refunds {
             // Each part has one answer: the account that it names, and the accounts that this one has replaced.
             let mut payers: Vec<_> = answers.by_ref().take(leg.parts().count()).collect();
-            for possible_payers in &mut payers {
-                self.add_own_sales(&leg.payment, possible_payers).await?;
+            for (query, possible_payers) in sale_queries(leg).zip(&mut payers) {
+                self.add_own_sales(&query, possible_payers).await?;
             }
             assign_payers(leg, &payers);
             if leg.parts().any(|part| part.details.paid_to.is_some()) {
@@ -50,17 +50,19 @@ impl Service {
     }
 
     /// Adds the payments that this node has approved, and that its index may lack.
-    async fn add_own_sales(&self, refund: &Described, payers: &mut [PossiblePayer]) -> Result<(), Failure> {
-        let shop = refund.request.from;
-        let has_no_choice = matches!(payers, [only] if only.payee.is_none_or(|payee| payee == shop));
-        let Some(id) = refund.details.refund_of.filter(|_| !has_no_choice) else { return Ok(()) };
-        let ids = payers.iter().map(|payer| (id, self.own_part_of(payer.account))).collect();
+    async fn add_own_sales(&self, query: &SaleQuery, payers: &mut [PossiblePayer]) -> Result<(), Failure> {
+        let has_no_choice =
+            |only: &PossiblePayer| only.payee.map_or(!query.is_of_any_shop, |payee| payee == query.from);
+        if matches!(payers, [only] if has_no_choice(only)) {
+            return Ok(());
+        }
+        let ids = payers.iter().map(|payer| (query.payment, self.own_part_of(payer.account))).collect();
         let (_, found) = self.ports.recall.send(Recall(ids)).await.map_err(|_| stopped())?;
         for (payer, found) in payers.iter_mut().zip(found) {
-            let approved = found.filter(|found| matches!(found.verdict, Verdict::Approved(_)));
-            if approved.is_some_and(|found| found.to == shop && found.amount > Amount::ZERO) {
-                payer.payee = Some(shop);
-            }
+            let is_paid = |found: &Found| matches!(found.verdict, Verdict::Approved(_)) && found.amount > Amount::ZERO;
+            let payee = found.filter(is_paid).map(|found| found.to).filter(|payee| query.fits_payee(*payee));
+            // A payment to the refunding account itself comes first.
+            payer.payee = if payee == Some(query.from) { payee } else { payer.payee.or(payee) };
         }
         Ok(())
     }

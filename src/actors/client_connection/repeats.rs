@@ -3,25 +3,49 @@
 //! A request that was approved before gets the same approval again. If the payment was refunded since, the answer must
 //! say so, or a shop would deliver an order that it has refunded. First answers never come here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::{ClientConnection, Service};
+use super::{ClientConnection, Service, request_number};
 use crate::actors::index::{ReadPast, Statements};
-use crate::ledger::Answers;
 use crate::ledger::answers::RepeatedEntry;
+use crate::ledger::{Answers, Split};
 use crate::store::index::Question;
 use crate::types::{AccountId, Amount, sum};
+use crate::wire::client::TransferOutcome;
 
 /// Time limit for the index. After it the answer is sent anyway, because the payment itself is decided.
 const WITHIN: Duration = Duration::from_secs(2);
 
-/// The sum of the refunds of each payment that has any, by the number of its request.
-pub(super) type RefundSums = BTreeMap<u64, Amount>;
+/// The refunds of repeated payments, by the numbers of their requests.
+#[derive(Default)]
+pub(super) struct RefundSums {
+    /// The sum for each payment that has any.
+    sums: BTreeMap<u64, Amount>,
+    /// The payments for which the index has not answered.
+    unread: BTreeSet<u64>,
+}
+
+impl RefundSums {
+    pub(super) fn add_to(&self, slot: u32, outcomes: &mut [TransferOutcome]) {
+        if self.sums.is_empty() && self.unread.is_empty() {
+            return;
+        }
+        for outcome in outcomes {
+            let number = request_number(slot, outcome.index());
+            let refunded = self.sums.get(&number).copied();
+            let lacks_refunds = self.unread.contains(&number);
+            if refunded.is_some() || lacks_refunds {
+                let split = outcome.take_split().unwrap_or_default();
+                outcome.set_split(Split { refunded, lacks_refunds, ..split });
+            }
+        }
+    }
+}
 
 impl ClientConnection {
     /// Sends answers after the index has reported the refunds of the `repeated` entries.
@@ -48,13 +72,14 @@ impl Service {
         let (numbers, entries): (Vec<_>, Vec<_>) = repeated.into_iter().unzip();
         let recent: Vec<_> = entries.iter().map(|entry| sum(entry.recent_refunds.values().copied())).collect();
         let all = timeout(WITHIN, self.look_up_refunds(index, entries)).await.ok().flatten();
-        let mut sums = RefundSums::new();
+        let unread = numbers.iter().copied().filter(|_| all.is_none()).collect();
+        let mut sums = BTreeMap::<_, Amount>::new();
         for (number, refunded) in numbers.into_iter().zip(all.unwrap_or(recent)).filter(|(_, sum)| *sum > Amount::ZERO)
         {
             let so_far = sums.entry(number).or_default();
             *so_far = sum([*so_far, refunded]);
         }
-        sums
+        RefundSums { sums, unread }
     }
 
     async fn look_up_refunds(&self, index: &Statements, entries: Vec<RepeatedEntry>) -> Option<Vec<Amount>> {

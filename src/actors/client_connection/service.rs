@@ -12,8 +12,8 @@ use crate::actors::ledger::{
     UseLevel,
 };
 use crate::actors::message::{
-    ChangeBank, Collect, FindUse, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHoldTrace, ReadHolds,
-    ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadWholeBalance, Recall,
+    AddConditions, ChangeBank, Collect, FindUse, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHoldTrace,
+    ReadHolds, ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadWholeBalance, Recall,
     StopWaiting,
 };
 use crate::actors::network::{CallShop, ReadNewcomer, ReadSent};
@@ -34,6 +34,7 @@ pub struct ClientPorts {
     pub(crate) allowances: Recipient<ReadAllowances>,
     pub(crate) left_behind: Recipient<ReadLeftBehind>,
     pub(crate) schedules: Recipient<ReadSchedules>,
+    pub(crate) conditions: Recipient<AddConditions>,
     pub(crate) expiry_rule: Recipient<SetExpiryRule>,
     pub stop_waiting: Recipient<StopWaiting>,
     pub account: Recipient<ReadAccount>,

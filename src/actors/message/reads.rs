@@ -16,6 +16,7 @@ use crate::paxos::{BlocksRequest, SentBlock};
 use crate::store::{Head, StoreError};
 use crate::types::{AccountId, Amount, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit};
 use crate::wire::client::{AccountsPage, Condition};
+use crate::wire::remarks::Conditions;
 
 // ---- At the Ledger
 
@@ -161,6 +162,11 @@ pub struct ClockView {
     /// The Ledger's warning for the operator, such as that it has rejected ids that were far ahead of its clock.
     pub trouble: Option<String>,
 }
+
+/// Asks the Ledger to add its own conditions to those of the node.
+#[derive(ActixMessage)]
+#[rtype(result = "Conditions")]
+pub(crate) struct AddConditions(pub(crate) Conditions);
 
 /// Asks the Ledger or Persistence whether it keeps the node from serving customers: the Ledger if it is drained, and
 /// Persistence if the store accepts no writes.

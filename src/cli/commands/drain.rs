@@ -63,8 +63,11 @@ impl DrainCommand {
                 )
             }
         };
-        // The node remarks in its status on money that it could not move.
-        let undrained = client.remark_of(node, &[UNDRAINED]).await.into_text();
+        let undrained = match client.conditions_of(node).await.map(|conditions| conditions.undrained) {
+            Some(0) => None,
+            Some(count) => Some(format!("{UNDRAINED}: {count}")),
+            None => Some("it has not said whether money is left there; paxbank status shows that".to_owned()),
+        };
         let mut json = settled_json(height, &not_heard, node);
         let Some(undrained) = undrained else { return Ok(Report { human, json }.into()) };
         let human = format!("{human}\n{node}: {undrained}");

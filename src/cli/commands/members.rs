@@ -236,7 +236,7 @@ impl Add {
 /// Waits until a limited site has the section that `invite` has just written. Returns false if it does not come.
 async fn gets_its_limits(client: &Client, site: NodeId) -> bool {
     let arrival = async {
-        while client.remark_of(site, &[NO_LIMITS]).await.into_text().is_some() {
+        while client.conditions_of(site).await.is_some_and(|conditions| conditions.lacks_limits) {
             sleep(POLL_INTERVAL).await;
         }
     };

@@ -6,9 +6,11 @@
 use std::cell::Cell;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::clocks::cause;
 use crate::cli::{CommandFailure, remark};
-use crate::client::{Client, ClientError, Outcome, Receipt, Unknown, Why};
+use crate::client::{Client, ClientError, Outcome, Receipt, Unknown, Why, moment_after};
 use crate::ledger::Action;
 use crate::types::shell::paxbank;
 use crate::types::{AccountId, Amount, AmountError, TransferId, Unit};
@@ -56,17 +58,20 @@ impl Sending<'_> {
         stop: impl Future<Output = T>,
     ) -> Result<Sent, CommandFailure> {
         let id = Cell::new(self.id.unwrap_or_else(|| self.client.new_id_for(self.action.account())));
-        let send = |id, left| {
-            self.print_id(id, payer);
-            send(id, left)
+        let send = |next, left| {
+            id.set(next);
+            self.print_id(next, payer);
+            send(next, left)
         };
-        let report_new_id = |clocks: &_| {
-            let why = cause(clocks, self.action.account().home());
+        let report_new_id = |clocks| {
+            let why = cause(&clocks, self.action.account().home());
             remark(format_args!("{why}; nothing is executed under the id {}, retrying with a new id", id.get()));
         };
+        let first = (id.get(), self.id.is_some());
+        let until = moment_after(Instant::now(), self.within);
         tokio::select! {
             biased;
-            result = self.client.send_with_valid_id(&id, self.id.is_some(), self.action, self.within, send, report_new_id) => Ok((id.get(), result)),
+            sent = self.client.send_with_valid_id(first, self.action, until, send, report_new_id) => Ok(sent),
             // The request may be in transit or executed, so the user must get its id.
             _ = stop => Ok((id.get(), Ok(outcome_after_interrupt(self.client, id.get())?.into()))),
         }

@@ -7,7 +7,9 @@ use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::json;
-use crate::client::render::{details_text, held_text, outcome_text, refunded_text, request_text_of, rest_text};
+use crate::client::render::{
+    details_text, held_text, outcome_text, receipt_lines, refunded_text, request_text_of, rest_text,
+};
 use crate::client::{
     CheckedLeg, Client, ClientError, Delivery, HoldState, OneLeg, Outcome, Payment, Receipt, Unknown, Why,
 };
@@ -168,6 +170,8 @@ pub(super) async fn send_typed(
     wait: Option<WaitArg>,
     within: Duration,
 ) -> Result<Finished, CommandFailure> {
+    // The typed amount is read later, in the unit of the payer.
+    leg.lookup.iter_mut().for_each(|lookup| lookup.lacks_amount &= amount.is_none());
     client.expand(&mut leg, within).await;
     // Wrong use is reported also if no node can be reached.
     leg.check(|_| 0.into())?;
@@ -340,6 +344,8 @@ fn finished_for(
     if let Some(leg) = leg.filter(|_| receipt.is_approved()) {
         outcome = outcome.answering((&leg.action(), Some(&leg.payment.details)), receipt.payer).of_leg(leg);
     }
+    // A void may have been repeated under another id.
+    let id = if receipt.is_approved() { id } else { outcome.id };
     let has_one_payer = leg.is_none_or(|leg| leg.payers().count() == 1);
     let look_up = look_up_command(id, has_one_payer.then_some(from));
     let again = match (typed, site) {
@@ -368,7 +374,7 @@ fn finished_for(
         Outcome::Unknown(_) => (4, Some(again)),
     };
     let advice = advice.map(|advice| format!("\n{advice}")).unwrap_or_default();
-    let human = format!("{what}  {text}\nid {}{advice}", outcome.id);
+    let human = format!("{what}  {text}\nid {}{}{advice}", outcome.id, receipt_lines(&outcome));
     Ok(Finished { report: Some(Report { human, json: json::value(&outcome) }), status })
 }
 

@@ -25,6 +25,7 @@ use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::access::tls::OTHER_CLOCK;
 use crate::wire::client::{CallBody, Failure, FailureCode, MemberStatus, ReplyBody, State, Status};
 use crate::wire::members::{how_to_return, name_is_used_up};
+use crate::wire::remarks::Conditions;
 #[cfg(feature = "cli")]
 pub(crate) use removal::Departure;
 
@@ -36,26 +37,6 @@ const NO_STORE: Incarnation = Incarnation(0);
 
 /// The interval at which the state of the nodes is read while a change waits for them.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
-
-/// Prefix of the failure with which nodes up to release 0.4.0 reject a change that needs a higher format level.
-const NO_ROOM: &str = "the chain has no room for that yet";
-
-/// The result of looking for a remark in the status of a node.
-pub(crate) enum RemarkLookup {
-    Present(String),
-    Absent,
-    /// The node has not sent its status.
-    NodeSilent,
-}
-
-impl RemarkLookup {
-    pub(crate) fn into_text(self) -> Option<String> {
-        match self {
-            Self::Present(text) => Some(text),
-            Self::Absent | Self::NodeSilent => None,
-        }
-    }
-}
 
 impl Client {
     /// Returns all nodes of the bank, as one of them sees them.
@@ -100,12 +81,12 @@ impl Client {
         ClientError::NotReady(Arc::new(NodeError::Failed { node, failure }))
     }
 
-    /// Returns the first reason in a node's status with one of these beginnings.
-    pub(crate) async fn remark_of(&self, node: NodeId, beginnings: &[&str]) -> RemarkLookup {
-        let response = self.try_once(node, Instant::now() + STATUS_WITHIN, CallBody::Status).await;
-        let Ok(ReplyBody::Status(status)) = response else { return RemarkLookup::NodeSilent };
-        let text = beginnings.iter().find_map(|beginning| status.remark(beginning));
-        text.map_or(RemarkLookup::Absent, |text| RemarkLookup::Present(text.to_owned()))
+    /// Returns the conditions of a node, or `None` if it does not send its status.
+    pub(crate) async fn conditions_of(&self, node: NodeId) -> Option<Conditions> {
+        match self.try_once(node, Instant::now() + STATUS_WITHIN, CallBody::Status).await {
+            Ok(ReplyBody::Status(status)) => Some(status.conditions()),
+            _ => None,
+        }
     }
 
     async fn not_ready_reason(&self, node: NodeId) -> String {
@@ -238,8 +219,8 @@ impl Client {
         }
     }
 
-    /// Asks `contact` for a change of the bank's nodes. If it answers that the format level of the chain is too low
-    /// (`NO_ROOM`), raises the level and asks again. The nodes in `without` need not read the level.
+    /// Asks `contact` for a change of the bank's nodes. If it answers that the format level of the chain is too low,
+    /// raises the level and asks again. The nodes in `without` need not read the level.
     async fn change(
         &self,
         contact: NodeId,
@@ -253,7 +234,7 @@ impl Client {
             Err((error, _)) => error,
         };
         match error.node_error().as_deref() {
-            Some(NodeError::Failed { failure, .. }) if failure.message.starts_with(NO_ROOM) => {
+            Some(NodeError::Failed { failure, .. }) if failure.needs_higher_level() => {
                 let homes = self.directory.homes();
                 let without = without.iter().copied().filter(|node| homes.contains_key(node)).collect();
                 self.upgrade_for_all(&without, left()).await?;

@@ -311,6 +311,29 @@ pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
     [paid, rest, parts, out_of_reach, held, owed, missed].into_iter().flatten().collect()
 }
 
+/// Returns a line for each account of a receipt but the shop's own, and one for the other payments of a refunded order.
+#[cfg(feature = "cli")]
+pub(crate) fn receipt_lines(outcome: &json::OutcomeJson) -> String {
+    let mut lines = String::new();
+    for row in outcome.split.accounts.iter().filter(|row| row.customer != Some(false)) {
+        let facts = [
+            Some(format!("{} has {} available", row.account, Unit::of(row.account).show(row.available))),
+            row.incomplete.then(|| "as far as this site knows".to_owned()),
+            row.state.map(|state| state.name().to_owned()),
+            row.replaced_by.map(|successor| format!("replaced by {successor}")),
+            row.valid_through
+                .as_ref()
+                .map(|day| format!("{} through {day}", if row.expired { "was valid" } else { "valid" })),
+        ];
+        lines += &format!("\n{}", facts.into_iter().flatten().collect::<Vec<_>>().join(", "));
+    }
+    for id in &outcome.split.other_payments {
+        lines +=
+            &format!("\nWarning: the payment {id} has the same reference, and is not refunded; refund it by its id.");
+    }
+    lines
+}
+
 /// Returns a request as text: `promo@A,ann@A→shop@B up to 50 at B`. `action` is that of its first account.
 #[cfg(feature = "cli")]
 pub(crate) fn request_text_of(order: &crate::client::CheckedLeg, action: &Action) -> String {
@@ -348,6 +371,7 @@ pub(crate) fn held_text(outcome: &json::OutcomeJson) -> String {
         (Some(_), Some(amount), Some(id)) => {
             format!("; {} of it was paid, with the id {id}", outcome.payer_unit.show(amount))
         }
+        (Some(_), ..) if outcome.may_be_charged => "; it has ended, and may have been charged".to_owned(),
         (Some(_), ..) => "; it has ended without a payment".to_owned(),
         (None, ..) => String::new(),
     }

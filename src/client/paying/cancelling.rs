@@ -5,7 +5,6 @@
 //! remembers it. Only the chain can tell its outcome then.
 
 use std::collections::BTreeMap;
-use std::mem::discriminant;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -18,7 +17,8 @@ use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use crate::client::reading::reads::{Missed, MoreAnswers, Retry, is_impossible_part};
 use crate::client::sites::payer::Payer;
 use crate::client::{Client, Findings, Receipt, moment_after};
-use crate::ledger::{Action, Answer, Cause, Found, Reason, Verdict, Wait};
+use crate::ledger::payment_parts::{LeastPaid, pays};
+use crate::ledger::{Action, Answer, Cause, Found, PaymentPart, Reason, Verdict, Wait};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
 use crate::wire::client::{CallBody, FailureCode, ReplyBody};
 use crate::wire::wall_clock_ms;
@@ -369,16 +369,26 @@ impl Client {
     }
 }
 
-/// Returns true if two actions differ at most in the account that pays, which is another part at each site.
-pub(in crate::client) fn is_same_request(one: &Action, other: &Action) -> bool {
-    let content = |action: &Action| {
-        let (from, to, amount) = action.parts();
-        // A change of state names its part twice.
-        (discriminant(action), Some(to).filter(|to| *to != from), amount)
-    };
-    // The site chooses the payee of a new end or refill.
-    let is_schedule = *one == change_of_schedule(one.account());
-    content(one) == content(other) || is_schedule && matches!(other, Action::Transfer { amount: Amount::ZERO, .. })
+/// Returns true if an entry is what a request of one account asks for, at whichever site.
+pub(in crate::client) fn is_same_request(asked: &Action, made: &Action) -> bool {
+    match (*asked, *made) {
+        // The site chooses the payee of a new end or refill.
+        (_, Action::Transfer { amount: Amount::ZERO, .. }) if *asked == change_of_schedule(asked.account()) => true,
+        (Action::Transfer { .. }, Action::Transfer { .. }) | (Action::Hold { .. }, Action::Hold { .. }) => {
+            pays_action(asked, made, LeastPaid::All)
+        }
+        (Action::Set { state, .. }, Action::Set { state: other, .. }) => state == other,
+        (Action::Open { .. }, Action::Open { .. }) => true,
+        _ => false,
+    }
+}
+
+/// Like [`pays`], for one entry and a request of one payer.
+pub(in crate::client) fn pays_action(asked: &Action, made: &Action, least: LeastPaid) -> bool {
+    let (from, to, amount) = made.parts();
+    let entry = PaymentPart::new(from, to, amount);
+    let (from, to, amount) = asked.parts();
+    pays(&[entry], [(from, to)], amount, least)
 }
 
 pub(in crate::client) fn has_expired(receipt: &Receipt) -> bool {

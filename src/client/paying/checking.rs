@@ -75,7 +75,7 @@ impl Client {
                 leg.old_payers = self.payers_if_lacking(old, asked, within / 2).await?.map(Box::new);
             }
         } else if asked.is_hold && leg.payment.details.until_ms.is_none() {
-            leg.payment.details = leg.payment.details.held_until(self.end_of_hold(asked.id, from, within).await);
+            leg.payment.details = leg.payment.details.held_until(self.end_of_hold(asked.id, from, within).await?);
         }
         let ended_hold = leg.payment.details.from_hold.or(leg.instead_of).filter(|_| asked.site.is_none());
         match ended_hold {

@@ -21,6 +21,8 @@ pub(crate) struct Delivery {
     pub(crate) has_new_ids: bool,
     /// True if receipts have the balance of the payers.
     pub(in crate::client) tells_balance: bool,
+    /// True if receipts have the payers and the payees (Q6).
+    pub(in crate::client) tells_accounts: bool,
 }
 
 impl Delivery {
@@ -31,7 +33,15 @@ impl Delivery {
 
     /// Returns the terms of independent legs whose deadline ends at `until`.
     pub(crate) fn ending_at(wait: Wait, until: Instant) -> Self {
-        Self { wait, until, is_enforced: true, together: false, has_new_ids: false, tells_balance: false }
+        Self {
+            wait,
+            until,
+            is_enforced: true,
+            together: false,
+            has_new_ids: false,
+            tells_balance: false,
+            tells_accounts: false,
+        }
     }
 
     /// Returns the same terms for a group, or for independent legs.

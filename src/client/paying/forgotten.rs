@@ -1,7 +1,7 @@
 //! Finds the entries of a leg in the chain, if its site has forgotten them. A *leg* is one payment, hold or refund. It
 //! has several entries if it names a list of payers.
 //!
-//! `cancelling.rs` has a simpler search. It compares only accounts and amount, which is enough for one payer and a
+//! `cancelling.rs` has a simpler search. It finds one entry, and compares no details, which is enough for one payer and a
 //! fixed price, without a refund or a hold to end.
 
 use std::time::Duration;
@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 
 use super::leg::CheckedLeg;
 use crate::client::error::{Unknown, Why};
-use crate::client::{Client, ClientError, Details, Findings, Outcome, Payment, Receipt, Transfer};
+use crate::client::{Client, ClientError, Details, Findings, Outcome, Payment, Receipt};
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{Found, PaymentPart, Verdict};
 use crate::types::{AccountId, Amount, TransferId, sum};
@@ -31,7 +31,8 @@ impl Client {
             }
             // The receipt may be that of any one entry.
             let Receipt { outcome, paid, parts, refunded, .. } = found;
-            Ok(Receipt { outcome, paid, parts, refunded: refunded.max(receipt.refunded), ..receipt })
+            let lacks_refunds = found.lacks_refunds && receipt.lacks_refunds;
+            Ok(Receipt { outcome, paid, parts, refunded: refunded.max(receipt.refunded), lacks_refunds, ..receipt })
         })
     }
 
@@ -78,21 +79,19 @@ impl Client {
             let Some(&Verdict::Approved(approval)) = entries.first().map(|found| &found.verdict) else {
                 return Ok(Receipt { ids_from_ms, ..self.never_executed() });
             };
-            let is_asked = |found: &Found| leg.transfers().any(|Transfer(_, _, to, _)| to == found.to);
-            let is_same_kind = is_same_kind(&leg.payment.details, &entries[0]);
-            let paid = sum(entries.iter().map(|found| found.amount));
-            let has_other_amount = paid > amount || (paid < amount && !leg.may_pay_less());
-            if !is_same_kind || !entries.iter().all(is_asked) || has_other_amount {
+            let parts: Vec<_> = entries.iter().map(|one| PaymentPart::new(one.from, one.to, one.amount)).collect();
+            if !is_same_kind(&leg.payment.details, &entries[0]) || !leg.is_paid_by(&parts) {
                 return Err(ClientError::Conflict(id));
             }
+            let paid = sum(parts.iter().map(|part| part.amount));
             // Entries of 0 only name a payer. The first one is kept all the same.
-            let paying = entries.iter().enumerate().filter(|(index, found)| found.amount > Amount::ZERO || *index == 0);
-            let parts = paying.map(|(_, found)| PaymentPart::new(found.from, found.to, found.amount));
-            let parts = parts.filter(|_| !leg.others.is_empty()).collect();
+            let paying =
+                parts.into_iter().enumerate().filter(|(index, part)| part.amount > Amount::ZERO || *index == 0);
+            let parts = paying.map(|(_, part)| part).filter(|_| !leg.others.is_empty()).collect();
             let refunded = entries.iter().filter_map(|found| found.refunded).reduce(|one, other| sum([one, other]));
             let payer = Some(entries[0].from).filter(|payer| !leg.payers().any(|named| named == *payer));
             let receipt = Receipt::from(Outcome::Approved(approval)).for_request(id);
-            Ok(Receipt { payer, paid: Some(paid), parts, refunded, ..receipt })
+            Ok(Receipt { payer, paid: Some(paid), parts, refunded, lacks_refunds: refunded.is_none(), ..receipt })
         })
     }
 }

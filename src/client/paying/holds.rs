@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
-use crate::client::{Client, ClientError, Findings, FromNode, Payer};
+use crate::client::{Client, ClientError, Findings, FromNode, OrderError, Payer};
 use crate::ledger::{Action, Found, Verdict};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
 use crate::wire::client::{CallBody, Hold, ReplyBody};
@@ -53,17 +53,28 @@ impl Client {
     }
 
     /// Returns the end time of a hold for which the user names none. `id` is the id that the user gave, if any.
-    pub(super) async fn end_of_hold(&self, id: Option<TransferId>, from: AccountId, within: Duration) -> u64 {
+    pub(super) async fn end_of_hold(
+        &self,
+        id: Option<TransferId>,
+        from: AccountId,
+        within: Duration,
+    ) -> Result<u64, OrderError> {
         let now_ms = wall_clock_ms();
-        let Some(id) = id else { return default_end(now_ms) };
+        let Some(id) = id else { return Ok(default_end(now_ms)) };
         let end_ms = default_end(id.unix_ms());
         if end_ms > now_ms {
-            return end_ms;
+            return Ok(end_ms);
         }
         // The id may be older than its hold. A repeated request has the end time of the first.
-        let findings = self.find_from(id, from.whole(), within.min(LOOKUP_WITHIN)).await.ok();
-        let details = findings.into_iter().flat_map(|findings| findings.found).find_map(|found| found.details);
-        details.and_then(|details| details.until_ms).unwrap_or_else(|| default_end(now_ms))
+        let findings = self.find_from(id, from.whole(), within.min(LOOKUP_WITHIN)).await?;
+        let site = self.directory.serving_node(from.home());
+        match findings.found.iter().find_map(|found| found.details.as_ref()?.until_ms) {
+            Some(until_ms) => Ok(until_ms),
+            None if findings.heard.contains(&site) || findings.lost_stores().any(|lost| lost == site) => {
+                Ok(default_end(now_ms))
+            }
+            None => Err(OrderError::NotAllHeard([site].into())),
+        }
     }
 
     /// Finds the payer and the payee of a hold that may have ended. `account` is one of the two.

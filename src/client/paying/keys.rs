@@ -9,10 +9,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
-use crate::client::{Client, Details, OneLeg};
+use crate::client::{Client, ClientError, Details, OneLeg, OrderError};
 use crate::ledger::details::{REFERENCE_BYTES_MAX, canonical};
 use crate::ledger::{OrderKey, Price};
-use crate::types::{AccountId, Amount, Hasher, TransferId};
+use crate::types::{AccountId, Amount, Hasher, NodeId, TransferId};
 use crate::wire::client::{CallBody, ReplyBody};
 
 /// Number of legs at the beginning of an order that record its key. One approval among them is enough.
@@ -78,30 +78,59 @@ impl Client {
         if hashes.is_empty() { amounts.is_empty() } else { hashes.iter().all(|legs| legs.units() == hash) }
     }
 
-    /// Returns the amounts of [`Client::find_use`] for each of these parts and keys.
+    /// Returns the amounts of the entries for which these parts have used these keys. Passes over silent sites, so that a
+    /// till works without a line (K4).
     async fn find_uses(&self, parts: &BTreeSet<AccountId>, keys: &[Details], within: Duration) -> Vec<Amount> {
         let mut questions = Vec::new();
-        for part in parts {
-            questions.extend(keys.iter().map(|key| self.find_use(*part, key, within)));
+        for &account in parts {
+            let ask =
+                |key: &Details| self.ask_briefly(account.home(), CallBody::Used { account, key: key.clone() }, within);
+            questions.extend(keys.iter().map(ask));
         }
-        join_all(questions).await.into_iter().flatten().map(|(_, amount)| amount).collect()
+        join_all(questions).await.into_iter().filter_map(use_in).map(|(_, amount)| amount).collect()
     }
 
-    /// Returns the id and the amount of the entry for which an account has used the key in `key`. Returns `None` if the
-    /// site of `part` knows none, or does not answer.
+    async fn ask_briefly(&self, site: NodeId, question: CallBody, within: Duration) -> Option<ReplyBody> {
+        let patience = if self.directory.was_silent(site) { SILENT_WITHIN } else { self.patience(within) };
+        self.try_once(site, Instant::now() + patience, question).await.ok()
+    }
+
+    /// Returns the id and the amount of the entry for which an account has used the key in `key`, as far as the site of
+    /// `part` knows.
+    ///
+    /// # Errors
+    /// [`OrderError::NotAllHeard`] if that site is silent.
     pub(crate) async fn find_use(
         &self,
         part: AccountId,
         key: &Details,
         within: Duration,
-    ) -> Option<(TransferId, Amount)> {
-        let patience = if self.directory.was_silent(part.home()) { SILENT_WITHIN } else { self.patience(within) };
-        let ask = CallBody::Used { account: part, key: key.clone() };
-        match self.try_once(part.home(), Instant::now() + patience, ask).await {
-            Ok(ReplyBody::Used(used)) => used,
-            _ => None,
+    ) -> Result<Option<(TransferId, Amount)>, OrderError> {
+        let question = CallBody::Used { account: part, key: key.clone() };
+        Ok(use_in(self.ask_until_heard(part.home(), question, within).await?))
+    }
+
+    /// Asks a site for half of the time. Returns `None` if it rejects the question: it has no such records, or would
+    /// reject the order, too.
+    pub(in crate::client) async fn ask_until_heard(
+        &self,
+        site: NodeId,
+        question: CallBody,
+        within: Duration,
+    ) -> Result<Option<ReplyBody>, OrderError> {
+        let not_heard = || OrderError::NotAllHeard([self.directory.serving_node(site)].into());
+        match self.ask_one(site, question, self.patience(within).max(within / 2)).await {
+            // A site that is not ready tells nothing of its ids.
+            Ok(ReplyBody::Recalled { known, .. }) if known.is_empty() => Err(not_heard()),
+            Ok(reply) => Ok(Some(reply)),
+            Err(ClientError::NoNode(_) | ClientError::Late(_) | ClientError::NotReady(_)) => Err(not_heard()),
+            Err(_) => Ok(None),
         }
     }
+}
+
+fn use_in(reply: Option<ReplyBody>) -> Option<(TransferId, Amount)> {
+    if let Some(ReplyBody::Used(used)) = reply { used } else { None }
 }
 
 impl OneLeg {

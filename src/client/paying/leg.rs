@@ -4,10 +4,12 @@
 
 use std::collections::BTreeSet;
 
+use crate::client::short::Planned;
 use crate::client::{ClientError, Lookup, Payment};
 use crate::ledger::exclusions::LegOptions;
 use crate::ledger::extras::TOGETHER_MAX;
-use crate::ledger::{Action, Details, DetailsError, Manner, Price, ReferenceKind, SiteError};
+use crate::ledger::payment_parts::{LeastPaid, pays};
+use crate::ledger::{Action, Details, DetailsError, Manner, PaymentPart, Price, ReferenceKind, SiteError};
 use crate::types::{AccountId, AccountList, Amount, ListError, NodeId, TransferId, nodes_text};
 use crate::wire::client::{CallLeg, Transfer};
 
@@ -33,6 +35,8 @@ pub struct OneLeg {
     pub(crate) instead_of: Option<TransferId>,
     /// The source of the accounts, while the leg lacks them.
     pub(crate) lookup: Option<Box<Lookup>>,
+    /// Set for a refund whose accounts the client has looked up.
+    pub(crate) planned: Option<Box<Planned>>,
     /// True if the leg has all that the bank knows of the hold which it ends.
     pub(crate) knows_hold: bool,
     /// True if the payee is opened first.
@@ -93,8 +97,8 @@ pub enum OrderError {
     /// Several holds have the id.
     #[error("several holds have this id; name the payers and the payee")]
     SeveralHolds,
-    /// These silent sites may have the payment or the hold, and an earlier try of the order.
-    #[error("the search for the payment or the hold is incomplete{}; nothing was sent now, try again", not_heard_text(.0))]
+    /// These silent sites may have the payment or the hold, or an earlier try of the order.
+    #[error("the search for earlier requests is incomplete{}; nothing was sent now, try again", not_heard_text(.0))]
     NotAllHeard(BTreeSet<NodeId>),
 }
 
@@ -123,6 +127,7 @@ impl OneLeg {
             is_hold: false,
             instead_of: None,
             lookup: None,
+            planned: None,
             knows_hold: false,
             opens_payee: false,
             declines_alone: false,
@@ -181,6 +186,8 @@ impl OneLeg {
             names_site: site.is_some(),
             opens_payee: self.opens_payee,
             is_top_up: self.opens_payee || self.payee_site.is_some(),
+            is_id_given: self.id.is_some(),
+            planned: self.planned.clone(),
             ..payment.into()
         })
     }
@@ -230,6 +237,9 @@ pub(crate) struct CheckedLeg {
     pub(crate) opens_payee: bool,
     /// True if a receipt with the balance of the payer also has that of the payee.
     pub(crate) is_top_up: bool,
+    /// True if the caller has chosen the id, which the client then never replaces.
+    pub(crate) is_id_given: bool,
+    pub(crate) planned: Option<Box<Planned>>,
 }
 
 impl From<Payment> for CheckedLeg {
@@ -246,6 +256,8 @@ impl From<Payment> for CheckedLeg {
             old_payers: None,
             opens_payee: false,
             is_top_up: false,
+            is_id_given: false,
+            planned: None,
         }
     }
 }
@@ -256,7 +268,6 @@ impl CheckedLeg {
     }
 
     /// Returns the same leg under another id.
-    #[cfg(feature = "cli")]
     pub(crate) fn with_id(&self, id: TransferId) -> Self {
         Self { payment: Payment { id, ..self.payment.clone() }, ..self.clone() }
     }
@@ -308,6 +319,12 @@ impl CheckedLeg {
         std::iter::once((from, to)).chain(others).map(move |(from, to)| Transfer(id, from, to, amount))
     }
 
+    /// Returns true if these entries have the accounts of this leg, and a sum for which it is approved.
+    pub(super) fn is_paid_by(&self, entries: &[PaymentPart]) -> bool {
+        let named: Vec<_> = self.transfers().map(|Transfer(_, from, to, _)| (from, to)).collect();
+        pays(entries, named, self.payment.amount, LeastPaid::of(self.price, self.manner, &self.payment.details))
+    }
+
     /// Returns each account that pays, once.
     pub(crate) fn payers(&self) -> impl Iterator<Item = AccountId> {
         std::iter::once(self.payment.from).chain(self.others.iter().copied().filter(|_| !self.is_refund()))
@@ -343,6 +360,7 @@ impl CheckedLeg {
             alone: manner.is_alone,
             record: *is_record,
             payee_balance: self.is_top_up,
+            accounts: false,
         }
     }
 }

@@ -8,7 +8,7 @@ mod checking;
 pub(super) mod delivery;
 mod forgotten;
 mod hold_ends;
-pub(super) mod hold_state;
+mod hold_state;
 pub(super) mod holds;
 pub(crate) mod keys;
 pub(super) mod leg;

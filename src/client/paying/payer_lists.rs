@@ -59,9 +59,8 @@ impl Client {
             }
             // Below format level 5, this payer may be in a list that the others have paid alone.
             (Outcome::Refused(_), Some(part)) if payers.len() == 1 && self.leaves_payers_out(part).await => {
-                let all = self.search_id(id, payers[0], LOOKUP_WITHIN).await;
-                let is_doubtful = all.is_ok_and(|all| could_have_named(&all, payers).is_some());
-                if is_doubtful { Err(ClientError::Conflict(id)) } else { Ok(receipt) }
+                let all = self.search_id(id, payers[0], LOOKUP_WITHIN).await?;
+                if could_have_named(&all, payers).is_some() { Err(ClientError::Conflict(id)) } else { Ok(receipt) }
             }
             _ => Ok(receipt),
         }

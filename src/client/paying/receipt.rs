@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::hold_state::HoldState;
 use super::leg::CheckedLeg;
 use super::schedules::Sweep;
 use crate::client::error::Outcome;
-use crate::ledger::{AccountState, Cause, LeftBehind, Obstacle, PayerBalance, PaymentPart, Split};
+use crate::client::short::Till;
+use crate::ledger::{
+    AccountState, Cause, HoldState, LeftBehind, Obstacle, PayerBalance, PaymentPart, ReceiptAccount, Split,
+};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
 /// The result of a payment or of a cancellation.
@@ -25,6 +27,17 @@ pub struct Receipt {
     pub payer: Option<AccountId>,
     /// The sum that an approved leg has paid or held.
     pub amount: Option<Amount>,
+    /// The payers and then the payees that exist and that the client may read, with their money after the decision. Only
+    /// for a single order of a [till](crate::client::Client::till_at), or one that is decided [alone](super::order::Order::alone),
+    /// whether its site has approved or refused it.
+    pub accounts: Vec<ReceiptAccount>,
+    /// The amount of an approved payment, less the refunds that its site knows. `None` if these could not be read.
+    pub kept: Option<Amount>,
+    /// With [`Cause::RefundTooLarge`]: what the payers that the refund names can still get back.
+    pub refund_left: Option<Amount>,
+    /// After a [refund by reference](crate::client::Order::refund_of): the other payments with that reference of which
+    /// something is left to refund.
+    pub other_payments: Vec<TransferId>,
     /// The money that the payers of a single payment have left. `None` in a batch or a group, and if the client may not
     /// read the payers. After a [replacement](crate::client::Order::replace), the money of the new account.
     pub balance: Option<PayerBalance>,
@@ -33,8 +46,10 @@ pub struct Receipt {
     pub payee_balance: Option<PayerBalance>,
     /// The balance of each account in a list, if the receipt has their sum.
     pub balances: BTreeMap<AccountId, Amount>,
-    /// The state of a hold that was approved before. In a batch or a group, one that is charged counts as ended.
+    /// The state of a hold that was approved before.
     pub hold_state: Option<HoldState>,
+    /// True if that hold counts as ended only because its charge could not be searched, as in a batch or a group.
+    pub may_be_charged: bool,
     /// With [`Cause::CutOff`]: true if the money at all sites, as far as the refusing site knows it, covers the amount.
     pub would_suffice: Option<bool>,
     /// The sum of the refunds of a payment that was approved before, as far as its site knows them.
@@ -77,6 +92,8 @@ pub struct Receipt {
     pub swept: Vec<Sweep>,
     /// False if the earlier request with the same reference is no payment.
     pub(crate) is_payment: bool,
+    /// True if the payment was made before, and `refunded` may be too small.
+    pub(crate) lacks_refunds: bool,
 }
 
 impl Receipt {
@@ -92,10 +109,15 @@ impl Receipt {
             id,
             payer: None,
             amount: None,
+            accounts: Vec::new(),
+            kept: None,
+            refund_left: None,
+            other_payments: Vec::new(),
             balance: None,
             payee_balance: None,
             balances: BTreeMap::new(),
             hold_state: None,
+            may_be_charged: false,
             would_suffice: None,
             refunded: None,
             paid: None,
@@ -113,12 +135,18 @@ impl Receipt {
             waiting: BTreeSet::new(),
             swept: Vec::new(),
             is_payment: true,
+            lacks_refunds: id.is_some(),
         }
     }
 
     /// Returns a receipt with the facts that a site has added to its decision.
     pub(super) fn with_facts(outcome: Outcome, cause: Option<Cause>, facts: Split) -> Self {
+        let receipt = Self::new(outcome, cause);
         Self {
+            accounts: facts.accounts,
+            refund_left: facts.refund_left,
+            may_be_charged: facts.is_held == Some(false),
+            lacks_refunds: receipt.lacks_refunds || facts.lacks_refunds,
             payer: facts.used_by,
             parts: facts.parts,
             out_of_reach: facts.out_of_reach,
@@ -131,7 +159,7 @@ impl Receipt {
             not_heard: facts.not_heard,
             obstacle: facts.obstacle,
             waiting: facts.waiting,
-            ..Self::new(outcome, cause)
+            ..receipt
         }
     }
 
@@ -172,6 +200,35 @@ impl Receipt {
         self.rest = self.paid.filter(|_| leg.price.is_fixed()).and_then(|paid| asked.checked_sub(paid));
         if let Some(Cause::CutOff(total)) = self.cause {
             self.would_suffice = Some(total >= if leg.manner.pays_part { Amount::new(1) } else { asked });
+        }
+        if !leg.is_refund() && !leg.payment.details.is_hold(asked) {
+            self.add_kept();
+        }
+        self.other_payments = leg.planned.as_ref().map(|planned| planned.other_payments.clone()).unwrap_or_default();
+    }
+
+    pub(super) fn add_kept(&mut self) {
+        let amount = self.amount.filter(|_| !self.lacks_refunds);
+        self.kept = amount.map(|amount| amount.saturating_sub(self.refunded.unwrap_or_default()));
+    }
+
+    /// Takes the refunds of an earlier payment from a search. `None` if the node could not read them.
+    pub(in crate::client) fn set_refunded(&mut self, refunded: Option<Amount>) {
+        self.refunded = refunded;
+        self.lacks_refunds = refunded.is_none();
+    }
+
+    /// Adds to each account its share of the amount, and whether it is a customer's.
+    pub(super) fn complete_accounts(&mut self, till: Option<&Till>) {
+        let amount = self.amount.unwrap_or_default();
+        for row in &mut self.accounts {
+            let is_own = |part: &&PaymentPart| {
+                let side = if row.is_payer { part.from } else { part.to };
+                side == row.account || side.whole() == row.account
+            };
+            let share = sum(self.parts.iter().filter(is_own).map(|part| part.amount));
+            row.amount = if self.parts.is_empty() { amount } else { share };
+            row.is_customer = till.and_then(|till| till.matches_parts(row.account));
         }
     }
 

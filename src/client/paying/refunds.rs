@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::leg::CheckedLeg;
 use crate::client::{Client, ClientError, ListedPayment, Outcome, Payer, Payment, Receipt, Referred};
-use crate::ledger::Cause;
+use crate::ledger::{Cause, PaymentPart};
 use crate::types::{AccountId, Amount, TransferId, sum};
 use crate::wire::client::{CallBody, ReplyBody};
 
@@ -44,20 +44,12 @@ impl Referred {
     }
 }
 
-/// The way in which a payment was requested.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct RequestKind {
-    may_pay_less: bool,
-    /// All payments of a group have the same outcome, so none may become a conflict, or stop being one.
-    is_in_group: bool,
-}
-
-impl RequestKind {
-    /// Returns true if an earlier payment with the reference of `request` pays it.
-    fn is_paid_by(self, request: &Payment, earlier: &Referred) -> bool {
-        let has_amount = earlier.amount == request.amount || self.may_pay_less && earlier.amount < request.amount;
-        let has_accounts = (earlier.from.whole(), earlier.to) == (request.from.whole(), request.to);
-        has_amount && has_accounts && earlier.details.refund_of == request.details.refund_of
+impl CheckedLeg {
+    /// Returns true if an earlier payment with the reference of this leg pays it. `all` has its other entries.
+    fn is_paid_with(&self, earlier: &Referred, all: &[Referred]) -> bool {
+        let entries = all.iter().filter(|entry| entry.is_same_payment(earlier));
+        let entries: Vec<_> = entries.map(|entry| PaymentPart::new(entry.from, entry.to, entry.amount)).collect();
+        self.is_paid_by(&entries) && earlier.details.refund_of == self.payment.details.refund_of
     }
 }
 
@@ -83,15 +75,14 @@ impl Client {
 
     async fn describe(&self, leg: &CheckedLeg, result: &mut Result<Receipt, ClientError>, is_in_group: bool) {
         let payment = &leg.payment;
-        let kind = RequestKind { may_pay_less: leg.may_pay_less(), is_in_group };
         // Complete the receipt. If two sites have paid the order, the result may be replaced altogether.
         let corrected = match result {
             Ok(receipt) if !payment.details.reference_kind.is_payment() => {
                 return self.describe_hold(leg, receipt).await;
             }
-            _ if !leg.others.is_empty() => self.describe_earlier_parts(leg, result.as_mut().ok(), kind).await.map(Ok),
-            Ok(receipt) => self.describe_paid_before(payment, receipt, kind).await,
-            Err(_) => self.find_despite_conflict(payment, kind).await.map(Ok),
+            _ if !leg.others.is_empty() => self.describe_earlier_parts(leg, result.as_mut().ok()).await.map(Ok),
+            Ok(receipt) => self.describe_paid_before(leg, receipt, is_in_group).await,
+            Err(_) => self.find_despite_conflict(leg).await.map(Ok),
         };
         if let Some(corrected) = corrected {
             *result = corrected;
@@ -114,14 +105,9 @@ impl Client {
 
     /// Adds the refunds of all parts to the receipt of an earlier payment with several payers. Returns another receipt
     /// if two sites have paid the order, and refunds have left more of the other payment.
-    async fn describe_earlier_parts(
-        &self,
-        leg: &CheckedLeg,
-        receipt: Option<&mut Receipt>,
-        kind: RequestKind,
-    ) -> Option<Receipt> {
+    async fn describe_earlier_parts(&self, leg: &CheckedLeg, receipt: Option<&mut Receipt>) -> Option<Receipt> {
         let receipt = receipt?;
-        let Payment { to, amount, details, .. } = &leg.payment;
+        let Payment { to, details, .. } = &leg.payment;
         let all = self.referred_at(Some(to.home()), details.reference.as_deref()?, WITHIN).await.ok()?.told;
         let is_part =
             |paid: &&Referred| Some(paid.id) == receipt.id && receipt.parts.iter().any(|part| part.from == paid.from);
@@ -132,66 +118,67 @@ impl Client {
         };
         let whole = |entry: &Referred| entry.amount;
         let refunded = |entry: &Referred| entry.refunded.unwrap_or_default();
-        receipt.refunded = Some(total(paid, refunded));
+        receipt.set_refunded(Some(total(paid, refunded)));
         // Look for a payment of the same order by another site, of which more is kept.
-        let fits = |other: &&Referred| {
-            let has_amount = total(other, whole) == *amount || kind.may_pay_less && total(other, whole) < *amount;
-            has_amount && other.to == paid.to && paid.is_paid_again_by(other)
-        };
+        let fits = |other: &&Referred| paid.is_paid_again_by(other) && leg.is_paid_with(other, &all);
         let other = all.iter().filter(fits).max_by_key(|other| total(other, Referred::kept))?;
         if receipt.refunded == Some(Amount::ZERO) || total(other, Referred::kept) <= total(paid, Referred::kept) {
             return None;
         }
-        let mut remaining = self.receipt_of_earlier(other, kind).await?;
+        let mut remaining = self.receipt_of_earlier(other, leg).await?;
         remaining.refunded = Some(total(other, refunded));
         remaining.paid = Some(total(other, whole));
-        Some(Receipt { balance: receipt.balance, ..remaining })
+        Some(Receipt { balance: receipt.balance, accounts: receipt.accounts.clone(), ..remaining })
     }
 
     /// Completes the receipt of an earlier payment. Returns another result if two sites have paid the order, and
     /// refunds have left more of the other payment. A site knows only one of the two, and their amounts may differ.
     async fn describe_paid_before(
         &self,
-        payment: &Payment,
+        leg: &CheckedLeg,
         receipt: &mut Receipt,
-        kind: RequestKind,
+        is_in_group: bool,
     ) -> Option<Result<Receipt, ClientError>> {
+        let payment = &leg.payment;
         let (Some(id), Outcome::Approved(approval)) = (receipt.id, &mut receipt.outcome) else { return None };
         let (paid, all) = self.find_earlier(payment, id, approval.height.is_some()).await?;
-        receipt.refunded = paid.refunded;
         if paid.from != payment.from {
             approval.origin = self.directory.serving_node(paid.from.home());
             receipt.payer = Some(paid.from);
         }
+        receipt.set_refunded(paid.refunded);
         // Among the payments of other sites, prefer one of which more is kept than of `paid`, and then one that fits
         // the request.
         let others = all.iter().filter(|other| paid.is_paid_again_by(other) && other.to == paid.to);
         let other =
-            others.max_by_key(|other| (other.kept() > paid.kept(), kind.is_paid_by(payment, other), other.kept()))?;
+            others.max_by_key(|other| (other.kept() > paid.kept(), leg.is_paid_with(other, &all), other.kept()))?;
         if paid.kept() == paid.amount || other.kept() <= paid.kept() {
             return None;
         }
-        if kind.is_paid_by(payment, other) {
-            let remaining = self.receipt_of_earlier(other, kind).await?;
-            return Some(Ok(Receipt { balance: receipt.balance, ..remaining }));
+        if leg.is_paid_with(other, &all) {
+            let remaining = self.receipt_of_earlier(other, leg).await?;
+            return Some(Ok(Receipt { balance: receipt.balance, accounts: receipt.accounts.clone(), ..remaining }));
         }
-        // The result is that of an order with only the remaining payment.
-        (paid.is_refunded() && !kind.is_in_group).then_some(Err(ClientError::Conflict(payment.id)))
+        // The result is that of an order with only the remaining payment. But all legs of a group have one outcome.
+        (paid.is_refunded() && !is_in_group).then_some(Err(ClientError::Conflict(payment.id)))
     }
 
     /// Finds the payment of an order that two sites have paid, if the site that reported a conflict knows the other one.
-    async fn find_despite_conflict(&self, payment: &Payment, kind: RequestKind) -> Option<Receipt> {
+    async fn find_despite_conflict(&self, leg: &CheckedLeg) -> Option<Receipt> {
+        let payment = &leg.payment;
         let reference = payment.details.reference.as_deref()?;
         let all = self.referred_at(Some(payment.from.home()), reference, WITHIN).await.ok()?.told;
         let is_one_of_two = |paid: &&Referred| all.iter().any(|other| paid.is_paid_again_by(other));
-        let fitting = all.iter().filter(|paid| kind.is_paid_by(payment, paid) && !paid.is_refunded());
-        self.receipt_of_earlier(fitting.filter(is_one_of_two).max_by_key(|paid| paid.kept())?, kind).await
+        let fitting = all.iter().filter(|paid| leg.is_paid_with(paid, &all) && !paid.is_refunded());
+        self.receipt_of_earlier(fitting.filter(is_one_of_two).max_by_key(|paid| paid.kept())?, leg).await
     }
 
-    async fn receipt_of_earlier(&self, earlier: &Referred, kind: RequestKind) -> Option<Receipt> {
+    async fn receipt_of_earlier(&self, earlier: &Referred, leg: &CheckedLeg) -> Option<Receipt> {
         let found = self.find_approval(earlier.id, Payer::Part(earlier.from)).await?;
-        let paid = kind.may_pay_less.then_some(earlier.amount);
-        Some(Receipt { cause: Some(Cause::PaidBefore(earlier.id)), refunded: earlier.refunded, paid, ..found })
+        let paid = leg.may_pay_less().then_some(earlier.amount);
+        let mut receipt = Receipt { cause: Some(Cause::PaidBefore(earlier.id)), paid, ..found };
+        receipt.set_refunded(earlier.refunded);
+        Some(receipt)
     }
 
     /// Finds the payment `id`, which has the same account, payee and reference as `payment`. Also returns all payments

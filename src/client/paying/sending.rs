@@ -9,7 +9,6 @@
 //! of an async function is compiled in each program that awaits it, while a boxed one is compiled once, in the library.
 
 use std::borrow::Cow;
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -33,6 +32,8 @@ const IDS_MAX: usize = 4;
 
 /// Time limit for reading the clocks of the nodes.
 const CLOCKS_WITHIN: Duration = Duration::from_secs(1);
+
+pub(in crate::client) type LegResult = Result<Receipt, ClientError>;
 
 /// The content of an order: [`OneLeg`], [`ManyLegs`] or [`AccountChange`].
 pub trait Legs: Sync + Sized + sealed::Sealed {
@@ -59,8 +60,8 @@ impl Legs for OneLeg {
         if client.may_expand(std::slice::from_ref(&order.legs)) {
             client.expand(asked.to_mut(), delivery.left()).await;
         }
-        let mut leg = client.check_leg(&asked, delivery.left()).await?;
-        Ok(client.send_checked(&mut leg, order.legs.id.is_some(), delivery).await?)
+        let leg = client.check_leg(&asked, delivery.left()).await?;
+        Ok(client.send_checked(&leg, delivery).await.1?)
     }
 }
 
@@ -111,17 +112,12 @@ impl Legs for AccountChange {
             *new = client.full_name(ShortName(*new), delivery.left()).await?;
         }
         order.check()?;
-        let mut id = order.legs.id.unwrap_or_else(|| client.new_id_for(order.legs.account));
-        let mut ids_left = if order.legs.id.is_some() { 1 } else { IDS_MAX };
-        loop {
-            let mut result = client.try_change(order, id, order.wait, delivery.left()).await;
-            ids_left -= 1;
-            if ids_left == 0 || !is_time_rejected(&result, delivery.left()) {
-                client.resolve_request(&mut result, id, order.action(), delivery.left()).await;
-                return Ok(Receipt { amount: None, ..result? });
-            }
-            (id, _) = client.renew_id(id).await;
-        }
+        let order = &*order;
+        let id = order.legs.id.unwrap_or_else(|| client.new_id_for(order.legs.account));
+        let send = |id, within| client.try_change(order, id, order.wait, within);
+        let first = (id, order.legs.id.is_some());
+        let (_, result) = client.send_with_valid_id(first, order.action(), delivery.until, send, drop).await;
+        Ok(Receipt { amount: None, kept: None, ..result? })
     }
 }
 
@@ -185,31 +181,22 @@ impl Client {
         L::send(order, self).await
     }
 
-    /// Like [`Client::send_one`]. If the home rejects the time in the id, the leg gets a new id and is sent again,
-    /// unless the caller has given the id.
-    pub(crate) async fn send_checked(
-        &self,
-        leg: &mut CheckedLeg,
-        is_id_given: bool,
-        delivery: Delivery,
-    ) -> Result<Receipt, ClientError> {
-        let mut ids_left = if is_id_given { 1 } else { IDS_MAX };
-        loop {
-            let mut result = self.send_one(leg, delivery).await;
-            let left = delivery.left();
-            ids_left -= 1;
-            if ids_left == 0 || !is_time_rejected(&result, left) {
-                self.resolve_request(&mut result, leg.id(), leg.action(), left).await;
-                return result;
-            }
-            (leg.payment.id, _) = self.renew_id(leg.id()).await;
-        }
+    /// Like [`Client::send_one`], under an id that the home accepts. Returns that id, too.
+    pub(crate) async fn send_checked(&self, leg: &CheckedLeg, delivery: Delivery) -> (TransferId, LegResult) {
+        let send = move |id, _| async move {
+            let renewed = (id != leg.id()).then(|| Box::new(leg.with_id(id)));
+            self.send_one(renewed.as_deref().unwrap_or(leg), delivery).await
+        };
+        self.send_with_valid_id((leg.id(), leg.is_id_given), leg.action(), delivery.until, send, drop).await
     }
 
     /// Sends a leg that is an order of its own. The receipt of a payment has the balance of its payers.
     pub(crate) async fn send_one(&self, leg: &CheckedLeg, delivery: Delivery) -> Result<Receipt, ClientError> {
         let tells_balance = !leg.payment.details.is_hold(leg.payment.amount) && !leg.is_record;
-        let mut result = self.send_leg(leg, Delivery { tells_balance, ..delivery }).await;
+        let till = self.known_till();
+        let tells_accounts = (till.is_some() || leg.manner.is_alone) && !leg.is_record;
+        let mut result = self.send_leg(leg, Delivery { tells_balance, tells_accounts, ..delivery }).await;
+        result.iter_mut().for_each(|receipt| receipt.complete_accounts(till.as_ref()));
         if let (Ok(receipt), Some(_)) = (&mut result, leg.payment.details.until_ms) {
             self.describe_end_of_hold(leg, receipt, delivery.left()).await;
         }
@@ -227,8 +214,16 @@ impl Client {
 
     /// Has each leg decided by its site. The results have the order of `legs`.
     pub(crate) async fn send_legs(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<Result<Receipt, ClientError>> {
+        match legs {
+            _ if legs.iter().any(|leg| leg.opens_payee) => self.open_and_send(legs, delivery).await,
+            _ if legs.iter().any(CheckedLeg::is_void) => self.send_with_voids(legs, delivery).await,
+            _ => self.send_as_planned(legs, delivery).await,
+        }
+    }
+
+    /// Like [`Client::send_legs`], without the further steps of short forms.
+    pub(in crate::client) async fn send_as_planned(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<LegResult> {
         let mut results = match legs {
-            _ if legs.iter().any(|leg| leg.opens_payee) => return self.open_and_send(legs, delivery).await,
             [_, _, ..] if delivery.together => self.route_group(legs, delivery).await,
             _ if legs.iter().any(CheckedLeg::has_choice_of_site) => self.route_legs(legs, delivery).await,
             _ => self.deliver(legs, delivery).await,
@@ -258,12 +253,13 @@ impl Client {
         legs: &[CheckedLeg],
         delivery: Delivery,
     ) -> Vec<Result<Receipt, ClientError>> {
-        let Delivery { wait, together, tells_balance, .. } = delivery;
+        let Delivery { wait, together, tells_balance, tells_accounts, .. } = delivery;
         // Requests for a node that has left the bank wait until its heir has taken over the accounts (R18).
         let has_left = |home: &NodeId| self.directory.serving_node(*home) != *home;
         let homes = legs.iter().filter(|_| together).map(|leg| leg.payment.from.home());
         let group_home = homes.max_by_key(has_left);
-        let requests: Vec<_> = legs.iter().map(|leg| LegRequest { leg, group_home, tells_balance }).collect();
+        let requests: Vec<_> =
+            legs.iter().map(|leg| LegRequest { leg, group_home, tells_balance, tells_accounts }).collect();
         let mut results = self.orders(&requests, wait, delivery.left(), delivery.is_enforced).await;
         self.describe_earlier(legs, &mut results, together).await;
         self.describe_passed_ends(legs, &mut results).await;
@@ -282,32 +278,31 @@ impl Client {
         self.directory.clocks.generate_id(Some(home), bits(random))
     }
 
-    /// Sends a request with `send`, which gets its id and the remaining time, until its home accepts the id.
+    /// Sends a request with `send`, which gets its id and the remaining time, until its home accepts the id. Returns the
+    /// last id, and its result.
     ///
     /// If the home rejects the time in the id, the client reads the clocks of the nodes, passes them to
-    /// `report_clocks`, and generates a new id. An id that the user has `given` is never replaced.
-    pub(crate) async fn send_with_valid_id<F: Future<Output = Result<Receipt, ClientError>>>(
+    /// `report_clocks`, and generates a new id. An id that the user has given is never replaced.
+    pub(crate) async fn send_with_valid_id<F: Future<Output = LegResult>>(
         &self,
-        id: &Cell<TransferId>,
-        given: bool,
+        (mut id, is_given): (TransferId, bool),
         order: Action,
-        within: Duration,
+        until: Instant,
         send: impl Fn(TransferId, Duration) -> F,
-        report_clocks: impl Fn(&BTreeMap<NodeId, ClockLead>),
-    ) -> Result<Receipt, ClientError> {
-        let began = Instant::now();
-        let mut ids_left = if given { 1 } else { IDS_MAX };
-        let left = || within.saturating_sub(began.elapsed());
+        report_clocks: impl Fn(BTreeMap<NodeId, ClockLead>),
+    ) -> (TransferId, LegResult) {
+        let left = || until.saturating_duration_since(Instant::now());
+        let mut ids_used = 0;
         loop {
-            let mut result = send(id.get(), left()).await;
-            ids_left -= 1;
-            if ids_left == 0 || !is_time_rejected(&result, left()) {
-                self.resolve_request(&mut result, id.get(), order, left()).await;
-                return result;
+            let mut result = send(id, left()).await;
+            ids_used += 1;
+            if !needs_new_id(&result, is_given, ids_used, left()) {
+                self.resolve_request(&mut result, id, order, left()).await;
+                return (id, result);
             }
-            let (renewed, clocks) = self.renew_id(id.get()).await;
-            report_clocks(&clocks);
-            id.set(renewed);
+            let (renewed, clocks) = self.renew_id(id).await;
+            report_clocks(clocks);
+            id = renewed;
         }
     }
 
@@ -335,6 +330,9 @@ impl Client {
         {
             let payer = receipt.payer.unwrap_or(asked.account());
             *result = self.resolve_if_expired(receipt.clone(), id, payer, Some(asked), within).await;
+            if let (Ok(receipt), Action::Transfer { .. }) = (&mut *result, asked) {
+                receipt.add_kept();
+            }
         }
         if let (Ok(receipt), Action::Transfer { amount, .. } | Action::Hold { amount, .. }) = (result, asked)
             && receipt.is_approved()
@@ -344,7 +342,35 @@ impl Client {
     }
 }
 
-/// Returns true if a home has rejected the time in an id. One that is only not ready is asked until the deadline.
-fn is_time_rejected(result: &Result<Receipt, ClientError>, left: Duration) -> bool {
-    matches!(result, Err(ClientError::NotReady(_))) && !left.is_zero()
+/// Returns true if a request is sent again under a new id, because its home has rejected the time in the last one. A home
+/// that is only not ready is asked until the deadline.
+fn needs_new_id(result: &LegResult, is_given: bool, ids_used: usize, left: Duration) -> bool {
+    matches!(result, Err(ClientError::NotReady(_))) && !left.is_zero() && !is_given && ids_used < IDS_MAX
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::{NodeError, Outcome};
+    use crate::ledger::Reason;
+
+    #[test]
+    fn an_id_is_renewed_only_if_nothing_can_be_executed_under_it() {
+        let error = || NodeError::Silent { node: "A".parse().unwrap() }.into();
+        let rejected = || Err(ClientError::NotReady(error()));
+        for (result, is_given, ids_used, seconds_left, expected) in [
+            (rejected(), false, 1, 5, true),
+            (rejected(), false, IDS_MAX - 1, 5, true),
+            (rejected(), false, IDS_MAX, 5, false),
+            (rejected(), true, 1, 5, false),
+            (rejected(), false, 1, 0, false),
+            (Err(ClientError::Late(error())), false, 1, 5, false),
+            (Err(ClientError::Conflict(7.into())), false, 1, 5, false),
+            (Ok(interrupted(7.into())), false, 1, 5, false),
+            (Ok(Outcome::Refused(Reason::AmountZero).into()), false, 1, 5, false),
+        ] {
+            let is_renewed = needs_new_id(&result, is_given, ids_used, Duration::from_secs(seconds_left));
+            assert_eq!(is_renewed, expected, "{result:?}, given: {is_given}, {ids_used} used, {seconds_left} s left");
+        }
+    }
 }

@@ -14,7 +14,6 @@ use crate::client::{Client, Outcome, Payer, Receipt, moment_after};
 use crate::ledger::{Action, Found, Trace, Verdict};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId, sum};
 use crate::wire::client::{CallBody, Referred, ReplyBody};
-use crate::wire::remarks::MAY_BE_LOST;
 
 /// Time limit for the nodes to say whether they remember a hold.
 const REMEMBERED_WITHIN: Duration = Duration::from_secs(1);
@@ -60,7 +59,7 @@ impl Findings {
     /// Returns the nodes that count as not heard only because a lost store may have approved the id (R19).
     pub(crate) fn lost_stores(&self) -> impl Iterator<Item = NodeId> {
         let is_lost =
-            |error: &NodeError| matches!(error, NodeError::Failed { failure, .. } if failure.message == MAY_BE_LOST);
+            |error: &NodeError| matches!(error, NodeError::Failed { failure, .. } if failure.says_may_be_lost());
         self.not_heard.iter().filter(move |(_, error)| is_lost(error)).map(|(node, _)| *node)
     }
 
@@ -89,6 +88,7 @@ impl Findings {
         Some(Receipt {
             amount: matches!(first.action(), Action::Transfer { .. } | Action::Hold { .. }).then_some(whole),
             refunded: (refunded > Amount::ZERO).then_some(refunded),
+            lacks_refunds: self.entries_with(entry).all(|found| found.refunded.is_none()),
             parts: entry.parts.clone(),
             ..Receipt::from(Outcome::Approved(approval)).for_request(entry.id).by(entry.from)
         })
@@ -253,7 +253,7 @@ impl Client {
     ) -> Result<Findings, ClientError> {
         // The fast path: the site of the hold remembers it, so the other nodes need not read their chains.
         if site.is_none() {
-            let question = CallBody::TraceHold { id, in_chain: false };
+            let question = CallBody::TraceHold { id, in_chain: false, state: false };
             let within = (deadline / 2).min(REMEMBERED_WITHIN);
             if let Ok(findings) = self.search_with(&question, site, id, payer, within).await
                 && findings.holds().any(|hold| findings.entries_with(hold).any(|entry| payer.includes(entry.from)))
@@ -261,7 +261,7 @@ impl Client {
                 return Ok(findings);
             }
         }
-        self.search_with(&CallBody::TraceHold { id, in_chain: true }, site, id, payer, deadline).await
+        self.search_with(&CallBody::TraceHold { id, in_chain: true, state: false }, site, id, payer, deadline).await
     }
 
     /// Like [`Client::search_id_at`], with this question for the nodes that know it.

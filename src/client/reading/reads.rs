@@ -290,6 +290,24 @@ impl Client {
         missing
     }
 
+    /// Asks one node like [`Client::ask_each`]: until it answers, or turns out to be unreachable.
+    pub(in crate::client) async fn ask_one(
+        &self,
+        node: NodeId,
+        question: CallBody,
+        within: Duration,
+    ) -> Result<ReplyBody, ClientError> {
+        let until = moment_after(Instant::now(), within);
+        let mut answer = None;
+        let take = |_, reply| {
+            answer = Some(reply);
+            Ok(MoreAnswers::Needed)
+        };
+        let ask = |node| self.try_once(node, until, question.clone());
+        let error = self.ask_each([node].into_iter(), until, ask, take).await.remove(&node);
+        answer.ok_or_else(|| error.unwrap_or_else(|| ClientError::Late(Arc::new(NodeError::Silent { node }))))
+    }
+
     /// Asks `node` once. An error includes whether a retry can help.
     pub(in crate::client) async fn try_once(
         &self,
@@ -420,6 +438,6 @@ pub(in crate::client) fn is_impossible_part(remote_part: AccountId, error: &Clie
 }
 
 /// Returns true if a node lacks a call.
-pub(super) fn is_too_old(error: &ClientError) -> bool {
+pub(in crate::client) fn is_too_old(error: &ClientError) -> bool {
     matches!(error.node_error().as_deref(), Some(NodeError::Failed { failure, .. }) if failure.code == FailureCode::Version)
 }

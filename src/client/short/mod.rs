@@ -5,12 +5,16 @@
 //!
 //! - `till.rs` adds what a till names only once. It asks no node.
 //! - `refunds.rs` and `holds.rs` take the accounts from the payment or the hold that a leg names.
+//! - `refund_plan.rs` decides what a refund means, and `voids.rs` repeats one whose amount was outdated.
 //! - `opening.rs` opens payees before their payments are sent.
 
 mod holds;
 mod opening;
+mod refund_plan;
 mod refunds;
+mod sale;
 mod till;
+mod voids;
 
 use std::time::Duration;
 
@@ -18,6 +22,7 @@ use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::iter;
 
+pub(crate) use self::refund_plan::Planned;
 pub(crate) use self::till::Till;
 use super::{Client, ClientError, Delivery, OneLeg, OrderError};
 use crate::ledger::Wait;
@@ -35,6 +40,12 @@ pub(crate) struct Lookup {
     pub(crate) key_id: Option<TransferId>,
     /// True if the leg takes all that is left of the payment or the hold.
     pub(crate) lacks_amount: bool,
+}
+
+impl Lookup {
+    fn name(&self) -> &str {
+        self.payment.as_deref().unwrap_or_default().trim()
+    }
 }
 
 impl OneLeg {
@@ -100,8 +111,13 @@ impl Client {
         if !self.directory.knows_nodes() {
             Box::pin(self.nodes(within)).await?;
         }
+        Ok(self.known_till())
+    }
+
+    /// Like [`Client::till`], for a client that has reached a node.
+    pub(in crate::client) fn known_till(&self) -> Option<Till> {
         let granted = self.directory.till().filter(|till| self.till_site.is_none_or(|site| site == till.site));
-        Ok(granted.or(self.till_site.map(|site| Till::new(site, &[]))))
+        granted.or(self.till_site.map(|site| Till::new(site, &[])))
     }
 
     fn may_be_till(&self) -> bool {
@@ -170,7 +186,7 @@ impl Client {
             let Some(lookup) = leg.lookup.take() else { return };
             let result = match leg.instead_of.or(leg.details.from_hold).filter(|_| lookup.payment.is_none()) {
                 Some(hold) => self.complete_end_of_hold(leg, hold, lookup.lacks_amount, till, delivery).await,
-                None => self.complete_refund(leg, &lookup, till, delivery).await,
+                None => self.plan_refund(leg, &lookup, till, delivery).await.map(|planned| *leg = planned),
             };
             leg.record_fault(result);
         })

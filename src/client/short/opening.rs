@@ -4,18 +4,21 @@ use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::iter;
 
-use super::LEGS_AT_ONCE;
+use super::sale::Sale;
+use super::{LEGS_AT_ONCE, search_time};
 use crate::client::paying::cancelling::has_expired;
 use crate::client::paying::keys::reference_for;
 use crate::client::paying::payments::interrupted;
-use crate::client::{CheckedLeg, Client, ClientError, Delivery, Details, Outcome, Payment, Receipt};
-use crate::ledger::{Cause, Opening, Reason, Wait};
-use crate::types::Hasher;
+use crate::client::paying::sending::LegResult;
+use crate::client::{
+    CheckedLeg, Client, ClientError, Delivery, Details, OrderError, Outcome, Payment, ReadLevel, Receipt,
+};
+use crate::ledger::{Cause, Opening, Reason, ReceiptAccount, ReferenceKind, Wait};
+use crate::types::{AccountId, Hasher, Height, NodeId, TransferId};
+use crate::wire::client::{CallBody, FailureCode, ReplyBody, StatementQuery};
 
 /// Number of digits of the hash that stands for the payer in the reference of an opening.
 const PAYER_DIGITS: usize = 16;
-
-type LegResult = Result<Receipt, ClientError>;
 
 impl Client {
     /// Opens the payees, and sends the legs. A leg whose payee is not opened has the result of the opening.
@@ -50,28 +53,96 @@ impl Client {
             return None;
         }
         let Payment { id, from, to, ref details, .. } = leg.payment;
-        // Ids and references belong to the payer. With those of another one, the opening is no retry.
-        let mut hasher = Hasher::new("paxbank opening payer 1");
-        from.whole().hash_into(&mut hasher);
-        let payer = hasher.finish().to_string();
-        let reference = details.reference.as_deref().map(|reference| reference_for(reference, &payer[..PAYER_DIGITS]));
-        let id = id.derive(Hasher::new("paxbank opening 1").text(&payer).bytes(&id.to_bytes()));
+        let (id, reference) = opening_for(id, from, details.reference.as_deref());
         let account = to.whole();
         // Other sites know an account only with its block (A3).
         let wait = if account.home() == from.home() { Wait::Local } else { Wait::Settled };
         let opening = Opening { id, account, wait };
-        let result = self.open_account(opening, reference.as_deref(), delivery.left() / 2).await;
-        let goes_on = match &result {
-            // Below format level 6, an opening has no reference by which a retry is known (K5).
-            Ok(Receipt { outcome: Outcome::Refused(Reason::AccountExists { .. }), .. }) => {
-                let key = Details { reference: details.reference.clone(), ..Details::default() };
-                key.reference.is_some() && self.find_use(from, &key, delivery.left()).await.is_some()
-            }
-            Ok(receipt) => receipt.is_approved() || has_expired(receipt),
-            Err(_) => false,
+        let mut receipt = match self.open_account(opening, reference.as_deref(), delivery.left() / 2).await {
+            Ok(receipt) if receipt.is_approved() || has_expired(&receipt) => return None,
+            Ok(receipt @ Receipt { outcome: Outcome::Refused(Reason::AccountExists { .. }), .. }) => receipt,
+            result => return Some(result),
         };
-        (!goes_on).then_some(result)
+        // Below format level 6, an opening has no reference by which a retry is known (K5).
+        if details.reference.is_some() {
+            let key = Details { reference: details.reference.clone(), ..Details::default() };
+            match self.find_use(from, &key, delivery.left()).await {
+                Ok(Some(_)) => return None,
+                Ok(None) => {}
+                Err(_) => {
+                    let not_heard = [self.directory.serving_node(from.home())].into();
+                    return Some(Ok(Receipt { not_heard, ..interrupted(id) }));
+                }
+            }
+        }
+        if delivery.tells_accounts {
+            receipt.accounts = self.read_accounts(leg, delivery).await;
+        }
+        Some(Ok(receipt))
     }
+
+    /// Returns the accounts for the receipt of a leg that is not sent, as far as its site tells them (Q6).
+    async fn read_accounts(&self, leg: &CheckedLeg, delivery: Delivery) -> Vec<ReceiptAccount> {
+        let site = leg.payment.from.home();
+        let mut accounts = Vec::new();
+        let named: Vec<_> = leg.payers().map(|payer| (payer, true)).chain([(leg.payment.to, false)]).collect();
+        for (part, is_payer) in named {
+            let question =
+                CallBody::WholeBalance { account: part.whole(), read: ReadLevel::Local, seen: Height(0), within_ms: 0 };
+            if let Ok(ReplyBody::WholeBalance { balance, peers_up }) =
+                self.ask_one(site, question, delivery.left() / 2).await
+            {
+                let is_incomplete =
+                    balance.parts.iter().any(|part| part.spendable.is_none() && !peers_up.contains(&part.site));
+                accounts.push(ReceiptAccount::new(&balance, is_payer, is_incomplete));
+            }
+        }
+        accounts
+    }
+
+    /// Returns true if the order of a sale has opened its payee, as far as the client may read that account.
+    pub(super) async fn has_opened_payee(
+        &self,
+        sale: &Sale,
+        site: NodeId,
+        delivery: Delivery,
+    ) -> Result<bool, OrderError> {
+        let account = sale.payee.whole();
+        let first_entry = StatementQuery { before: Some(2), ..StatementQuery::new(account) };
+        let opened_by =
+            match self.ask_one(site, CallBody::Statement(first_entry), search_time(Some(site), delivery)).await {
+                Ok(ReplyBody::Statement(page)) => page.entries.first().and_then(|entry| entry.id),
+                Ok(_) => None,
+                // The account is so new that the chain of the site lacks it.
+                Err(ClientError::Failed(error)) => return Ok(error.code() == FailureCode::UnknownAccount.name()),
+                Err(error) => return Err(error.into()),
+            };
+        for payer in &sale.named {
+            let (id, reference) = opening_for(sale.id, *payer, sale.reference.as_deref());
+            if opened_by == Some(id) {
+                return Ok(true);
+            }
+            // An earlier try of the order, which had another id, may have opened it.
+            let Some(reference) = reference else { continue };
+            let key =
+                Details { reference: Some(reference.into()), ..Details::default() }.naming(ReferenceKind::Opening);
+            let reply = self.ask_until_heard(site, CallBody::Used { account, key }, delivery.left()).await?;
+            if matches!(reply, Some(ReplyBody::Used(Some(_)))) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Returns the id and the reference with which a payment opens its payee. Those of the payment belong to its first payer,
+/// so with another one, the opening is no retry.
+fn opening_for(id: TransferId, payer: AccountId, reference: Option<&str>) -> (TransferId, Option<String>) {
+    let mut hasher = Hasher::new("paxbank opening payer 1");
+    payer.whole().hash_into(&mut hasher);
+    let payer = hasher.finish().to_string();
+    let reference = reference.map(|reference| reference_for(reference, &payer[..PAYER_DIGITS]));
+    (id.derive(Hasher::new("paxbank opening 1").text(&payer).bytes(&id.to_bytes())), reference)
 }
 
 /// Turns the result of an opening into that of a leg. `cause` replaces that of a refusal.

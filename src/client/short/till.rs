@@ -28,28 +28,26 @@ impl Till {
         leg.site.get_or_insert(self.site);
         // A refill needs the other sites (L17).
         leg.manner.is_alone |= !leg.declines_alone && leg.price != Price::FillTo;
-        self.pay_customers_here(leg);
+        let is_payment = !leg.is_hold && leg.details.from_hold.is_none();
+        if is_payment && leg.from.iter().all(|payer| payer.home() == self.site) {
+            self.pay_customers_here(leg);
+        }
     }
 
-    /// Sends what the site's own accounts pay to customers into their parts at the site.
+    /// Sends what this site pays to customers into their parts at the site.
     pub(super) fn pay_customers_here(&self, leg: &mut OneLeg) {
-        let is_payment = !leg.is_hold && leg.details.from_hold.is_none();
-        let is_own_money = leg.site == Some(self.site) && leg.from.iter().all(|payer| payer.home() == self.site);
         let can_get_it = |payee: AccountId| self.is_customer(payee) && payee.at(self.site).is_ok();
-        if is_payment && is_own_money && leg.to.iter().all(can_get_it) {
+        if leg.site == Some(self.site) && leg.to.iter().all(can_get_it) {
             leg.payee_site.get_or_insert(self.site);
         }
     }
 
     fn is_customer(&self, account: AccountId) -> bool {
-        match &*self.customers {
-            [] => !account.is_short(),
-            patterns => patterns.iter().any(|pattern| pattern.matches(account)),
-        }
+        self.matches_parts(account).unwrap_or(!account.is_short())
     }
 
-    /// Returns true if the access file shows that an account is no customer's.
-    pub(super) fn is_of_shop(&self, account: AccountId) -> bool {
-        !self.customers.is_empty() && !self.is_customer(account)
+    /// Returns whether an account is a customer's by the access file, or `None` if that does not say.
+    pub(in crate::client) fn matches_parts(&self, account: AccountId) -> Option<bool> {
+        (!self.customers.is_empty()).then(|| self.customers.iter().any(|pattern| pattern.matches(account)))
     }
 }

@@ -21,8 +21,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::survey::{Ability, Survey};
-use crate::client::paying::cancelling::is_same_request;
+use crate::client::paying::cancelling::{is_same_request, pays_action};
 use crate::client::{Client, ClientError, Outcome, Receipt, moment_after};
+use crate::ledger::payment_parts::LeastPaid;
 use crate::ledger::{Action, Found, Verdict};
 use crate::types::{AccountId, TransferId};
 
@@ -105,9 +106,9 @@ impl SiteRequest {
     fn outcome_of(&self, found: &Found) -> Option<Result<Receipt, ClientError>> {
         let Verdict::Approved(approval) = found.verdict else { return None };
         let receipt = Receipt::from(Outcome::Approved(approval)).for_request(found.id).by(found.from);
-        let receipt = Receipt { refunded: found.refunded.filter(|sum| sum.units() > 0), ..receipt };
-        let (_, to, amount) = self.action.parts();
-        if self.may_pay_less && found.to == to && found.amount <= amount {
+        let refunded = found.refunded.filter(|sum| sum.units() > 0);
+        let receipt = Receipt { refunded, lacks_refunds: found.refunded.is_none(), ..receipt };
+        if self.may_pay_less && pays_action(&self.action, &found.action(), LeastPaid::Nothing) {
             return Some(Ok(Receipt { paid: Some(found.amount), ..receipt }));
         }
         Some(if is_same_request(&self.action, &found.action()) {

@@ -3,6 +3,8 @@
 //! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site.
 //! [`Survey::can_decide`] is the only test of a site's availability: every request that chooses a site uses it.
 
+mod older_node;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +19,7 @@ use crate::client::{Client, ClientError, NodeError};
 use crate::ledger::voters::NODES_MAX;
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{
-    CallBody, Condition, FailureCode, Known, READS_EXTENDED, RECALLED_MAX, RECALLS, ReplyBody, STANDS_IN, State,
+    CallBody, Condition, FailureCode, Known, READS_EXTENDED, RECALLED_MAX, RECALLS, ReplyBody, STANDS_IN,
 };
 
 /// Time for which the preferred sites are asked alone.
@@ -31,9 +33,6 @@ const LINGER: Duration = Duration::from_millis(20);
 
 /// Shortest time limit for a site.
 const PATIENCE_MIN: Duration = Duration::from_millis(250);
-
-/// Maximum number of ids for which a node without `recall` is asked. Each one may cost it a search of its chain.
-const TRACED_MAX: usize = 16;
 
 /// The ability that a request needs of its site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -233,28 +232,15 @@ impl Client {
     }
 
     /// Asks the sites until `is_enough`, or until all have answered or count as silent.
-    ///
-    /// Without ids, the preferred sites are asked first. So a healthy bank gets one call. In a large bank they are
-    /// always first, because their answers show which sites are off.
     pub(in crate::client) async fn survey(&self, questions: &Questions, is_enough: impl Fn(&Survey) -> bool) -> Survey {
-        let Questions { preferred, ids, patience, .. } = questions;
-        let mut began = Instant::now();
+        let Questions { preferred, patience, .. } = questions;
+        let began = self.connect_for(questions).await;
         let mut survey = Survey::default();
-        // The first connection tells the client which sites there are.
-        if self.directory.homes().is_empty() {
-            drop(self.directory.connection(None, began + *patience).await);
-        }
-        let calling = Instant::now();
-        let needed = questions.needed.clone().unwrap_or_else(|| self.directory.homes().into_keys().collect());
-        self.directory.reach_shops(&needed, calling + *patience).await;
-        began += calling.elapsed();
         let ask = |site| async move { (site, self.ask_site(site, questions).await) };
         let mut asking: FuturesUnordered<_> = preferred.iter().copied().map(ask).collect();
         let mut asked = preferred.clone();
         let mut awaited = preferred.clone();
-        let was_silent = |site: &NodeId| self.directory.was_silent(*site);
-        let are_first = ids.is_empty() || self.directory.homes().len() > NODES_MAX;
-        let mut head_start = (are_first && !preferred.iter().any(was_silent)).then(|| began + HEAD_START);
+        let mut head_start = self.asks_preferred_first(questions).then(|| began + HEAD_START);
         // A site may need the patience twice: for the connection, and for its answer.
         let last = Instant::now() + *patience * 2;
         let mut end = last;
@@ -270,10 +256,8 @@ impl Client {
             if awaited.iter().all(is_skipped) {
                 return survey;
             }
-            // A site to which no other one has a link is probably off, so the survey waits less for it.
-            let are_unlinked = awaited.iter().all(|site| survey.is_unlinked(self.directory.serving_node(*site)));
-            let grace = if awaited.iter().all(was_silent) { LINGER } else { UNLINKED_WITHIN + began.elapsed() };
-            end = if are_unlinked { end.min(Instant::now() + grace) } else { last };
+            end =
+                self.time_for_unlinked(&awaited, &survey, began).map_or(last, |grace| end.min(Instant::now() + grace));
             match timeout_at(head_start.unwrap_or(end), asking.next()).await {
                 Ok(Some((site, answer))) => {
                     awaited.remove(&site);
@@ -291,6 +275,33 @@ impl Client {
             survey.record(site, answer);
         }
         survey
+    }
+
+    /// Finds out which sites there are, and has the needed shops called. Returns the beginning of the survey, for which the
+    /// time of these calls does not count.
+    async fn connect_for(&self, Questions { needed, patience, .. }: &Questions) -> Instant {
+        let began = Instant::now();
+        if self.directory.homes().is_empty() {
+            drop(self.directory.connection(None, began + *patience).await);
+        }
+        let calling = Instant::now();
+        let needed = needed.clone().unwrap_or_else(|| self.directory.homes().into_keys().collect());
+        self.directory.reach_shops(&needed, calling + *patience).await;
+        began + calling.elapsed()
+    }
+
+    /// Without ids, the preferred sites are asked first. So a healthy bank gets one call. In a large bank they are
+    /// always first, because their answers show which sites are off.
+    fn asks_preferred_first(&self, Questions { preferred, ids, .. }: &Questions) -> bool {
+        let are_first = ids.is_empty() || self.directory.homes().len() > NODES_MAX;
+        are_first && !preferred.iter().any(|site| self.directory.was_silent(*site))
+    }
+
+    /// Returns the short time that the awaited sites still get if no other site has a link to them. They are probably off.
+    fn time_for_unlinked(&self, awaited: &BTreeSet<NodeId>, survey: &Survey, began: Instant) -> Option<Duration> {
+        let are_unlinked = awaited.iter().all(|site| survey.is_unlinked(self.directory.serving_node(*site)));
+        let were_silent = awaited.iter().all(|site| self.directory.was_silent(*site));
+        are_unlinked.then(|| if were_silent { LINGER } else { UNLINKED_WITHIN + began.elapsed() })
     }
 
     /// Returns all sites, with those that have left the bank, and those that only the answers name so far.
@@ -377,46 +388,5 @@ impl Client {
             }
             rest = later;
         }
-    }
-
-    /// Gets the same facts from the status and the traces of a node that runs 0.4.0 or an earlier release.
-    async fn recall_at_older_node(
-        &self,
-        connection: &NodeConnection,
-        ids: &[(TransferId, AccountId)],
-        until: Instant,
-    ) -> Result<SiteReport, ClientError> {
-        let ReplyBody::Status(status) = connection.ask(until, |_| CallBody::Status).await.map_err(ClientError::of)?
-        else {
-            return Err(self.unexpected_response(connection.node(), "its status"));
-        };
-        let condition = match (status.state, status.reason.as_deref().unwrap_or_default()) {
-            (State::Stopped, _) => Condition::Stopped,
-            (State::Baby | State::Zombie, _) => Condition::Starting,
-            (State::Ready, reason) if reason.starts_with("this node cannot write") => Condition::CannotWrite,
-            (State::Ready, reason) if reason.starts_with("drained") => Condition::Drained,
-            (State::Ready, _) => Condition::Ready,
-        };
-        let mut by_id = BTreeMap::new();
-        for &(id, part) in ids.iter().filter(|_| matches!(condition, Condition::Ready | Condition::Drained)) {
-            let mut known = Known::New;
-            if ids.len() <= TRACED_MAX {
-                let reply = connection.ask(until, |_| CallBody::Trace { id }).await.map_err(ClientError::of)?;
-                let ReplyBody::Traces { traces, .. } = reply else {
-                    return Err(self.unexpected_response(connection.node(), "traces"));
-                };
-                known = traces.iter().find(|found| found.from == part).map_or(known, Known::of);
-            }
-            by_id.insert((id, part), known);
-        }
-        Ok(SiteReport {
-            condition,
-            version: connection.protocol_version(),
-            peers_up: status.peers_up,
-            voters: BTreeSet::new(),
-            by_id,
-            is_believed: true,
-            may_be_limited: false,
-        })
     }
 }

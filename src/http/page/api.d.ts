@@ -57,6 +57,14 @@ interface Reason {
     not_heard?: string[];
 }
 
+interface ReceiptAccount {
+    account: string;
+    side: 'from' | 'to';
+    amount_text: string;
+    available_text: string;
+    valid_through?: string;
+}
+
 interface Outcome {
     id: string;
     outcome: string;
@@ -67,6 +75,8 @@ interface Outcome {
     parts?: { from: string; to: string; amount_text: string; balance_text?: string }[];
     amount_text?: string;
     rest_text?: string;
+    accounts?: ReceiptAccount[];
+    other_payments?: string[];
     paid_before?: string;
     refunded_text?: string;
     not_heard?: string[];

@@ -64,6 +64,15 @@ function moneyFields(label, role, isRequired = true) {
  */
 const money = (text, account) => ({ amount: smallest(text, account), unit: unitName(account) });
 
+/**
+ * Returns what a card of an order has now, as the end of a sentence. That is empty if the answer lacks the card.
+ * @type {(outcome: Outcome, card: string, words: (money: string) => string) => string}
+ */
+function standing({ accounts = [] }, card, words) {
+    const row = accounts.find(({ account }) => account === card);
+    return row ? `${words(sum(row.available_text, card))}${row.valid_through ? `, valid through ${row.valid_through}` : ''}` : '';
+}
+
 /** @param {Visit} visit */
 export const saleForm = ({ site }) => taskForm('Charge the card',
     [accountField('Card', 'card', { placeholder: 'card-1, card-2' }), moneyFields('Paid to', 'sales'), field('Order number (optional)', 'order', { maxlength: 64 }),
@@ -76,7 +85,7 @@ export const saleForm = ({ site }) => taskForm('Charge the card',
         const toPay = rest !== '0' && el('strong', {}, ` ${sum(rest, to)} is left to pay.`);
         if (before) return [`This order was paid before, and nothing was charged now.${back ? ` ${sum(back, to)} of it was given back.` : ''}`, toPay];
         const lines = (paid.parts ?? [{ ...paid, from: from[0] }]).flatMap((part) => [accountLink(wholeOf(part.from)),
-            ` has paid ${sum(part.amount_text, to)}${part.balance_text ? `, and has ${sum(part.balance_text, to)} left` : ''}. `]);
+            ` has paid ${sum(part.amount_text, to)}${standing(paid, wholeOf(part.from), (left) => `, and has ${left} left`)}. `]);
         return [...lines, toPay];
     });
 
@@ -96,20 +105,23 @@ export function orderRefundForm({ site }) {
             const refund = { of, reference: references.get(of), note: reason, at: site, to_at: site, ...(text && money(text, account)) };
             const made = await step('/v1/refunds?within_ms=8000', refund);
             references.delete(of);
-            return `${sum(made.amount_text, made.to ?? made.from)} is given back to ${list((made.parts ?? [made]).map((part) => wholeOf(part.to ?? '')))}.`;
+            const cards = (made.parts ?? [made]).map((part) => wholeOf(part.to ?? ''));
+            return [`${sum(made.amount_text, made.to ?? made.from)} is given back to ${list(cards)}`, ...cards.map((card) => standing(made, card, (has) => `. ${card} has ${has}`)), '.',
+                made.other_payments && el('strong', {}, ` Not given back: ${list(made.other_payments)}, with the same order number.`)];
         });
 }
 
 /**
  * Loads a card. Out of an account of this site, that works while the site is cut off, and the card can pay here at once.
- * @type {(card: string, values: Record<string, string>, site: string, step: Step) => Promise<string>}
+ * Returns the amount in words, and the answer.
+ * @type {(card: string, values: Record<string, string>, site: string, step: Step) => Promise<[string, Outcome]>}
  */
 async function load(card, { amount, shop: payer, reason }, site, step) {
     const from = await accountOf(payer, site);
     const topUp = { from, to: card, ...money(amount, payer), note: reason || 'top-up', ...(nameAndHome(from)[1] === site && { at: site, to_at: site, alone: true }) };
-    await step(PAY, topUp);
+    const made = await step(PAY, topUp);
     shop.set('cash', from);
-    return sum(topUp.amount, card);
+    return [sum(topUp.amount, card), made];
 }
 
 /**
@@ -138,12 +150,15 @@ export const newCardForm = ({ site, rights }) => taskForm('Open the card',
         const card = newAccount(values.card, site);
         await step(OPEN, { account: card, ...(values.day && { expires_ms: startOf(values.day, 1) }) });
         const loaded = values.amount && await load(card, values, site, step).catch(after(`${card} is open.`));
-        return [accountLink(card), loaded ? ` is open, and has ${loaded}.` : ' is open.'];
+        return [accountLink(card), loaded ? ` is open, and has ${standing(loaded[1], card, (has) => has) || loaded[0]}.` : ' is open.'];
     });
 
 /** @type {(card: string, visit: Visit) => HTMLElement} */
 export const topUpForm = (card, { site }) => taskForm('Load the card', [moneyFields('Paid from', 'cash'), reasonField()],
-    async (values, step) => `${await load(card, values, site, step)} is loaded.`);
+    async (values, step) => {
+        const [amount, made] = await load(card, values, site, step);
+        return `${amount} is loaded${standing(made, card, (has) => `, and the card has ${has}`)}.`;
+    });
 
 /**
  * Returns sentences about the money that stays on a card. `later` says how the money of silent sites is fetched.

@@ -50,7 +50,7 @@ impl FundsSearch {
         let lacks = sum(waiting.iter().map(|(_, amount)| *amount)).checked_sub(has)?;
         Some(Self {
             to,
-            has,
+            has: if pending.needs_only_for_other_shop(to) { lack::NEEDS_NO_RESERVE } else { has },
             id,
             lacks: sum([lacks, local.owed_by(to)]),
             // The richest home may run an old program that never gives. So from the second time on, each is asked for
@@ -146,7 +146,8 @@ pub(super) fn gift_for(local: &LocalBank, pending: &PendingOrders, by: NodeId, l
     let first = waiting.iter().filter(|(other, _)| (*other, local.me) < (id, by)).map(|(_, amount)| *amount);
     let free = available.saturating_sub(sum(first));
     let half = Amount::new(free.saturating_sub(given).units() / 2);
-    let amount = free.min(if waiting.is_empty() && !is_own { lacks.max(half) } else { lacks });
+    let adds_reserve = waiting.is_empty() && !is_own && lack.has != lack::NEEDS_NO_RESERVE;
+    let amount = free.min(if adds_reserve { lacks.max(half) } else { lacks });
     (amount > Amount::ZERO).then(|| OwnEntry::transfer(from, to, amount).for_payment(id))
 }
 

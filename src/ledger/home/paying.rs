@@ -6,7 +6,7 @@
 //! 3. This file *admits* it: it judges the deadline, the references and the refunds, once.
 //! 4. `attempt.rs` approves it, refuses it, or finds that it lacks money.
 //! 5. `conclude.rs` carries that out. An order that lacks money stays pending, and returns to step 4 after each block
-//!    and each collection.
+//!    and each collection. `receipt.rs` adds the amounts to the answers.
 //!
 //! A *leg* is one payment, hold, charge, release or refund, and has a request for each of its payers. A *collection*
 //! gets the unsettled logs of all nodes, as the first part of a settlement.
@@ -20,6 +20,7 @@ pub(super) mod known_ids;
 mod obstacles;
 mod pay_out;
 pub(super) mod pending;
+mod receipt;
 pub(super) mod rules;
 mod same_payment;
 pub(super) mod tracing;
@@ -53,6 +54,7 @@ pub(super) struct Waiter {
     pub(super) wait: Wait,
     pub(super) gets_balance: bool,
     pub(super) gets_payee_balance: bool,
+    pub(super) gets_accounts: bool,
 }
 
 impl Waiter {
@@ -63,6 +65,7 @@ impl Waiter {
             wait: leg.payment.request.wait,
             gets_balance: leg.tells_balance,
             gets_payee_balance: leg.tells_payee_balance,
+            gets_accounts: leg.tells_accounts,
         }
     }
 }
@@ -98,6 +101,11 @@ impl<'a> AdmittedOrder<'a> {
 
     pub(super) fn is_alone(&self) -> bool {
         self.legs.iter().any(|leg| leg.manner.is_alone)
+    }
+
+    /// Returns true if the order refunds a sale of another shop (C6).
+    pub(super) fn refunds_for_other_shop(&self) -> bool {
+        self.parts().any(|(_, part)| part.details.paid_to.is_some())
     }
 
     fn into_owned(self) -> AdmittedOrder<'static> {

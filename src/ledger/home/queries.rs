@@ -37,11 +37,18 @@ impl Home {
     pub fn whole_balance(&self, account: AccountId) -> WholeBalance {
         let balance = self.local.whole_balance(account);
         let refill = self.refill_of(account);
+        let refill_moved_to = self.refill_moved_to(account);
+        let expires_ms = self.expires_ms(account);
+        let rule = expires_ms.and_then(|_| self.local.bank.expiry_rule_for(self.local.bank.whole_of(account)));
+        let zone = rule.map(|rule| rule.zone.clone());
+        let replaced_by = successors::last_successor(&self.local, account);
         WholeBalance {
-            expires_ms: self.expires_ms(account),
+            expires_ms,
             is_expired: self.has_expired(account),
             refill,
-            refill_moved_to: self.refill_moved_to(account),
+            refill_moved_to,
+            zone,
+            replaced_by,
             ..balance
         }
     }

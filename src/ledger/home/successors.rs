@@ -34,7 +34,7 @@ pub(super) fn is_replaced(local: &LocalBank, account: AccountId) -> bool {
 }
 
 /// Returns the end of a chain of replacements, or `None` if there is no replacement, or if they form a circle.
-fn last_successor(local: &LocalBank, account: AccountId) -> Option<AccountId> {
+pub(super) fn last_successor(local: &LocalBank, account: AccountId) -> Option<AccountId> {
     let mut last = successor_of(local, account)?;
     let mut passed = BTreeSet::new();
     while let Some(next) = successor_of(local, last) {

@@ -46,6 +46,7 @@ mod zones;
 pub(crate) use filter::{PaymentCandidate, PaymentFilter};
 pub(crate) use names::{ReadAccess, SortedNames};
 pub(crate) use new_references::ReferenceFilter;
+pub(crate) use past::{EndedHold, HoldRows};
 pub(crate) use replacements::Replacements;
 pub(crate) use sales::{PossiblePayer, SaleQuery};
 pub(crate) use sums::{IdleAccounts, Scan};

@@ -1,4 +1,4 @@
-//! Statements and past balances. A search begins at the newest entry of an account, and skips spans without wanted
+//! Statements, past balances and the charges of holds. A search begins at the newest entry of an account, and skips spans without wanted
 //! entries. A *span* is a row of the file that gives the time range of consecutive entries of an account.
 
 use std::io;
@@ -6,6 +6,7 @@ use std::io;
 use super::book::ChainIndex;
 use super::entries::EntryRows;
 use super::row::{Row, SPAN, Span};
+use crate::ledger::{HoldId, HoldState, Source};
 use crate::types::{AccountId, Amount, Height};
 use crate::wire::client::{STATEMENT_PAGE_MAX, StatementEntry, StatementPage, StatementQuery};
 
@@ -55,6 +56,25 @@ pub(super) fn is_payment_of_nothing(entry: &StatementEntry) -> bool {
     entry.other.is_some() && entry.credit == Amount::ZERO && entry.debit == Amount::ZERO
 }
 
+/// A hold that has ended.
+pub(crate) struct EndedHold {
+    pub(crate) id: HoldId,
+    pub(crate) payee: AccountId,
+    /// No earlier block has the hold.
+    pub(crate) from_height: Height,
+    /// No charge has a later time.
+    pub(crate) until_ms: u64,
+}
+
+/// What the rows of its payer say about the end of a hold.
+#[derive(Default)]
+pub(crate) struct HoldRows {
+    /// The state, unless one of the `doubtful` blocks has a charge. `None` if the rows were too many.
+    pub(crate) state: Option<HoldState>,
+    /// The blocks with payments to the payee whose rows do not say where the money came from, the newest first.
+    pub(crate) doubtful: Vec<Height>,
+}
+
 /// A balance that is being computed.
 pub(super) struct BalanceScan {
     /// The height and the newest entries at the beginning. Later blocks do not count.
@@ -76,12 +96,42 @@ impl ChainIndex {
         if names.first() != Some(&query.account) {
             names = vec![query.account];
         }
-        let cursor = |name| {
-            let account = self.accounts.number(name)?;
-            let (_, newest) = self.accounts.nth(account as usize)?;
-            Some(Cursor { account, at: EntryLocation { number: newest.entries(), position: newest.last() } })
-        };
-        names.into_iter().filter_map(cursor).collect()
+        names.into_iter().filter_map(|name| self.newest_of(name)).collect()
+    }
+
+    fn newest_of(&self, name: AccountId) -> Option<Cursor> {
+        let account = self.accounts.number(name)?;
+        let (_, newest) = self.accounts.nth(account as usize)?;
+        Some(Cursor { account, at: EntryLocation { number: newest.entries(), position: newest.last() } })
+    }
+
+    /// Searches the entries of its payer for the charge of a hold (Q7).
+    pub(super) fn find_charge(&self, hold: &EndedHold) -> io::Result<HoldRows> {
+        let (payer, id) = hold.id;
+        let mut rows = HoldRows::default();
+        let Some(Cursor { account, mut at }) = self.newest_of(payer) else { return Ok(rows) };
+        for _ in 0..PAGE_READS {
+            let found = if at.number > 0 { Some(self.find(account, at)?) } else { None };
+            let Some(FoundEntry { entry, previous, spans }) = found.filter(|one| one.entry.height >= hold.from_height)
+            else {
+                return Ok(HoldRows { state: Some(HoldState::Ended), ..rows });
+            };
+            if let Some(payment) = entry.id.filter(|_| entry.other == Some(hold.payee) && entry.debit > Amount::ZERO) {
+                let details = self.read_entry(at.position, false)?.details_with_row();
+                match details.map_or(Source::Unrecorded, |(row, _)| row.source) {
+                    source if source == Source::Hold(id) => {
+                        let state = Some(HoldState::Charged { payment, amount: entry.debit });
+                        return Ok(HoldRows { state, doubtful: Vec::new() });
+                    }
+                    Source::Unrecorded if rows.doubtful.last() != Some(&entry.height) => {
+                        rows.doubtful.push(entry.height)
+                    }
+                    _ => {}
+                }
+            }
+            at = spans.iter().find(|span| span.earliest_ms > hold.until_ms).map_or(previous, |span| at.before(span));
+        }
+        Ok(rows)
     }
 
     /// Reads an entry of an account, and the spans that end with it.

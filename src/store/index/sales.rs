@@ -18,6 +18,15 @@ pub(crate) struct SaleQuery {
     pub(crate) is_of_any_shop: bool,
 }
 
+impl SaleQuery {
+    /// Returns true if the refund may give back a payment to this account (R15, C6).
+    pub(crate) fn fits_payee(&self, payee: AccountId) -> bool {
+        let is_other_part = payee.whole() == self.from.whole();
+        let is_namesake = payee.name() == self.from.whole().name();
+        payee == self.from || self.is_of_any_shop && (is_other_part || is_namesake)
+    }
+}
+
 /// An account that may have made the refunded payment: the payee of the refund, or an account that it has replaced.
 #[derive(Clone, Copy)]
 pub(crate) struct PossiblePayer {
@@ -31,8 +40,8 @@ impl ChainIndex {
     pub(super) fn find_payers(&self, query: &SaleQuery, unsettled: &Replacements) -> io::Result<Vec<PossiblePayer>> {
         let payers = once(query.to).chain(self.replacements.replaced_by(query.to, unsettled));
         let mut payers: Vec<_> = payers.map(|account| PossiblePayer { account, payee: None }).collect();
-        let others = query.is_of_any_shop.then_some(query.from).into_iter().flat_map(|own| self.accounts_of_shops(own));
-        for payee in once(query.from).chain(others) {
+        let others = once(query.from).flat_map(|own| self.accounts_of_shops(own));
+        for payee in once(query.from).chain(others).filter(|payee| query.fits_payee(*payee)) {
             for payer in &mut payers {
                 payer.payee = (self.amount_paid(payer.account, payee, query.payment)? > Amount::ZERO).then_some(payee);
             }

@@ -17,7 +17,7 @@ use super::past::{BalanceScan, PAGE_READS};
 use super::references::PaidTwice;
 use super::rows::check_room_for;
 use super::sums::{Scan, ScanTurn};
-use super::{PossiblePayer, Replacements, SaleQuery};
+use super::{EndedHold, HoldRows, PossiblePayer, Replacements, SaleQuery};
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::{Block, Details, Genesis, Past};
 use crate::types::text::printable;
@@ -50,6 +50,7 @@ pub(crate) enum Question {
     Past(Vec<PastQuery>, oneshot::Sender<Result<Vec<Past>, Failure>>),
     /// The possible payers for each refund, given the replacements that no block has yet.
     Payers(Vec<SaleQuery>, Replacements, oneshot::Sender<Result<Vec<Vec<PossiblePayer>>, Failure>>),
+    Charge(EndedHold, oneshot::Sender<Result<HoldRows, Failure>>),
     /// The sum of the refunds of each entry.
     Refunded(Vec<RepeatedEntry>, oneshot::Sender<Result<Vec<Amount>, Failure>>),
     /// Payments with a reference, up to a number of results, of accounts that the client may read.
@@ -183,6 +184,9 @@ impl Worker {
                     let result =
                         self.look_up(|index| queries.iter().map(|one| index.find_payers(one, &unsettled)).collect());
                     drop(reply_to.send(result));
+                }
+                Ok(Job::Answer(Question::Charge(hold, reply_to))) => {
+                    drop(reply_to.send(self.look_up(|index| index.find_charge(&hold))));
                 }
                 Ok(Job::Answer(Question::Refunded(entries, reply_to))) => {
                     drop(
@@ -354,6 +358,7 @@ impl Question {
             Self::Statement(statement) => statement.fail(failure.code, failure.message),
             Self::Past(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Payers(.., reply_to) => drop(reply_to.send(Err(failure))),
+            Self::Charge(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Refunded(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Referred(.., reply_to) => drop(reply_to.send(Err(failure))),
             Self::Accounts(.., reply_to) => drop(reply_to.send(Err(failure))),
@@ -368,6 +373,7 @@ impl Question {
             Self::Statement(Statement { reply_to, .. }) => reply_to.is_closed(),
             Self::Past(_, reply_to) => reply_to.is_closed(),
             Self::Payers(.., reply_to) => reply_to.is_closed(),
+            Self::Charge(_, reply_to) => reply_to.is_closed(),
             Self::Refunded(_, reply_to) => reply_to.is_closed(),
             Self::Referred(.., reply_to) => reply_to.is_closed(),
             Self::Accounts(.., reply_to) => reply_to.is_closed(),
@@ -383,6 +389,7 @@ impl Question {
             Self::Accounts(query, ..) => query.seen,
             // The previous page may have come from a node with more blocks.
             Self::Payments(query, ..) => query.before.map_or(query.seen, |before| before.height.max(query.seen)),
+            Self::Charge(hold, _) => hold.from_height,
             Self::Past(..) | Self::Payers(..) | Self::Refunded(..) | Self::Referred(..) | Self::Scan(..) => Height(0),
         }
     }

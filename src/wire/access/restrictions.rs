@@ -1,12 +1,12 @@
 //! The parts of an access file that are about limited sites and their tills (T3, T4).
 //!
-//! Released programs name all fields of [`Rights`](super::Rights), so that type cannot have them.
+//! Released programs name all fields of [`Rights`], so that type cannot have them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::OrdinaryAccounts;
 use super::rights::Denial;
 use super::settings::NodeSettings;
+use super::{OrdinaryAccounts, Rights};
 use crate::ledger::SiteLimits;
 use crate::types::{AccountPattern, ClientName, NodeId};
 use crate::wire::calls::{CallHandler, Right};
@@ -29,6 +29,20 @@ impl Restrictions {
     pub(crate) fn customers_of(&self, client: ClientName) -> Option<&[AccountPattern]> {
         let site = self.bound_to.get(&client).filter(|_| self.tills.contains(&client))?;
         Some(self.sites.get(site).map_or(&[], |limits| &limits.parts))
+    }
+
+    /// Returns the sites without `parts` that have a till which reads the sales of other sites, and may debit its own by a
+    /// wildcard. Its refund of a top-up would come out of the card with the same name at its site (C6).
+    pub(crate) fn sites_that_lack_parts(&self, rights: &Rights) -> BTreeSet<NodeId> {
+        let site_if_at_risk = |till: &ClientName| {
+            let site = *self.bound_to.get(till)?;
+            let grants = rights.clients.get(till)?;
+            let debits_many =
+                grants.debit.iter().any(|granted| !granted.pattern.is_one() && granted.pattern.is_at(site));
+            let reads_others = grants.read.iter().chain(&grants.debit).any(|granted| !granted.pattern.is_at(site));
+            (debits_many && reads_others && self.customers_of(*till)?.is_empty()).then_some(site)
+        };
+        self.tills.iter().filter_map(site_if_at_risk).collect()
     }
 
     /// Checks a call of a client at the node `here`.

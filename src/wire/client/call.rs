@@ -141,6 +141,9 @@ pub enum CallBody {
         id: TransferId,
         /// True if the node searches its chain, unless it remembers such a hold of its own.
         in_chain: bool,
+        /// True if the node adds what has become of the hold. Version 10.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        state: bool,
     },
     /// Asks whether the node can decide requests now, and what it remembers of some ids. Answered by
     /// [`ReplyBody::Recalled`](super::ReplyBody::Recalled) in every state, without waiting for earlier questions. Version 7.

@@ -105,7 +105,7 @@ fn asks() -> Vec<Example> {
             id: id('V'), account: account("x@A"), wait: Wait::Settled, within_ms: 5_000,
         },
         Trace: "call.trace" => CallBody::Trace { id: id('V') },
-        TraceHold: "call.trace_hold" => CallBody::TraceHold { id: id('V'), in_chain: true },
+        TraceHold: "call.trace_hold" => CallBody::TraceHold { id: id('V'), in_chain: true, state: false },
         Balance: "call.balance" => CallBody::Balance {
             account: account("alice@A"), read: ReadLevel::Fresh, seen: Height(2), within_ms: 5_000,
         },

@@ -213,5 +213,5 @@ async fn the_openapi_document_has_every_schema_that_it_refers_to() {
         all.map(|parameter| parameter["name"].as_str().unwrap()).collect::<Vec<_>>()
     };
     assert_eq!(parameters("get")[..4], ["prefix", "after", "count", "within_ms"], "released positions stay");
-    assert_eq!(parameters("post"), ["within_ms", "Idempotency-Key", "wait"]);
+    assert_eq!(parameters("post"), ["within_ms", "Idempotency-Key", "wait", "Paxbank-Till"]);
 }

@@ -126,11 +126,11 @@ async fn a3_a4_a_cut_off_site_opens_loads_sells_tops_up_and_refunds_each_once() 
     assert_eq!(till.post("/v1/transfers", &alone(unknown.clone())).await.1["reason"]["code"], "unknown_payment");
     let (status, late) = till.post("/v1/transfers?within_ms=500", &unknown).await;
     assert_eq!((status, &late["reason"]["code"]), (409, &json!("too_late")), "{late}");
-    // The shop's account may have another home. Its part at this site refunds what it was paid, and nothing else.
+    // The shop's account may have another home. Without a line, its part here refunds only what it was paid itself.
     let sold = ends(&bank, 0, "transfer C B 4 --at C --to-at C --alone").await;
     let paid_home = ends(&bank, 0, "transfer C B 4 --at C --alone").await;
     let refund = |sale: &Value, amount| format!("transfer B C {amount} --at C --to-at C --alone --for {}", id(sale));
-    assert_eq!(ends(&bank, 1, &refund(&paid_home, 1)).await["reason"]["code"], "unknown_payment");
+    assert_eq!(ends(&bank, 1, &refund(&paid_home, 1)).await["reason"]["code"], "refund_elsewhere");
     ends(&bank, 0, &refund(&sold, 3)).await;
     assert_eq!(ends(&bank, 1, &refund(&sold, 2)).await["reason"]["code"], "refund_too_large");
     let stranger = ends(&bank, 1, "transfer C eve@A 1 --at C --to-at C --alone").await;

@@ -12,4 +12,5 @@ mod nat;
 mod needs;
 mod paid_twice;
 pub mod parts;
+mod receipts;
 mod tills;

@@ -11,20 +11,20 @@ use crate::http::requests::{Http, Response, bank};
 
 const CARD: &str = "card-919108f7-52d1-4320-9bac-f847db4148a8";
 
-async fn with_header(bank: &Bank, node: &str, header: &str) -> Http {
+pub async fn with_header(bank: &Bank, node: &str, header: &str) -> Http {
     Http { more: vec!["--header".to_owned(), header.to_owned()], ..Http::of(bank, node).await }
 }
 
 /// Checks that an answer has these fields, which are JSON pointers without their first slash.
 #[track_caller]
-fn assert_has((status, answer): &Response, expected_status: u16, fields: &Value) {
+pub fn assert_has((status, answer): &Response, expected_status: u16, fields: &Value) {
     assert_eq!(*status, expected_status, "{answer}");
     for (field, value) in fields.as_object().unwrap() {
         assert_eq!(answer.pointer(&format!("/{field}")).unwrap_or(&Value::Null), value, "{field} of {answer}");
     }
 }
 
-fn payment(from: impl Into<Value>, to: &str, amount: u64, reference: &str) -> Value {
+pub fn payment(from: impl Into<Value>, to: &str, amount: u64, reference: &str) -> Value {
     json!({ "from": from.into(), "to": to, "amount": amount, "reference": reference })
 }
 

@@ -12,6 +12,7 @@ const OPEN_ACCESS_ADVICE: &str =
     "let only nodes and clients reach its ports, or start it with --identity and --access (paxbank certs)";
 
 pub(super) fn check_all(statuses: &[&Status], findings: &mut CheckResults) {
+    check_parts(statuses, findings);
     let mut files: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
     for status in statuses {
         let Some(access) = &status.access else { continue };
@@ -52,6 +53,16 @@ pub(super) fn check_all(statuses: &[&Status], findings: &mut CheckResults) {
         let groups: Vec<_> = files.values().map(nodes_text).collect();
         let message = format!("the access files differ: {}", groups.join(" / "));
         findings.warning("bank", message, "take the same file to all nodes, or rights depend on who is asked");
+    }
+}
+
+fn check_parts(statuses: &[&Status], findings: &mut CheckResults) {
+    let accesses = statuses.iter().filter_map(|status| status.access.as_ref());
+    for site in accesses.flat_map(|access| &access.lack_parts).collect::<BTreeSet<_>>() {
+        let message = "its till cannot tell cards from the shop's accounts, so it may refund another site's top-up out of the \
+                       wrong card";
+        let advice = "name the cards in `parts` of the site's section in the access file, or narrow the till's `debit`";
+        findings.warning(&format!("node {site}"), message, advice);
     }
 }
 

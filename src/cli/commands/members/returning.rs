@@ -11,11 +11,10 @@ use tokio::time::{Instant, sleep};
 use super::{INTERRUPTED, POLL_INTERVAL};
 use crate::cli::signals::unless_interrupted;
 use crate::cli::{CommandFailure, Finished, Report};
-use crate::client::members::RemarkLookup;
 use crate::client::{Client, ClientError, FromNode, MemberStatus};
 use crate::ledger::members::ENDED_STORE;
 use crate::types::NodeId;
-use crate::wire::remarks::{NOT_REPEATED, REPEATING};
+use crate::wire::remarks::{Conditions, NOT_REPEATED, REPEATING};
 
 /// Returns true if a node comes back with the approvals of its old store, so that none is given up.
 pub(super) async fn is_returning(client: &Client, shop: NodeId, within: Duration) -> bool {
@@ -31,7 +30,7 @@ pub(super) async fn is_returning(client: &Client, shop: NodeId, within: Duration
         if !outside && peer.store != Some(ENDED_STORE) {
             // An earlier command may have let it in.
             return peer.away_ms.is_none()
-                && client.remark_of(shop, &[REPEATING, NOT_REPEATED]).await.into_text().is_some();
+                && client.conditions_of(shop).await.is_some_and(|one| one.is_repeating || one.not_repeated.is_some());
         }
         if peer.newcomer.is_some() || began.elapsed() > within {
             return peer.returns;
@@ -66,11 +65,11 @@ pub(super) async fn bring_back(client: &Client, shop: NodeId, within: Duration) 
 async fn wait_for_approvals(client: &Client, shop: NodeId, within: Duration) -> (u8, String) {
     let began = Instant::now();
     loop {
-        match client.remark_of(shop, &[REPEATING, NOT_REPEATED]).await {
-            RemarkLookup::Absent => {
+        match client.conditions_of(shop).await {
+            Some(Conditions { not_repeated: Some(why), .. }) => return (1, format!("{NOT_REPEATED}: {why}")),
+            Some(Conditions { is_repeating: false, .. }) => {
                 return (0, "all that it had approved in the lost bank is settled in this one".to_owned());
             }
-            RemarkLookup::Present(missing) if missing.starts_with(NOT_REPEATED) => return (1, missing),
             _ if began.elapsed() > within => return (3, format!("{REPEATING}, as long as paxbank status says so")),
             _ => sleep(POLL_INTERVAL).await,
         }

@@ -5,7 +5,7 @@
 //!
 //! Earlier releases allowed no colon in a name, and made another account of such a row: its *former* account.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::path::Path;
@@ -289,10 +289,11 @@ impl TableOpener {
             let message = format!("not sent: node {home} has not finished an earlier request in time");
             return Err(CommandFailure { code: "not_sent", status: 3, message });
         }
-        let id = Cell::new(self.client.new_id_with(home, |random| card.spelling.id_bits(random)));
+        let id = self.client.new_id_with(home, |random| card.spelling.id_bits(random));
         let is_id_given = false;
-        let result = self.client.send_with_valid_id(&id, is_id_given, action, self.within, send, |_| {}).await;
-        let result = result.map(|receipt| (id.get(), receipt)).map_err(CommandFailure::from);
+        let until = crate::client::moment_after(tokio::time::Instant::now(), self.within);
+        let (id, result) = self.client.send_with_valid_id((id, is_id_given), action, until, send, drop).await;
+        let result = result.map(|receipt| (id, receipt)).map_err(CommandFailure::from);
         // An opening that is not settled in time counts as no answer, and so does status 3: no node could answer.
         let is_silent = match &result {
             Ok((_, Receipt { outcome: Outcome::Approved(approval), .. })) => {

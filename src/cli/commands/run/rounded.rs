@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::cli::CommandFailure;
 use crate::cli::files::table::{DIGITS_KEPT, RoundNumber};
-use crate::client::Client;
+use crate::client::{Client, ClientError};
 use crate::types::NodeId;
 use crate::wire::client::Referred;
 
@@ -42,9 +42,12 @@ impl DoubtfulPayment<'_> {
         let below = kept.parse::<u64>().ok().filter(|_| width == 2).and_then(|kept| kept.checked_sub(1));
         let raised = below.into_iter().flat_map(|below| (50..100).map(move |tail| format!("{below}{tail}")));
         for number in cut.chain(raised) {
-            // A bank that cannot answer will say so when the payment is sent.
-            let Ok(found) = client.referred_at(Some(node), &(self.reference)(&number), within).await else {
-                break;
+            let found = match client.referred_at(Some(node), &(self.reference)(&number), within).await {
+                Ok(found) => found,
+                // The bank may be back in time for the payment.
+                Err(error @ (ClientError::Late(_) | ClientError::NotReady(_))) => return Err(error.into()),
+                // A bank that cannot search will say so when the payment is sent.
+                Err(_) => break,
             };
             // If the home is silent, each further search would wait for it again.
             node = found.node;

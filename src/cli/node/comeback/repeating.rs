@@ -23,7 +23,6 @@ use crate::client::{Client, ClientOptions, State};
 use crate::node::server::Server;
 use crate::store::StoreAddress;
 use crate::wire::access::Access;
-use crate::wire::remarks::{NOT_REPEATED, REPEATING};
 
 /// Time limit for each request.
 const WITHIN: Duration = Duration::from_secs(10);
@@ -68,7 +67,7 @@ impl Repeater {
             Client::with_optional_identity([server.client_address().to_string()], ClientOptions::default(), identity)?;
         let client = client.confined(&self.token).adopting_bank_unit();
         let status = server.remarks();
-        status.do_send(Remark(Some(REPEATING.to_owned())));
+        status.do_send(Remark::Repeating);
         // The receiver wakes when the node's runtime ends, and drops this task with the sender.
         let (mut node_runs, node_ended) = oneshot::channel::<()>();
         actix_rt::spawn(async move { node_runs.closed().await });
@@ -111,12 +110,12 @@ impl Repeater {
             };
             self.sell_in(ComebackStage::Retrying);
             let advice = format!("It tries again until {} is moved away", old_store.display());
-            status.do_send(Remark(Some(format!("{NOT_REPEATED}: {why}. {advice}"))));
+            status.do_send(Remark::NotRepeated(format!("{why}. {advice}")));
             sleep(pause).await;
             pause = PAUSE_MAX.min(pause + pause / 4);
         }
         self.sell_in(ComebackStage::Done);
-        status.do_send(Remark(None));
+        status.do_send(Remark::Done);
     }
 
     /// Enters a stage in which the shop serves its tills.

@@ -70,6 +70,12 @@ pub(crate) struct BalanceJson {
     /// `total` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) total_text: Option<Digits>,
+    /// The amount to show to a customer: `total` less `held` and `owed`; 0 if the account is frozen, closed or expired.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) available: Option<Amount>,
+    /// `available` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) available_text: Option<Digits>,
     /// The sum of all holds on the account.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) held: Option<Amount>,
@@ -111,6 +117,12 @@ pub(crate) struct BalanceJson {
     pub(crate) state: Option<AccountState>,
     #[serde(flatten)]
     pub(crate) schedule: AccountScheduleJson,
+    /// The last valid day, as `YYYY-MM-DD` in the time zone of the account's rule. Absent if it has no end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) valid_through: Option<String>,
+    /// The last account that has taken the place of this one, if the caller may read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) replaced_by: Option<AccountId>,
     /// Nodes that did not respond to a fresh read. Payments that they have approved may be missing in the balance.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) not_heard: Option<BTreeSet<NodeId>>,
@@ -150,6 +162,10 @@ impl BalanceJson {
             node,
             total: None,
             total_text: None,
+            available: None,
+            available_text: None,
+            valid_through: None,
+            replaced_by: None,
             held: None,
             held_text: None,
             owed: None,
@@ -182,6 +198,10 @@ impl BalanceJson {
         Self {
             total,
             total_text: total.map(Digits),
+            available: Some(told.available()),
+            available_text: Some(Digits(told.available())),
+            valid_through: told.valid_through(),
+            replaced_by: told.replaced_by,
             held,
             held_text: held.map(Digits),
             owed,

@@ -117,6 +117,10 @@ pub(crate) struct OutcomeJson {
     /// The state of the money, if the request was a hold, and is repeated or looked up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) hold_state: Option<HeldMoney>,
+    /// Present if `hold_state` is `ended` only because a charge could not be searched. Nothing is held, but look the hold up
+    /// before you charge the customer again.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) may_be_charged: bool,
     /// The payment that was made out of the hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) charged_by: Option<TransferId>,
@@ -174,6 +178,7 @@ impl OutcomeJson {
             terms: TermsJson::default(),
             reach: ReachJson::default(),
             hold_state: None,
+            may_be_charged: false,
             charged_by: None,
             charged: None,
             charged_text: None,
@@ -215,6 +220,7 @@ impl OutcomeJson {
                 let reason = ReasonJson::because(reason, receipt.cause.as_ref(), unit).ended_by(receipt.site_clock_ms);
                 let reason =
                     reason.with_verdict(receipt.would_suffice).with_obstacle(receipt).with_waiting(&receipt.waiting);
+                let reason = reason.with_left(receipt.refund_left, unit);
                 Self::without_entry(id, OutcomeCode::Refused, reason.accepting_ids_from(receipt.ids_from_ms))
             }
             Outcome::Unknown(_) if !receipt.not_heard.is_empty() => {
@@ -224,12 +230,13 @@ impl OutcomeJson {
             }
             Outcome::Unknown(unknown) => {
                 let reason = ReasonJson::new(unknown.why.code(), Some(unknown.why.to_string()));
-                Self::without_entry(id, OutcomeCode::Unknown, reason.accepting_ids_from(receipt.ids_from_ms))
+                Self::without_entry(unknown.id, OutcomeCode::Unknown, reason.accepting_ids_from(receipt.ids_from_ms))
             }
         };
         outcome.payer_unit = unit;
         outcome.split = SplitJson::of(receipt);
         outcome.set_hold_state(receipt.hold_state);
+        outcome.may_be_charged = receipt.may_be_charged;
         outcome.terms = outcome.terms.in_unit_of(account);
         outcome
     }

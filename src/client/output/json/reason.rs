@@ -21,6 +21,7 @@ const LAST_SECOND: u64 = 253_402_300_799;
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Reason))]
 pub(crate) struct ReasonJson {
     /// Code for programs, such as `insufficient_funds`.
+    #[cfg_attr(feature = "http", schema(schema_with = super::schema::reason_code))]
     pub(crate) code: Box<str>,
     /// Explanation for people.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -44,6 +45,12 @@ pub(crate) struct ReasonJson {
     /// at a site that is out of reach.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) enough: Option<bool>,
+    /// With `refund_too_large`: what the named payers can still get back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) left: Option<Amount>,
+    /// `left` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) left_text: Option<Digits>,
     /// With `several`: the ids of the payments that fit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ids: Option<Vec<TransferId>>,
@@ -83,6 +90,8 @@ impl ReasonJson {
             total: None,
             total_text: None,
             enough: None,
+            left: None,
+            left_text: None,
             ids: None,
             account: None,
             home: None,
@@ -101,6 +110,13 @@ impl ReasonJson {
             None => return self,
         };
         Self { message: self.message.map(|message| format!("{verdict}: {message}")), enough, ..self }
+    }
+
+    /// Adds what is left of a payment whose refund is too large.
+    pub(super) fn with_left(self, left: Option<Amount>, unit: Unit) -> Self {
+        let Some(amount) = left else { return self };
+        let message = self.message.map(|message| format!("{message}; {} is left to refund", unit.show(amount)));
+        Self { message, left, left_text: left.map(Digits), ..self }
     }
 
     /// Adds the circumstance of a refusal, and the sites that it concerns.

@@ -2,12 +2,13 @@
 
 use std::borrow::Cow;
 
+use utoipa::openapi::extensions::Extensions;
 use utoipa::openapi::schema::{KnownFormat, SchemaFormat, Type};
-use utoipa::openapi::{ArrayBuilder, ObjectBuilder, OneOfBuilder, Ref, RefOr, Schema};
+use utoipa::openapi::{ArrayBuilder, Object, ObjectBuilder, OneOfBuilder, Ref, RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
 
 use super::{Digits, Units};
-use crate::ledger::{AccountState, DebtMark, DueMark};
+use crate::ledger::{AccountState, Cause, DebtMark, DueMark, Reason};
 use crate::types::{
     AccountId, AccountList, Amount, Hash, Height, NodeId, PAYERS_MAX, Seq, ShortList, ShortName, TransferId,
 };
@@ -22,6 +23,16 @@ fn state() -> RefOr<Schema> {
     let state = ObjectBuilder::new().schema_type(Type::String).enum_values(Some(states));
     let meaning = "Nothing is paid out of a `frozen` account. Nothing is paid into a `closed` one either.";
     state.description(Some(meaning)).build().into()
+}
+
+/// Returns the schema of a reason's code. It lists those of refusals, and stays a text, because releases add codes.
+pub(super) fn reason_code() -> Object {
+    const OF_CLIENTS: [&str; 5] = ["conflict", "at", "details", "key", "until"];
+    let codes = [&Reason::CODES[..], Cause::CODES, &OF_CLIENTS].concat();
+    let meaning =
+        format!("Code for programs. Later releases may add codes to those of refusals: `{}`.", codes.join("`, `"));
+    let extensions = Extensions::from_iter([("x-extensible-enum", codes)]);
+    ObjectBuilder::new().schema_type(Type::String).description(Some(meaning)).extensions(Some(extensions)).build()
 }
 
 fn debt_mark() -> RefOr<Schema> {
@@ -77,7 +88,7 @@ macro_rules! schemas {
 
 schemas! {
     AccountId, "Account", text(
-        "^([A-Za-z0-9_.:-]{1,64}@)?[A-Za-z0-9_.-]{1,16}$", "A",
+        "^[A-Za-z0-9_.:-]{1,64}(@[A-Za-z0-9_.-]{1,16})?$", "A",
         "An account and its home. `A` stands for `A@A`, the account of node A. The name has up to 46 bytes; \
          only that of a part is longer. A till may leave out the home of its site's accounts.",
     );

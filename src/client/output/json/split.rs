@@ -1,15 +1,29 @@
-//! The parts of a payment with several payers, the balance for its receipt, and the money that was out of a payment's reach.
+//! The parts of a payment with several payers, the accounts and balances for its receipt, and the money that was out of a payment's reach.
 
 use serde::Serialize;
 
 use super::Digits;
-use crate::client::{PaymentPart, Receipt};
-use crate::types::{AccountId, Amount, NodeId, sum};
+use crate::client::{PaymentPart, Receipt, ReceiptAccount};
+use crate::ledger::AccountState;
+use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
 /// The amounts that the deciding site reports.
 #[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Split))]
 pub(crate) struct SplitJson {
+    /// For the receipt of a single order of a till or with `alone`, approved or refused: the payers and then the payees, as
+    /// far as they exist and the caller may read them. A retry has their present money.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) accounts: Vec<ReceiptAccountJson>,
+    /// The amount of an approved payment, less the refunds that its site knows. Absent if these could not be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kept: Option<Amount>,
+    /// `kept` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kept_text: Option<Digits>,
+    /// After a refund by reference: the other payments with that reference of which something is left to refund.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) other_payments: Vec<TransferId>,
     /// The entries of a payment that named several payers, or of a refund to them. Each is an ordinary payment.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) parts: Vec<PartJson>,
@@ -63,6 +77,12 @@ pub(crate) struct PartJson {
     pub(crate) from: AccountId,
     /// The account that is paid.
     pub(crate) to: AccountId,
+    /// The whole account of `from`, such as `alice@A` for `alice..A@B`.
+    #[cfg_attr(feature = "http", schema(required = false))]
+    from_account: AccountId,
+    /// The whole account of `to`.
+    #[cfg_attr(feature = "http", schema(required = false))]
+    to_account: AccountId,
     /// The amount of the entry.
     pub(crate) amount: Amount,
     /// `amount` as a text.
@@ -75,17 +95,100 @@ pub(crate) struct PartJson {
     balance_text: Option<Digits>,
 }
 
+/// The side of an order on which an account stands.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+enum Side {
+    /// The order takes or holds money of the account.
+    From,
+    /// The account gets the money.
+    To,
+}
+
+/// A payer or a payee of an order, as the deciding site knows it after its decision.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = ReceiptAccount))]
+pub(crate) struct ReceiptAccountJson {
+    /// The whole account.
+    pub(crate) account: AccountId,
+    side: Side,
+    /// Whether the name matches the `parts` of the till's site. Absent if the access file has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) customer: Option<bool>,
+    /// The sum that the order has moved or held for the account. It is 0 in a refusal.
+    amount: Amount,
+    /// `amount` as a text.
+    amount_text: Digits,
+    /// The money at all sites, less holds and debts; 0 if the account is frozen, closed or expired.
+    pub(crate) available: Amount,
+    /// `available` as a text.
+    available_text: Digits,
+    /// Present if a site of the account is out of reach, and may have paid since.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) incomplete: bool,
+    /// `frozen` or `closed`. Absent for open accounts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) state: Option<AccountState>,
+    /// Present if the end of the account has passed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) expired: bool,
+    /// The first moment at which the account has expired, in milliseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expires_ms: Option<u64>,
+    /// The last valid day, as `YYYY-MM-DD` in the time zone of the account's rule. Absent if it has no end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) valid_through: Option<String>,
+    /// The last account that has taken the place of this one, if the caller may read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) replaced_by: Option<AccountId>,
+}
+
+impl From<&ReceiptAccount> for ReceiptAccountJson {
+    fn from(row: &ReceiptAccount) -> Self {
+        let &ReceiptAccount { account, amount, available, expires_ms, replaced_by, .. } = row;
+        Self {
+            account,
+            side: if row.is_payer { Side::From } else { Side::To },
+            customer: row.is_customer,
+            amount,
+            amount_text: Digits(amount),
+            available,
+            available_text: Digits(available),
+            incomplete: row.is_incomplete,
+            state: Some(row.state).filter(|state| !state.is_open()),
+            expired: row.is_expired,
+            expires_ms,
+            valid_through: row.valid_through(),
+            replaced_by,
+        }
+    }
+}
+
 impl SplitJson {
     pub(super) fn of(receipt: &Receipt) -> Self {
         let Receipt { parts, out_of_reach: by_site, balance, payee_balance, balances, left_behind, .. } = receipt;
         let part = |&PaymentPart { from, to, amount }: &PaymentPart| {
             let balance = balances.get(&from.whole()).or(balances.get(&to.whole())).copied();
-            PartJson { from, to, amount, amount_text: Digits(amount), balance, balance_text: balance.map(Digits) }
+            PartJson {
+                from,
+                to,
+                from_account: from.whole(),
+                to_account: to.whole(),
+                amount,
+                amount_text: Digits(amount),
+                balance,
+                balance_text: balance.map(Digits),
+            }
         };
         let out_of_reach = (!by_site.is_empty()).then(|| sum(by_site.values().copied()));
         let left = left_behind.unwrap_or_default();
         let [held, owed] = [left.held, left.owed].map(|amount| (amount > Amount::ZERO).then_some(amount));
         Self {
+            accounts: receipt.accounts.iter().map(Into::into).collect(),
+            kept: receipt.kept,
+            kept_text: receipt.kept.map(Digits),
+            other_payments: receipt.other_payments.clone(),
             held,
             held_text: held.map(Digits),
             owed,

@@ -24,7 +24,7 @@ use crate::wire::client::{
     BALANCES, CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, DECIDES_ALONE, DESCRIBED_MAX, ORDERS, READS_EXTENDED,
     TRANSFERS_MAX, Transfer,
 };
-use crate::wire::version::{SCHEDULES, SETS_NEXT_REFILL};
+use crate::wire::version::{RECEIPTS, SCHEDULES, SETS_NEXT_REFILL};
 
 /// Lowest version with which a home takes references, notes and refunds.
 const TAKES_DETAILS: u32 = 4;
@@ -127,6 +127,7 @@ pub(in crate::client) struct LegRequest<'a> {
     /// The home to which the whole order is sent, if it is a group.
     pub(in crate::client) group_home: Option<NodeId>,
     pub(in crate::client) tells_balance: bool,
+    pub(in crate::client) tells_accounts: bool,
 }
 
 impl LegRequest<'_> {
@@ -206,7 +207,8 @@ impl ClientOrder for LegRequest<'_> {
         // A single leg is not a group. It may be left over from a group whose other legs have been answered.
         let together = orders[0].is_together() && orders.len() > 1;
         let balance = orders[0].tells_balance && version >= ORDERS;
-        if !balance && orders.iter().all(|order| order.leg.is_ordinary()) {
+        let accounts = orders[0].tells_accounts && version >= RECEIPTS;
+        if !balance && !accounts && orders.iter().all(|order| order.leg.is_ordinary()) {
             return call_of_ordinary_legs(orders, together, terms);
         }
         if version < ORDERS {
@@ -214,7 +216,7 @@ impl ClientOrder for LegRequest<'_> {
             return call_of_older_home(orders[0].leg, terms);
         }
         let until_ms = terms.until_ms.unwrap_or(u64::MAX);
-        let legs = orders.iter().map(|order| order.leg.for_call()).collect();
+        let legs = orders.iter().map(|order| CallLeg { accounts, ..order.leg.for_call() }).collect();
         CallBody::Order { wait, within_ms, until_ms, legs, together, balance }
     }
 }

@@ -15,6 +15,9 @@ pub const LACKS_MAX: usize = 1_000;
 /// The missing amount in a request by a site that empties a frozen account (L18). No other request gets money of one.
 const WHOLE_PART: Amount = Amount::new(u64::MAX);
 
+/// The value of [`Lack::has`] in a request for the missing amount, and for no more (C6).
+pub(super) const NEEDS_NO_RESERVE: Amount = Amount::new(u64::MAX);
+
 /// A request for money from another part of the same account. It reveals nothing that must be durable first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Lack {
@@ -22,7 +25,8 @@ pub struct Lack {
     pub to: AccountId,
     /// The part that is asked: an account of the receiver. A voter opens it if it does not exist (V8).
     pub from: AccountId,
-    /// The amount that `to` can spend. Programs up to version 0.3.0 give less for it.
+    /// The amount that `to` can spend, or the largest one if it wants no reserve. Programs up to version 0.3.0 give less
+    /// for it.
     pub has: Amount,
     /// The missing amount. If it is 0, no payment waits, and `to` asks ahead of need (S8).
     pub lacks: Amount,

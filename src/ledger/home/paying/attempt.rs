@@ -12,7 +12,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::bill::{Bill, Division, Need, divide};
+use super::bill::{Bill, BillPart, Division, Need, divide};
 use super::rules::{Judge, Judgement};
 use super::{AdmittedOrder, pay_out};
 use crate::ledger::home::advances::Advance;
@@ -276,20 +276,19 @@ impl Judge<'_> {
         let amounts = |division: &Division| division.amounts.get(leg).cloned().unwrap_or_default();
         let pairs = amounts(division).into_iter().zip(amounts(&divided.anywhere));
         let short = divided.bills[leg].parts.iter().zip(pairs).filter(|(_, (paid, wanted))| paid < wanted);
-        self.out_of_reach(
-            divided.bills[leg].leg,
-            short.map(|(part, _)| part.request.from),
-            silent,
-            divided.last_not_heard,
-        )
+        let with_advance = |(part, (paid, _)): (&BillPart, (Amount, Amount))| {
+            let here = sum([self.local.spendable(part.request.from).unwrap_or_default(), part.held]);
+            (part.request.from, paid.saturating_sub(here))
+        };
+        self.out_of_reach(divided.bills[leg].leg, short.map(with_advance), silent, divided.last_not_heard)
     }
 
     /// Returns the money of these payers at silent sites, and that of an account to fill, because silent sites may have
-    /// spent it. With `None`, all other sites count as silent.
+    /// spent it. With `None`, all other sites count as silent. Each payer comes with the advance that it is about to get.
     pub(super) fn out_of_reach(
         &self,
         leg: &Leg,
-        payers: impl Iterator<Item = AccountId>,
+        payers: impl Iterator<Item = (AccountId, Amount)>,
         silent_for_payers: Option<&BTreeSet<NodeId>>,
         silent_for_payee: Option<&BTreeSet<NodeId>>,
     ) -> OutOfReach {
@@ -297,14 +296,17 @@ impl Judge<'_> {
         if leg.is_simple() || leg.payment.details.refund_of.is_some() {
             return by_site;
         }
-        let payee = (leg.price == Price::FillTo).then_some((leg.payment.request.to, silent_for_payee));
-        for (account, silent) in payers.map(|payer| (payer, silent_for_payers)).chain(payee) {
-            for part in self.local.whole_balance(account).parts {
-                let amount = sum([part.free(), self.local.book.rebalanced(part.account)]);
-                if part.site != self.local.me
-                    && silent.is_none_or(|silent| silent.contains(&part.site))
-                    && amount > Amount::ZERO
-                {
+        let payee = (leg.price == Price::FillTo).then_some(((leg.payment.request.to, Amount::ZERO), silent_for_payee));
+        for ((account, advance), silent) in payers.map(|payer| (payer, silent_for_payers)).chain(payee) {
+            let balance = self.local.whole_balance(account);
+            // Advances have spent this money already. A pay-out reports the debts by themselves.
+            let mut spent = if leg.price.is_fixed() { sum([balance.owed, advance]) } else { Amount::ZERO };
+            let is_silent = |site| site != self.local.me && silent.is_none_or(|silent| silent.contains(&site));
+            for part in balance.parts.iter().filter(|part| is_silent(part.site)) {
+                let there = sum([part.free(), self.local.book.rebalanced(part.account)]);
+                let amount = there.saturating_sub(spent);
+                spent = spent.saturating_sub(there);
+                if amount > Amount::ZERO {
                     by_site.entry(part.site).and_modify(|at_site| *at_site = sum([*at_site, amount])).or_insert(amount);
                 }
             }

@@ -20,7 +20,7 @@ pub(in crate::ledger::home) struct BillPart {
     pub(in crate::ledger::home) request: Request,
     pub(in crate::ledger::home) details: Details,
     /// The money of the hold that the entry ends.
-    held: Amount,
+    pub(super) held: Amount,
 }
 
 /// The price of a leg, and the accounts that may pay it, in their order.

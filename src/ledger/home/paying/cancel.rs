@@ -42,7 +42,14 @@ impl Home {
         if let Some((number, leg)) = self.pending.find(account, id)
             && let Some(PendingOrder { order, mut waiters, .. }) = self.pending.remove(number)
         {
-            waiters.push(Waiter { ticket, leg, wait: Wait::Local, gets_balance: false, gets_payee_balance: false });
+            waiters.push(Waiter {
+                ticket,
+                leg,
+                wait: Wait::Local,
+                gets_balance: false,
+                gets_payee_balance: false,
+                gets_accounts: false,
+            });
             return self.refuse_order(step, &order.legs, &waiters, leg, grounds, &Split::default());
         }
 

@@ -3,20 +3,18 @@
 //!
 //! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::attempt::{Attempt, Plan, PlannedLeg, Waited};
 use super::bill::Need;
 use super::pending::PendingOrder;
-use super::{AdmittedOrder, Waiter, pay_out};
-use crate::ledger::answers::Facts;
+use super::{AdmittedOrder, Waiter};
 use crate::ledger::home::advances::DebtCover;
 use crate::ledger::home::{ArrivalNumber, Home, Step};
 use crate::ledger::{
-    Answer, Cause, Deadline, Described, Details, Grounds, Leg, PayerBalance, PaymentPart, Price, Refusal, Request,
-    Split, WholeBalance,
+    Answer, Cause, Deadline, Described, Details, Grounds, Leg, PaymentPart, Price, Refusal, Request, Split,
 };
-use crate::types::{AccountId, Amount, NodeId, Seq, sum};
+use crate::types::{Amount, NodeId, Seq};
 
 /// Maximum time for which an order waits for money that it can do without, or that a site decides alone, in
 /// milliseconds. A customer waits at the till.
@@ -63,7 +61,7 @@ impl Home {
         let deadline = order.legs.iter().map(|leg| leg.payment.until).min().unwrap_or(Deadline::NEVER);
         let patience_ms = match &order.legs {
             legs if legs.iter().any(|leg| !leg.price.is_fixed()) => LONG_PATIENCE_MS,
-            _ if order.parts().any(|(_, part)| part.details.paid_to.is_some()) => LONG_PATIENCE_MS,
+            _ if order.refunds_for_other_shop() => LONG_PATIENCE_MS,
             legs if order.is_alone() || !legs.iter().all(Leg::is_simple) => PATIENCE_MS,
             _ => return (deadline, Deadline::NEVER),
         };
@@ -114,6 +112,10 @@ impl Home {
         number: ArrivalNumber,
         not_heard: Option<&BTreeSet<NodeId>>,
     ) {
+        // The last block may have brought the account of a payee, whose part could not be opened before (A4).
+        let parts = self.pending.get(number).into_iter().flat_map(|pending| pending.order.parts());
+        let to_parts: Vec<_> = parts.map(|(_, part)| part.request).filter(|one| one.to.is_remote_part()).collect();
+        to_parts.iter().for_each(|request| self.open_payee(step, request));
         let Some(pending) = self.pending.get(number) else { return };
         let waited = Waited {
             number: Some(number),
@@ -164,6 +166,8 @@ impl Home {
         attempt: Attempt,
         asks_early: bool,
     ) {
+        // The takings of another shop stay there, because it needs them for its own refunds (C6).
+        let asks_early = asks_early && !order.refunds_for_other_shop();
         let first = &order.legs[0].payment.request;
         step.repeated_ms = self.repetitions.repeated_ms(first.from, first.id);
         match attempt {
@@ -174,7 +178,7 @@ impl Home {
                     self.request_funds_early(step, request, accounts);
                 }
                 for waiter in waiters {
-                    let facts = self.facts_of_approval(leg, *waiter, &[], Split::default());
+                    let facts = self.facts_of_approval(leg, *waiter, &[], Some(seq), Split::default());
                     self.reply_approved(step, waiter.ticket, waiter.wait, seq, facts);
                 }
             }
@@ -189,7 +193,7 @@ impl Home {
                     let entries = entries.iter().map(|(one, _)| PaymentPart::new(one.from, one.to, one.amount));
                     let leg = &order.legs[waiter.leg];
                     let entries = entries.collect::<Vec<_>>();
-                    let facts = self.facts_of_approval(leg, *waiter, &entries, facts.clone());
+                    let facts = self.facts_of_approval(leg, *waiter, &entries, Some(firsts[waiter.leg]), facts.clone());
                     self.reply_approved(step, waiter.ticket, waiter.wait, firsts[waiter.leg], facts);
                 }
             }
@@ -261,59 +265,12 @@ impl Home {
                 self.refuse(step, Refusal { id, action, from_hold, grounds });
             }
         }
-        let facts = self.judge().facts_of_refusal(&grounds, facts.clone());
         for waiter in waiters {
             step.actions.reply_refused(waiter.ticket, all_grounds[waiter.leg].clone());
-            step.actions.describe(waiter.ticket, facts.clone().filter(|_| waiter.leg == position));
+            if waiter.leg == position {
+                let facts = self.facts_of_refused_leg(&legs[position], *waiter, &grounds, facts.clone());
+                step.actions.describe(waiter.ticket, facts);
+            }
         }
-    }
-
-    /// Returns what a client learns about its approved leg besides the first entry. A simple leg needs no `entries`.
-    pub(super) fn facts_of_approval(
-        &self,
-        leg: &Leg,
-        waiter: Waiter,
-        entries: &[PaymentPart],
-        missed: Split,
-    ) -> Option<Facts> {
-        let paid = sum(entries.iter().map(|entry| entry.amount));
-        let is_shown = |(index, entry): &(usize, &PaymentPart)| entry.amount > Amount::ZERO || *index == 0;
-        let parts = entries.iter().enumerate().filter(|_| !leg.others.is_empty()).filter(is_shown);
-        let payers = || leg.payers().map(|part| part.request.from);
-        let payees = || leg.parts().map(|part| part.request.to);
-        let balance = waiter.gets_balance.then(|| self.balance_of(payers()));
-        // A credit at another site counts only with its block, and a frozen account may pass its money on (C2).
-        let is_known = |payee| self.local.is_home_of(payee) && self.local.state_of(payee).is_open();
-        let knows_payees = waiter.gets_payee_balance && payees().all(is_known);
-        // A refund may have several entries for one payee (C5).
-        let payee_balance = knows_payees.then(|| self.balance_of(payees().collect::<BTreeSet<_>>()));
-        let with_balance = |account: AccountId| (account.whole(), self.balance_of([account]).amount);
-        let balances = match leg.is_split_refund() {
-            true if knows_payees => payees().map(with_balance).collect(),
-            false if waiter.gets_balance && !leg.others.is_empty() => payers().map(with_balance).collect(),
-            _ => BTreeMap::new(),
-        };
-        let split = Split {
-            parts: parts.map(|(_, entry)| *entry).collect(),
-            balance,
-            payee_balance,
-            balances,
-            left_behind: pay_out::left_behind(&self.local, leg),
-            ..missed
-        };
-        Facts::new((leg.may_pay_less() && paid < leg.payment.request.amount).then_some(paid), split)
-    }
-
-    /// Returns the money of these accounts at all sites, as far as this one knows it, less their debts. That of
-    /// expired accounts does not count.
-    fn balance_of(&self, accounts: impl IntoIterator<Item = AccountId>) -> PayerBalance {
-        let mut left = Amount::ZERO;
-        let mut is_incomplete = false;
-        for account in accounts.into_iter().filter(|account| !self.local.has_expired(*account)) {
-            let WholeBalance { total, owed, parts, .. } = self.local.whole_balance(account);
-            left = sum([left, total.checked_sub(owed).unwrap_or_default()]);
-            is_incomplete |= parts.iter().any(|part| self.links.unheard().contains(&part.site));
-        }
-        PayerBalance::new(left, is_incomplete)
     }
 }

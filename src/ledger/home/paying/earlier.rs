@@ -134,13 +134,13 @@ impl Home {
                 // now.
                 let is_short = sum(entries.iter().map(|entry| entry.amount)) < leg.payment.request.amount;
                 let payers = leg.parts().map(|part| part.request.from).filter(|_| is_short && leg.may_pay_less());
-                let payers = payers.filter(|_| leg.price != Price::FillTo);
+                let payers = payers.filter(|_| leg.price != Price::FillTo).map(|payer| (payer, Amount::ZERO));
                 let out_of_reach =
                     self.judge().out_of_reach(leg, payers, Some(self.links.unheard()), Some(self.links.unheard()));
                 let not_heard = pay_out::missed_by(&self.local, leg, Some(self.links.unheard()));
                 let missed =
                     Split { out_of_reach, not_heard, is_held: self.is_held(leg, &earlier), ..Split::default() };
-                let facts = self.facts_of_approval(leg, waiter, &entries, missed);
+                let facts = self.facts_of_approval(leg, waiter, &entries, earlier.own_entry(), missed);
                 // Clients look up a payment under another id by its reference.
                 let is_same_id = matches!(earlier, Earlier::Approved(_));
                 let repeated =
@@ -149,7 +149,7 @@ impl Home {
             }
             Earlier::Refused(ref grounds) => {
                 let obstacle = self.judge().obstacle_to(leg, waiter.leg > 0, grounds);
-                self.judge().facts_of_refusal(grounds, Split { obstacle, ..Split::default() })
+                self.facts_of_refused_leg(leg, waiter, grounds, Split { obstacle, ..Split::default() })
             }
             Earlier::Undecided(_) => None,
         };
@@ -328,6 +328,15 @@ impl Home {
 impl Earlier {
     fn is_cancelled(&self) -> bool {
         matches!(self, Self::Refused(Grounds { cause: Some(Cause::Cancelled), .. }))
+    }
+
+    /// Returns the first entry of a payment that may still be in the log of this home.
+    fn own_entry(&self) -> Option<Seq> {
+        if let Self::Approved(seq) | Self::PaidBefore(Used { seq, height: None, .. }) = self {
+            Some(*seq)
+        } else {
+            None
+        }
     }
 
     fn undecided(&self) -> Option<&Answer> {

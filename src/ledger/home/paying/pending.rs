@@ -218,6 +218,12 @@ impl PendingOrders {
         orders.any(|pending| pending.failed_rebalances > 0)
     }
 
+    /// Returns true if only refunds of another shop's sales need money of this account (C6).
+    pub(in crate::ledger::home) fn needs_only_for_other_shop(&self, account: AccountId) -> bool {
+        let mut orders = self.by_need.range(all_ids_of(account)).filter_map(|(_, (number, _))| self.orders.get(number));
+        orders.all(|pending| pending.order.refunds_for_other_shop())
+    }
+
     /// Returns the next deadline, or end of an order's patience.
     pub(in crate::ledger::home) fn next_deadline(&self) -> Option<Deadline> {
         self.by_deadline.first().into_iter().chain(self.by_patience.first()).map(|(time, _)| *time).min()

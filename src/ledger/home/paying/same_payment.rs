@@ -9,22 +9,19 @@ use super::earlier::{Earlier, Recognized};
 use super::known_ids::KnownIds;
 use crate::ledger::home::references::References;
 use crate::ledger::home::{LocalBank, holds};
+use crate::ledger::payment_parts::pays;
 use crate::ledger::{Answer, Described, Leg, Memory, PaymentPart, Source, Used};
-use crate::types::{Amount, sum};
+use crate::types::sum;
 
 impl Leg {
     /// Returns the request of this leg that has the payer and the payee of an entry, at whichever site.
     pub(super) fn part_for(&self, entry: &PaymentPart) -> Option<&Described> {
-        self.parts().find(|part| (part.request.from.whole(), part.request.to) == (entry.from.whole(), entry.to))
+        self.parts().find(|part| entry.is_between(part.request.from, part.request.to))
     }
 
-    /// Returns true if these entries have payers and payees of this leg, and a sum for which it is approved.
     pub(super) fn is_paid_by(&self, entries: &[PaymentPart]) -> bool {
-        let paid = sum(entries.iter().map(|entry| entry.amount));
-        let price = self.payment.request.amount;
-        let least = if self.may_pay_nothing() { Amount::ZERO } else { Amount::new(1) };
-        let has_amount = paid == price || self.may_pay_less() && (least..price).contains(&paid);
-        has_amount && entries.iter().all(|entry| self.part_for(entry).is_some())
+        let named = self.parts().map(|part| (part.request.from, part.request.to));
+        pays(entries, named, self.payment.request.amount, self.least_paid())
     }
 }
 

@@ -114,6 +114,13 @@ impl<'a> Refunds<'a> {
         }
     }
 
+    /// Returns what the payers that a refund names can still get back, or `None` if this home cannot tell now.
+    pub(in crate::ledger::home) fn left_for(&self, leg: &Leg) -> Option<Amount> {
+        leg.parts().try_fold(Amount::ZERO, |left, refund| {
+            Some(sum(self.left_to_refund(refund).ok()?.into_iter().chain([left])))
+        })
+    }
+
     /// Like [`Self::left_to_refund`], after the earlier refunds of the same order.
     pub(super) fn left_after(&self, refund: &Described, own_refunds: &Reserved) -> Result<Option<Amount>, Objection> {
         let left = self.left_to_refund(refund).map_err(Objection::NotNow)?;

@@ -11,7 +11,7 @@ use crate::wire::access::ordinary::OrdinaryAccounts;
 /// A pattern for accounts, `NAME@HOME`. Either side can be `*` for all, and a name can end in `*`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GrantedAccounts {
-    pattern: AccountPattern,
+    pub(in crate::wire::access) pattern: AccountPattern,
     /// Exceptions: accounts that the pattern does not match.
     except: Arc<[Self]>,
     // Released programs name all fields of `Grants`, so it can get no more. Its patterns carry the next three.

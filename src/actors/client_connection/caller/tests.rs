@@ -1,0 +1,53 @@
+use super::*;
+use crate::ledger::{Bank, Genesis, PartBalance, WholeBalance};
+use crate::store::index::ReadAccess as _;
+use crate::types::{Amount, FurtherUnit, Seq, UnitTable};
+use crate::wire::client::{StatementEntry, StatementPage};
+
+#[test]
+fn a_balance_has_only_the_parts_that_the_client_may_read() {
+    let part = PartBalance::new("A".parse().unwrap(), "A".parse().unwrap(), Amount::new(5), Amount::new(1), Seq(0));
+    let balance = WholeBalance::new(part.account, Default::default(), Default::default(), vec![part]);
+    for (reads, parts, total) in [(Reads::All, 1, 5), (Reads::Nothing, 0, 0)] {
+        let mut response = ReplyBody::WholeBalance { balance: balance.clone(), peers_up: [].into() };
+        reads.filter_response(&mut response, 6);
+        let ReplyBody::WholeBalance { balance, .. } = response else { unreachable!() };
+        assert_eq!((balance.parts.len(), balance.total.units()), (parts, total));
+    }
+}
+
+#[test]
+fn u7_an_old_client_sees_the_accounts_around_those_of_a_further_unit() {
+    let points = FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap());
+    let units = UnitTable::default().with([points]).unwrap();
+    let ordinary = OrdinaryAccounts::default();
+    ordinary.update(&Bank::new(&Genesis::with_units(["A".parse().unwrap()], [], &units).unwrap()), 0);
+    let [hidden, later] = ["pts-shop@A", "zoe@A"].map(|name| name.parse().unwrap());
+    assert!(Reads::All.for_version(6, &ordinary).may_read(hidden));
+    let old = Reads::All.for_version(5, &ordinary);
+    assert!(!old.may_read(hidden) && old.may_read(later));
+    // Without a unit, all accounts are alike for this client.
+    assert!(!Reads::Nothing.for_version(5, &ordinary).treats_alike(hidden, later));
+}
+
+#[test]
+fn an_old_client_gets_only_details_that_it_knows_and_an_unknown_client_no_holds() {
+    let entry = || {
+        let details = Details::new("INV-9", "", None).unwrap().out_of(7.into());
+        StatementEntry { details: Some(details), ..StatementEntry::new(1) }
+    };
+    let page =
+        || StatementPage { entries: vec![entry()], ..StatementPage::new("A".parse().unwrap(), Default::default()) };
+    for (client_version, hold) in [(4, None), (5, Some(7.into()))] {
+        let mut response = ReplyBody::Statement(page());
+        Reads::All.filter_response(&mut response, client_version);
+        let ReplyBody::Statement(StatementPage { entries, .. }) = response else { unreachable!() };
+        let details = entries[0].details.as_ref().unwrap();
+        assert_eq!((details.reference.as_deref(), details.from_hold), (Some("INV-9"), hold));
+    }
+    let (from, to) = ("A".parse().unwrap(), "B".parse().unwrap());
+    let hold = Hold { id: 7.into(), from, to, amount: Amount::new(1), until_ms: 1, note: None };
+    let mut response = ReplyBody::Holds(vec![hold]);
+    Reads::Nothing.filter_response(&mut response, 5);
+    assert_eq!(response, ReplyBody::Holds(Vec::new()));
+}

@@ -1,0 +1,229 @@
+//! Decides what a refund means that names only its payment (Q3). Asks no node.
+//!
+//! [`Planner::plan`] takes the answers so far, and returns the long form of the leg, an error, or the next question. After
+//! each answer it begins anew. A *sale* is the refunded payment, and a *first try* is a refund of it that has the leg's
+//! reference. A *void* is a refund without an amount.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::sale::Sale;
+use super::{Lookup, Till};
+use crate::client::{Details, OneLeg, OrderError, Referred};
+use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId, sum};
+
+/// What the client must remember of a refund's plan.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Planned {
+    /// The short form, if the amount is what seemed to be left. Another refund may have outdated that.
+    pub(super) void: Option<OneLeg>,
+    /// The other sales with the same name that the client may refund.
+    pub(in crate::client) other_payments: Vec<TransferId>,
+}
+
+/// A search for sales at one site, or at all: by this id, or else by the name as a reference.
+pub(super) type Search = (Option<NodeId>, Option<TransferId>);
+
+/// A fact that the plan needs.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Question {
+    Sales(Search),
+    /// The entries with the refund's reference, at one site or at all. The search may fail unless it `is_needed`.
+    Tries {
+        site: Option<NodeId>,
+        is_needed: bool,
+    },
+    MayDebit(AccountId),
+    /// Whether the order of a sale has opened its payee (Q5).
+    HasOpened(Box<Sale>),
+}
+
+/// The answers so far.
+#[derive(Default)]
+pub(super) struct Answers {
+    /// The sales, and the nodes that were not heard.
+    pub(super) sales: BTreeMap<Search, (Vec<Sale>, BTreeSet<NodeId>)>,
+    pub(super) tries: BTreeMap<Option<NodeId>, Vec<Referred>>,
+    pub(super) may_debit: BTreeMap<AccountId, bool>,
+    pub(super) has_opened: BTreeMap<(TransferId, AccountId), bool>,
+}
+
+/// The reason why there is no plan yet.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Stop {
+    Ask(Question),
+    Fail(OrderError),
+}
+
+impl<E: Into<OrderError>> From<E> for Stop {
+    fn from(error: E) -> Self {
+        Self::Fail(error.into())
+    }
+}
+
+/// A refund in its short form, and all that the client knows.
+pub(super) struct Planner<'a> {
+    pub(super) leg: &'a OneLeg,
+    pub(super) lookup: &'a Lookup,
+    pub(super) till: Option<&'a Till>,
+    pub(super) answers: &'a Answers,
+    /// The only site that takes the orders of the client.
+    pub(super) bound_to: Option<NodeId>,
+    /// Returns the node that decides for a site: its heir, if it has left the bank.
+    pub(super) serving_node: &'a dyn Fn(NodeId) -> NodeId,
+    /// Returns false for a site that is believed only about itself (T4).
+    pub(super) believes: &'a dyn Fn(NodeId) -> bool,
+}
+
+impl<'a> Planner<'a> {
+    /// Gives the refund the accounts of its sale. A retry gets those of the first try, and its amount.
+    pub(super) fn plan(&self) -> Result<OneLeg, Stop> {
+        let site = self.leg.site;
+        self.leg.details.reference.as_ref().ok_or(OrderError::NoReference)?;
+        let (sales, not_heard) = self.find_sales()?;
+        let (sale, other_payments) = self.choose_sale(Sale::join_duplicates(sales.clone()))?;
+        let from = self.refunding_account(&sale)?;
+        if site.is_none() && not_heard.contains(&(self.serving_node)(from.home())) {
+            // The silent site may know further refunds, or another payment that a first try has refunded.
+            return Err(OrderError::NotAllHeard(not_heard.clone()).into());
+        }
+        // This comes after the search for the sale, so it finds a first try that `sale.refunded` includes.
+        let first_try = self.find_first_try(&sale, site.unwrap_or(from.home()))?;
+
+        let to = AccountList::new(sale.payers.iter().map(|payer| payer.whole()))?;
+        let mut leg = OneLeg { from: from.into(), to, ..self.leg.clone() };
+        leg.details.refund_of = Some(sale.id);
+        self.till.into_iter().for_each(|till| till.pay_customers_here(&mut leg));
+        if let Some(first) = first_try.first() {
+            if self.bound_to.is_some_and(|site| site != (self.serving_node)(first.from.home())) {
+                return Err(OrderError::RefundedElsewhere(first.from.home(), first.id).into());
+            }
+            follow_first_try(&mut leg, first.from, &first_try);
+        }
+        leg.manner.is_alone |= leg.site.is_some() && !leg.declines_alone;
+        if self.lookup.lacks_amount {
+            leg.amount = self.amount_of_void(&sale, &first_try)?;
+        }
+        let may_be_outdated = self.lookup.lacks_amount && first_try.is_empty() && sale.left() > Amount::ZERO;
+        let void = may_be_outdated.then(|| OneLeg { lookup: Some(self.lookup.clone().into()), ..self.leg.clone() });
+        Ok(OneLeg { planned: Some(Planned { void, other_payments }.into()), ..leg })
+    }
+
+    fn amount_of_void(&self, sale: &Sale, first_try: &[&Referred]) -> Result<Amount, OrderError> {
+        let first = sum(first_try.iter().map(|entry| entry.amount));
+        Ok(match first_try {
+            [] if sale.has_hidden_payers => return Err(OrderError::HiddenPayers),
+            // The site gets the whole amount to refuse.
+            [] if sale.left() == Amount::ZERO => sale.amount,
+            [] => sale.left(),
+            // The first try has passed over what is left, and the answer reports that as the rest.
+            _ if self.leg.manner.pays_part => sum([first, sale.left()]).min(sale.amount.max(first)),
+            _ => first,
+        })
+    }
+
+    /// Returns the sales with the name, and the nodes that were not heard. Asks the site of the refund first, which may be
+    /// cut off.
+    fn find_sales(&self) -> Result<&'a (Vec<Sale>, BTreeSet<NodeId>), Stop> {
+        let name = self.lookup.name();
+        Details::new(name, "", None)?;
+        // An id comes first, because anybody can use it as a reference.
+        let ids = name.parse().ok().map(Some).into_iter().chain([None]).chain(self.lookup.key_id.map(Some));
+        let mut not_heard = BTreeSet::new();
+        for site in self.leg.site.map(Some).into_iter().chain([None]) {
+            for search in ids.clone().map(|id| (site, id)) {
+                let found @ (sales, silent) =
+                    self.answers.sales.get(&search).ok_or(Stop::Ask(Question::Sales(search)))?;
+                if !sales.is_empty() {
+                    return Ok(found);
+                }
+                not_heard.extend(silent);
+            }
+        }
+        // Without a site, a silent one may have made the payment, and a first try of this refund.
+        let is_final = self.leg.site.is_some() || not_heard.is_empty();
+        Err(if is_final { OrderError::UnknownPayment(not_heard) } else { OrderError::NotAllHeard(not_heard) }.into())
+    }
+
+    /// Prefers the sales that the client may refund, then the one that a first try has refunded, and then those of the
+    /// refund's own site. Also returns the ids of the other ones that it may refund.
+    fn choose_sale(&self, sales: Vec<Sale>) -> Result<(Sale, Vec<TransferId>), Stop> {
+        if let [only] = &sales[..] {
+            return Ok((only.clone(), Vec::new()));
+        }
+        let is_here = |account: AccountId| self.leg.site.is_none_or(|site| site == account.home());
+        let tries = self.tries_at(self.leg.site, true)?;
+        let mut ranked = Vec::new();
+        for sale in sales {
+            let may_refund = self.may_debit(self.refunding_account(&sale)?)?;
+            let is_retry = tries.iter().any(|entry| is_here(entry.from) && sale.is_refunded_by(entry));
+            ranked.push(([may_refund, is_retry, is_here(sale.payee), is_here(sale.payers[0])], sale));
+        }
+        let highest = ranked.iter().map(|(rank, _)| *rank).max();
+        let (best, others): (Vec<_>, Vec<_>) = ranked.into_iter().partition(|(rank, _)| Some(*rank) == highest);
+        let others = others.iter().filter(|([may_refund, ..], sale)| *may_refund && sale.left() > Amount::ZERO);
+        match &best[..] {
+            [(_, sale)] => Ok((sale.clone(), others.map(|(_, other)| other.id).collect())),
+            _ => Err(OrderError::SeveralPayments(best.iter().map(|(_, sale)| sale.id).collect()).into()),
+        }
+    }
+
+    /// Returns the account that was paid. If that is another shop's, returns its *namesake*: the account with its name at
+    /// the site (C6).
+    fn refunding_account(&self, sale: &Sale) -> Result<AccountId, Stop> {
+        let Some(site) = self.leg.site else { return Ok(sale.payee) };
+        let payee = sale.payee.whole();
+        let namesake = AccountId::new(payee.name(), site).unwrap_or(payee);
+        let is_customer = |account| self.till.and_then(|till| till.matches_parts(account));
+        if sale.payee.home() == site
+            || namesake == payee
+            || is_customer(payee) != Some(false) && self.may_debit(payee)?
+        {
+            return Ok(payee);
+        }
+        // Two cards with one name belong to different people. The site judges the right to the one that was paid.
+        let is_card = [payee, namesake].map(is_customer).contains(&Some(true)) || self.has_opened(sale)?;
+        Ok(if is_card { payee } else { namesake })
+    }
+
+    /// Returns the entries of a first try. Prefers one of `site`, which must answer.
+    fn find_first_try(&self, sale: &Sale, site: NodeId) -> Result<Vec<&'a Referred>, Stop> {
+        let of_sale = |entries: &'a [Referred]| entries.iter().filter(|entry| sale.is_refunded_by(entry)).collect();
+        let mut entries: Vec<_> = of_sale(self.tries_at(Some(site), true)?);
+        // The seller may have an unsettled refund. If it is silent, the site finds out or refuses (C7).
+        let others = (self.believes)(site).then(|| sale.payee.home());
+        if entries.is_empty() && others != Some(site) {
+            entries = of_sale(self.tries_at(others, false)?);
+        }
+        let payer = entries.iter().map(|entry| entry.from).min_by_key(|payer| payer.home() != site);
+        entries.retain(|entry| Some(entry.from) == payer);
+        Ok(entries)
+    }
+
+    fn tries_at(&self, site: Option<NodeId>, is_needed: bool) -> Result<&'a [Referred], Stop> {
+        self.answers.tries.get(&site).map(Vec::as_slice).ok_or(Stop::Ask(Question::Tries { site, is_needed }))
+    }
+
+    fn may_debit(&self, account: AccountId) -> Result<bool, Stop> {
+        self.answers.may_debit.get(&account).copied().ok_or(Stop::Ask(Question::MayDebit(account)))
+    }
+
+    fn has_opened(&self, sale: &Sale) -> Result<bool, Stop> {
+        let answer = self.answers.has_opened.get(&(sale.id, sale.payee));
+        answer.copied().ok_or_else(|| Stop::Ask(Question::HasOpened(sale.clone().into())))
+    }
+}
+
+/// Gives a refund the parts that its first try has used, whichever the client would choose now.
+fn follow_first_try(leg: &mut OneLeg, payer: AccountId, entries: &[&Referred]) {
+    if leg.site.is_some() || leg.from.first() != payer {
+        leg.from = payer.whole().into();
+        leg.site = Some(payer.home());
+    }
+    let is_elsewhere = |payee: &AccountId| payee.home() != leg.payee_site.unwrap_or(payee.whole().home());
+    if let Some(payee) = entries.iter().map(|entry| entry.to).find(is_elsewhere) {
+        leg.payee_site = payee.is_remote_part().then(|| payee.home());
+    }
+}
+
+#[cfg(test)]
+mod tests;

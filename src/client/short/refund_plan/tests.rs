@@ -1,0 +1,169 @@
+use super::*;
+use crate::ledger::Manner;
+
+const SALE: u128 = 1;
+
+/// A bank as the questions of a plan see it.
+#[derive(Default)]
+struct Bank {
+    sales: Vec<Sale>,
+    tries: Vec<Referred>,
+    silent: &'static [&'static str],
+    /// The only home whose accounts the client may debit, if it has one.
+    debits_at: Option<&'static str>,
+    has_opened: bool,
+}
+
+fn account(name: &str) -> AccountId {
+    name.parse().unwrap()
+}
+
+fn site(name: &str) -> NodeId {
+    name.parse().unwrap()
+}
+
+/// Returns a sale of 300.
+fn sale(id: u128, payer: &str, payee: &str, refunded: u64) -> Sale {
+    let payers = vec![account(payer)];
+    let [amount, refunded] = [300, refunded].map(Amount::new);
+    let named = payers.clone();
+    Sale {
+        id: id.into(),
+        reference: None,
+        named,
+        payers,
+        payee: account(payee),
+        amount,
+        refunded,
+        has_hidden_payers: false,
+    }
+}
+
+fn first_try(from: &str, to: &str, amount: u64) -> Vec<Referred> {
+    let details = Details::new("V-1", "", Some(SALE.into())).unwrap();
+    vec![Referred::new(9.into(), account(from), account(to), Amount::new(amount), details)]
+}
+
+/// Plans a void by a till of B whose site has these `parts`, or by a client that is no till. Returns the plan in words.
+fn plan(bank: &Bank, parts: Option<&[&str]>, manner: Manner) -> String {
+    let till = parts.map(|parts| Till::new(site("B"), &parts.iter().map(ToString::to_string).collect::<Vec<_>>()));
+    let mut leg =
+        OneLeg { site: till.as_ref().map(|till| till.site), manner, ..OneLeg::short(Some("S-1".into()), None) };
+    leg.add_texts(Details::new("V-1", "", None));
+    let lookup = &leg.lookup.take().unwrap();
+    let mut answers = Answers::default();
+    loop {
+        let bound_to = bank.debits_at.map(site);
+        let till = till.as_ref();
+        let planner = Planner {
+            leg: &leg,
+            lookup,
+            till,
+            answers: &answers,
+            bound_to,
+            serving_node: &|site| site,
+            believes: &|_| true,
+        };
+        match planner.plan() {
+            Ok(leg) => return describe(&leg),
+            Err(Stop::Fail(error)) => return format!("{error:?}").split('(').next().unwrap().to_owned(),
+            Err(Stop::Ask(question)) => bank.answer(question, &mut answers),
+        }
+    }
+}
+
+impl Bank {
+    fn answer(&self, question: Question, answers: &mut Answers) {
+        let is_new = match question {
+            Question::Sales(search) => {
+                let silent = self.silent.iter().copied().map(site).collect();
+                answers.sales.insert(search, (self.sales.clone(), silent)).is_none()
+            }
+            Question::Tries { site, .. } => answers.tries.insert(site, self.tries.clone()).is_none(),
+            Question::MayDebit(account) => answers
+                .may_debit
+                .insert(account, self.debits_at.is_none_or(|home| site(home) == account.home()))
+                .is_none(),
+            Question::HasOpened(sale) => answers.has_opened.insert((sale.id, sale.payee), self.has_opened).is_none(),
+        };
+        assert!(is_new, "a question is asked twice");
+    }
+}
+
+fn describe(leg: &OneLeg) -> String {
+    let planned = leg.planned.as_ref().unwrap();
+    let to = leg.payee_site.map_or(leg.to.first(), |site| leg.to.first().at(site).unwrap());
+    let void = if planned.void.is_some() { ", may change" } else { "" };
+    let others = planned.other_payments.iter().map(|id| format!(", not {}", u128::from(*id))).collect::<String>();
+    format!("{} to {to}: {}{void}{others}", leg.from.first(), leg.amount.units())
+}
+
+fn with_sale(payer: &str, payee: &str, refunded: u64) -> Bank {
+    Bank { sales: vec![sale(SALE, payer, payee, refunded)], ..Bank::default() }
+}
+
+#[test]
+fn q3_a_void_takes_what_is_left_and_its_retry_the_first_amount() {
+    let own = |refunded| with_sale("card@B", "sales@B", refunded);
+    let retried = |refunded| Bank { tries: first_try("sales@B", "card@B", 200), ..own(refunded) };
+    let hidden = Bank { sales: vec![Sale { has_hidden_payers: true, ..own(0).sales[0].clone() }], ..Bank::default() };
+    let elsewhere = Bank { tries: first_try("sales@C", "card@B", 200), debits_at: Some("B"), ..own(200) };
+    for (bank, manner, expected) in [
+        (own(0), Manner::default(), "sales@B to card@B: 300, may change"),
+        (own(100), Manner::default(), "sales@B to card@B: 200, may change"),
+        (own(300), Manner::default(), "sales@B to card@B: 300"),
+        (retried(200), Manner::default(), "sales@B to card@B: 200"),
+        (retried(250), Manner::UP_TO, "sales@B to card@B: 250"),
+        (retried(0), Manner::UP_TO, "sales@B to card@B: 300"),
+        (hidden, Manner::default(), "HiddenPayers"),
+        (elsewhere, Manner::default(), "RefundedElsewhere"),
+    ] {
+        assert_eq!(plan(&bank, Some(&[]), manner), expected);
+    }
+}
+
+#[test]
+fn q3_a_silent_site_stops_all_but_a_till() {
+    let known = |silent| Bank { silent, ..with_sale("card@A", "sales@B", 0) };
+    let unknown = |silent| Bank { silent, ..Bank::default() };
+    for (bank, parts, expected) in [
+        (known(&["B"]), None, "NotAllHeard"),
+        (known(&["C"]), None, "sales@B to card@A: 300, may change"),
+        (unknown(&["C"]), None, "NotAllHeard"),
+        (unknown(&[]), None, "UnknownPayment"),
+        (unknown(&["C"]), Some(&[][..]), "UnknownPayment"),
+        (known(&["A", "C"]), Some(&[][..]), "sales@B to card..A@B: 300, may change"),
+    ] {
+        assert_eq!(plan(&bank, parts, Manner::default()), expected);
+    }
+}
+
+#[test]
+fn q3_the_other_payments_of_an_order_are_named() {
+    let with = |other| Bank { sales: vec![sale(SALE, "card@B", "sales@B", 0), other], ..Bank::default() };
+    let central = |refunded| with(sale(2, "gift@B", "fees@A", refunded));
+    for (bank, expected) in [
+        (central(0), "sales@B to card@B: 300, may change, not 2"),
+        (central(300), "sales@B to card@B: 300, may change"),
+        (Bank { debits_at: Some("B"), has_opened: true, ..central(0) }, "sales@B to card@B: 300, may change"),
+        (with(sale(2, "gift@B", "fees@B", 0)), "SeveralPayments"),
+    ] {
+        assert_eq!(plan(&bank, Some(&[]), Manner::default()), expected);
+    }
+}
+
+#[test]
+fn c6_only_an_account_of_the_shop_pays_for_its_namesake() {
+    let bank = |payer, payee| Bank { debits_at: Some("B"), ..with_sale(payer, payee, 0) };
+    let table: [(Bank, &[&str], &str); 6] = [
+        (bank("card-7@A", "sales@A"), &["card-*@*"], "sales@B to card-7..A@B"),
+        (bank("card-7@A", "sales@A"), &[], "sales@B to card-7..A@B"),
+        (with_sale("card-7@A", "sales@A", 0), &[], "sales@A to card-7..A@B"),
+        (bank("cash@A", "card-7@A"), &["card-*@*"], "card-7@A to cash@A"),
+        (bank("cash@A", "card-7@A"), &["card-*@B"], "card-7@A to cash@A"),
+        (Bank { has_opened: true, ..bank("cash@A", "card-7@A") }, &[], "card-7@A to cash..A@B"),
+    ];
+    for (bank, parts, expected) in table {
+        assert_eq!(plan(&bank, Some(parts), Manner::default()), format!("{expected}: 300, may change"));
+    }
+}

@@ -1,0 +1,129 @@
+//! Repeats a *void*, which is a refund without an amount, if another refund has outdated its amount (Q3).
+//!
+//! Refunds only grow, so an outdated amount is too large, and the site refuses it for good (R15). A second id is sent only
+//! after such a refusal or a conflict, and has the same reference. So no void is made twice.
+
+use futures_util::future::BoxFuture;
+use tokio::time::sleep;
+
+use crate::client::paying::sending::LegResult;
+use crate::client::{CheckedLeg, Client, ClientError, Delivery, NodeError, OrderError, Receipt};
+use crate::ledger::Cause;
+use crate::types::{Amount, sum};
+use crate::wire::client::FailureCode;
+
+impl CheckedLeg {
+    /// Returns true if the amount is what seemed to be left of a payment.
+    pub(in crate::client) fn is_void(&self) -> bool {
+        self.planned.as_ref().is_some_and(|planned| planned.void.is_some())
+    }
+
+    /// Returns true if this result of a void may be due to its amount.
+    fn may_be_outdated(&self, result: &LegResult) -> bool {
+        self.is_void()
+            && match result {
+                Ok(Receipt { cause, refund_left, .. }) => {
+                    *cause == Some(Cause::RefundTooLarge) && *refund_left != Some(Amount::ZERO)
+                }
+                Err(error) => matches!(error, ClientError::Conflict(_)),
+            }
+    }
+}
+
+impl Client {
+    /// Sends legs of which some are voids.
+    pub(in crate::client) fn send_with_voids<'a>(
+        &'a self,
+        legs: &'a [CheckedLeg],
+        delivery: Delivery,
+    ) -> BoxFuture<'a, Vec<LegResult>> {
+        Box::pin(async move {
+            let mut legs = legs.to_vec();
+            let order_len = if delivery.together { legs.len() } else { 1 };
+            legs.chunks_mut(order_len).for_each(deduct_earlier_refunds);
+            let mut results = self.send_as_planned(&legs, delivery).await;
+            for (legs, results) in legs.chunks_mut(order_len).zip(results.chunks_mut(order_len)) {
+                if legs.iter().all(|leg| !leg.is_id_given) {
+                    self.repeat_while_outdated(legs, results, delivery).await;
+                }
+            }
+            results
+        })
+    }
+
+    /// Plans a single leg or a group again, and sends each changed plan under new ids.
+    async fn repeat_while_outdated(&self, legs: &mut [CheckedLeg], results: &mut [LegResult], delivery: Delivery) {
+        let mut delays = self.delays();
+        while let Some(at) = legs.iter().zip(&*results).position(|(leg, result)| leg.may_be_outdated(result)) {
+            if delivery.left().is_zero() {
+                let why = "other refunds of the payment keep changing what is left; nothing is refunded, try again";
+                let error = NodeError::undecided(legs[at].payment.from.home(), FailureCode::NotReady, why);
+                return results.fill(Err(ClientError::NotReady(error)));
+            }
+            let is_changed = match self.plan_again(legs, results, delivery).await {
+                Ok(next) => {
+                    let is_changed = next.iter().zip(&*legs).any(|(next, last)| next.payment != last.payment);
+                    // After a conflict, the same plan shows that the reference belongs to another request.
+                    if !is_changed && results[at].is_err() {
+                        return;
+                    }
+                    legs.clone_from_slice(&next);
+                    is_changed
+                }
+                Err(OrderError::Client(_) | OrderError::NotAllHeard(_)) => false,
+                Err(_) => return,
+            };
+            if is_changed {
+                legs.iter_mut().for_each(|leg| leg.payment.id = self.new_id_for(leg.payment.from));
+                results.clone_from_slice(&self.send_as_planned(legs, delivery).await);
+            } else {
+                sleep(delays.next().unwrap_or_default().min(delivery.left())).await;
+            }
+        }
+    }
+
+    /// Returns the legs with a new plan for each void, and with their old ids.
+    async fn plan_again(
+        &self,
+        legs: &[CheckedLeg],
+        results: &[LegResult],
+        delivery: Delivery,
+    ) -> Result<Vec<CheckedLeg>, OrderError> {
+        let mut legs = legs.to_vec();
+        for (leg, result) in legs.iter_mut().zip(results) {
+            let Some(mut short) = leg.planned.as_ref().and_then(|planned| planned.void.clone()) else { continue };
+            short.details.order_key = leg.payment.details.order_key;
+            self.look_up(self.known_till().as_ref(), &mut short, delivery).await;
+            let next = short.check(|_| leg.id())?;
+            if delivery.together {
+                // The group has chosen the site of all its legs.
+                leg.payment.amount = next.payment.amount;
+                leg.planned = next.planned;
+            } else {
+                *leg = next;
+            }
+            // The site may know a refund that no search shows yet.
+            if let Ok(Receipt { refund_left: Some(left), .. }) = result
+                && leg.is_void()
+            {
+                leg.payment.amount = leg.payment.amount.min(*left);
+            }
+        }
+        deduct_earlier_refunds(&mut legs);
+        Ok(legs)
+    }
+}
+
+/// Lowers each void of a group by what the legs before it refund of the same payment.
+fn deduct_earlier_refunds(legs: &mut [CheckedLeg]) {
+    for at in 1..legs.len() {
+        let (earlier, [leg, ..]) = legs.split_at_mut(at) else { continue };
+        let sale = |leg: &CheckedLeg| (leg.payment.details.refund_of, leg.payment.from.whole());
+        let refunded = sum(earlier.iter().filter(|other| sale(other) == sale(leg)).map(|other| other.payment.amount));
+        match &mut leg.planned {
+            Some(planned) if planned.void.is_some() && refunded >= leg.payment.amount => planned.void = None,
+            Some(planned) if planned.void.is_some() => leg.payment.amount = leg.payment.amount.saturating_sub(refunded),
+            _ => {}
+        }
+    }
+}
