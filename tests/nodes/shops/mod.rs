@@ -5,6 +5,7 @@ mod all_sites;
 mod alone;
 pub mod cards;
 mod counter;
+mod example_till;
 #[cfg(target_os = "linux")]
 mod lines;
 #[cfg(target_os = "linux")]
