@@ -25,6 +25,7 @@ use crate::client::{Client, ClientError, Payer};
 use crate::ledger::{Block, Genesis};
 use crate::store::index::{IndexThread, ReferenceFilter};
 use crate::types::{AccountId, Height, TransferId};
+use crate::wire::access::rights::Grants;
 use crate::wire::client::{Failure, FailureCode};
 use crate::wire::socket::Socket;
 
@@ -44,7 +45,7 @@ pub struct SimulatedListener {
 
 #[derive(actix::Message)]
 #[rtype(result = "()")]
-struct AcceptConnection(DuplexStream);
+struct AcceptConnection(DuplexStream, Option<Grants>);
 
 impl SimulatedListener {
     /// Starts the listener on the `LocalSet` of its node, with a new index.
@@ -68,8 +69,13 @@ impl SimulatedListener {
 
     /// Returns the client's end of a new connection.
     pub fn connect(listener: &Addr<Self>) -> DuplexStream {
+        Self::connect_with(listener, None)
+    }
+
+    /// Like [`SimulatedListener::connect`]. Without `grants`, the client may do everything.
+    pub fn connect_with(listener: &Addr<Self>, grants: Option<Grants>) -> DuplexStream {
         let (client, node) = tokio::io::duplex(BUFFER_BYTES);
-        listener.do_send(AcceptConnection(node));
+        listener.do_send(AcceptConnection(node, grants));
         client
     }
 
@@ -87,10 +93,11 @@ impl Actor for SimulatedListener {
 impl Handler<AcceptConnection> for SimulatedListener {
     type Result = ();
 
-    fn handle(&mut self, AcceptConnection(stream): AcceptConnection, ctx: &mut Context<Self>) {
+    fn handle(&mut self, AcceptConnection(stream, grants): AcceptConnection, ctx: &mut Context<Self>) {
         let socket = Socket::Simulated(stream);
         let own = ctx.address();
-        let connection = ClientConnection::over(self.service.clone(), socket, 0, own.clone().recipient());
+        let connection =
+            ClientConnection::over(self.service.clone(), socket, 0, own.clone().recipient()).with_grants(grants);
         // A new index is built by its first question, which the filter must not answer.
         let filter = if self.index.reached() > Height(0) { self.filter.clone() } else { ReferenceFilter::default() };
         let index = IndexPort { questions: own.recipient(), filter };

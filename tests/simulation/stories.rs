@@ -7,7 +7,7 @@
 //! - `chain`: the facts about each order, read from the entries alone.
 //! - `changing`: orders that differ from an earlier one in one field.
 //! - `asking`: the questions, whose answers must agree with these facts.
-//! - `expiry`, `lost_cards`, `lost_sales`, `plans`: campaigns of their own in the same bank.
+//! - `expiry`, `lost_cards`, `lost_sales`, `plans`, `searches`: campaigns of their own in the same bank.
 
 mod asking;
 mod chain;
@@ -17,6 +17,7 @@ mod expiry;
 mod lost_cards;
 mod lost_sales;
 mod plans;
+mod searches;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -24,6 +25,7 @@ use std::io::ErrorKind;
 use std::rc::Rc;
 use std::time::Duration;
 
+use paxos_banking::access::rights::Grants;
 use paxos_banking::client::{Client, ClientError, ClientOptions, Outcome, Receipt};
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{Float, HomeLimits, LEVEL_NEWEST};
@@ -48,6 +50,11 @@ const ACCOUNTS: &[&str] = &["promo", "bought", "line", "shop", "float"];
 const OPENING: u64 = 150;
 const TILLS: usize = 4;
 const WITHIN: Duration = Duration::from_secs(10);
+
+thread_local! {
+    /// The rights of the connections that are opened from now on. `None` stands for all.
+    static GRANTS: RefCell<Option<Grants>> = const { RefCell::new(None) };
+}
 
 /// The orders of a run, and the answers that the tills got.
 #[derive(Default)]
@@ -153,7 +160,7 @@ fn machine(context: Rc<ClientContext>, entropy: Entropy) -> SimulatedMachine {
         connect: Box::new(move |address| {
             let access = context.access(sites()[usize::from(address.port())], &mut entropy.borrow_mut());
             let listener = access.and_then(|access| access.listener).ok_or(ErrorKind::ConnectionRefused)?;
-            Ok(SimulatedListener::connect(&listener))
+            Ok(SimulatedListener::connect_with(&listener, GRANTS.with_borrow(Clone::clone)))
         }),
     }
 }

@@ -16,10 +16,19 @@ use super::questions::{Answerer, QuestionQueues};
 use super::socket::{CallReader, FrameWriter, HELLO_WITHIN, read_first_frame};
 use super::{ANSWERS_MAX, ClientConnection, QUESTION, WINDOW};
 use crate::actors::task::Task;
+use crate::wire::access::rights::Grants;
 use crate::wire::access::served::Whose;
 use crate::wire::socket::{Socket, WriteHalf};
 
 impl ClientConnection {
+    /// Limits a client without a socket to these rights.
+    pub(crate) fn with_grants(mut self, grants: Option<Grants>) -> Self {
+        if let Some(grants) = grants {
+            self.caller = Caller::Simulated(grants.into(), self.service.ports.ordinary.clone());
+        }
+        self
+    }
+
     pub(super) fn open_socket(&mut self, socket: Socket, ctx: &mut Context<Self>) {
         let Socket::Plain(stream) = socket else { return self.begin(socket, ctx) };
         self.from = self.from.or(stream.peer_addr().ok());

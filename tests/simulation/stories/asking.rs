@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
+use paxos_banking::access::rights::Grants;
 use paxos_banking::client::{Client, ClientError, Details, Outcome, PaymentsQuery, Receipt};
 use paxos_banking::ledger::HomeLimits;
 use paxos_banking::node::simulated::{feed, outcome};
@@ -11,12 +12,12 @@ use paxos_banking::types::{AccountId, Amount, Height, TransferId};
 use super::chain::{Execution, Facts, Row};
 use super::changing::Field;
 use super::draw::{Dice, Form, Kind, Leg, Story};
-use super::{Diary, WITHIN, client, is_approved, settle_all};
+use super::{Diary, GRANTS, WITHIN, client, is_approved, settle_all};
 use crate::summary::Counts;
 use crate::world::World;
 
 /// The cases that a campaign must meet.
-pub const COUNTED: [&str; 13] = [
+pub const COUNTED: [&str; 14] = [
     "made",
     "not made",
     "refunded",
@@ -30,8 +31,10 @@ pub const COUNTED: [&str; 13] = [
     "short refunds",
     "short ends of holds",
     CHANGED,
+    CHARGED,
 ];
 const CHANGED: &str = "conflicts of changed orders";
+const CHARGED: &str = "charged holds that a till looks up";
 
 type Answer = Result<Receipt, ClientError>;
 
@@ -61,7 +64,8 @@ pub async fn ask_about_all(world: &mut World, diary: &Diary) -> Counts {
     for leg in &legs {
         inquiry.check_executions(leg);
         inquiry.find(leg).await;
-        inquiry.look_up_and_cancel(leg).await;
+        inquiry.look_up(leg, &legs).await;
+        inquiry.cancel(leg).await;
     }
     for story in &diary.stories {
         inquiry.retry(story).await;
@@ -75,6 +79,13 @@ pub async fn ask_about_all(world: &mut World, diary: &Diary) -> Counts {
     for account in world.genesis.opening().keys() {
         inquiry.read_statement(*account, &rows).await;
     }
+    GRANTS.set(Some(invited_till()));
+    inquiry.bank = client(world);
+    for leg in legs.iter().filter(|leg| leg.from.iter().all(is_card) || leg.to.iter().all(is_card)) {
+        let charged = inquiry.look_up(leg, &legs).await;
+        inquiry.counts.add_many(CHARGED, (charged > 0).into());
+    }
+    GRANTS.set(None);
     settle_all(world).await;
     if Facts::read(&world.record.borrow().chain, &legs) != inquiry.facts {
         inquiry.contradictions.push("a retry was executed".to_owned());
@@ -83,6 +94,18 @@ pub async fn ask_about_all(world: &mut World, diary: &Diary) -> Counts {
         world.fail(&inquiry.contradictions.join("\n"));
     }
     inquiry.counts
+}
+
+const CARDS: [&str; 3] = ["promo", "bought", "line"];
+
+fn is_card(account: &AccountId) -> bool {
+    CARDS.contains(&account.name())
+}
+
+/// Returns the rights that `paxbank invite` gives to the till of B. It reads no logs, no blocks, and no other shop.
+fn invited_till() -> Grants {
+    let debit = CARDS.map(|card| format!("{card}@*").parse().unwrap()).into();
+    Grants { read: vec!["*@B".parse().unwrap()], debit, ..Grants::default() }
 }
 
 impl Inquiry {
@@ -140,7 +163,11 @@ impl Inquiry {
             Some(one) if ids(self.facts.of(leg)).len() < self.facts.of(leg).len() => {
                 units(receipt.refunded) <= self.facts.refunded(one.id)
             }
-            Some(one) => units(receipt.refunded) == self.facts.refunded(one.id),
+            Some(one) => {
+                let refunded = self.facts.refunded(one.id);
+                units(receipt.refunded) == refunded
+                    && receipt.kept.is_none_or(|kept| kept.units() + refunded == one.amount())
+            }
             // A site that has forgotten an id cannot always prove that it was never executed (R10, R19).
             None if matches!(receipt.outcome, Outcome::Unknown(_)) => self.forgets_ids && self.facts.of(leg).is_empty(),
             None => self.facts.of(leg).is_empty() && !is_approved(receipt),
@@ -188,18 +215,37 @@ impl Inquiry {
         self.expect(sites.len() == kept().count().min(1), "duplicates", leg, &findings);
     }
 
-    /// Asks for each id of a leg under any one of its payers.
-    async fn look_up_and_cancel(&mut self, leg: &Leg) {
+    fn ids_of(&self, leg: &Leg) -> Vec<TransferId> {
+        let all = self.facts.of(leg);
+        if all.is_empty() { Vec::from_iter(leg.id) } else { Vec::from_iter(ids(all)) }
+    }
+
+    /// Asks for each id of a leg under any one of its payers. Returns the sum of the charges, if the leg is a hold.
+    async fn look_up(&mut self, leg: &Leg, legs: &[&Leg]) -> u64 {
         let all = self.facts.of(leg).to_vec();
-        for id in if all.is_empty() { leg.id.into_iter().collect() } else { ids(&all) } {
-            let payer = self.dice.pick(&leg.from);
-            let json = outcome(&self.bank, id, payer, WITHIN).await.unwrap();
+        let mut charged = 0;
+        for id in self.ids_of(leg) {
+            let json = outcome(&self.bank, id, self.dice.pick(&leg.from), WITHIN).await.unwrap();
             let number = |field: &str| json[field].as_u64().unwrap_or_default();
             let told = [number("seq"), number("amount").max(number("hold")), number("refunded")];
             let is_told = |one: &Execution| told == [one.first.0, one.amount(), self.facts.refunded(id)];
             let holds = if json["outcome"] == "approved" { all.iter().any(is_told) } else { all.is_empty() };
             self.expect(holds, "outcome", leg, &format_args!("{json}"));
-            let answer = self.bank.cancel(id, payer, WITHIN).await;
+            if leg.kind == Kind::Hold && !all.is_empty() {
+                let charges = legs.iter().filter(|one| one.kind == Kind::Charge && one.related == Some(id));
+                charged = charges.flat_map(|one| self.facts.of(one)).map(Execution::amount).sum();
+                // A charge may leave the holds of some payers open.
+                let holds =
+                    json["hold_state"] == "open" || json["hold_state"].is_string() && number("charged") == charged;
+                self.expect(holds, &format!("a hold with charges of {charged}"), leg, &format_args!("{json}"));
+            }
+        }
+        charged
+    }
+
+    async fn cancel(&mut self, leg: &Leg) {
+        for id in self.ids_of(leg) {
+            let answer = self.bank.cancel(id, self.dice.pick(&leg.from), WITHIN).await;
             self.check_final_answer("cancel", leg, &answer);
         }
     }
