@@ -364,7 +364,7 @@ impl ClientConnection {
         if let Some(audit) = call.audit.take() {
             audit.write_line(call.failure.as_ref());
         }
-        let further_units = self.service.ports.ordinary.units().further().to_vec();
+        let further_units = self.service.ports.facts().units().further().to_vec();
         let reply =
             DirectReply { outcomes: std::mem::take(&mut call.decided), failure: call.failure.take(), further_units };
         // The client may have stopped waiting.

@@ -68,12 +68,6 @@ impl<A> Outbox<A> {
         self.queue.is_halted()
     }
 
-    /// The opposite of [`Self::is_halted`], under its earlier name.
-    #[doc(hidden)]
-    pub fn speaks(&self) -> bool {
-        !self.is_halted()
-    }
-
     /// Handles a confirmation of Persistence. Returns the actions that waited for the writes up to this ticket, in
     /// order.
     #[must_use = "what is returned here has left the queue"]

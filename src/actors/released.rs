@@ -1,4 +1,14 @@
-//! Messages of earlier releases, for programs that still use them. Nothing else in the crate does.
+//! Messages and names of earlier releases, for programs that still use them. Nothing else in the crate does.
 
 pub(super) mod orders;
 pub(super) mod role_messages;
+
+use super::outbox::Outbox;
+
+impl<A> Outbox<A> {
+    /// The opposite of [`Self::is_halted`], under its earlier name.
+    #[doc(hidden)]
+    pub fn speaks(&self) -> bool {
+        !self.is_halted()
+    }
+}

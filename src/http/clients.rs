@@ -113,8 +113,8 @@ impl HttpCaller {
     /// Checks the caller's right to data that this server has already read. Other requests are checked by the node that
     /// answers them.
     pub(super) fn check(&self, ask: &CallBody) -> Result<(), Problem> {
-        let ordinary = self.clients.access.as_ref().map(|access| access.ordinary().clone()).unwrap_or_default();
-        let allow = |name, grants: &Grants| grants.allow_in(&ordinary, ask).map_err(|what| format!("{name} {what}"));
+        let facts = self.clients.access.as_ref().map(|access| access.facts().clone()).unwrap_or_default();
+        let allow = |name, grants: &Grants| grants.allow_in(&facts, ask).map_err(|what| format!("{name} {what}"));
         let allowed = self.with_grants(allow)?;
         allowed.unwrap_or(Ok(())).map_err(|why| Problem::forbidden("bad_call", why))
     }

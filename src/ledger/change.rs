@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::level::{
-    LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_SEVENTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT,
+    LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_EXTENDED_UNITS, LEVEL_WITH_EXTRAS,
+    LEVEL_WITH_FURTHER_UNITS, LEVEL_WITH_SCHEDULES, LEVEL_WITH_UNIT, LEVEL_WITH_VOTERS,
 };
 use super::members::{Addition, Election, Removal, Replacement, Restoration};
 use super::schedule::ExpiryRule;
@@ -132,13 +133,15 @@ impl Change {
     pub(super) fn level(&self) -> u8 {
         match self {
             Self::Level(_) => LEVEL_FIRST,
-            Self::Voters(_) | Self::Restore(_) | Self::Add(Addition { address: Some(_), .. }) => LEVEL_FIFTH,
+            Self::Voters(_) | Self::Restore(_) | Self::Add(Addition { address: Some(_), .. }) => LEVEL_WITH_VOTERS,
             Self::Replace(_) | Self::Add(_) | Self::Remove(_) => LEVEL_WITH_EXTRAS,
-            Self::Supply(supply) if supply.to.is_extended() => LEVEL_FIFTH,
-            Self::Unit(unit) | Self::FurtherUnit(FurtherUnit { unit, .. }) if unit.is_extended() => LEVEL_FIFTH,
+            Self::Supply(supply) if supply.to.is_extended() => LEVEL_WITH_EXTENDED_NAMES,
+            Self::Unit(unit) | Self::FurtherUnit(FurtherUnit { unit, .. }) if unit.is_extended() => {
+                LEVEL_WITH_EXTENDED_UNITS
+            }
             Self::Unit(_) | Self::Supply(_) => LEVEL_WITH_UNIT,
-            Self::FurtherUnit(_) => LEVEL_FOURTH,
-            Self::Expiry(_) => LEVEL_SEVENTH,
+            Self::FurtherUnit(_) => LEVEL_WITH_FURTHER_UNITS,
+            Self::Expiry(_) => LEVEL_WITH_SCHEDULES,
         }
     }
 

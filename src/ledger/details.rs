@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::debts::DebtMark;
-use super::level::{LEVEL_FIFTH, LEVEL_SEVENTH, LEVEL_SIXTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
+use super::level::{LEVEL_WITH_ADVANCES, LEVEL_WITH_EXTRAS, LEVEL_WITH_KEYS, LEVEL_WITH_SCHEDULES, LEVEL_WITH_UNIT};
 use super::schedule::{DueMark, Schedule};
 use crate::types::codec::ValueReader;
 use crate::types::{AccountId, Amount, Hasher, NoPart, NodeId, TransferId};
@@ -181,7 +181,7 @@ impl Details {
 
     /// Removes all details that need a higher format level than this one, for a program that does not know them.
     pub(crate) fn leave_out_above(&mut self, level: u8) {
-        if level < LEVEL_SEVENTH {
+        if level < LEVEL_WITH_SCHEDULES {
             self.due = None;
             self.schedule = None;
             if self.reference_kind == ReferenceKind::Schedule {
@@ -189,10 +189,10 @@ impl Details {
                 self.reference_kind = ReferenceKind::Payment;
             }
         }
-        if level < LEVEL_SIXTH {
+        if level < LEVEL_WITH_KEYS {
             (self.reference_kind, self.order_key, self.successor, self.paid_to) = Default::default();
         }
-        if level < LEVEL_FIFTH {
+        if level < LEVEL_WITH_ADVANCES {
             self.debt = None;
             self.replaces = None;
         }
@@ -204,9 +204,9 @@ impl Details {
     /// Returns the lowest level of a chain that may contain the details.
     pub(crate) fn level(&self) -> u8 {
         match NodeMark::of(self) {
-            _ if self.is_scheduled() => LEVEL_SEVENTH,
-            _ if StoredKeys::of(self).is_some() => LEVEL_SIXTH,
-            Some(_) => LEVEL_FIFTH,
+            _ if self.is_scheduled() => LEVEL_WITH_SCHEDULES,
+            _ if StoredKeys::of(self).is_some() => LEVEL_WITH_KEYS,
+            Some(_) => LEVEL_WITH_ADVANCES,
             None if self.has_terms() => LEVEL_WITH_UNIT,
             None => LEVEL_WITH_EXTRAS,
         }

@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::extras::Extras;
-use super::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_WITH_UNIT};
+use super::level::{LEVEL_FIRST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_UNIT};
 use super::prefetch::prefetch_next_batch;
 use crate::types::codec::{ValueReader, ValueWriter};
 use crate::types::{AccountId, Amount, Hasher, NodeId, Seq, TransferId};
@@ -132,8 +132,8 @@ impl Action {
     #[inline]
     pub(crate) fn level(&self) -> u8 {
         match self {
-            _ if self.is_extended() => LEVEL_FIFTH,
-            Self::Transfer { amount: Amount::ZERO, .. } => LEVEL_FIFTH,
+            _ if self.is_extended() => LEVEL_WITH_EXTENDED_NAMES,
+            Self::Transfer { amount: Amount::ZERO, .. } => LEVEL_WITH_PAYMENTS_OF_NOTHING,
             Self::Transfer { .. } | Self::Open { .. } => LEVEL_FIRST,
             Self::Hold { .. } | Self::Set { .. } => LEVEL_WITH_UNIT,
         }

@@ -19,7 +19,11 @@ fn invalid_operations_do_not_decode() {
     assert!(record(KIND_OPEN, 1).is_err());
     assert!(record(KIND_HOLD, 1).is_err() && record(KIND_SET, 4).is_err() && record(4, 1).is_err());
     assert!(record(KIND_SET, 3).is_ok());
-    assert_eq!(record(KIND_TRANSFER, 0).unwrap().action.level(), LEVEL_FIFTH, "lower levels reject its block");
+    assert_eq!(
+        record(KIND_TRANSFER, 0).unwrap().action.level(),
+        crate::ledger::LEVEL_FIFTH,
+        "lower levels reject its block"
+    );
     assert!(record(KIND_TRANSFER, 1).is_ok());
 }
 

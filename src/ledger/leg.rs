@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::cause::Deadline;
 use super::details::Details;
-use super::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_WITH_UNIT};
+use super::level::{LEVEL_FIRST, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_UNIT};
 use super::past::{Described, Past};
 use super::payment_parts::LeastPaid;
 use super::request::Request;
@@ -148,7 +148,7 @@ impl Leg {
             None => details.level(),
         };
         match self.may_pay_nothing() {
-            true => LEVEL_FIFTH.max(of_details),
+            true => LEVEL_WITH_PAYMENTS_OF_NOTHING.max(of_details),
             false if self.others.is_empty() => of_details,
             false => LEVEL_WITH_UNIT.max(of_details),
         }

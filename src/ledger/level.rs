@@ -2,11 +2,10 @@
 //!
 //! The level rises only if all nodes can read the next one, so updating some nodes never locks the others out. The
 //! first use of a feature that needs a higher level raises it. In a bank that began with an older program, an operator
-//! raises it.
+//! raises it. Code names a level by the feature that it needs, so several names have the same number.
 
-// The paths of earlier releases.
 #[doc(hidden)]
-pub use super::change::{Change, Supply};
+pub use super::released::level::*;
 
 /// The lowest level, which release 0.1.0 reads.
 pub const LEVEL_FIRST: u8 = 1;
@@ -17,19 +16,47 @@ pub const LEVEL_WITH_EXTRAS: u8 = 2;
 /// Adds a unit, new money, holds, groups, and frozen and closed accounts.
 pub const LEVEL_WITH_UNIT: u8 = 3;
 
-/// Adds further units (U1), and references that other sites have used, which homes must find in the chain (S10).
-pub const LEVEL_FOURTH: u8 = 4;
+/// Adds further units (U1).
+pub const LEVEL_WITH_FURTHER_UNITS: u8 = 4;
 
-/// Adds names of accounts with more than 32 bytes or with a colon (N2), units with more than two decimals (U8),
-/// advances (A5), and named voters (V1).
-pub const LEVEL_FIFTH: u8 = 5;
+/// Adds references that other sites have used, which homes must find in the chain (S10).
+pub const LEVEL_WITH_REFERENCES_ELSEWHERE: u8 = 4;
 
-/// Adds references of holds, releases, openings and changes of state, the keys of whole orders (K1, K4), successors
-/// of accounts (C1), and refunds at other shops (C6).
-pub const LEVEL_SIXTH: u8 = 6;
+/// Adds names of accounts with more than 32 bytes or with a colon (N2).
+pub const LEVEL_WITH_EXTENDED_NAMES: u8 = 5;
+
+/// Adds units with more than two decimals (U8).
+pub const LEVEL_WITH_EXTENDED_UNITS: u8 = 5;
+
+/// Adds advances (A5), and pay-outs of frozen accounts (L18).
+pub const LEVEL_WITH_ADVANCES: u8 = 5;
+
+/// Adds entries of 0, which use a reference or name a payer of a list (L15, L17).
+pub const LEVEL_WITH_PAYMENTS_OF_NOTHING: u8 = 5;
+
+/// Adds named voters (V1).
+pub const LEVEL_WITH_VOTERS: u8 = 5;
+
+/// Adds the block that restores a bank.
+pub const LEVEL_WITH_RESTORES: u8 = 5;
+
+/// Adds logs whose entries need a higher level than the chain has (L12).
+pub const LEVEL_WITH_LOGS_AHEAD: u8 = 5;
+
+/// Adds references of holds, releases, openings and changes of state, and the keys of whole orders (K1, K4).
+pub const LEVEL_WITH_KEYS: u8 = 6;
+
+/// Adds successors of accounts (C1).
+pub const LEVEL_WITH_SUCCESSORS: u8 = 6;
+
+/// Adds refunds at other shops (C6).
+pub const LEVEL_WITH_REFUNDS_ELSEWHERE: u8 = 6;
+
+/// Adds room for more sites (V9).
+pub const LEVEL_WITH_MANY_SITES: u8 = 6;
 
 /// Adds expiry rules, the ends of accounts, and refills (E1, F1).
-pub const LEVEL_SEVENTH: u8 = 7;
+pub const LEVEL_WITH_SCHEDULES: u8 = 7;
 
 /// The highest level that this program can read.
 pub const LEVEL_NEWEST: u8 = LEVELS.len() as u8;

@@ -4,10 +4,25 @@ use std::sync::Arc;
 
 use super::bank::Bank;
 use super::block::Block;
+use super::effect::ReleaseQueue;
 pub use super::encumbrances::Encumbrances as Marks;
 use super::entry::Action;
 use super::replay::Replay;
 use crate::types::AccountId;
+
+/// The earlier content of the module `level`, which named levels by their number.
+pub(super) mod level {
+    pub use crate::ledger::change::{Change, Supply};
+
+    /// Format level 4.
+    pub const LEVEL_FOURTH: u8 = 4;
+    /// Format level 5.
+    pub const LEVEL_FIFTH: u8 = 5;
+    /// Format level 6.
+    pub const LEVEL_SIXTH: u8 = 6;
+    /// Format level 7.
+    pub const LEVEL_SEVENTH: u8 = 7;
+}
 
 impl Replay {
     /// Like [`Replay::advance`], with the error as text.
@@ -42,5 +57,13 @@ impl Action {
     #[doc(hidden)]
     pub fn is_within_a_purse(&self) -> bool {
         self.is_within_an_account()
+    }
+}
+
+impl<A> ReleaseQueue<A> {
+    /// The opposite of [`ReleaseQueue::is_halted`], under its earlier name.
+    #[doc(hidden)]
+    pub fn speaks(&self) -> bool {
+        !self.is_halted()
     }
 }

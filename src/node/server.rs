@@ -22,7 +22,7 @@ use crate::actors::board::{
 use crate::actors::client_connection::{ChainSearches, OwnClient, Service};
 use crate::actors::counts::{CountWith, Counts};
 use crate::actors::index::{Feed, IndexActor, IndexHealth, IndexPort};
-use crate::actors::ledger::{KeepOrdinary, OpenShop, ReadUndrained, ShareTime};
+use crate::actors::ledger::{KeepBankFacts, OpenShop, ReadUndrained, ShareTime};
 use crate::actors::listener::Drain;
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
 use crate::actors::network::{
@@ -38,7 +38,7 @@ use crate::store::{Store, StoreError, StoreThread};
 use crate::types::entropy::Entropy;
 use crate::types::{Height, NodeId};
 use crate::wire::access::settings::FloatSources;
-use crate::wire::access::{Access, OrdinaryAccounts};
+use crate::wire::access::{Access, BankFacts};
 use crate::wire::client::{CallBody, ReplyBody, State, Status};
 use crate::wire::clock::machine_clock_ms;
 use crate::wire::connect::dial_out_address;
@@ -182,8 +182,8 @@ impl Server {
             events: board.clone().recipient(),
         };
         let mut node = Node::start_with_shops(node, seams, more.others, Some(network.clone().recipient())).await?;
-        let ordinary = more.access.as_ref().map(Access::ordinary).cloned().unwrap_or_default();
-        prepare_for_clients(&mut node, &ordinary, more.kept_names).await;
+        let facts = more.access.as_ref().map(Access::facts).cloned().unwrap_or_default();
+        prepare_for_clients(&mut node, &facts, more.kept_names).await;
         node.ledger.do_send(ShareTime { saved: saved_time, board: board.clone().recipient() });
         let following_limits = more.access.clone().map(|access| follow_site_limits(node.clone(), access));
         board.do_send(node.summary().clone());
@@ -194,7 +194,7 @@ impl Server {
         if let Some(ports) = Arc::get_mut(&mut ports) {
             ports.newcomers = Some(network.clone().recipient());
             ports.network = Some(network.clone().recipient());
-            ports.ordinary = ordinary;
+            ports.ordinary = facts;
             ports.own_client = more.own_client;
             ports.calls = Some(network.clone().recipient());
             ports.site_news = Some(board.clone().recipient());
@@ -470,7 +470,7 @@ fn new_board(node: &NodeConfig, store: &dyn Store, addresses: &LocalAddresses, m
 
 /// Gives the Ledger its clocks, and the facts with which calls are checked. It must have them before any client
 /// connects.
-async fn prepare_for_clients(node: &mut Node, ordinary: &OrdinaryAccounts, kept_names: BTreeSet<String>) {
+async fn prepare_for_clients(node: &mut Node, facts: &BankFacts, kept_names: BTreeSet<String>) {
     // The steady clock must be first, because it detects jumps of the wall clock.
     node.use_steady_clock(SteadyClock::of_this_machine());
     node.use_clock(machine_clock_ms);
@@ -478,7 +478,7 @@ async fn prepare_for_clients(node: &mut Node, ordinary: &OrdinaryAccounts, kept_
     if !voters.is_empty() && !voters.contains(&node.id()) {
         node.ledger.do_send(OpenShop(kept_names));
     }
-    let _ = node.ledger.send(KeepOrdinary(ordinary.clone())).await;
+    let _ = node.ledger.send(KeepBankFacts(facts.clone())).await;
 }
 
 /// Gives a node the limits in its access file, now and after each change.

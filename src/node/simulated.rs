@@ -18,7 +18,7 @@ use super::Node;
 use crate::actors::board::{Board, Halted, Serve};
 use crate::actors::client_connection::{ClientConnection, Gone, Service};
 use crate::actors::index::{IndexPort, ReadPast};
-use crate::actors::ledger::KeepOrdinary;
+use crate::actors::ledger::KeepBankFacts;
 use crate::client::json::event::{entries_of, payment_event};
 use crate::client::json::{self, OutcomeJson};
 use crate::client::{Client, ClientError, Payer};
@@ -58,7 +58,7 @@ impl SimulatedListener {
         let index = IndexThread::spawn(folder.path().join("index"), genesis.clone(), filter.clone())?;
         block_on(index.open((Height(0), genesis.id()), Vec::new()))?;
         let ports = node.client_ports(board.clone().recipient());
-        node.ledger.do_send(KeepOrdinary(ports.ordinary.clone()));
+        node.ledger.do_send(KeepBankFacts(ports.facts().clone()));
         let service = Service { node: node.id, genesis, ports, searches: Arc::default() };
         let listener =
             Self { node: node.clone(), service, connections: Vec::new(), index, filter, _folder: folder }.start();

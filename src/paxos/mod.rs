@@ -23,11 +23,10 @@ pub mod message;
 pub mod proposer;
 #[doc(hidden)]
 pub mod reconcile;
+mod released;
 #[doc(hidden)]
 pub mod roles;
 
-#[doc(hidden)]
-pub use acceptor::BlockVerdict as Verdict;
 #[doc(hidden)]
 pub use acceptor::{Acceptor, AcceptorAction, BlockVerdict, PrepareView};
 #[doc(hidden)]
@@ -38,3 +37,5 @@ pub use message::{
 };
 #[doc(hidden)]
 pub use proposer::{CollectionOutcome, Proposer, ProposerAction, ProposerTimer};
+#[doc(hidden)]
+pub use released::Verdict;

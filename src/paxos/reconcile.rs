@@ -206,13 +206,6 @@ impl Reconcile {
         Self { never_came, ..self }
     }
 
-    /// The earlier name of [`Self::with_absent_peers`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn excusing(self, never_came: BTreeSet<NodeId>) -> Self {
-        self.with_absent_peers(never_came)
-    }
-
     /// Sets whether only a block admits a new store (V7).
     #[must_use]
     pub fn only_by_block(self, only_by_block: bool) -> Self {
@@ -475,12 +468,6 @@ impl Reconcile {
     pub fn peers_for_old_blocks(&self) -> Vec<NodeId> {
         let up = self.peers.iter().filter(|(_, peer)| peer.up && !self.needs_answers());
         up.map(|(node, _)| *node).collect()
-    }
-
-    /// The earlier name of [`Self::peers_for_old_blocks`].
-    #[doc(hidden)]
-    pub fn at_leisure(&self) -> Vec<NodeId> {
-        self.peers_for_old_blocks()
     }
 
     /// Returns true while this node is catching up: it is a zombie, or a peer has reported a greater height.

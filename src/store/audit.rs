@@ -9,7 +9,7 @@ use super::recover::{CHUNK_BYTES, RecoverOptions, StoredFields, is_new, load_log
 use super::replay::{ChainReplay, Replayed};
 use super::{Head, Store, StoreError, Stream};
 use crate::ledger::lineage::may_descend_from;
-use crate::ledger::{Extras, Genesis, HomeStart, LEVEL_FIFTH};
+use crate::ledger::{Extras, Genesis, HomeStart, LEVEL_WITH_RESTORES};
 use crate::types::{Hash, Height, Incarnation, NodeId};
 
 /// Content of a store that was read completely and found intact.
@@ -74,7 +74,8 @@ pub(super) fn stored_genesis(
     let genesis: Genesis = record::decode(&key, Kind::Genesis, bytes)?;
     // A restored bank keeps the genesis of the lost one, but has a new cluster id. Its stores either hold the block
     // that restored it, which needs format level 5, or are still catching up (B3).
-    let may_be_restored = identity.made_for >= LEVEL_FIFTH && (head.level >= LEVEL_FIFTH || !head.admitted);
+    let may_be_restored =
+        identity.made_for >= LEVEL_WITH_RESTORES && (head.level >= LEVEL_WITH_RESTORES || !head.admitted);
     if genesis.id() != identity.bank && !(may_be_restored && may_descend_from(identity.bank, genesis.id())) {
         return Err(StoreError::corrupt(key, "it does not match the genesis in the store's identity record"));
     }

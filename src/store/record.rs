@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::{Head, StoreError, field};
 use crate::ledger::effect::Slot;
 use crate::ledger::{
-    Block, Checkpoint, Extras, Genesis, LEVEL_FIFTH, LEVEL_NEWEST, LEVEL_WITH_UNIT, Operation, Refusal,
+    Block, Checkpoint, Extras, Genesis, LEVEL_NEWEST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_LOGS_AHEAD,
+    LEVEL_WITH_UNIT, Operation, Refusal,
 };
 use crate::types::codec::{self, ValueWriter};
 use crate::types::{Ballot, Hash, Hasher, Incarnation, NodeId, Seq, TransferId};
@@ -31,7 +32,7 @@ const BLOCKS_FILE_VERSION: u8 = 2;
 
 /// The lowest format of a [`LogBatch`] that needs a higher level than the chain has (L12). Programs up to 0.4.0 would
 /// put its entries into invalid blocks, so they must reject the store.
-const LOG_AHEAD_VERSION: u8 = LEVEL_FIFTH;
+const LOG_AHEAD_VERSION: u8 = LEVEL_WITH_LOGS_AHEAD;
 
 const CHECKSUM_BYTES: usize = 16;
 
@@ -261,7 +262,7 @@ pub fn genesis(key: &str, genesis: &Genesis) -> Vec<u8> {
 /// Encodes refusals.
 pub fn refused(key: &str, batch: &RefusedBatch) -> Vec<u8> {
     let is_extended = batch.refusals.iter().any(|refusal| refusal.action.is_extended());
-    let version = if is_extended { LEVEL_FIFTH } else { VERSION };
+    let version = if is_extended { LEVEL_WITH_EXTENDED_NAMES } else { VERSION };
     encode_as(key, version, Kind::Refused, |bytes| codec::encode_into(bytes, batch))
 }
 

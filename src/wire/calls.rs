@@ -10,7 +10,7 @@ use super::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, KNOWS_ALL_SITES, ORDERS, READS_EXTENDED, RECALLS, Sellers, Transfer,
 };
 use super::version::{LISTS_UNSETTLED, RECEIPTS, SCHEDULES, SUMS_UP, TRACES_HOLDS};
-use crate::ledger::{Details, LEVEL_SIXTH, ReferenceKind};
+use crate::ledger::{Details, LEVEL_WITH_KEYS, ReferenceKind};
 use crate::types::{AccountId, FurtherUnit, TransferId};
 
 /// The properties of a call.
@@ -225,7 +225,7 @@ impl CallBody {
 fn version_of_pay(details: &[(u32, Details)]) -> u32 {
     match details {
         [] => 3,
-        _ if details.iter().any(|(_, details)| details.level() >= LEVEL_SIXTH) => ORDERS,
+        _ if details.iter().any(|(_, details)| details.level() >= LEVEL_WITH_KEYS) => ORDERS,
         _ if details.iter().any(|(_, details)| details.has_terms()) => 5,
         _ => 4,
     }

@@ -12,8 +12,6 @@ use std::time::Duration;
 use serde::de::value::{self, StrDeserializer};
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
-pub use self::{CallBody as Ask, ReplyBody as Told};
 pub use super::access_status::AccessStatus;
 pub use super::account::{Balance, Hold, HoldPage};
 pub use super::envelope::{CallFrame, ReplyFrame};
@@ -33,6 +31,8 @@ pub use super::outcome::TransferOutcome;
 #[doc(hidden)]
 pub use super::outcome::TransferOutcome as Outcome;
 pub use super::recall::{Condition, Known, RECALLED_MAX};
+#[doc(hidden)]
+pub use super::released::{Ask, Told};
 pub use super::report::{PeriodSums, ReportCall, ReportCursor, ReportPage};
 pub use super::sent::{SENT_MAX, SentMessage};
 pub use super::site_report::{FloatReport, SiteNews, SiteReport};

@@ -31,6 +31,7 @@ pub(crate) mod lists;
 pub(crate) mod members;
 mod outcome;
 mod recall;
+mod released;
 pub(crate) mod remarks;
 pub(crate) mod report;
 mod sent;

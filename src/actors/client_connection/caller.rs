@@ -10,7 +10,7 @@ use crate::types::{AccountId, ClientName, NodeId};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::{Denial, Grants, PLAIN};
 use crate::wire::access::tls::Shown;
-use crate::wire::access::{Access, Credentials, OrdinaryAccounts, Party, Rights};
+use crate::wire::access::{Access, BankFacts, Credentials, Party, Rights};
 use crate::wire::client::{
     CallBody, Failure, FailureCode, Hold, READS_EXTENDED, ReplyBody, Status, client_protocol_for,
 };
@@ -25,7 +25,7 @@ pub(crate) enum Caller {
     /// A client with the rights in the access file.
     Known(Access, Authentication),
     /// A client of a simulation, which has no access file.
-    Simulated(Arc<Grants>, OrdinaryAccounts),
+    Simulated(Arc<Grants>, BankFacts),
 }
 
 /// Credentials of a client.
@@ -45,23 +45,19 @@ pub(super) enum Reads {
     /// The client can read everything.
     All,
     /// The client can read the accounts that the access file grants.
-    Some(Arc<Credentials>, ClientName, OrdinaryAccounts),
+    Some(Arc<Credentials>, ClientName, BankFacts),
     /// See [`Caller::Simulated`].
-    Simulated(Arc<Grants>, OrdinaryAccounts),
+    Simulated(Arc<Grants>, BankFacts),
     /// The client is no longer known, and can read nothing.
     Nothing,
     /// The client's program has an earlier version, so lists leave out the accounts that it cannot use (U7, N3).
-    Older(Box<Self>, u32, OrdinaryAccounts),
+    Older(Box<Self>, u32, BankFacts),
 }
 
 impl Reads {
     /// Limits the access to the accounts whose names and amounts a program of this version shows correctly.
-    pub(super) fn for_version(self, client_version: u32, ordinary: &OrdinaryAccounts) -> Self {
-        if client_version >= READS_EXTENDED {
-            self
-        } else {
-            Self::Older(Box::new(self), client_version, ordinary.clone())
-        }
+    pub(super) fn for_version(self, client_version: u32, facts: &BankFacts) -> Self {
+        if client_version >= READS_EXTENDED { self } else { Self::Older(Box::new(self), client_version, facts.clone()) }
     }
 
     /// Returns the visible part of a trace, or `None` if the client can read neither account.
@@ -82,7 +78,7 @@ impl Reads {
     /// Returns true if the client has the right to read an account, and knows its unit. Its program may be unable to
     /// read the name.
     pub(super) fn has_right_to(&self, account: AccountId) -> bool {
-        !self.hides_unit_of(account) && self.is_granted(|grants, ordinary| grants.may_read_in(ordinary, account))
+        !self.hides_unit_of(account) && self.is_granted(|grants, facts| grants.may_read_in(facts, account))
     }
 
     pub(super) fn may_read(&self, account: AccountId) -> bool {
@@ -101,7 +97,7 @@ impl Reads {
 
     /// Returns true if the client's program does not know the unit of an account.
     fn hides_unit_of(&self, account: AccountId) -> bool {
-        matches!(self, Self::Older(_, version, ordinary) if !uses_unit_of(*version, &ordinary.units(), account))
+        matches!(self, Self::Older(_, version, facts) if !uses_unit_of(*version, &facts.units(), account))
     }
 
     /// Returns the only site that takes the orders of the client.
@@ -121,15 +117,15 @@ impl Reads {
         is_named && (self.may_read(hold.from) || self.may_read(hold.to))
     }
 
-    pub(super) fn is_granted(&self, allows: impl FnOnce(&Grants, &OrdinaryAccounts) -> bool) -> bool {
+    pub(super) fn is_granted(&self, allows: impl FnOnce(&Grants, &BankFacts) -> bool) -> bool {
         match self {
             Self::All => true,
             Self::Nothing => false,
-            Self::Simulated(grants, ordinary) => allows(grants, ordinary),
+            Self::Simulated(grants, facts) => allows(grants, facts),
             Self::Older(reads, ..) => reads.is_granted(allows),
-            Self::Some(credentials, name, ordinary) => {
+            Self::Some(credentials, name, facts) => {
                 let grants = credentials.rights().ok().and_then(|rights| rights.clients.get(name));
-                grants.is_some_and(|grants| allows(grants, ordinary))
+                grants.is_some_and(|grants| allows(grants, facts))
             }
         }
     }
@@ -210,7 +206,7 @@ impl Caller {
 
     /// Checks that the client may send this call. The check uses names only, and reads no state of the bank.
     pub(super) fn admit(&self, ask: &CallBody) -> Result<(), Failure> {
-        self.admit_if(ask, |grants, ordinary| grants.allow_in(ordinary, ask))
+        self.admit_if(ask, |grants, facts| grants.allow_in(facts, ask))
     }
 
     /// Checks that the client may repeat lost approvals with this call (R19). A till needs the right `members`, and any
@@ -230,12 +226,12 @@ impl Caller {
     fn admit_if(
         &self,
         ask: &CallBody,
-        allow: impl FnOnce(&Grants, &OrdinaryAccounts) -> Result<(), Denial>,
+        allow: impl FnOnce(&Grants, &BankFacts) -> Result<(), Denial>,
     ) -> Result<(), Failure> {
         let (access, authentication) = match self {
             Self::Known(access, authentication) => (access, authentication),
-            Self::Simulated(grants, ordinary) => {
-                return allow(grants, ordinary).map_err(|what| bad_call(what.to_string()));
+            Self::Simulated(grants, facts) => {
+                return allow(grants, facts).map_err(|what| bad_call(what.to_string()));
             }
             Self::Anybody | Self::Node => return Ok(()),
         };
@@ -243,9 +239,9 @@ impl Caller {
         let (rights, name) = identify(&credentials, authentication)?;
         // `identify` has rejected unknown clients.
         let grants = rights.clients.get(&name).ok_or_else(|| unknown_client(name))?;
-        let allowed = credentials.restrictions().check(name, credentials.node(), access.ordinary(), ask);
+        let allowed = credentials.restrictions().check(name, credentials.node(), access.facts(), ask);
         allowed
-            .and_then(|()| allow(grants, access.ordinary()))
+            .and_then(|()| allow(grants, access.facts()))
             .map_err(|what| failure(FailureCode::BadCall, format!("{name} {what}")))
     }
 
@@ -253,12 +249,12 @@ impl Caller {
     pub(super) fn reads(&self) -> Reads {
         let (access, authentication) = match self {
             Self::Known(access, authentication) => (access, authentication),
-            Self::Simulated(grants, ordinary) => return Reads::Simulated(grants.clone(), ordinary.clone()),
+            Self::Simulated(grants, facts) => return Reads::Simulated(grants.clone(), facts.clone()),
             Self::Anybody | Self::Node => return Reads::All,
         };
         let credentials = access.now();
         match identify(&credentials, authentication).map(|(_, name)| name) {
-            Ok(name) => Reads::Some(credentials, name, access.ordinary().clone()),
+            Ok(name) => Reads::Some(credentials, name, access.facts().clone()),
             Err(_) => Reads::Nothing,
         }
     }

@@ -148,7 +148,7 @@ impl ClientConnection {
     /// Checks that the client knows the names and units of the call's accounts, and that it has the right to the call.
     fn admit(&self, ask: &CallBody, known_units: CallerUnits, is_repeated: bool) -> Result<(), Failure> {
         check_version(ask, self.pulse.newest_version())?;
-        known_units.check_call(&self.service.ports.ordinary.units(), ask)?;
+        known_units.check_call(&self.service.ports.facts().units(), ask)?;
         if is_repeated {
             self.caller.admit_repeated(ask)?;
         } else {
@@ -187,7 +187,7 @@ impl ClientConnection {
         // The queue has room for all questions in the window.
         self.questions.as_ref().is_some_and(|questions| {
             let client_version = self.pulse.newest_version();
-            let reads = self.caller.reads().for_version(client_version, &self.service.ports.ordinary);
+            let reads = self.caller.reads().for_version(client_version, self.service.ports.facts());
             let has_sent_orders = self.last_slot > 0;
             let question =
                 ClientQuestion { tag, ask, client_version, known_units, has_sent_orders, reads, _room: room };
@@ -208,7 +208,7 @@ impl ClientConnection {
             audit: self.audit.take(),
             counted: None,
             until,
-            units_known: self.service.ports.ordinary.units().further().len(),
+            units_known: self.service.ports.facts().units().further().len(),
         };
         self.calls.insert(slot, call.into());
         self.deadlines.insert((until, slot));

@@ -13,7 +13,7 @@ use super::{Service, stopped};
 use crate::actors::board::ReadPeerFloats;
 use crate::actors::ledger::ReadDebts;
 use crate::ledger::UNKNOWN_LIMIT;
-use crate::ledger::{Float, LEVEL_FIFTH};
+use crate::ledger::{Float, LEVEL_WITH_ADVANCES};
 use crate::types::{AccountId, Height};
 use crate::wire::client::{Failure, FailureCode, LIST_PAGE_MAX, ReplyBody};
 
@@ -52,7 +52,7 @@ impl Service {
     pub(super) async fn lenders(&self, account: AccountId) -> Result<ReplyBody, Failure> {
         let Some(board) = &self.ports.peer_floats else { return Ok(ReplyBody::Lenders(Vec::new())) };
         let peers = board.send(ReadPeerFloats).await.map_err(|_| stopped())?;
-        let units = self.ports.ordinary.units();
+        let units = self.ports.facts().units();
         let limit_of = |site, announced: Vec<Float>| {
             // A site that is cut off still has the old limit, or has just got the new one.
             let floats = announced.into_iter().chain(self.ports.floats.set_for(site));
@@ -67,7 +67,7 @@ impl Service {
     /// not raise it at the first advance.
     pub(crate) async fn prepare_for_advances(self) {
         let mut logged = String::new();
-        while let Err(Failure { code, message, .. }) = self.ensure_level(LEVEL_FIFTH, "advances").await {
+        while let Err(Failure { code, message, .. }) = self.ensure_level(LEVEL_WITH_ADVANCES, "advances").await {
             if code == FailureCode::Version && message != logged {
                 warn!("--advance has no effect yet: {message}");
                 logged = message;

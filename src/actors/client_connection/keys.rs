@@ -14,9 +14,7 @@ use super::{Service, failure, stopped};
 use crate::actors::index::Statements;
 use crate::actors::message::FindUse;
 use crate::ledger::home::PATIENCE_MS;
-use crate::ledger::{
-    AccountOrder, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_SIXTH, Leg, OrderKey, Past, ReferenceKind,
-};
+use crate::ledger::{AccountOrder, Deadline, Described, Details, LEVEL_WITH_KEYS, Leg, OrderKey, Past, ReferenceKind};
 use crate::store::index::PastQuery;
 use crate::types::{AccountId, Height};
 use crate::wire::client::{Failure, FailureCode, ReadLevel, ReplyBody};
@@ -32,7 +30,7 @@ impl Service {
             return;
         }
         leg.parts_mut().for_each(|part| part.details.order_key = None);
-        if self.ports.ordinary.level() >= LEVEL_SIXTH {
+        if self.ports.facts().level() >= LEVEL_WITH_KEYS {
             let question = |&Described { request, until, .. }: &Described| Described {
                 request,
                 until,
@@ -46,19 +44,19 @@ impl Service {
     /// Raises the format level for the keys of these legs. If it cannot rise, removes the keys that a leg can do
     /// without: all but the reference of a hold (K5).
     pub(super) async fn allow_keys(&self, legs: &mut [Leg]) -> Result<(), Failure> {
-        let has_keys = legs.iter().any(|leg| leg.level() >= LEVEL_SIXTH);
-        if has_keys && !self.allow_level_if_possible(LEVEL_SIXTH, "keys of orders").await? {
+        let has_keys = legs.iter().any(|leg| leg.level() >= LEVEL_WITH_KEYS);
+        if has_keys && !self.allow_level_if_possible(LEVEL_WITH_KEYS, "keys of orders").await? {
             let details = legs.iter_mut().flat_map(Leg::parts_mut).map(|part| &mut part.details);
             details
                 .filter(|one| one.reference_kind != ReferenceKind::Hold)
-                .for_each(|one| one.leave_out_above(LEVEL_FIFTH));
+                .for_each(|one| one.leave_out_above(LEVEL_WITH_KEYS - 1));
         }
         Ok(())
     }
 
     /// Looks up the reference of an opening or a change of state, or removes it if it cannot count (K5).
     pub(super) async fn prepare_reference(&self, index: &Statements, order: &mut AccountOrder) -> Result<(), Failure> {
-        if index.is_err() || !self.allow_level_if_possible(LEVEL_SIXTH, "references of accounts").await? {
+        if index.is_err() || !self.allow_level_if_possible(LEVEL_WITH_KEYS, "references of accounts").await? {
             order.details.reference = None;
             order.details.reference_kind = ReferenceKind::Payment;
         } else if let Ok(Ok(past)) = timeout(LOOKUP_WITHIN, self.past_of(index, order.account(), &order.details)).await

@@ -18,7 +18,7 @@ use crate::actors::message::{AdminCommand, ChangeBank, Collected, ReadMembers};
 use crate::actors::network::ReadNewcomer;
 use crate::ledger::members::{MemberObjection, View};
 use crate::ledger::voters::{NODES_EVER_MAX, NODES_MAX, SITES_MAX};
-use crate::ledger::{Addition, Change, Election, LEVEL_FIFTH, LEVEL_SIXTH, Members};
+use crate::ledger::{Addition, Change, Election, LEVEL_WITH_MANY_SITES, Members};
 use crate::paxos::message::protocol_for;
 use crate::types::shell::paxbank;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
@@ -154,11 +154,12 @@ impl Service {
                 false => Ok(addition),
             };
         }
-        if !view.members.has_room(view.nodes.len(), LEVEL_FIFTH) {
-            self.ensure_level(LEVEL_SIXTH, "further sites").await?;
-        } else if newest >= Some(protocol_for(LEVEL_SIXTH)) && self.can_rise_to(LEVEL_SIXTH).await? {
+        if !view.members.has_room(view.nodes.len(), LEVEL_WITH_MANY_SITES - 1) {
+            self.ensure_level(LEVEL_WITH_MANY_SITES, "further sites").await?;
+        } else if newest >= Some(protocol_for(LEVEL_WITH_MANY_SITES)) && self.can_rise_to(LEVEL_WITH_MANY_SITES).await?
+        {
             // A shop raises no level, and needs this one for lost cards, also while it is cut off (C8).
-            self.ensure_level(LEVEL_SIXTH, "shops").await?;
+            self.ensure_level(LEVEL_WITH_MANY_SITES, "shops").await?;
         }
         addition.known.retain(|known, _| view.members.store_of(*known).is_none());
         Ok(addition.at(address))

@@ -12,7 +12,10 @@ use super::units::{further_units_for, unusable_unit, uses_further_unit, uses_own
 use super::{Service, failure};
 use crate::ledger::level::program_for;
 use crate::ledger::voters::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
-use crate::ledger::{AccountState, DueWork, Found, LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_UNIT, UNKNOWN_LIMIT, Verdict};
+use crate::ledger::{
+    AccountState, DueWork, Found, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_MANY_SITES, LEVEL_WITH_UNIT, LEVEL_WITH_VOTERS,
+    UNKNOWN_LIMIT, Verdict,
+};
 use crate::types::{AccountId, Height, TransferId, Unit};
 use crate::wire::client::{
     CallBody, Failure, FailureCode, Known, Levels, READS_EXTENDED, ReadLevel, Referred, ReplyBody, StatementPage,
@@ -35,7 +38,7 @@ pub(super) fn check_version(ask: &CallBody, client_version: u32) -> Result<(), F
 }
 
 fn unreadable(subject: &str) -> Failure {
-    let program = program_for(LEVEL_FIFTH);
+    let program = program_for(LEVEL_WITH_EXTENDED_NAMES);
     let message = format!(
         "{subject} has a name with a colon or of more than 32 bytes, or a unit with more than two decimals; \
          use paxbank {program} or later for it"
@@ -45,7 +48,7 @@ fn unreadable(subject: &str) -> Failure {
 
 /// Fails if a client would reject the list of nodes (V9).
 fn check_node_count(welcome: &Welcome, client_version: u32) -> Result<(), Failure> {
-    for (most, level) in [(FIFTH_LEVEL_SITES_MAX, LEVEL_SIXTH), (NODES_MAX, LEVEL_FIFTH)] {
+    for (most, level) in [(FIFTH_LEVEL_SITES_MAX, LEVEL_WITH_MANY_SITES), (NODES_MAX, LEVEL_WITH_VOTERS)] {
         if welcome.homes.len() > most && client_version < client_protocol_for(level) {
             let program = program_for(level);
             let message = format!("this bank has more than {most} nodes; use paxbank {program} or later for it");
@@ -83,11 +86,16 @@ impl Service {
                 true
             }
             ReplyBody::Genesis(_) if self.genesis.cluster() != self.genesis.id() => {
-                let message =
-                    format!("the bank was restored; use paxbank {} or later for its chain", program_for(LEVEL_FIFTH));
+                let message = format!(
+                    "the bank was restored; use paxbank {} or later for its chain",
+                    program_for(LEVEL_WITH_EXTENDED_NAMES)
+                );
                 return Err(failure(FailureCode::Version, message));
             }
-            ReplyBody::Genesis(_) => self.ports.ordinary.level() < LEVEL_FIFTH || self.genesis.level() < LEVEL_FIFTH,
+            ReplyBody::Genesis(_) => {
+                self.ports.facts().level() < LEVEL_WITH_EXTENDED_NAMES
+                    || self.genesis.level() < LEVEL_WITH_EXTENDED_NAMES
+            }
             // Release 0.3.0 adds up an account from the balances of its remote parts, and would miss some.
             ReplyBody::Balance(balance) if client_version == client_protocol_for(LEVEL_WITH_UNIT) => {
                 !self.has_extended_part(balance.account).await?
@@ -102,13 +110,15 @@ impl Service {
     fn fit_welcome(&self, welcome: &mut Welcome, client_version: u32) -> Result<(), Failure> {
         let Some(own) = welcome.unit.filter(|unit| unit.is_extended()) else { return Ok(()) };
         welcome.unit = Some(Unit::NONE);
-        let has_other_unit = further_units_for(client_version, &self.ports.ordinary.units()).next().is_some();
+        let has_other_unit = further_units_for(client_version, &self.ports.facts().units()).next().is_some();
         if has_other_unit || uses_own_unit(client_version, own) { Ok(()) } else { Err(unusable_unit("this bank", own)) }
     }
 
     /// Returns true if an account can have remote parts that a client of this version cannot name.
     pub(super) fn hides_parts(&self, account: AccountId, client_version: u32) -> bool {
-        client_version < READS_EXTENDED && self.ports.ordinary.level() >= LEVEL_FIFTH && account.has_extended_parts()
+        client_version < READS_EXTENDED
+            && self.ports.facts().level() >= LEVEL_WITH_EXTENDED_NAMES
+            && account.has_extended_parts()
     }
 
     /// Fails if another site may have approved an id that the client wants to cancel. A client that cannot name the
@@ -130,7 +140,7 @@ impl Service {
     }
 
     async fn has_extended_part(&self, account: AccountId) -> Result<bool, Failure> {
-        if self.ports.ordinary.level() < LEVEL_FIFTH {
+        if self.ports.facts().level() < LEVEL_WITH_EXTENDED_NAMES {
             return Ok(false);
         }
         let whole = self.whole_balance(account, ReadLevel::Settled, Height(0), Duration::ZERO).await?;
@@ -196,8 +206,9 @@ fn remove_extended_names(response: &mut ReplyBody) -> bool {
             traces.retain(|found| !(found.from.is_extended_part() && found.was_never_seen()));
             name_accounts_in_traces(traces);
             // These programs would take a payment of 0 for the release of a hold.
-            let is_nothing =
-                |found: &Found| matches!(found.verdict, Verdict::Approved(_)) && found.action().level() >= LEVEL_FIFTH;
+            let is_nothing = |found: &Found| {
+                matches!(found.verdict, Verdict::Approved(_)) && found.action().level() >= LEVEL_WITH_EXTENDED_NAMES
+            };
             retain_some(traces, |found| are_short([found.from, found.to]) && !is_nothing(found))
         }
         ReplyBody::Referred(found) => {
@@ -205,11 +216,11 @@ fn remove_extended_names(response: &mut ReplyBody) -> bool {
         }
         ReplyBody::Statement(page) => name_accounts_of_parts(page),
         ReplyBody::Accounts(page) => !page.accounts.iter().any(|listed| listed.account.is_extended()),
-        ReplyBody::Entries { extras, .. } if extras.level() >= LEVEL_FIFTH => false,
+        ReplyBody::Entries { extras, .. } if extras.level() >= LEVEL_WITH_EXTENDED_NAMES => false,
         ReplyBody::Log(entries) | ReplyBody::Entries { entries, .. } => {
-            entries.iter().all(|entry| entry.1.action.level() < LEVEL_FIFTH)
+            entries.iter().all(|entry| entry.1.action.level() < LEVEL_WITH_EXTENDED_NAMES)
         }
-        ReplyBody::Chain { blocks, .. } => blocks.iter().all(|block| block.read_up_to() < LEVEL_FIFTH),
+        ReplyBody::Chain { blocks, .. } => blocks.iter().all(|block| block.read_up_to() < LEVEL_WITH_EXTENDED_NAMES),
         _ => true,
     }
 }

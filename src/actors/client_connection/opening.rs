@@ -24,7 +24,7 @@ impl ClientConnection {
     /// Limits a client without a socket to these rights.
     pub(crate) fn with_grants(mut self, grants: Option<Grants>) -> Self {
         if let Some(grants) = grants {
-            self.caller = Caller::Simulated(grants.into(), self.service.ports.ordinary.clone());
+            self.caller = Caller::Simulated(grants.into(), self.service.ports.facts().clone());
         }
         self
     }

@@ -144,8 +144,8 @@ impl Reads {
     /// Returns the largest sum that the client may pay out of an account at a time.
     fn most_out_of(&self, account: AccountId) -> Option<Amount> {
         let mut most = None;
-        self.is_granted(|grants, ordinary| {
-            most = grants.most_out_of(&ordinary.units(), account);
+        self.is_granted(|grants, facts| {
+            most = grants.most_out_of(&facts.units(), account);
             true
         });
         most
@@ -171,7 +171,7 @@ impl Reads {
         leg.allowance.most = self.most_out_of(leg.payment.request.from);
         let payers = leg.payers().map(|part| part.request.from).filter(|_| leg.price == Price::All);
         leg.allowance.may_empty =
-            payers.filter(|payer| self.is_granted(|grants, ordinary| grants.may_freeze_in(ordinary, *payer))).collect();
+            payers.filter(|payer| self.is_granted(|grants, facts| grants.may_freeze_in(facts, *payer))).collect();
     }
 }
 

@@ -15,8 +15,9 @@ use super::{Service, bad_call, stopped};
 use crate::actors::index::{ReadPast, Statements};
 use crate::ledger::home::PATIENCE_MS;
 use crate::ledger::{
-    AccountState, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_SEVENTH, LEVEL_SIXTH,
-    LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Leg, Order, Past, Schedule,
+    AccountState, Deadline, Described, Details, LEVEL_FIRST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_EXTRAS,
+    LEVEL_WITH_KEYS, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_REFERENCES_ELSEWHERE, LEVEL_WITH_SCHEDULES,
+    LEVEL_WITH_SUCCESSORS, LEVEL_WITH_UNIT, Leg, Order, Past, Schedule,
 };
 use crate::store::index::{PastQuery, Question};
 use crate::types::{AccountId, Height};
@@ -69,15 +70,15 @@ impl Service {
     ) -> Result<Prepared, Failure> {
         order.check_times(wall_clock_ms()).map_err(|error| bad_call(error.to_string()))?;
         if !self.has_room_for_names(&order) {
-            self.allow_level(LEVEL_FIFTH, EXTENDED_NAMES).await?;
+            self.allow_level(LEVEL_WITH_EXTENDED_NAMES, EXTENDED_NAMES).await?;
         }
         if let Order::Account(order) = &mut order {
             if order.successor().is_some() {
-                self.allow_level(LEVEL_SIXTH, "replaced accounts").await?;
+                self.allow_level(LEVEL_WITH_SUCCESSORS, "replaced accounts").await?;
             }
             // An end needs a rule, which has raised the level.
             if order.schedule().and_then(Schedule::refill).is_some() {
-                self.allow_level(LEVEL_SEVENTH, "refills").await?;
+                self.allow_level(LEVEL_WITH_SCHEDULES, "refills").await?;
             }
             self.prepare_reference(index, order).await?;
         }
@@ -133,15 +134,15 @@ impl Service {
     /// Returns true if the names in an order need no higher format level (N2).
     fn has_room_for_names(&self, order: &Order) -> bool {
         // Clients cancel and reopen at all sites, also for accounts that use nothing new. The level stays for that.
-        let needs_no_block = order.is_withdrawal() && self.ports.rises_to >= LEVEL_FIFTH;
-        self.ports.ordinary.level() >= LEVEL_FIFTH || needs_no_block || !order.is_extended()
+        let needs_no_block = order.is_withdrawal() && self.ports.rises_to >= LEVEL_WITH_EXTENDED_NAMES;
+        self.ports.facts().level() >= LEVEL_WITH_EXTENDED_NAMES || needs_no_block || !order.is_extended()
     }
 
     /// Raises the format level to what the entries of these legs need.
     async fn allow_levels_for(&self, legs: &[Leg], together: bool, client_version: u32) -> Result<(), Failure> {
         // Below that level, only the payers that pay have entries (L15).
         if client_version >= ORDERS && legs.iter().any(|leg| leg.payers().nth(1).is_some()) {
-            self.allow_level_if_possible(LEVEL_FIFTH, SEVERAL_PAYERS).await?;
+            self.allow_level_if_possible(LEVEL_WITH_PAYMENTS_OF_NOTHING, SEVERAL_PAYERS).await?;
         }
         // Older clients have always been able to use references at other sites, which counted only there.
         if client_version >= STANDS_IN && !together {
@@ -153,7 +154,7 @@ impl Service {
             LEVEL_FIRST | LEVEL_WITH_EXTRAS => "references, notes and refunds",
             LEVEL_WITH_UNIT if leg.others.is_empty() => "holds, and payments that are made together",
             LEVEL_WITH_UNIT => SEVERAL_PAYERS,
-            LEVEL_SIXTH => "references of holds",
+            LEVEL_WITH_KEYS => "references of holds",
             _ if leg.is_record => "references without a payment",
             _ => "payments that fill an account, or empty one",
         };
@@ -162,13 +163,16 @@ impl Service {
 
     /// Raises the format level if this site is to decide about a reference in place of the account's home (S10).
     async fn allow_standing_in(&self, legs: &[Leg]) -> Result<(), Failure> {
-        let parts = legs.iter().flat_map(Leg::parts).filter(|_| self.ports.ordinary.level() < LEVEL_FOURTH);
+        let parts =
+            legs.iter().flat_map(Leg::parts).filter(|_| self.ports.facts().level() < LEVEL_WITH_REFERENCES_ELSEWHERE);
         for Described { request, .. } in
             parts.filter(|one| one.details.is_invoice() && one.request.from.is_remote_part())
         {
             // Otherwise the payer is an ordinary account with the name of a remote part (S1).
             if self.account(request.from.whole()).await?.settled.is_some() {
-                return self.allow_level(LEVEL_FOURTH, "references at other sites than the account's home").await;
+                return self
+                    .allow_level(LEVEL_WITH_REFERENCES_ELSEWHERE, "references at other sites than the account's home")
+                    .await;
             }
         }
         Ok(())

@@ -114,7 +114,7 @@ impl Answerer {
                 ask => self.service.answer_client(ask, client_version).await,
             };
             // The unit and the account may have arrived since the call was admitted.
-            let checked = subject.map(|account| known_units.check(&self.service.ports.ordinary.units(), account));
+            let checked = subject.map(|account| known_units.check(&self.service.ports.facts().units(), account));
             let mut response = checked.unwrap_or(Ok(())).and(response).unwrap_or_else(ReplyBody::Failed);
             reads.filter_response(&mut response, client_version);
             response = self.service.fit_to_client(response, client_version).await.unwrap_or_else(ReplyBody::Failed);

@@ -42,6 +42,6 @@ impl Reads {
         let changes_state = matches!(found.action(), Action::Set { .. });
         self.may_read(found.from)
             || self.may_read(found.to)
-            || changes_state && self.is_granted(|grants, ordinary| grants.may_freeze_in(ordinary, found.from))
+            || changes_state && self.is_granted(|grants, facts| grants.may_freeze_in(facts, found.from))
     }
 }

@@ -17,7 +17,7 @@ use super::{Service, WITHIN_MAX, stopped};
 use crate::actors::index::Statements;
 use crate::actors::message::{ReadReplacements, Recall};
 use crate::ledger::home::PATIENCE_MS;
-use crate::ledger::{Deadline, Described, Found, LEVEL_SIXTH, Leg, Verdict};
+use crate::ledger::{Deadline, Described, Found, LEVEL_WITH_REFUNDS_ELSEWHERE, Leg, Verdict};
 use crate::store::index::{PossiblePayer, Question, Replacements, SaleQuery};
 use crate::types::{AccountId, Amount};
 use crate::wire::client::Failure;
@@ -43,7 +43,7 @@ impl Service {
             }
             assign_payers(leg, &payers);
             if leg.parts().any(|part| part.details.paid_to.is_some()) {
-                self.allow_level_if_possible(LEVEL_SIXTH, "refunds at other shops").await?;
+                self.allow_level_if_possible(LEVEL_WITH_REFUNDS_ELSEWHERE, "refunds at other shops").await?;
             }
         }
         Ok(())

@@ -10,7 +10,7 @@ use super::preparing::AwaitedSettlement;
 use super::{Service, bad_call, stopped};
 use crate::actors::ledger::{ReadSchedules, SetExpiryRule};
 use crate::actors::message::Collected;
-use crate::ledger::{AccountOrder, Action, ExpiryRule, LEVEL_SEVENTH, Schedule};
+use crate::ledger::{AccountOrder, Action, ExpiryRule, LEVEL_WITH_SCHEDULES, Schedule};
 use crate::wire::client::{Failure, ReplyBody, Status};
 
 impl Service {
@@ -31,7 +31,7 @@ impl Service {
                 return Err(self.unknown_account(rule.rest_to, height).await);
             }
         }
-        self.ensure_level(LEVEL_SEVENTH, "accounts that expire").await?;
+        self.ensure_level(LEVEL_WITH_SCHEDULES, "accounts that expire").await?;
         // Another client may have requested another change, and only one is made at a time.
         loop {
             let within = until.saturating_duration_since(Instant::now());
@@ -51,7 +51,7 @@ impl Service {
 
     /// Adds the expiry rules and the due work to a status. A node that has stopped knows none.
     pub(super) async fn with_schedules(&self, mut status: Status) -> Status {
-        if let Some(levels) = status.levels.as_mut().filter(|levels| levels.chain >= LEVEL_SEVENTH) {
+        if let Some(levels) = status.levels.as_mut().filter(|levels| levels.chain >= LEVEL_WITH_SCHEDULES) {
             (levels.expiry_rules, levels.due) = self.ports.schedules.send(ReadSchedules).await.unwrap_or_default();
         }
         status

@@ -20,7 +20,7 @@ use crate::actors::network::{CallShop, ReadNewcomer, ReadSent};
 use crate::actors::steady::SteadyClock;
 use crate::ledger::{Fork, Genesis};
 use crate::types::{Incarnation, NodeId};
-use crate::wire::access::OrdinaryAccounts;
+use crate::wire::access::BankFacts;
 use crate::wire::access::settings::FloatSources;
 
 /// Addresses of the roles (actors) of a node, and its constants.
@@ -52,8 +52,8 @@ pub struct ClientPorts {
     pub(crate) propose: Recipient<ProposeChange>,
     pub add_unit: Recipient<AddUnit>,
     pub use_level: Recipient<UseLevel>,
-    /// The units of the bank, which the Ledger keeps up to date.
-    pub ordinary: OrdinaryAccounts,
+    /// The [facts](Self::facts) about the bank, under their released name.
+    pub ordinary: BankFacts,
     /// The Ledger, which knows the nodes of the bank.
     pub members: Recipient<ReadMembers>,
     /// Incarnation (identity) of the node's own store.
@@ -83,6 +83,13 @@ pub struct ClientPorts {
     pub(crate) own_client: Option<Arc<OwnClient>>,
     /// The monotonic clock on which deadlines of payments are measured.
     pub steady: SteadyClock,
+}
+
+impl ClientPorts {
+    /// Returns the level and the units of the bank, which the Ledger keeps up to date.
+    pub(crate) fn facts(&self) -> &BankFacts {
+        &self.ordinary
+    }
 }
 
 /// State that all connections of a node share.

@@ -51,7 +51,7 @@ impl Answerer {
         }
         let gaps = Gaps::since(&self.service.board_status().await?, query.period_ms().start);
         let height = self.service.chain_height().await?;
-        let units = self.service.ports.ordinary.units().clone();
+        let units = self.service.ports.facts().units().clone();
         let mut response = self.scan(Scan::turnover(query.clone(), units, Box::new(reads.clone())), height).await?;
         if let ReplyBody::Turnover(page) = &mut response {
             page.gaps = gaps;
@@ -117,7 +117,7 @@ impl Service {
         self.visit_own_entries(height, first..Seq(u64::MAX), visit).await?;
         for (action, time_ms, booking) in entries.into_values() {
             let Action::Transfer { from, to, amount } = action else { continue };
-            let [payer, payee] = [from, to].map(|part| self.ports.ordinary.whole_of(part));
+            let [payer, payee] = [from, to].map(|part| self.ports.facts().whole_of(part));
             let amount = i128::from(amount.units());
             has_advances |= booking == Booking::Debt;
             for (whole, part, amount) in [(payer, from, -amount), (payee, to, amount)] {
@@ -142,19 +142,19 @@ impl Service {
         reads: &Reads,
     ) -> Result<(), Failure> {
         let height = page.height;
-        let ordinary = &self.ports.ordinary;
+        let facts = self.ports.facts();
         let mut counter = PaymentCounter::default();
         let visit = |_, Operation { id, action }, time_ms, details: Option<&Details>| {
             let (Action::Transfer { from, to, amount }, Some(period)) = (action, query.period_of(time_ms)) else {
                 return;
             };
-            let [payer, payee] = [from, to].map(|part| ordinary.whole_of(part));
+            let [payer, payee] = [from, to].map(|part| facts.whole_of(part));
             let is_refund = details.is_some_and(|details| details.refund_of.is_some());
             let is_payment = payer != payee && amount > Amount::ZERO && Booking::special(details).is_none();
             let seller = if is_refund { payer } else { payee };
             if is_payment && query.of.include(seller) && reads.may_read(seller) {
                 let sums = Turnover::from(counter.count(id, seller, amount, is_refund));
-                let word = ordinary.units().further_of(seller).and(UnitWord::of(seller));
+                let word = facts.units().further_of(seller).and(UnitWord::of(seller));
                 page.add(
                     period,
                     query.by_site.then(|| seller.home()),

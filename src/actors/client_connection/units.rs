@@ -11,9 +11,9 @@ use super::ClientPorts;
 use super::failure;
 use crate::ledger::Fork;
 use crate::ledger::level::program_for;
-use crate::ledger::{LEVEL_FIFTH, LEVEL_FOURTH, LEVEL_WITH_UNIT};
+use crate::ledger::{LEVEL_WITH_EXTENDED_UNITS, LEVEL_WITH_FURTHER_UNITS, LEVEL_WITH_UNIT};
 use crate::types::{AccountId, FurtherUnit, NodeId, Unit, UnitTable};
-use crate::wire::access::OrdinaryAccounts;
+use crate::wire::access::BankFacts;
 use crate::wire::client::{
     CLIENT_PROTOCOL_NEWEST, CallBody, Failure, FailureCode, KNOWS_FURTHER_UNITS, READS_EXTENDED, ReplyBody, ReplyFrame,
     client_protocol_for,
@@ -46,7 +46,7 @@ pub(super) fn further_units_for(client_version: u32, units: &UnitTable) -> impl 
 
 /// Returns the failure for a client whose program cannot use the unit in which `subject` counts.
 pub(super) fn unusable_unit(subject: impl std::fmt::Display, unit: Unit) -> Failure {
-    let program = program_for(if unit.is_extended() { LEVEL_FIFTH } else { LEVEL_FOURTH });
+    let program = program_for(if unit.is_extended() { LEVEL_WITH_EXTENDED_UNITS } else { LEVEL_WITH_FURTHER_UNITS });
     failure(FailureCode::Version, format!("{subject} counts in {unit}; use paxbank {program} or later for it"))
 }
 
@@ -97,7 +97,7 @@ impl CallerUnits {
 /// Wraps the replies of one sender into frames. The first frame after the bank got a unit lists the further units. The
 /// frame of a welcome also gets the earlier cluster ids and the voters.
 pub(super) struct ReplyEncoder {
-    ordinary: OrdinaryAccounts,
+    facts: BankFacts,
     /// Number of further units that the client has received.
     units_sent: usize,
     earlier: Option<Arc<[Fork]>>,
@@ -107,7 +107,7 @@ pub(super) struct ReplyEncoder {
 impl ReplyEncoder {
     pub(super) fn new(ports: &ClientPorts) -> Self {
         Self {
-            ordinary: ports.ordinary.clone(),
+            facts: ports.facts().clone(),
             units_sent: 0,
             earlier: ports.earlier.clone(),
             voters: ports.voters.clone(),
@@ -115,7 +115,7 @@ impl ReplyEncoder {
     }
 
     pub(super) fn reply(&mut self, tag: u64, told: ReplyBody, client_version: u32) -> ReplyFrame {
-        let units = self.ordinary.units();
+        let units = self.facts.units();
         let further = || further_units_for(client_version, &units);
         let has_new_units = further().count() > self.units_sent;
         if has_new_units {

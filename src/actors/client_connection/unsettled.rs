@@ -40,7 +40,7 @@ impl Answerer {
         reads: Reads,
     ) -> Result<PaymentsPage, Failure> {
         let node = self.service.node;
-        let ordinary = &self.service.ports.ordinary;
+        let facts = self.service.ports.facts();
         let (height, before) = match query.before {
             Some(PaymentCursor { point: CursorPoint::InLog { node: site, .. }, .. }) if site != node => {
                 return Err(failure(FailureCode::NotHome, format!("the position is in the log of {site}; ask it")));
@@ -58,7 +58,7 @@ impl Answerer {
             let details = filter.covers(time_ms, amount).then(|| details.cloned().unwrap_or_default());
             let details = details.filter(|details| filter.accepts(details))?;
             let candidate = PaymentCandidate { id, debited, credited, amount, time_ms };
-            let payment = filter.payment(candidate, |part| ordinary.whole_of(part), &reads)?;
+            let payment = filter.payment(candidate, |part| facts.whole_of(part), &reads)?;
             Some(ListedPayment { details, ..payment.unsettled() })
         };
         let found = self.service.newest_own_entries(LogWindow { height, before, count }, pick).await?;
@@ -86,7 +86,7 @@ impl Service {
     ) -> Result<StatementPage, Failure> {
         let account = query.account;
         let is_part =
-            |part: AccountId| part == account || query.is_whole && self.ports.ordinary.whole_of(part) == account;
+            |part: AccountId| part == account || query.is_whole && self.ports.facts().whole_of(part) == account;
         let pick = |Operation { id, action }: Operation, time_ms, details: Option<&Details>| {
             let new = StatementEntry::new(0);
             let (part, entry) = match action {

@@ -19,7 +19,8 @@ use crate::actors::message::{AccountView, AdminCommand, Collected};
 use crate::ledger::block::level_of;
 use crate::ledger::level::program_for;
 use crate::ledger::{
-    AccountState, LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Run,
+    AccountState, LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_EXTENDED_UNITS, LEVEL_WITH_EXTRAS, LEVEL_WITH_FURTHER_UNITS,
+    LEVEL_WITH_REFERENCES_ELSEWHERE, LEVEL_WITH_UNIT, Run,
 };
 use crate::types::shell::paxbank;
 use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Seq, Unit, UnitTableError};
@@ -88,7 +89,7 @@ impl Service {
 
     /// Lets the home use a level for the first use of `what`, which is an order. That needs no other node (L12).
     pub(super) async fn allow_level(&self, level: u8, what: &str) -> Result<(), Failure> {
-        if self.ports.ordinary.level() >= level {
+        if self.ports.facts().level() >= level {
             return Ok(());
         }
         let Some(level) = self.level_for_first_use(level, what).await? else { return Ok(()) };
@@ -104,8 +105,8 @@ impl Service {
     /// Like [`Service::allow_level`], for an order that also works without the level. Leaves the level as it is unless
     /// it can rise at once. Returns true if the home may use the level.
     pub(super) async fn allow_level_if_possible(&self, level: u8, what: &str) -> Result<bool, Failure> {
-        if self.ports.ordinary.level() >= level || self.ports.rises_to < level {
-            return Ok(self.ports.ordinary.level() >= level);
+        if self.ports.facts().level() >= level || self.ports.rises_to < level {
+            return Ok(self.ports.facts().level() >= level);
         }
         if self.can_rise_to(level).await? { self.allow_level(level, what).await.map(|()| true) } else { Ok(false) }
     }
@@ -165,7 +166,7 @@ impl Service {
         let status = self.status().await?;
         let levels = levels(&status)?;
         let read_by_all = nodes.iter().map(|node| levels.read.get(node).copied().unwrap_or(LEVEL_FIRST));
-        let possible = read_by_all.chain([most, levels.rises_to]).fold(LEVEL_FOURTH, Ord::min);
+        let possible = read_by_all.chain([most, levels.rises_to]).fold(LEVEL_WITH_REFERENCES_ELSEWHERE, Ord::min);
         Ok(possible.max(needed))
     }
 
@@ -192,14 +193,18 @@ impl Service {
 
     /// Raises the format level for a unit with more than two decimals (U8).
     async fn ensure_room_for_decimals(&self, unit: Unit) -> Result<(), Failure> {
-        if unit.is_extended() { self.ensure_level(LEVEL_FIFTH, "more than two decimals").await } else { Ok(()) }
+        if unit.is_extended() {
+            self.ensure_level(LEVEL_WITH_EXTENDED_UNITS, "more than two decimals").await
+        } else {
+            Ok(())
+        }
     }
 
     /// Names the unit of the bank.
     pub(super) async fn name_unit(&self, unit: Unit, within: Duration) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
         // A bank that has a unit keeps it, and so needs no higher level.
-        if self.ports.ordinary.units().own().is_none() {
+        if self.ports.facts().units().own().is_none() {
             self.ensure_room_for_decimals(unit).await?;
         }
         self.ensure_level(LEVEL_WITH_UNIT, "a unit").await?;
@@ -223,7 +228,7 @@ impl Service {
     pub(super) async fn add_unit(&self, further: FurtherUnit, within: Duration) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
         self.ensure_room_for_decimals(further.unit).await?;
-        self.ensure_level(LEVEL_FOURTH, "further units").await?;
+        self.ensure_level(LEVEL_WITH_FURTHER_UNITS, "further units").await?;
         let until = Instant::now() + within;
         let mut collected = Collected { height: self.status().await?.height, not_heard: BTreeSet::new() };
         // Another operator may take the word, or a client may open an account with it, while this node proposes.
@@ -271,7 +276,7 @@ impl Service {
             ));
         }
         // The unit of an account is certain only when the account exists (U5).
-        known_units.check(&self.ports.ordinary.units(), to)?;
+        known_units.check(&self.ports.facts().units(), to)?;
         self.ensure_level(LEVEL_WITH_UNIT, "more money").await?;
         let Collected { height, not_heard } = self.change_or_drain(AdminCommand::Supply(to, total), within).await?;
         let levels = self.levels_at(height).await?;

@@ -20,7 +20,7 @@ use super::report::{BenchReport, grouped, micros, time};
 use super::shared::{ROUND_TRIP, TIMEOUT, fraction, price};
 use crate::cli::CommandFailure;
 use crate::client::{Client, Outcome, Payment};
-use crate::ledger::{Details, LEVEL_FIFTH, Opening, Reason, Wait};
+use crate::ledger::{Details, LEVEL_WITH_ADVANCES, Opening, Reason, Wait};
 use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Amount};
 
@@ -89,8 +89,10 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
             };
             let mut bank = LocalBank::start(settings).await?;
             if advance.is_some() {
-                bank.wait_for_all(|status| status.levels.as_ref().is_some_and(|levels| levels.chain >= LEVEL_FIFTH))
-                    .await?;
+                bank.wait_for_all(|status| {
+                    status.levels.as_ref().is_some_and(|levels| levels.chain >= LEVEL_WITH_ADVANCES)
+                })
+                .await?;
             }
             let shops = Shops::new(&bank, advance.is_some(), bench.seconds())?;
             let floats = shops.run(&mut bank, CUSTOMERS_A_SECOND * bench.seconds.get()).await?;

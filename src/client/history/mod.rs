@@ -14,6 +14,7 @@ mod chain;
 mod evidence;
 mod line;
 mod moments;
+mod released;
 mod violation;
 mod witness;
 
@@ -26,12 +27,10 @@ use std::collections::BTreeMap;
 pub use chain::{Chain, ChainState};
 pub use evidence::{Evidence, Executed, Exempt, Judged};
 pub use line::{HistoryLine, LineError, Op, Told, read};
+#[doc(hidden)]
+pub use released::{Identity, Line, Outcome, Settled};
 pub use violation::{Rule, Violation};
 pub use witness::Witness;
-
-// The names of earlier releases.
-#[doc(hidden)]
-pub use self::{ChainState as Settled, FinalDecision as Outcome, HistoryLine as Line, RequestIdentity as Identity};
 
 use crate::ledger::{Action, Reason, Request};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};

@@ -13,7 +13,7 @@ use super::holds::holders;
 use super::leg::OneLeg;
 use super::payments::interrupted;
 use crate::client::{Client, ClientError, Findings, Outcome, Payer, Receipt};
-use crate::ledger::{Action, Found, LEVEL_FIFTH, LEVEL_WITH_UNIT, Verdict};
+use crate::ledger::{Action, Found, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_UNIT, Verdict};
 use crate::types::{AccountId, AccountList, Amount, TransferId};
 
 impl Findings {
@@ -97,7 +97,7 @@ impl Client {
     async fn leaves_payers_out(&self, part: AccountId) -> bool {
         let status = self.status_of(self.directory.serving_node(part.home()), LOOKUP_WITHIN).await;
         let levels = status.ok().and_then(|status| status.levels);
-        levels.is_some_and(|levels| (LEVEL_WITH_UNIT..LEVEL_FIFTH).contains(&levels.chain))
+        levels.is_some_and(|levels| (LEVEL_WITH_UNIT..LEVEL_WITH_PAYMENTS_OF_NOTHING).contains(&levels.chain))
     }
 
     /// Gives a release that names some payers of a hold all of them. Returns any other leg unchanged.

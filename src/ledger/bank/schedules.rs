@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Bank;
 use crate::ledger::accounts::Accounts;
-use crate::ledger::{Action, Block, Details, End, ExpiryRule, LEVEL_SEVENTH, Operation, Refill, Schedule};
+use crate::ledger::{Action, Block, Details, End, ExpiryRule, LEVEL_WITH_SCHEDULES, Operation, Refill, Schedule};
 use crate::types::{AccountId, Hasher};
 
 /// The largest number of expiry rules in a bank.
@@ -77,7 +77,7 @@ impl ScheduleEvent {
 
     /// Returns the events of a block. Most blocks have a lower level, and are not read.
     pub(crate) fn all_in(block: &Block) -> impl Iterator<Item = Self> {
-        let entries = (block.level() >= LEVEL_SEVENTH).then(|| block.entries()).into_iter().flatten();
+        let entries = (block.level() >= LEVEL_WITH_SCHEDULES).then(|| block.entries()).into_iter().flatten();
         entries.filter_map(|(entry, time_ms, details)| Self::of(&entry.operation, time_ms, details))
     }
 

@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::ledger::accounts::Accounts;
 use crate::ledger::ignored_in_eq::IgnoredInEq;
-use crate::ledger::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_WITH_UNIT};
+use crate::ledger::level::{
+    LEVEL_FIRST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_EXTENDED_UNITS, LEVEL_WITH_FURTHER_UNITS, LEVEL_WITH_UNIT,
+};
 use crate::ledger::totals::Totals;
 use crate::ledger::voters::NODES_MAX;
 use crate::types::{AccountId, Amount, FurtherUnit, Hash, Hasher, NodeId, Unit, UnitTable};
@@ -148,11 +150,11 @@ impl Genesis {
     /// Returns the format level that the chain begins with.
     pub fn level(&self) -> u8 {
         match self.units().further() {
-            _ if self.units().iter().any(Unit::is_extended) => LEVEL_FIFTH,
-            _ if self.has_extended_names => LEVEL_FIFTH,
+            _ if self.units().iter().any(Unit::is_extended) => LEVEL_WITH_EXTENDED_UNITS,
+            _ if self.has_extended_names => LEVEL_WITH_EXTENDED_NAMES,
             [] if self.unit().is_none() => LEVEL_FIRST,
             [] => LEVEL_WITH_UNIT,
-            _ => LEVEL_FOURTH,
+            _ => LEVEL_WITH_FURTHER_UNITS,
         }
     }
 

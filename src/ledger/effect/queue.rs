@@ -140,12 +140,6 @@ impl<A> ReleaseQueue<A> {
         self.halted
     }
 
-    /// The opposite of [`ReleaseQueue::is_halted`], under its earlier name.
-    #[doc(hidden)]
-    pub fn speaks(&self) -> bool {
-        !self.is_halted()
-    }
-
     /// Marks all writes up to a ticket as durable. Returns the actions that waited for them, in order.
     #[must_use = "what is returned here has left the queue"]
     pub fn on_durable(&mut self, ticket: u64) -> Vec<A> {

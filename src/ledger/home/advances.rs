@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::LocalBank;
 use super::own_entry::OwnEntry;
 use super::paying::bill::{Bill, Division, divide};
-use crate::ledger::{DebtMark, DebtsPage, Described, Details, Float, LEVEL_FIFTH, Leg, Obstacle};
+use crate::ledger::{DebtMark, DebtsPage, Described, Details, Float, LEVEL_WITH_ADVANCES, Leg, Obstacle};
 use crate::types::{AccountId, Amount, SumError, TransferId, sum};
 pub(super) use repay::{DebtCover, Repayments};
 
@@ -160,7 +160,7 @@ impl Floats {
                 let limit = float.limit(local.bank.units()).map_err(FloatFault::Limit)?;
                 // The level of the log is not enough: other nodes must be able to settle the sales when the line is
                 // back.
-                if local.bank.level() < LEVEL_FIFTH { Err(FloatFault::Level) } else { Ok(limit) }
+                if local.bank.level() < LEVEL_WITH_ADVANCES { Err(FloatFault::Level) } else { Ok(limit) }
             }
         }
     }

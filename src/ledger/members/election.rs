@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::{Members, hash_stores};
-use crate::ledger::level::LEVEL_SIXTH;
+use crate::ledger::level::LEVEL_WITH_MANY_SITES;
 use crate::ledger::voters::{
     FIFTH_LEVEL_NODES_EVER_MAX, FIFTH_LEVEL_SITES_MAX, NODES_EVER_MAX, NODES_MAX, SITES_MAX, VOTERS_MAX, Voters,
 };
@@ -70,7 +70,9 @@ impl Members {
     pub(crate) fn has_room(&self, nodes: usize, level: u8) -> bool {
         let ever = nodes + self.heirs.len();
         match self.voters() {
-            Some(_) if level < LEVEL_SIXTH => nodes < FIFTH_LEVEL_SITES_MAX && ever < FIFTH_LEVEL_NODES_EVER_MAX,
+            Some(_) if level < LEVEL_WITH_MANY_SITES => {
+                nodes < FIFTH_LEVEL_SITES_MAX && ever < FIFTH_LEVEL_NODES_EVER_MAX
+            }
             Some(_) => nodes < SITES_MAX && ever < NODES_EVER_MAX,
             None => nodes < NODES_MAX,
         }

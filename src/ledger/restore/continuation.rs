@@ -15,7 +15,7 @@ use crate::ledger::compose::{Candidate, Value, compose};
 use crate::ledger::effect::Slot;
 use crate::ledger::entry::{Entry, LogOffer};
 use crate::ledger::home::{HORIZON_AHEAD, HomeLimits, IDS_AHEAD_MAX};
-use crate::ledger::level::LEVEL_FIFTH;
+use crate::ledger::level::LEVEL_WITH_RESTORES;
 use crate::ledger::lineage::{Lineage, may_descend_from, stream_mark};
 use crate::ledger::members::Restoration;
 use crate::types::entropy::Entropy;
@@ -127,8 +127,8 @@ impl Continuation {
         let voted = vote.map_or(0, |vote| vote.block.entry_count());
         // The restore block needs level 5 (B1). The raise comes before the logs, because they may have entries that
         // waited for a higher level (L12).
-        if self.bank.level() < LEVEL_FIFTH {
-            self.append(self.block_of(Change::Level(LEVEL_FIFTH)), &mut blocks);
+        if self.bank.level() < LEVEL_WITH_RESTORES {
+            self.append(self.block_of(Change::Level(LEVEL_WITH_RESTORES)), &mut blocks);
         }
         let logs = self.take_newest_logs();
         let left_out = self.settle(&logs, &mut blocks);

@@ -1,8 +1,7 @@
 //! Identities, TLS, and the rights of clients.
 //!
 //! - [`Identity`]: the key and certificate of a [`Party`], for clients and nodes.
-//! - [`Rights`]: what each client may do. [`OrdinaryAccounts`]: accounts that only look like remote parts, for these
-//!   rights.
+//! - [`Rights`]: what each client may do. [`BankFacts`]: what these rights must know about the bank.
 //! - [`Credentials`]: the identity and the rights of a node.
 //! - [`Access`]: a node's current credentials, with which it accepts and dials connections.
 //!
@@ -13,9 +12,9 @@
 
 #[cfg(feature = "node")]
 pub(crate) mod advice;
-pub mod identity;
 #[cfg(feature = "node")]
-mod ordinary;
+mod bank_facts;
+pub mod identity;
 pub mod party;
 pub(crate) mod pem;
 #[cfg(feature = "node")]
@@ -28,12 +27,16 @@ pub mod served;
 pub(crate) mod settings;
 pub(crate) mod tls;
 
-pub use identity::{Identity, IdentityError};
 #[cfg(feature = "node")]
 #[doc(hidden)]
-pub use ordinary::OrdinaryAccounts;
+pub use bank_facts::BankFacts;
+pub use identity::{Identity, IdentityError};
 pub use party::Party;
 #[cfg(feature = "node")]
 pub use rights::Rights;
 #[cfg(feature = "node")]
 pub use served::{Access, Credentials};
+
+#[cfg(feature = "node")]
+#[doc(hidden)]
+pub use super::released::OrdinaryAccounts;

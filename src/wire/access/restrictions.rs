@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::rights::Denial;
 use super::settings::NodeSettings;
-use super::{OrdinaryAccounts, Rights};
+use super::{BankFacts, Rights};
 use crate::ledger::SiteLimits;
 use crate::types::{AccountPattern, ClientName, NodeId};
 use crate::wire::calls::{CallHandler, Right};
@@ -50,7 +50,7 @@ impl Restrictions {
         &self,
         client: ClientName,
         here: NodeId,
-        bank: &OrdinaryAccounts,
+        bank: &BankFacts,
         ask: &CallBody,
     ) -> Result<(), Denial> {
         match self.bound_to.get(&client).copied() {

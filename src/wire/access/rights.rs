@@ -13,8 +13,8 @@ use self::accounts::{Purpose, any_covers};
 pub use self::denial::Denial;
 use crate::ledger::Price;
 use crate::types::{AccountId, Amount, ClientName};
+use crate::wire::access::bank_facts::BankFacts;
 use crate::wire::access::identity::Fingerprint;
-use crate::wire::access::ordinary::OrdinaryAccounts;
 use crate::wire::calls::Right;
 use crate::wire::client::{CallBody, CallLeg, Transfer};
 
@@ -127,17 +127,17 @@ impl Grants {
     /// Returns true if the client may read this account. Assumes that the bank has no ordinary accounts, which are
     /// named like a remote part but are none.
     pub fn may_read(&self, account: AccountId) -> bool {
-        self.may_read_in(&OrdinaryAccounts::default(), account)
+        self.may_read_in(&BankFacts::default(), account)
     }
 
     /// Returns true if the client may read this account, in a bank with these ordinary accounts.
-    pub(crate) fn may_read_in(&self, ordinary: &OrdinaryAccounts, account: AccountId) -> bool {
-        any_covers(&self.read, account, ordinary) || any_covers(&self.debit, account, ordinary)
+    pub(crate) fn may_read_in(&self, facts: &BankFacts, account: AccountId) -> bool {
+        any_covers(&self.read, account, facts) || any_covers(&self.debit, account, facts)
     }
 
     /// Returns true if the client may change the state of this account, in a bank with these ordinary accounts.
-    pub(crate) fn may_freeze_in(&self, ordinary: &OrdinaryAccounts, account: AccountId) -> bool {
-        self.freeze || any_covers(&self.may_freeze(), account, ordinary)
+    pub(crate) fn may_freeze_in(&self, facts: &BankFacts, account: AccountId) -> bool {
+        self.freeze || any_covers(&self.may_freeze(), account, facts)
     }
 
     /// Returns true if no pattern for reading begins or ends between two accounts. Then the client may read all accounts
@@ -159,7 +159,7 @@ impl Grants {
     /// # Errors
     /// The missing right.
     pub fn check(&self, ask: &CallBody) -> Result<(), Denial> {
-        self.allow_in(&OrdinaryAccounts::default(), ask)
+        self.allow_in(&BankFacts::default(), ask)
     }
 
     /// Like [`Grants::check`], with the error as text.
@@ -175,7 +175,7 @@ impl Grants {
     ///
     /// # Errors
     /// The missing right.
-    pub(crate) fn allow_in(&self, ordinary: &OrdinaryAccounts, ask: &CallBody) -> Result<(), Denial> {
+    pub(crate) fn allow_in(&self, facts: &BankFacts, ask: &CallBody) -> Result<(), Denial> {
         let unless = |is_allowed: bool, denial| if is_allowed { Ok(()) } else { Err(denial) };
         let order = ask.as_order();
         match order.as_ref().unwrap_or(ask).row().right {
@@ -185,29 +185,29 @@ impl Grants {
                     let mut of_transfer = details.iter().filter(|(at, _)| usize::try_from(*at) == Ok(index));
                     of_transfer.next_back().is_some_and(|(_, details)| details.from_hold.is_some())
                 };
-                let allow = |(index, transfer)| self.allow_transfer(ordinary, transfer, is_out_of_hold(index));
+                let allow = |(index, transfer)| self.allow_transfer(facts, transfer, is_out_of_hold(index));
                 transfers.iter().enumerate().try_for_each(allow)?;
-                self.allow_amounts(ordinary, transfers)
+                self.allow_amounts(facts, transfers)
             }
-            Right::Legs(legs) => legs.iter().try_for_each(|leg| self.allow_leg(ordinary, leg)),
+            Right::Legs(legs) => legs.iter().try_for_each(|leg| self.allow_leg(facts, leg)),
             // The answer reveals what the account can spend.
-            Right::Cancel(account) => unless(any_covers(&self.debit, account, ordinary), Denial::Cancel(account)),
-            Right::Open(account) => unless(any_covers(&self.may_open(), account, ordinary), Denial::Open(account)),
-            Right::Freeze(account) => unless(self.may_freeze_in(ordinary, account), Denial::Freeze(account)),
+            Right::Cancel(account) => unless(any_covers(&self.debit, account, facts), Denial::Cancel(account)),
+            Right::Open(account) => unless(any_covers(&self.may_open(), account, facts), Denial::Open(account)),
+            Right::Freeze(account) => unless(self.may_freeze_in(facts, account), Denial::Freeze(account)),
             Right::Replace(old, new) => {
-                unless(self.may_freeze_in(ordinary, old), Denial::Freeze(old))?;
-                let may_debit = |account| unless(any_covers(&self.debit, account, ordinary), Denial::Debit(account));
+                unless(self.may_freeze_in(facts, old), Denial::Freeze(old))?;
+                let may_debit = |account| unless(any_covers(&self.debit, account, facts), Denial::Debit(account));
                 may_debit(old).and(may_debit(new))
             }
             Right::Schedule { account, opens, source } => {
-                unless(any_covers(&self.may_schedule(), account, ordinary), Denial::Schedule(account))?;
-                unless(!opens || any_covers(&self.may_open(), account, ordinary), Denial::Open(account))?;
+                unless(any_covers(&self.may_schedule(), account, facts), Denial::Schedule(account))?;
+                unless(!opens || any_covers(&self.may_open(), account, facts), Denial::Open(account))?;
                 let Some(source) = source else { return Ok(()) };
-                unless(any_covers(&self.debit, source, ordinary), Denial::Debit(source))?;
+                unless(any_covers(&self.debit, source, facts), Denial::Debit(source))?;
                 // The amounts of the refills reveal the balance.
-                unless(self.may_read_in(ordinary, account), Denial::Read(account))
+                unless(self.may_read_in(facts, account), Denial::Read(account))
             }
-            Right::Read(account) => unless(self.may_read_in(ordinary, account), Denial::Read(account)),
+            Right::Read(account) => unless(self.may_read_in(facts, account), Denial::Read(account)),
             Right::ReadAll => unless(self.may_read_all(), Denial::ReadAll),
             Right::Settle => unless(self.settle, Denial::Settle),
             Right::Members => unless(self.members, Denial::Members),
@@ -215,18 +215,16 @@ impl Grants {
         }
     }
 
-    fn allow_leg(&self, ordinary: &OrdinaryAccounts, leg: &CallLeg) -> Result<(), Denial> {
+    fn allow_leg(&self, facts: &BankFacts, leg: &CallLeg) -> Result<(), Denial> {
         let CallLeg { transfers, details, price, .. } = leg;
-        transfers
-            .iter()
-            .try_for_each(|transfer| self.allow_transfer(ordinary, transfer, details.from_hold.is_some()))?;
+        transfers.iter().try_for_each(|transfer| self.allow_transfer(facts, transfer, details.from_hold.is_some()))?;
         // Only the home can compare an amount that it chooses with the limit.
         match price {
-            Price::Fixed => self.allow_amounts(ordinary, transfers),
+            Price::Fixed => self.allow_amounts(facts, transfers),
             // The amount reveals the balance of the payee.
             Price::FillTo => {
                 let mut payees = transfers.iter().map(|Transfer(_, _, to, _)| *to);
-                payees.find(|to| !self.may_read_in(ordinary, *to)).map_or(Ok(()), |to| Err(Denial::Read(to)))
+                payees.find(|to| !self.may_read_in(facts, *to)).map_or(Ok(()), |to| Err(Denial::Read(to)))
             }
             Price::All => Ok(()),
         }
@@ -236,15 +234,15 @@ impl Grants {
     /// enough. Releasing a hold (amount zero) always needs that right of the payee.
     fn allow_transfer(
         &self,
-        ordinary: &OrdinaryAccounts,
+        facts: &BankFacts,
         Transfer(_, from, to, amount): &Transfer,
         is_out_of_hold: bool,
     ) -> Result<(), Denial> {
-        let is_payee = is_out_of_hold && any_covers(&self.debit, *to, ordinary);
+        let is_payee = is_out_of_hold && any_covers(&self.debit, *to, facts);
         if is_out_of_hold && *amount == Amount::ZERO && !is_payee {
             return Err(Denial::Release(*to));
         }
-        if !is_payee && !any_covers(&self.debit, *from, ordinary) {
+        if !is_payee && !any_covers(&self.debit, *from, facts) {
             return Err(Denial::Debit(*from));
         }
         Ok(())

@@ -15,9 +15,8 @@ fn pay(from: &str, amount: u64) -> CallBody {
 
 #[test]
 fn patterns_match_accounts_by_name_or_prefix() {
-    let granted = |texts: &[&str], account: &str| {
-        any_covers(&accounts(texts), account.parse().unwrap(), &OrdinaryAccounts::default())
-    };
+    let granted =
+        |texts: &[&str], account: &str| any_covers(&accounts(texts), account.parse().unwrap(), &BankFacts::default());
     assert!(granted(&["*@*"], "shop@A") && granted(&["shop@*"], "shop@B") && granted(&["*@A"], "A"));
     assert!(granted(&["A"], "A") && !granted(&["A"], "shop@A") && !granted(&["shop@*"], "shop2@A"));
     assert!(granted(&["card*@A"], "card17@A") && granted(&["card*@*"], "card@B"));
@@ -36,13 +35,13 @@ fn s3_a_remote_part_counts_as_its_account_and_an_ordinary_account_as_itself() {
         let opening = opening.iter().map(|name| (name.parse().unwrap(), Amount::new(1)));
         Genesis::new(["A", "B", "C"].map(|node| node.parse().unwrap()), opening).unwrap()
     };
-    let ordinary = OrdinaryAccounts::default();
-    ordinary.update(&Bank::new(&genesis(&["alice@A", "alice..A@B", "bob..A@B"])), 0);
+    let facts = BankFacts::default();
+    facts.update(&Bank::new(&genesis(&["alice@A", "alice..A@B", "bob..A@B"])), 0);
     let granted = |text: &str, account: &str| {
         let except: Arc<[_]> = accounts(&["alice@A", "bob@A"]).into();
         let all = "*@*".parse::<GrantedAccounts>().unwrap().except(except);
         let accounts = if text.is_empty() { vec![all] } else { accounts(&[text]) };
-        any_covers(&accounts, account.parse().unwrap(), &ordinary)
+        any_covers(&accounts, account.parse().unwrap(), &facts)
     };
     for (text, remote_part, other) in [
         ("alice@A", true, false),
@@ -57,7 +56,7 @@ fn s3_a_remote_part_counts_as_its_account_and_an_ordinary_account_as_itself() {
     ] {
         assert_eq!((granted(text, "alice..A@B"), granted(text, "bob..A@B")), (remote_part, other), "{text}");
     }
-    ordinary.update(&Bank::new(&genesis(&["alice@A", "alice..A@B", "bob..A@B", "bob@A"])), 3);
+    facts.update(&Bank::new(&genesis(&["alice@A", "alice..A@B", "bob..A@B", "bob@A"])), 3);
     assert!(granted("bob@A", "bob..A@B") && !granted("*@B", "bob..A@B"), "it has become a remote part");
 }
 
@@ -66,11 +65,11 @@ fn u6_a_limit_applies_in_its_own_unit_and_allows_no_other() {
     let further = |word: &str, unit: &str| FurtherUnit::new(word.parse().unwrap(), unit.parse().unwrap());
     let further = [further("pts", "PTS:0"), further("usd", "USD")];
     let units = UnitTable::new("EUR".parse().unwrap()).with(further).unwrap();
-    let ordinary = OrdinaryAccounts::default();
-    ordinary.update(&Bank::new(&Genesis::with_units(["A".parse().unwrap()], [], &units).unwrap()), 0);
+    let facts = BankFacts::default();
+    facts.update(&Bank::new(&Genesis::with_units(["A".parse().unwrap()], [], &units).unwrap()), 0);
     let mut till = Grants { debit: accounts(&["*@*"]), ..Grants::default() };
     let allow =
-        |till: &Grants, from, amount| till.allow_in(&ordinary, &pay(from, amount)).map_err(|denial| denial.to_string());
+        |till: &Grants, from, amount| till.allow_in(&facts, &pay(from, amount)).map_err(|denial| denial.to_string());
     assert_eq!(allow(&till, "pts-shop@A", 1 << 40), Ok(()));
     till.most = Some(Amount::new(5_000));
     assert!(allow(&till, "pts-shop@A", 1).unwrap_err().starts_with("may transfer no PTS"));
@@ -86,7 +85,7 @@ fn u6_a_limit_applies_in_its_own_unit_and_allows_no_other() {
     assert!(allow(&till, "card@A", 1).unwrap_err().contains("its limit \"40 CHF\" in the access file is no amount"));
     let CallBody::Transfers { transfers, .. } = pay("pts-shop@A", 501) else { unreachable!() };
     let up_to = CallBody::PayUpTo { within_ms: 1, until_ms: 1, transfer: transfers[0], details: Default::default() };
-    assert!(till.allow_in(&ordinary, &up_to).unwrap_err().to_string().contains("at most 500 PTS"));
+    assert!(till.allow_in(&facts, &up_to).unwrap_err().to_string().contains("at most 500 PTS"));
 }
 
 #[test]

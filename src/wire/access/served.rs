@@ -20,8 +20,8 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_rustls::{TlsAcceptor, TlsStream};
 
+use super::bank_facts::BankFacts;
 use super::identity::{Fingerprint, Identity};
-use super::ordinary::OrdinaryAccounts;
 use super::party::Party;
 use super::restrictions::Restrictions;
 use super::rights::{PLAIN, Rights};
@@ -192,7 +192,7 @@ impl Credentials {
 #[derive(Clone)]
 pub struct Access {
     credentials: watch::Receiver<Arc<Credentials>>,
-    ordinary: OrdinaryAccounts,
+    facts: BankFacts,
     secured_peers: SecuredPeers,
     /// At a shop: the certificates that its voters reject. Its own file may be older (T5).
     withdrawn_by_voters: watch::Sender<BTreeSet<Fingerprint>>,
@@ -223,15 +223,15 @@ impl Access {
     pub fn new(credentials: watch::Receiver<Arc<Credentials>>) -> Self {
         Self {
             credentials,
-            ordinary: OrdinaryAccounts::default(),
+            facts: BankFacts::default(),
             secured_peers: SecuredPeers::default(),
             withdrawn_by_voters: Default::default(),
         }
     }
 
     /// The accounts that rights must not take for remote parts.
-    pub(crate) fn ordinary(&self) -> &OrdinaryAccounts {
-        &self.ordinary
+    pub(crate) fn facts(&self) -> &BankFacts {
+        &self.facts
     }
 
     /// Returns the credentials that are in force.

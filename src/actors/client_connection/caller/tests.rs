@@ -20,14 +20,14 @@ fn a_balance_has_only_the_parts_that_the_client_may_read() {
 fn u7_an_old_client_sees_the_accounts_around_those_of_a_further_unit() {
     let points = FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap());
     let units = UnitTable::default().with([points]).unwrap();
-    let ordinary = OrdinaryAccounts::default();
-    ordinary.update(&Bank::new(&Genesis::with_units(["A".parse().unwrap()], [], &units).unwrap()), 0);
+    let facts = BankFacts::default();
+    facts.update(&Bank::new(&Genesis::with_units(["A".parse().unwrap()], [], &units).unwrap()), 0);
     let [hidden, later] = ["pts-shop@A", "zoe@A"].map(|name| name.parse().unwrap());
-    assert!(Reads::All.for_version(6, &ordinary).may_read(hidden));
-    let old = Reads::All.for_version(5, &ordinary);
+    assert!(Reads::All.for_version(6, &facts).may_read(hidden));
+    let old = Reads::All.for_version(5, &facts);
     assert!(!old.may_read(hidden) && old.may_read(later));
     // Without a unit, all accounts are alike for this client.
-    assert!(!Reads::Nothing.for_version(5, &ordinary).treats_alike(hidden, later));
+    assert!(!Reads::Nothing.for_version(5, &facts).treats_alike(hidden, later));
 }
 
 #[test]

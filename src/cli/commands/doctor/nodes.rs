@@ -9,7 +9,7 @@ use crate::actors::advice::RESTORED;
 use crate::cli::commands::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{Client, Concern, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
 use crate::ledger::members::ENDED_STORE;
-use crate::ledger::{LEVEL_FIFTH, LEVEL_NEWEST, LEVEL_SIXTH, LEVEL_WITH_UNIT};
+use crate::ledger::{LEVEL_NEWEST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_SUCCESSORS, LEVEL_WITH_UNIT};
 use crate::types::shell::paxbank;
 use crate::types::{Height, NodeId, nodes_text};
 
@@ -289,11 +289,11 @@ fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
                 "run paxbank upgrade once all nodes run this version and none will go back: until then, payments \
                  with a reference need the account's home"
             }
-            LEVEL_SIXTH.. => {
+            LEVEL_WITH_SUCCESSORS.. => {
                 "run paxbank upgrade once all nodes run this version and none will go back: until then, no account \
                  can expire or be refilled"
             }
-            LEVEL_FIFTH => {
+            LEVEL_WITH_EXTENDED_NAMES => {
                 "run paxbank upgrade once all nodes run this version and none will go back: until then, paxbank \
                  replace cannot move the money of a lost card"
             }

@@ -18,7 +18,7 @@
 use std::borrow::Cow;
 
 use crate::client::paying::leg::CheckedLeg;
-use crate::ledger::{AccountState, Details, LEVEL_FIFTH, Manner, ReferenceKind, Schedule, Wait};
+use crate::ledger::{AccountState, Details, LEVEL_WITH_KEYS, Manner, ReferenceKind, Schedule, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{
     BALANCES, CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, DECIDES_ALONE, DESCRIBED_MAX, ORDERS, READS_EXTENDED,
@@ -240,8 +240,8 @@ fn call_of_ordinary_legs(orders: &[LegRequest<'_>], together: bool, terms: Terms
 /// Returns the details of a leg without the keys that a home of this version does not know (K5).
 fn details_for(version: u32, leg: &CheckedLeg) -> Cow<'_, Details> {
     let mut details = Cow::Borrowed(&leg.payment.details);
-    if version < ORDERS && details.level() > LEVEL_FIFTH {
-        details.to_mut().leave_out_above(LEVEL_FIFTH);
+    if version < ORDERS && details.level() >= LEVEL_WITH_KEYS {
+        details.to_mut().leave_out_above(LEVEL_WITH_KEYS - 1);
     }
     details
 }

@@ -7,7 +7,8 @@
 use crate::ledger::block::level_of;
 use crate::ledger::home::LocalBank;
 use crate::ledger::{
-    LEVEL_FIFTH, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, LogOffer, Logs, Request, Run,
+    LEVEL_NEWEST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_EXTRAS, LEVEL_WITH_REFERENCES_ELSEWHERE, LEVEL_WITH_UNIT,
+    LogOffer, Logs, Request, Run,
 };
 use crate::types::AccountId;
 
@@ -27,7 +28,10 @@ impl LocalBank {
     /// raise that is resumed after a restart aims at least as high as these two limits allow, up to level 4.
     pub(in crate::ledger::home) fn set_levels(&mut self, may_rise_to: u8, read_by_all: u8) {
         self.raise.may_rise_to = may_rise_to;
-        self.raise.target = self.raise.target.map(|needed| LEVEL_FOURTH.min(may_rise_to).min(read_by_all).max(needed));
+        self.raise.target = self
+            .raise
+            .target
+            .map(|needed| LEVEL_WITH_REFERENCES_ELSEWHERE.min(may_rise_to).min(read_by_all).max(needed));
     }
 
     /// Begins to raise the chain to a level that all nodes can read. Entries may use the level at once.
@@ -72,7 +76,7 @@ impl LocalBank {
     /// request with it, except as [`Self::can_cancel_or_reopen`] allows (N2).
     #[inline]
     pub(in crate::ledger::home) fn can_name(&self, account: &AccountId) -> bool {
-        self.level() >= LEVEL_FIFTH || !account.is_extended()
+        self.level() >= LEVEL_WITH_EXTENDED_NAMES || !account.is_extended()
     }
 
     /// Returns true if the home may cancel an id of an account, or reopen the account.
@@ -80,7 +84,7 @@ impl LocalBank {
     /// If the level has no room for the name, the result is a refusal, which enters no block. Only the store must be
     /// free of it, as long as the operator may go back to an older program.
     pub(in crate::ledger::home) fn can_cancel_or_reopen(&self, account: &AccountId) -> bool {
-        self.can_name(account) || self.raise.may_rise_to >= LEVEL_FIFTH
+        self.can_name(account) || self.raise.may_rise_to >= LEVEL_WITH_EXTENDED_NAMES
     }
 
     /// Returns true if the format level has room for both accounts of a request.

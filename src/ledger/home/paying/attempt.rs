@@ -18,7 +18,9 @@ use super::{AdmittedOrder, pay_out};
 use crate::ledger::home::advances::Advance;
 use crate::ledger::home::references::ClaimVerdict;
 use crate::ledger::home::{ArrivalNumber, TransferAccounts};
-use crate::ledger::{Answer, Cause, Described, Details, Grounds, LEVEL_FIFTH, Leg, Price, Reason, Request, Split};
+use crate::ledger::{
+    Answer, Cause, Described, Details, Grounds, LEVEL_WITH_PAYMENTS_OF_NOTHING, Leg, Price, Reason, Request, Split,
+};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// Money at sites that could not be reached, by site.
@@ -224,7 +226,7 @@ impl Judge<'_> {
         silent: Option<&BTreeSet<NodeId>>,
     ) -> Attempt {
         let planned = |(position, bill): (usize, &Bill<'_>)| PlannedLeg {
-            entries: bill.entries(&division.amounts[position], self.local.level() >= LEVEL_FIFTH),
+            entries: bill.entries(&division.amounts[position], self.local.level() >= LEVEL_WITH_PAYMENTS_OF_NOTHING),
             facts: Split {
                 out_of_reach: self.left_out_of_reach(divided, division, position, silent),
                 not_heard: pay_out::missed_by(self.local, bill.leg, divided.last_not_heard),

@@ -16,7 +16,7 @@ use crate::ledger::home::paying::attempt::Waited;
 use crate::ledger::home::paying::pending::PendingOrders;
 use crate::ledger::home::paying::rules::Objection;
 use crate::ledger::home::{ArrivalNumber, Clock, Links, LocalBank};
-use crate::ledger::{Action, Answer, Cause, Described, Details, Grounds, HoldId, LEVEL_SIXTH, Reason};
+use crate::ledger::{Action, Answer, Cause, Described, Details, Grounds, HoldId, LEVEL_WITH_REFUNDS_ELSEWHERE, Reason};
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
 /// The time until the end of the hold, in milliseconds. Its order ends it much earlier.
@@ -131,7 +131,7 @@ impl Claims {
                 own_refunds.reserve(refund);
             }
             let seller = local.bank.home_of(sale.payee);
-            if refund.details.paid_to.is_some() && local.level() < LEVEL_SIXTH {
+            if refund.details.paid_to.is_some() && local.level() < LEVEL_WITH_REFUNDS_ELSEWHERE {
                 return ClaimVerdict::Fails { leg, objection: refer_to(local, seller, sale) };
             }
             let rivals = rival_claims(local, sale).map(|(from, _)| local.bank.home_of(from));

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use crate::types::{AccountId, AccountPattern};
-use crate::wire::access::ordinary::OrdinaryAccounts;
+use crate::wire::access::bank_facts::BankFacts;
 
 /// A pattern for accounts, `NAME@HOME`. Either side can be `*` for all, and a name can end in `*`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,9 +73,9 @@ impl GrantedAccounts {
     ///
     /// A remote part counts as its account, and not as one of its site's own accounts. Its full name means the remote
     /// part alone. (A remote part is the money of an account that another node, its site, can spend.)
-    fn covers(&self, account: AccountId, ordinary: &OrdinaryAccounts) -> bool {
+    fn covers(&self, account: AccountId, facts: &BankFacts) -> bool {
         let is_named = self.pattern.is_one() && self.pattern.matches(account);
-        (is_named || self.pattern.matches(ordinary.whole_of(account))) && !any_covers(&self.except, account, ordinary)
+        (is_named || self.pattern.matches(facts.whole_of(account))) && !any_covers(&self.except, account, facts)
     }
 
     /// Like [`AccountPattern::compare_name`].
@@ -88,6 +88,6 @@ impl GrantedAccounts {
     }
 }
 
-pub(super) fn any_covers(accounts: &[GrantedAccounts], account: AccountId, ordinary: &OrdinaryAccounts) -> bool {
-    accounts.iter().any(|accounts| accounts.covers(account, ordinary))
+pub(super) fn any_covers(accounts: &[GrantedAccounts], account: AccountId, facts: &BankFacts) -> bool {
+    accounts.iter().any(|accounts| accounts.covers(account, facts))
 }

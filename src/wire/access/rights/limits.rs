@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::{Denial, Grants};
 use crate::types::{AccountId, Amount, SumError, Unit, UnitTable};
-use crate::wire::access::ordinary::OrdinaryAccounts;
+use crate::wire::access::bank_facts::BankFacts;
 use crate::wire::client::Transfer;
 
 impl Grants {
@@ -46,8 +46,8 @@ impl Grants {
     }
 
     /// Checks that no transfer is larger than the limit in its unit.
-    pub(super) fn allow_amounts(&self, ordinary: &OrdinaryAccounts, transfers: &[Transfer]) -> Result<(), Denial> {
-        let units = ordinary.units();
+    pub(super) fn allow_amounts(&self, facts: &BankFacts, transfers: &[Transfer]) -> Result<(), Denial> {
+        let units = facts.units();
         let Some(most_own) = self.most_in(units.own()) else { return Ok(()) };
         let most_of = |from| units.further_of(from).and_then(|unit| self.most_in_further(unit)).unwrap_or(most_own);
         let too_large = transfers.iter().find(|Transfer(_, from, _, amount)| *amount > most_of(*from));

@@ -14,12 +14,12 @@ use tokio::sync::watch;
 use crate::ledger::Bank;
 use crate::types::{AccountId, NodeId, UnitTable};
 
-/// Ordinary accounts that have names of remote parts (S1), which earlier releases opened, and the units of their bank.
+/// The format level, the units, the departed nodes and the ordinary accounts (S1) of a bank.
 ///
 /// Rights are checked before the bank is asked, and a name alone does not show whose money it is. So the ledger keeps
 /// these facts up to date for them. All clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct OrdinaryAccounts {
+pub struct BankFacts {
     accounts: watch::Sender<BTreeSet<AccountId>>,
     units: watch::Sender<UnitTable>,
     level: Arc<AtomicU8>,
@@ -27,7 +27,7 @@ pub struct OrdinaryAccounts {
     left: watch::Sender<BTreeSet<NodeId>>,
 }
 
-impl OrdinaryAccounts {
+impl BankFacts {
     /// Returns the units of the bank, in which limits are written and shown.
     pub(crate) fn units(&self) -> watch::Ref<'_, UnitTable> {
         self.units.borrow()

@@ -8,32 +8,32 @@ use actix::{Context, Handler, Message as ActixMessage};
 
 use super::LedgerActor;
 use crate::ledger::Bank;
-use crate::wire::access::OrdinaryAccounts;
+use crate::wire::access::BankFacts;
 
 /// Asks the Ledger to keep this set up to date. The set is complete once the message is answered.
 #[derive(Clone, Debug, ActixMessage)]
 #[rtype(result = "()")]
-pub struct KeepOrdinary(pub OrdinaryAccounts);
+pub struct KeepBankFacts(pub BankFacts);
 
 /// The shared set, and how far it is up to date.
-pub(super) struct OrdinaryTracker {
-    accounts: OrdinaryAccounts,
+pub(super) struct BankFactsTracker {
+    accounts: BankFacts,
     /// Number of the bank's accounts that were looked at.
     looked_at: usize,
 }
 
-impl OrdinaryTracker {
+impl BankFactsTracker {
     /// Updates the set, and the bank's units that are kept with it.
     pub(super) fn update(&mut self, bank: &Bank) {
         self.looked_at = self.accounts.update(bank, self.looked_at);
     }
 }
 
-impl Handler<KeepOrdinary> for LedgerActor {
+impl Handler<KeepBankFacts> for LedgerActor {
     type Result = ();
 
-    fn handle(&mut self, KeepOrdinary(accounts): KeepOrdinary, _: &mut Context<Self>) {
-        let tracker = self.ordinary.insert(OrdinaryTracker { accounts, looked_at: 0 });
+    fn handle(&mut self, KeepBankFacts(accounts): KeepBankFacts, _: &mut Context<Self>) {
+        let tracker = self.facts.insert(BankFactsTracker { accounts, looked_at: 0 });
         tracker.update(self.core.bank());
     }
 }
