@@ -5,7 +5,7 @@
 //!
 //! Earlier releases allowed no colon in a name, and made another account of such a row: its *former* account.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::path::Path;
