@@ -87,7 +87,7 @@ impl Service {
         if call.unsettled && call.moved && self.visit_own_entries(height, Seq(0)..Seq(u64::MAX), visit).await.is_err() {
             return IdleAccounts::Listed;
         }
-        IdleAccounts::of(call, self.ports.ordinary.units().clone(), unsettled)
+        IdleAccounts::of(call, self.ports.facts().units().clone(), unsettled)
     }
 
     /// Returns a page with the entries of this node from `first` on that the chain lacks at `height`.
