@@ -123,7 +123,8 @@ fn a_hold_whose_site_is_silent_has_no_state() {
 async fn paid_by_stand_in(world: &mut World, context: &ClientContext, at_home: u64) -> Order {
     let [home, stand_in, named] = sites();
     let (bank, payer) = (client(world), account("bought@A"));
-    approved(&bank, Order::pay(payer, payer, Amount::new(OPENING - at_home)).to_at(stand_in)).await;
+    approved(&bank, Order::pay(AccountId::of_node(stand_in), payer, Amount::new(100)).to_at(stand_in)).await;
+    approved(&bank, Order::pay(payer, account("shop@A"), Amount::new(OPENING - at_home))).await;
     settle_all(world).await;
     world.kill(home).await;
     context.update_accesses(world);
