@@ -39,6 +39,8 @@ fi
 # For the recipes of the feed. Debian keeps initdb out of PATH, and starts a service on port 5432, which no test uses.
 compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null || tests/scripts/need initdb postgresql
 tests/scripts/need kcat kcat
+# Sets the clocks of nodes wrong.
+tests/scripts/need faketime faketime
 # For networks that lose packets, and shops behind routers. Only root can make these, so others skip the tests.
 if [ "$(id -u)" -eq 0 ]; then
     tests/scripts/need ip iproute2

@@ -66,7 +66,7 @@ pub(in crate::cli) struct SetRule {
 
 impl SetRule {
     pub(super) fn is_read_only(&self) -> bool {
-        self.accounts.is_none()
+        self.accounts.is_none() && !self.repair
     }
 
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
