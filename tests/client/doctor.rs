@@ -1,7 +1,9 @@
 //! Tests of `paxbank doctor`, with scripted nodes and on this machine.
 
 use paxos_banking::types::{Hash, Height};
-use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, ReplyBody, State, Status};
+use paxos_banking::wire::client::{
+    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, ReplyBody, State, Status,
+};
 use serde_json::{Value, json};
 
 use crate::commands::{json_of, text_of};
@@ -39,10 +41,10 @@ async fn a_bank_in_order_is_ok_line_by_line() {
     assert_eq!(status, 0, "{text}");
     let version = env!("CARGO_PKG_VERSION");
     let expected = format!(
-        "ok       paxbank: version {version}, speaks version {CLIENT_PROTOCOL_VERSION} with nodes\n\
-         ok       node A: ready at height 3, speaks the same version\n\
-         ok       node B: ready at height 3, speaks the same version\n\
-         ok       node C: ready at height 3, speaks the same version\n\
+        "ok       paxbank: version {version}, speaks versions {CLIENT_PROTOCOL_VERSION} to {CLIENT_PROTOCOL_NEWEST} of the client protocol\n\
+         ok       node A: ready at height 3\n\
+         ok       node B: ready at height 3\n\
+         ok       node C: ready at height 3\n\
          ok       bank: 3 of 3 nodes are ready\n\
          problems: 0, warnings: 0\n"
     );

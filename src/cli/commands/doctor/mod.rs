@@ -16,7 +16,7 @@ use crate::cli::node::flags::address;
 use crate::cli::node::listen;
 use crate::cli::{CommandFailure, Finished, RedisLogin, Report};
 use crate::store::StoreAddress;
-use crate::wire::client::CLIENT_PROTOCOL_VERSION;
+use crate::wire::client::{CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION};
 
 const EXAMPLES: &str = "Examples:
   paxbank doctor --nodes 127.0.0.1:8001,127.0.0.1:8002      the bank that runs
@@ -151,7 +151,8 @@ impl Doctor {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let mut findings = CheckResults::default();
         let version = env!("CARGO_PKG_VERSION");
-        findings.ok("paxbank", format!("version {version}, speaks version {CLIENT_PROTOCOL_VERSION} with nodes"));
+        let protocols = format!("{CLIENT_PROTOCOL_VERSION} to {CLIENT_PROTOCOL_NEWEST}");
+        findings.ok("paxbank", format!("version {version}, speaks versions {protocols} of the client protocol"));
         if self.nodes.is_given() {
             nodes::check_all(&self.nodes.client()?, &mut findings).await;
         }

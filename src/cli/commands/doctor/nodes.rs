@@ -206,7 +206,7 @@ fn check_node(subject: &str, status: &Status, off: &BTreeSet<NodeId>, findings: 
         State::Ready => match reason {
             // A ready node gives a reason if it is limited: its store takes no writes, or there is no majority.
             Some(reason) => findings.problem(subject, reason, None),
-            None => findings.ok(subject, format!("ready at height {height}, speaks the same version")),
+            None => findings.ok(subject, format!("ready at height {height}")),
         },
     }
     if *behind > 0 && *state == State::Ready {
