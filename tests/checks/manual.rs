@@ -9,6 +9,8 @@ use std::path::{Path, PathBuf};
 /// The size of a page that is read in one sitting. A page above it is split, or loses a topic.
 const PAGE_BYTES_MAX: usize = 12_000;
 const README_BYTES_MAX: usize = 9_000;
+const PROTOCOL_PAGE_BYTES_MAX: usize = 32_000;
+const CONTENTS: &str = "docs/SUMMARY.md";
 const PAGES_AT_THE_TOP: [&str; 4] = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"];
 /// Terms of the internals. The glossary has the words that users' pages use for them.
 const INTERNAL_TERMS: [&str; 8] =
@@ -37,8 +39,17 @@ fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
     paths.filter(|path| path.extension().is_some_and(|found| found == extension)).collect()
 }
 
+fn pages() -> Vec<PathBuf> {
+    files(Path::new("docs"), "md").into_iter().filter(|page| page != Path::new(CONTENTS)).collect()
+}
+
 fn users_pages() -> Vec<PathBuf> {
-    files(Path::new("docs"), "md").into_iter().filter(|page| !page.starts_with("docs/internals")).collect()
+    pages().into_iter().filter(|page| !page.starts_with("docs/internals")).collect()
+}
+
+/// Returns the first page of a protocol, such as `docs/internals/protocol`, and those in the folder of its name.
+fn pages_of_protocol(name: &str) -> Vec<PathBuf> {
+    pages().into_iter().filter(|page| page.with_extension("").starts_with(name)).collect()
 }
 
 /// Returns a page without its blocks of code.
@@ -52,13 +63,15 @@ fn links(page: impl AsRef<Path>) -> Vec<String> {
     targets.filter(|target| !target.contains("://")).map(str::to_owned).collect()
 }
 
-/// Returns the anchors that GitHub gives the headings of a page.
+/// Returns the anchors that GitHub gives the headings of a page, and those of its rules.
 fn anchors(page: &Path) -> BTreeSet<String> {
     let anchor = |heading: &str| {
         let title = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
         title.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
     };
-    prose(page).lines().filter(|line| line.starts_with('#')).map(anchor).collect()
+    let text = prose(page);
+    let rules = text.lines().filter_map(|line| Some(line.strip_prefix("<a id=\"")?.split_once('"')?.0.to_owned()));
+    text.lines().filter(|line| line.starts_with('#')).map(anchor).chain(rules).collect()
 }
 
 /// Returns the codes of refusals and errors in a source file, without its tests.
@@ -82,6 +95,9 @@ fn codes(file: &Path) -> Vec<String> {
 fn each_page_is_short() {
     let long: Vec<_> = users_pages().into_iter().filter(|page| read(page).len() > PAGE_BYTES_MAX).collect();
     assert!(long.is_empty(), "split these pages, or move a topic to docs/internals: {long:?}");
+    for page in ["docs/internals/protocol", "docs/internals/wire/client"].into_iter().flat_map(pages_of_protocol) {
+        assert!(read(&page).len() <= PROTOCOL_PAGE_BYTES_MAX, "split {}", page.display());
+    }
     let readme = read("README.md").len();
     assert!(readme <= README_BYTES_MAX, "the README has {readme} bytes");
 }
@@ -112,6 +128,28 @@ fn the_readme_leads_to_each_page() {
     let linked: Vec<_> = links("README.md").iter().map(|link| PathBuf::from(link.split('#').next().unwrap())).collect();
     let missing: Vec<_> = users_pages().into_iter().filter(|page| !linked.contains(page)).collect();
     assert!(missing.is_empty(), "add these to the table in the README: {missing:?}");
+}
+
+#[test]
+fn the_book_has_each_page() {
+    let linked: Vec<_> = links(CONTENTS).iter().map(|link| Path::new("docs").join(link)).collect();
+    let missing: Vec<_> = pages().into_iter().filter(|page| !linked.contains(page)).collect();
+    assert!(missing.is_empty(), "add these to {CONTENTS}: {missing:?}");
+}
+
+#[test]
+fn each_rule_has_an_anchor_and_a_number_of_its_own() {
+    let is_number = |word: &&str| word.len() > 1 && word.chars().skip(1).all(|c| c.is_ascii_digit());
+    let mut numbers = BTreeSet::new();
+    for page in pages_of_protocol("docs/internals/protocol") {
+        for line in prose(&page).lines() {
+            let Some((before, bold)) = line.split_once("**") else { continue };
+            let Some(number) = bold.split_once(". ").map(|(word, _)| word).filter(is_number) else { continue };
+            assert_eq!(before, format!("<a id=\"{}\"></a>", number.to_lowercase()), "{}: {number}", page.display());
+            assert!(numbers.insert(number.to_owned()), "two rules have the number {number}");
+        }
+    }
+    assert!(numbers.len() > 100, "{numbers:?}");
 }
 
 #[test]
