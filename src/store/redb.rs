@@ -73,6 +73,8 @@ pub struct RedbStore {
     blocks: Option<SettledBlocks>,
     /// True if the database contains blocks of an old version, which still have to move into the blocks file.
     is_moving_blocks: bool,
+    /// True if the database may contain blocks besides the genesis.
+    has_blocks_in_database: bool,
     /// Progress of the background check that looks for damage in settled blocks.
     scrub: Scrub,
     /// The location of the write-ahead log and the blocks file.
@@ -154,9 +156,7 @@ impl RedbStore {
         let (settled, has_blocks_in_database) = database.run(StoreError::Unread, |open| {
             let snapshot = open.snapshot()?;
             let settled = snapshot.blocks_file_end()?;
-            let has_blocks =
-                !snapshot.has_only_genesis()? && snapshot.first_id(Stream::Chain, settled.height + 1)?.is_some();
-            Ok((settled, has_blocks))
+            Ok((settled, snapshot.first_id(Stream::Chain, settled.height + 1)?.is_some()))
         })?;
         let blocks =
             place.blocks().map(|place| SettledBlocks::open(&name, place, state.store, &settled)).transpose()?;
@@ -170,6 +170,7 @@ impl RedbStore {
             last_record: state.folded,
             state,
             is_moving_blocks: has_blocks_in_database && blocks.is_some(),
+            has_blocks_in_database: has_blocks_in_database || blocks.is_none(),
             blocks,
             scrub: Scrub::default(),
             place,
@@ -268,7 +269,10 @@ impl RedbStore {
         }
         let unfolded = UnfoldedSegments([self.frozen.as_deref(), Some(&self.current)]);
         let blocks = self.blocks.as_ref();
-        self.database.run(to_error, |open| action(&MergedView { unfolded, blocks, database: &open.snapshot()? }))
+        let has_blocks_in_database = self.has_blocks_in_database;
+        self.database.run(to_error, |open| {
+            action(&MergedView { unfolded, blocks, database: &open.snapshot()?, has_blocks_in_database })
+        })
     }
 
     /// Appends a write that has passed all checks.

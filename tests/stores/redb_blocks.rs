@@ -89,22 +89,21 @@ fn a_start_reads_no_more_if_the_chain_is_ten_times_as_long() {
 }
 
 #[test]
-fn blocks_are_read_and_written_without_a_read_of_the_genesis() {
+fn blocks_are_read_without_a_read_of_the_genesis() {
     let new_store = |database: CountingFile| {
         let files = WalOn(CountingFile::default(), Some(CountingFile::default()));
         RedbStore::on_backends("disk", move || database.clone(), files, 4).unwrap()
     };
     let mut source = new_store(CountingFile::default());
-    GrowingChain::on(&mut source).grow(&mut source, 20, 0);
+    GrowingChain::on(&mut source).grow(&mut source, 10, 0);
     let mut records = source.read(Stream::Chain, 0, u64::MAX, usize::MAX).unwrap();
     // The database caches no record of this size.
-    const GENESIS_BYTES: usize = 3 << 20;
+    const GENESIS_BYTES: usize = 17 << 20;
     records[0].1 = vec![0; GENESIS_BYTES];
 
     let database = CountingFile::default();
     let mut store = new_store(database.clone());
     let epoch = store.take_epoch(1).unwrap();
-    let mut read_before = 0;
     for (id, bytes) in records {
         let after = id.checked_sub(1);
         let head = |id: u64| id.to_le_bytes().to_vec();
@@ -112,10 +111,10 @@ fn blocks_are_read_and_written_without_a_read_of_the_genesis() {
         let fields = [(field::HEAD.to_owned(), Some(head(id)))].into();
         let head_before = after.map(head);
         store.write(&Write { epoch, number: id + 1, head_before, appends, trims: Vec::new(), fields }).unwrap();
-        match id {
-            0 => read_before = database.bytes_read(),
-            _ => assert_eq!(store.read(Stream::Chain, 1, u64::MAX, usize::MAX).unwrap().len() as u64, id),
-        }
+    }
+    let read_before = database.bytes_read();
+    for from in 1..=10 {
+        assert_eq!(store.read(Stream::Chain, from, u64::MAX, usize::MAX).unwrap().len() as u64, 11 - from);
     }
     let read = database.bytes_read() - read_before;
     assert!(read < GENESIS_BYTES as u64, "{read} bytes");

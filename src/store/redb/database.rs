@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use ::redb::{
     Builder, CompactionError, Database, DatabaseError, Durability, ReadOnlyTable, ReadTransaction, ReadableDatabase,
-    ReadableTable, ReadableTableMetadata as _, StorageError, TableDefinition, TableError,
+    ReadableTable, StorageError, TableDefinition, TableError,
 };
 
 use super::super::record::{self, BlocksFileEnd, Kind, WalState};
@@ -274,7 +274,11 @@ impl Snapshot<'_> {
         to: u64,
         mut each: impl FnMut(u64, &[u8]) -> bool,
     ) -> Result<(), StoreError> {
-        let Some(table) = self.table(table(stream))?.filter(|_| from <= to) else { return Ok(()) };
+        // Opening a table loads its root page. That of the chain has the genesis, which can have many megabytes.
+        if from > to {
+            return Ok(());
+        }
+        let Some(table) = self.table(table(stream))? else { return Ok(()) };
         for entry in table.range(from..=to).map_err(|error| self.failed(error))? {
             let (id, bytes) = entry.map_err(|error| self.failed(error))?;
             if !each(id.value(), bytes.value()) {
@@ -294,13 +298,6 @@ impl Snapshot<'_> {
         let Some(table) = self.table(table(stream))? else { return Ok(None) };
         let value = table.get(id).map_err(|error| self.failed(error))?;
         Ok(value.map(|bytes| bytes.value().to_vec()))
-    }
-
-    /// Returns true if the table of the chain has one record, which in a store is the genesis. This reads no page of
-    /// the table. Any search would load the genesis, which can have many megabytes.
-    pub(super) fn has_only_genesis(&self) -> Result<bool, StoreError> {
-        let Some(table) = self.table(table(Stream::Chain))? else { return Ok(false) };
-        Ok(table.len().map_err(|error| self.failed(error))? == 1)
     }
 
     /// Returns the first id of a stream that is at least `from`.

@@ -61,10 +61,9 @@ impl RedbStore {
     fn blocks_file(&mut self, segment: &Segment) -> Result<Option<BlocksFile>, StoreError> {
         let has_blocks = segment.records(Stream::Chain, 1, u64::MAX).next().is_some();
         let blocks = self.blocks.as_mut().filter(|_| has_blocks && !self.is_moving_blocks);
-        blocks
-            .filter(|blocks| blocks.has_file() || self.database.missing().is_none())
-            .map(SettledBlocks::file)
-            .transpose()
+        let blocks = blocks.filter(|blocks| blocks.has_file() || self.database.missing().is_none());
+        self.has_blocks_in_database |= has_blocks && blocks.is_none();
+        blocks.map(SettledBlocks::file).transpose()
     }
 
     /// Folds both halves of the log.

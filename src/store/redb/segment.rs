@@ -167,6 +167,8 @@ pub(super) struct MergedView<'a> {
     pub(super) unfolded: UnfoldedSegments<'a>,
     pub(super) blocks: Option<&'a SettledBlocks>,
     pub(super) database: &'a Snapshot<'a>,
+    /// False if the database has only the genesis, which a search for blocks would load in vain.
+    pub(super) has_blocks_in_database: bool,
 }
 
 impl MergedView<'_> {
@@ -218,12 +220,15 @@ impl MergedView<'_> {
         // The database contains the genesis, and perhaps blocks from an older program.
         Ok(in_database(from, 0, each)?
             && blocks.read(&settled, from, to, &mut *each)?
-            && (self.database.has_only_genesis()? || in_database(from.max(settled.height + 1), to, each)?))
+            && (!self.has_blocks_in_database || in_database(from.max(settled.height + 1), to, each)?))
     }
 
     fn last_folded_id(&self, stream: Stream) -> Result<Option<u64>, StoreError> {
-        if stream == Stream::Chain && self.blocks.is_some() && self.database.has_only_genesis()? {
-            return Ok(Some(self.database.blocks_file_end()?.height));
+        if stream == Stream::Chain
+            && !self.has_blocks_in_database
+            && let height @ 1.. = self.database.blocks_file_end()?.height
+        {
+            return Ok(Some(height));
         }
         self.database.last_id(stream)
     }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use ::redb::{ReadableTable as _, ReadableTableMetadata as _, StorageError, Table, TableError, WriteTransaction};
+use ::redb::{ReadableTable as _, StorageError, Table, TableError, WriteTransaction};
 
 use super::blocks_file::BlocksFile;
 use super::database::{FIELDS, WAL, failed, table};
@@ -116,12 +116,7 @@ impl<'a> Tables<'a> {
     /// Returns the height of the last block in the database.
     fn last_block(&mut self) -> Result<u64, StoreError> {
         let failed = self.failed();
-        let chain = self.stream(Stream::Chain);
-        // A search would load the genesis, which can have many megabytes.
-        if chain.len().map_err(&failed)? <= 1 {
-            return Ok(0);
-        }
-        let last = chain.last().map_err(failed)?;
+        let last = self.stream(Stream::Chain).last().map_err(failed)?;
         Ok(last.map_or(0, |(id, _)| id.value()))
     }
 
