@@ -156,9 +156,11 @@ mod tests {
     #[test]
     fn r15_entries_pay_a_request_with_their_accounts_and_a_sum_that_it_allows() {
         use LeastPaid::{All, Nothing, Something};
+        /// The payer, the payee and the amount of an entry.
+        type Paid = (&'static str, &'static str, u64);
         let account = |name: &str| name.parse::<AccountId>().unwrap();
         let named = ["promo@A", "ann@A"].map(|payer| (account(payer), account("shop@B")));
-        let table: [(&[(&str, &str, u64)], &[LeastPaid]); 8] = [
+        let table: [(&[Paid], &[LeastPaid]); 8] = [
             (&[("ann@A", "shop@B", 30)], &[All, Something, Nothing]),
             (&[("promo..A@C", "shop@B", 10), ("ann..A@C", "shop@B", 20)], &[All, Something, Nothing]),
             (&[("ann@A", "shop@B", 29)], &[Something, Nothing]),

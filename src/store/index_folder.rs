@@ -8,7 +8,6 @@ use std::cmp::Reverse;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -88,7 +87,7 @@ fn try_lock(folder: &Path) -> io::Result<Option<File>> {
 
 /// Deletes the folders that are not locked, except for the [`KEPT_MAX`] lasting ones that were written last.
 fn delete_unused(parent: &Path) {
-    let written = |folder: &Path| -> Option<SystemTime> { fs::metadata(folder.join("index")).ok()?.modified().ok() };
+    let written = |folder: &Path| fs::metadata(folder.join("index")).and_then(|file| file.modified()).ok();
     let mut folders: Vec<_> = fs::read_dir(parent).into_iter().flatten().flatten().map(|entry| entry.path()).collect();
     folders.sort_by_cached_key(|folder| Reverse(written(folder)));
     let mut kept = 0;
@@ -149,7 +148,8 @@ mod system {
     }
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use std::os::unix::fs::{PermissionsExt as _, symlink};
 

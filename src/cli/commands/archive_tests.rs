@@ -26,7 +26,7 @@ fn file() -> Vec<String> {
     ];
     for runs in blocks {
         let bank = replay.bank();
-        let block = Block::new(bank.height().next(), bank.tip(), bank.state(), runs).unwrap().into();
+        let block = Block::new(bank.height().next(), bank.tip(), bank.state(), runs).unwrap();
         replay.advance(&block).unwrap();
         lines.push(block_line(&block));
     }
