@@ -249,7 +249,11 @@ impl Withdraw {
     }
 }
 
+/// Lists the new files, and warns if their authority ends soon.
 fn report(made: &[Made], next: &str) -> Report {
+    if let Some(reminder) = made.first().and_then(|made| Identity::read(&made.file).ok()?.authority_reminder()) {
+        remark(reminder);
+    }
     let mut lines: Vec<String> =
         made.iter().map(|made| format!("{}  {}, until {}", made.file.display(), made.party, made.ends)).collect();
     lines.push(format!("{next}."));

@@ -48,9 +48,7 @@ fn shown(file: &Path) -> Result<(String, Value), String> {
         let human = format!("{}: authorities alone, for clients with a token", file.display());
         return Ok((human, json!({ "file": file, "party": null })));
     };
-    if let Some(reminder) = identity.reminder() {
-        remark(reminder);
-    }
+    identity.reminder().into_iter().chain(identity.authority_reminder()).for_each(remark);
     let ends = day(ends);
     let party = party.uri(identity.is_limited());
     let json = json!({ "file": file, "party": party, "ends": ends, "fingerprint": fingerprint.to_string() });

@@ -20,6 +20,9 @@ use crate::wire::wall_clock_ms;
 /// The time before the end of a certificate from which its owner is reminded to renew it.
 pub const RENEW_BEFORE: Duration = Duration::from_secs(60 * 24 * 3_600);
 
+/// Like [`RENEW_BEFORE`], for an authority. A new one takes three new files for each party.
+const REPLACE_AUTHORITY_BEFORE: Duration = Duration::from_secs(365 * 24 * 3_600);
+
 /// SHA-256 of a certificate, as openssl and browsers show it, or of a token: `sha256:` and 64 digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Fingerprint([u8; 32]);
@@ -94,6 +97,8 @@ pub(crate) struct OwnCertificate {
     pub(crate) fingerprint: Fingerprint,
     /// The first and the last second in which the certificate is valid, since 1970.
     pub(crate) dates: [u64; 2],
+    /// The last second in which its root authority is valid. Nodes do not check that, but OpenSSL does.
+    authority_end_s: Option<u64>,
 }
 
 impl OwnCertificate {
@@ -101,7 +106,7 @@ impl OwnCertificate {
     fn new(
         first: CertificateDer<'static>,
         key: PrivateKeyDer<'static>,
-        mut others: Vec<CertificateDer<'static>>,
+        others: Vec<CertificateDer<'static>>,
         authorities: &RootCertStore,
     ) -> Result<Self, String> {
         let party = Party::of(&first).map_err(|why| match others.iter().find_map(|other| Party::of(other).ok()) {
@@ -110,14 +115,16 @@ impl OwnCertificate {
         })?;
         let has_p521 = others.iter().any(|authority| is_on_p521(authority));
         // Remove root certificates, because parties that trust an authority have its certificate already.
-        others.retain(|authority| !is_self_signed(authority));
+        let (roots, others): (Vec<_>, Vec<_>) = others.into_iter().partition(is_self_signed);
         let dates = tls::dates(&first, &others, authorities).map_err(|why| match has_p521 {
             true => format!("the key of its authority is on the curve P-521, which is not supported; {KINDS_OF_KEYS}"),
             false => why,
         })?;
         let fingerprint = Fingerprint::of(&first);
         let is_limited = is_limited(&first);
-        Ok(Self { party, is_limited, chain: std::iter::once(first).chain(others).collect(), key, fingerprint, dates })
+        let authority_end_s = roots.iter().filter_map(|root| tls::end_of_authority(root, &first, &others)).max();
+        let chain = std::iter::once(first).chain(others).collect();
+        Ok(Self { party, is_limited, chain, key, fingerprint, dates, authority_end_s })
     }
 }
 
@@ -188,6 +195,7 @@ impl Identity {
         let new =
             OwnCertificate::new(certificate.clone(), own.key.clone_key(), intermediates, &self.authorities).ok()?;
         let is_successor = new.party == own.party && new.is_limited == own.is_limited && new.dates[1] >= own.dates[1];
+        let new = OwnCertificate { authority_end_s: own.authority_end_s, ..new };
         let renewed = Self { own: Some(Arc::new(new)), ..self.clone() };
         (is_successor && tls::dialling(&renewed).is_ok()).then_some(renewed)
     }
@@ -269,6 +277,20 @@ impl Identity {
             now if now + RENEW_BEFORE.as_secs() > *ends => Some(format!("{file} ends on {}; renew it", day(*ends))),
             _ => None,
         }
+    }
+
+    /// Returns a reminder for the operator if the authority that has signed the certificate ends within a year.
+    pub(crate) fn authority_reminder(&self) -> Option<String> {
+        let end_s = self.own()?.authority_end_s?;
+        let now = wall_clock_ms() / 1_000;
+        let verb = if now > end_s { "ended" } else { "ends" };
+        (now + REPLACE_AUTHORITY_BEFORE.as_secs() > end_s).then(|| {
+            format!(
+                "the authority {verb} on {}, after which curl and many tills reject the nodes; move to a new one with \
+                 paxbank certs renew --authority",
+                day(end_s)
+            )
+        })
     }
 
     pub(crate) fn token(&self) -> Option<&str> {

@@ -144,7 +144,8 @@ impl Credentials {
     /// Returns all problems of the files in words.
     pub fn trouble(&self) -> Option<String> {
         let unread = self.rights.as_ref().err().map(|why| format!("clients are not served: {why}"));
-        let all: Vec<String> = [unread, self.trouble.clone(), self.identity.reminder()].into_iter().flatten().collect();
+        let all = [unread, self.trouble.clone(), self.identity.reminder(), self.identity.authority_reminder()];
+        let all: Vec<String> = all.into_iter().flatten().collect();
         (!all.is_empty()).then(|| all.join("; "))
     }
 

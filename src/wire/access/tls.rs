@@ -127,6 +127,23 @@ fn key_error_text(error: Error) -> String {
     }
 }
 
+/// Returns the last second in which the certificate of a root authority is valid. Like [`dates`], it takes that from an
+/// error. `None` unless this authority has signed `certificate`.
+pub(super) fn end_of_authority(
+    authority: &CertificateDer<'_>,
+    certificate: &CertificateDer<'_>,
+    intermediates: &[CertificateDer<'_>],
+) -> Option<u64> {
+    let mut alone = RootCertStore::empty();
+    alone.add(authority.clone()).ok()?;
+    dates(certificate, intermediates, &alone).ok()?;
+    let far_future = UnixTime::since_unix_epoch(Duration::from_secs(u64::MAX / 2));
+    match Verifier::new(&Arc::new(alone)).ok()?.clients.verify_client_cert(authority, &[], far_future) {
+        Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => Some(not_after.as_secs()),
+        _ => None,
+    }
+}
+
 /// Returns the first and the last second in which a certificate is valid, if one of these authorities has signed it.
 /// The library does not expose these dates, but its errors contain them. So this verifies the certificate at a time far
 /// in the past, and at one far in the future.
