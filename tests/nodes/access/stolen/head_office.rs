@@ -49,9 +49,9 @@ async fn d5_a_renewal_names_the_shops_that_it_misses_and_sends_none_back() {
 
     // The new key never goes to the box. A certificate is newer only if it ends in a later second.
     office.ok(&renew("north", "[\"north\"]")).await;
-    office
-        .until(&format!("{}; paxbank doctor | grep 'north.*for another key'", renew("north --same-key", "[\"north\"]")))
-        .await;
+    office.ok("second=$(date +%s); until [ $(date +%s) -gt $second ]; do sleep 0.1; done").await;
+    office.ok(&renew("north --same-key", "[\"north\"]")).await;
+    office.until("paxbank doctor | grep 'north.*for another key'").await;
     office.run_shop("north", "box.toml").await;
     let at = &office.nodes["north"].client_address;
     let fingerprint =
