@@ -9,10 +9,27 @@ use super::cause::Deadline;
 use super::details::Details;
 use super::level::{LEVEL_FIRST, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_UNIT};
 use super::past::{Described, Past};
-use super::payment_parts::LeastPaid;
 use super::request::Request;
 use super::split::Price;
 use crate::types::{AccountId, Amount};
+
+/// The smallest share of its amount for which a request is approved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LeastPaid {
+    All,
+    Something,
+    Nothing,
+}
+
+impl LeastPaid {
+    pub(crate) fn of(price: Price, manner: Manner, details: &Details) -> Self {
+        match price {
+            Price::Fixed if !manner.pays_part => Self::All,
+            Price::FillTo | Price::All if details.until_ms.is_none() => Self::Nothing,
+            _ => Self::Something,
+        }
+    }
+}
 
 /// The decision about a leg that lacks money. By default, its site waits for the money until the deadline.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

@@ -9,27 +9,9 @@
 use super::details::Details;
 use super::entry::{Action, Operation};
 use super::extras::Extras;
-use super::leg::Manner;
-use super::split::{PaymentPart, Price, refund_part_id};
+pub(crate) use super::leg::LeastPaid;
+use super::split::{PaymentPart, refund_part_id};
 use crate::types::{AccountId, Amount, Seq, TransferId, sum};
-
-/// The smallest share of its amount for which a request is approved.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LeastPaid {
-    All,
-    Something,
-    Nothing,
-}
-
-impl LeastPaid {
-    pub(crate) fn of(price: Price, manner: Manner, details: &Details) -> Self {
-        match price {
-            Price::Fixed if !manner.pays_part => Self::All,
-            Price::FillTo | Price::All if details.until_ms.is_none() => Self::Nothing,
-            _ => Self::Something,
-        }
-    }
-}
 
 /// Returns true if entries pay a request for `amount` that names these pairs of a payer and a payee (R10, R15). Any site of
 /// a payer may have paid. Callers compare the details, because an id and a reference have different rules for them.
