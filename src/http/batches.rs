@@ -18,6 +18,7 @@ use super::key_readings::{KeyReadings, KeyUse};
 use super::new_payment::{NewPayment, Sendable, key_conflict, sendable};
 use super::payments::{asked, json_response, outcome_of_receipt, status_of};
 use super::pool::Borrowed;
+use super::short_bodies::BatchPayment;
 use super::units::{check_unambiguous, check_units};
 use super::waiting::WaitParams;
 use crate::client::json::{OutcomeCode, OutcomeJson, ReasonJson};
@@ -32,7 +33,7 @@ use crate::wire::client::{DESCRIBED_MAX, TRANSFERS_MAX};
 pub(super) struct NewPayments {
     /// The payments, which are decided in this order: up to 8,192, or 2,048 if any has a reference, a note, a refund or
     /// a hold.
-    #[schema(value_type = Vec<NewPayment>, min_items = 1, max_items = 8192)]
+    #[schema(value_type = Vec<BatchPayment>, min_items = 1, max_items = 8192)]
     transfers: Vec<Object<NewPayment>>,
     /// Make either all payments or none: with up to 1,000 payers in all, of one node. Each payment can spend money that
     /// the payments before it have brought.

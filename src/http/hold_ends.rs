@@ -13,6 +13,7 @@ use super::key::{AnyKey, Key, checked_reference};
 use super::new_payment::NewPayment;
 use super::payments::{pay, send, status_of};
 use super::pool::Borrowed;
+use super::short_bodies::Release;
 use super::waiting::{SettleParams, TimeoutParams, WaitParams};
 use crate::client::json::{self, OutcomeJson};
 use crate::client::keys::reference_for;
@@ -133,10 +134,10 @@ pub(super) async fn replace_hold(
 #[schema(as = Ends)]
 pub(super) struct HoldAccounts {
     /// The account whose money is held. Of a hold over a list, that list or any one of its accounts.
-    #[schema(nullable = false)]
+    #[schema(required, nullable = false)]
     from: Option<ShortList>,
     /// The payee.
-    #[schema(nullable = false)]
+    #[schema(required, nullable = false)]
     to: Option<ShortName>,
     /// The site of the hold, which is then the only one that is asked [default: the site is searched].
     #[serde(default)]
@@ -154,7 +155,7 @@ pub(super) struct HoldAccounts {
 #[utoipa::path(
     tag = "holds",
     params(("id" = TransferId, Path, description = "The id of the hold."), TimeoutParams, AnyKey),
-    request_body = HoldAccounts,
+    request_body = Release,
     responses(
         (status = 200, description = "The hold has ended.", body = OutcomeJson),
         (status = 409, description = "The hold does not exist, or has already ended.", body = OutcomeJson),

@@ -41,6 +41,7 @@ mod refunds;
 mod report;
 mod schedules;
 mod server;
+mod short_bodies;
 mod states;
 mod tables;
 mod till;

@@ -27,7 +27,7 @@ pub(super) fn given_flag<'de, D: Deserializer<'de>>(deserializer: D) -> Result<O
 pub(super) struct NewPayment {
     /// The account that pays. Up to 8 accounts of one unit, with one home or one site `at`, pay in their order: each
     /// what it has, until the price is paid. The answer has the `parts`.
-    #[schema(nullable = false)]
+    #[schema(required, nullable = false)]
     pub(super) from: Option<ShortList>,
     /// The site that pays, out of its part of the account [default: the account's home]. With a reference, the
     /// account's home pays, and another site only while that node cannot decide. Retry such a payment at the
@@ -35,7 +35,7 @@ pub(super) struct NewPayment {
     #[serde(default)]
     pub(super) at: Option<NodeId>,
     /// The payee. A refund of a payment with several payers has their list, and goes to the last one first.
-    #[schema(nullable = false)]
+    #[schema(required, nullable = false)]
     pub(super) to: Option<ShortList>,
     /// The site at which the payee gets the money, for a top-up or a refund [default: the payee's home]. Name the
     /// site that pays: the payee can spend the money there at once, even while it is cut off.

@@ -10,11 +10,12 @@ use utoipa::openapi::{InfoBuilder, Object, OpenApi, RefOr, Required, Schema};
 use utoipa_actix_web::AppExt as _;
 
 use super::answer::{Failed, Problem};
+use super::hold_ends::HoldAccounts;
 use super::till::TillHeader;
 
 /// Schemas that no handler names.
 #[derive(utoipa::OpenApi)]
-#[openapi(components(schemas(Failed)))]
+#[openapi(components(schemas(Failed, HoldAccounts)))]
 struct Rest;
 
 /// Parameters that a route got after its first release, by its path. Generated clients take parameters by their

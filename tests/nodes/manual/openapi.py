@@ -27,6 +27,8 @@ IN_WORDS = [
 def allows(schema: Any, value: Any) -> bool:
     if "$ref" in schema:
         return allows(API["components"]["schemas"][schema["$ref"].rsplit("/", 1)[1]], value)
+    if "anyOf" in schema:
+        return any(allows(one, value) for one in schema["anyOf"])
     if "oneOf" in schema:
         return sum(allows(one, value) for one in schema["oneOf"]) == 1
     kinds = schema["type"] if isinstance(schema["type"], list) else [schema["type"]]
