@@ -274,7 +274,8 @@ async fn an_opening_is_asked_for_until_it_is_settled_under_one_id() {
     let mut bank = Bank::new().await;
     let mut tries = 0;
     let home = bank.start("A", move |call| {
-        let CallBody::Open { account, id, .. } = &call.ask else { panic!("an opening is expected, not {call:?}") };
+        // The command also asks for the end of the new account, and does without it.
+        let CallBody::Open { account, id, .. } = &call.ask else { return vec![failed(FailureCode::BadCall)] };
         assert_eq!(id.to_string(), ID);
         tries += 1;
         match (account.name(), tries) {
