@@ -52,7 +52,6 @@ fi
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
 # The same cases each time: a rare one fails for whoever looks for it, and not for a change that has nothing to do with it.
 export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
-export SIM_SEEDS=${SIM_SEEDS:-20}
 if [ $# -gt 0 ]; then
     exec tests/scripts/suite.sh "$@"
 fi

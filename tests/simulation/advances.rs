@@ -247,7 +247,7 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn advances_stay_within_their_limit_and_are_repaid_under_all_faults() {
-    let (mut seeds, mut counts) = (crate::seeds(90), Counts::default());
+    let (mut seeds, mut counts) = (crate::seeds(180), Counts::default());
     // A run takes about three times as long as one of the other campaigns.
     seeds.truncate(seeds.len().div_ceil(3));
     crate::campaign("advances_", &seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));

@@ -79,17 +79,15 @@ fn seeds(default: u64) -> Vec<u64> {
     }
 }
 
-/// The size of the campaigns in `.ci/run`.
-const SEEDS_OF_CI: u64 = 250;
-
 /// Returns true if a campaign has at least `least` runs, so that it must have met all its situations.
 ///
 /// # Panics
 ///
-/// Panics if the campaign has too few runs in `.ci/run`, because its assertions would be off unnoticed.
+/// Panics if the campaign has too few runs by default, because its assertions would be off unnoticed.
 fn has_enough_runs(runs: &[u64], least: usize) -> bool {
     let is_enough = runs.len() >= least;
-    assert!(is_enough || (seeds(0).len() as u64) < SEEDS_OF_CI, "CI has only {} of {least} runs", runs.len());
+    let is_size_chosen = ["SIM_SEED", "SIM_SEEDS"].iter().any(|variable| std::env::var_os(variable).is_some());
+    assert!(is_enough || is_size_chosen, "the campaign has only {} of {least} runs", runs.len());
     is_enough
 }
 

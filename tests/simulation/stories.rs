@@ -258,7 +258,7 @@ async fn run(seed: u64) -> (Counts, u64) {
 
 #[test]
 fn all_ways_of_asking_tell_the_same_story() {
-    let (mut seeds, mut counts) = (crate::seeds(100), Counts::default());
+    let (mut seeds, mut counts) = (crate::seeds(250), Counts::default());
     // A run takes about five times as long as one of the other campaigns.
     seeds.truncate(seeds.len().div_ceil(5));
     crate::campaign("the_same_story", &seeds, |seed| simulate(run(seed)).0, |run| counts.merge(&run));

@@ -194,7 +194,7 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn no_customer_gains_or_loses_by_lost_cards_and_refunds_at_any_shop() {
-    let (mut seeds, mut counts) = (crate::seeds(100), Counts::default());
+    let (mut seeds, mut counts) = (crate::seeds(250), Counts::default());
     seeds.truncate(seeds.len().div_ceil(10));
     crate::campaign("lost_cards", &seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
     for what in ["forwarded sums", "debts paid by successors", "refunds at other shops"] {

@@ -304,11 +304,11 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn plans_and_sweeps_are_exact_through_changes_lost_stores_and_a_limited_shop() {
-    let (mut seeds, mut counts) = (crate::seeds(100), Counts::default());
+    let (mut seeds, mut counts) = (crate::seeds(250), Counts::default());
     seeds.truncate(seeds.len().div_ceil(10));
     crate::campaign("plans_and_sweeps", &seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
     for what in EPISODES {
         println!("{what}: {} in {} runs", counts.get(what), seeds.len());
-        assert!(seeds.len() < 20 || counts.get(what) > 0, "no {what}");
+        assert!(!crate::has_enough_runs(&seeds, 20) || counts.get(what) > 0, "no {what}");
     }
 }
