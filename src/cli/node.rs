@@ -27,7 +27,7 @@ use tracing::{Level, info, warn};
 use self::flags::LogFormat;
 pub(super) use self::flags::NodeFlags;
 use self::http::Served;
-pub(super) use self::sockets::{listen, local_address};
+pub(super) use self::sockets::listen;
 use self::start::start;
 pub(super) use self::store_advice::cannot_start;
 use self::supervisor::{KeepAlive, Supervisor};

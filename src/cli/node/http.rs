@@ -19,7 +19,7 @@ mod served {
     use tracing::info;
 
     use super::{Access, CommandFailure, NodeFlags, PathBuf, Server, SocketAddr};
-    use crate::cli::node::{listen, local_address};
+    use crate::cli::node::sockets::{listen, local_address};
     use crate::http::{Front, Http};
     use crate::node::demo::Demo;
 
