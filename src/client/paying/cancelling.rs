@@ -375,20 +375,15 @@ pub(in crate::client) fn is_same_request(asked: &Action, made: &Action) -> bool 
         // The site chooses the payee of a new end or refill.
         (_, Action::Transfer { amount: Amount::ZERO, .. }) if *asked == change_of_schedule(asked.account()) => true,
         (Action::Transfer { .. }, Action::Transfer { .. }) | (Action::Hold { .. }, Action::Hold { .. }) => {
-            pays_action(asked, made, LeastPaid::All)
+            let (from, to, amount) = made.parts();
+            let entry = PaymentPart::new(from, to, amount);
+            let (from, to, amount) = asked.parts();
+            pays(&[entry], [(from, to)], amount, LeastPaid::All)
         }
         (Action::Set { state, .. }, Action::Set { state: other, .. }) => state == other,
         (Action::Open { .. }, Action::Open { .. }) => true,
         _ => false,
     }
-}
-
-/// Like [`pays`], for one entry and a request of one payer.
-pub(in crate::client) fn pays_action(asked: &Action, made: &Action, least: LeastPaid) -> bool {
-    let (from, to, amount) = made.parts();
-    let entry = PaymentPart::new(from, to, amount);
-    let (from, to, amount) = asked.parts();
-    pays(&[entry], [(from, to)], amount, least)
 }
 
 pub(in crate::client) fn has_expired(receipt: &Receipt) -> bool {

@@ -21,10 +21,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::survey::{Ability, Survey};
-use crate::client::paying::cancelling::{is_same_request, pays_action};
+use crate::client::paying::cancelling::is_same_request;
 use crate::client::{Client, ClientError, Outcome, Receipt, moment_after};
-use crate::ledger::payment_parts::LeastPaid;
-use crate::ledger::{Action, Found, Verdict};
+use crate::ledger::payment_parts::{LeastPaid, pays};
+use crate::ledger::{Action, Found, PaymentPart, Verdict};
 use crate::types::{AccountId, TransferId};
 
 /// The kinds of requests that more than one site could decide.
@@ -108,7 +108,10 @@ impl SiteRequest {
         let receipt = Receipt::from(Outcome::Approved(approval)).for_request(found.id).by(found.from);
         let refunded = found.refunded.filter(|sum| sum.units() > 0);
         let receipt = Receipt { refunded, lacks_refunds: found.refunded.is_none(), ..receipt };
-        if self.may_pay_less && pays_action(&self.action, &found.action(), LeastPaid::Nothing) {
+        // Each payer of a list has a request of its own, while `action` names the first one.
+        let (_, to, amount) = self.action.parts();
+        let entry = PaymentPart::new(found.from, found.to, found.amount);
+        if self.may_pay_less && pays(&[entry], [(self.named, to)], amount, LeastPaid::Nothing) {
             return Some(Ok(Receipt { paid: Some(found.amount), ..receipt }));
         }
         Some(if is_same_request(&self.action, &found.action()) {
