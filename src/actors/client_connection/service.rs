@@ -52,7 +52,7 @@ pub struct ClientPorts {
     pub(crate) propose: Recipient<ProposeChange>,
     pub add_unit: Recipient<AddUnit>,
     pub use_level: Recipient<UseLevel>,
-    /// The [facts](Self::facts) about the bank, under their released name.
+    /// The facts about the bank, under their released name.
     pub ordinary: BankFacts,
     /// The Ledger, which knows the nodes of the bank.
     pub members: Recipient<ReadMembers>,
