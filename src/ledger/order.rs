@@ -74,7 +74,7 @@ pub enum Order {
     },
 }
 
-/// What a node knows about repeated approvals besides their time (R19).
+/// Further facts about repeated approvals, besides their time (R19).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct RepetitionFacts {
     /// True if the payment was a refill.

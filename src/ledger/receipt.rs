@@ -1,4 +1,4 @@
-//! What a site tells a till besides its decision: the accounts of an order, and the state of a hold (Q6, Q7).
+//! The facts that a site adds to its decision for a till: the accounts of an order, and the state of a hold (Q6, Q7).
 
 use serde::{Deserialize, Serialize};
 

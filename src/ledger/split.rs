@@ -117,7 +117,7 @@ pub struct Split {
     /// The payers and then the payees, if the leg has asked for them (Q6).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accounts: Vec<ReceiptAccount>,
-    /// What the payers that a refund names can still get back, if it is refused as too large.
+    /// The amount that the named payers can still get back, if a refund is refused as too large.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refund_left: Option<Amount>,
     /// True if `refunded` may be too small, because the index could not be read.

@@ -11,7 +11,7 @@ use super::{Lookup, Till};
 use crate::client::{Details, OneLeg, OrderError, Referred};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId, sum};
 
-/// What the client must remember of a refund's plan.
+/// The part of a refund's plan that the client must remember.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Planned {
     /// The short form, if the amount is what seemed to be left. Another refund may have outdated that.

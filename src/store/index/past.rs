@@ -66,7 +66,7 @@ pub(crate) struct EndedHold {
     pub(crate) until_ms: u64,
 }
 
-/// What the rows of its payer say about the end of a hold.
+/// The end of a hold, as the rows of its payer show it.
 #[derive(Default)]
 pub(crate) struct HoldRows {
     /// The state, unless one of the `doubtful` blocks has a charge. `None` if the rows were too many.

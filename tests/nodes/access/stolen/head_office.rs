@@ -1,4 +1,4 @@
-//! What head office is told about its own slips: a limit of 0, a mistyped name, a renewal that reaches no box.
+//! Warnings for head office about its own slips: a limit of 0, a mistyped name, a renewal that reaches no box.
 
 use super::Office;
 
