@@ -15,14 +15,14 @@ use super::body::{Body, Object};
 use super::clients::HttpCaller;
 use super::key::{AnyKey, Key, checked_reference};
 use super::key_readings::{KeyReadings, KeyUse};
-use super::new_payment::{NewPayment, Sendable, key_conflict, sendable};
+use super::new_payment::{NewPayment, key_conflict, unsendable};
 use super::payments::{asked, json_response, outcome_of_receipt, status_of};
 use super::pool::Borrowed;
 use super::short_bodies::BatchPayment;
 use super::units::{check_unambiguous, check_units};
 use super::waiting::WaitParams;
 use crate::client::json::{OutcomeCode, OutcomeJson, ReasonJson};
-use crate::client::{CheckedLeg, Client, Delivery, OrderError};
+use crate::client::{CheckedLeg, Client, Delivery, OneLeg, OrderError};
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{Cause, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, Wait};
 use crate::wire::client::{DESCRIBED_MAX, TRANSFERS_MAX};
@@ -34,7 +34,7 @@ pub(super) struct NewPayments {
     /// The payments, which are decided in this order: up to 8,192, or 2,048 if any has a reference, a note, a refund or
     /// a hold.
     #[schema(value_type = Vec<BatchPayment>, min_items = 1, max_items = 8192)]
-    transfers: Vec<Object<NewPayment>>,
+    transfers: Vec<Object<Box<NewPayment>>>,
     /// Make either all payments or none: with up to 1,000 payers in all, of one node. Each payment can spend money that
     /// the payments before it have brought.
     #[serde(default)]
@@ -48,7 +48,8 @@ pub(super) struct NewPayments {
     reference: Option<String>,
 }
 
-/// Outcomes are large, and are moved several times.
+/// Payments and outcomes are large, and are moved several times.
+type Payments = Vec<Box<NewPayment>>;
 type Outcomes = Vec<Box<OutcomeJson>>;
 
 /// The outcome of each payment.
@@ -90,13 +91,13 @@ pub(super) async fn make_transfers(
     transfers.iter_mut().for_each(|new| new.alone = alone.then_some(true).or(new.alone));
     let reference = checked_reference(reference.as_deref())?.map(|text| Key::Reference(text.into()));
     let readings = KeyReadings::new(&request, Key::of_any_age(&request)?)?;
-    check_unambiguous(&caller, transfers.iter().filter_map(NewPayment::units)).await?;
+    check_unambiguous(&caller, transfers.iter().filter_map(|new| new.units())).await?;
     let is_described = |new: &NewPayment| {
         new.reference.is_some() || new.note.is_some() || new.refund_of.or(new.from_hold).is_some() || new.of.is_some()
     };
     let limit = match together {
         true => TOGETHER_MAX,
-        false if transfers.iter().any(is_described) => DESCRIBED_MAX,
+        false if transfers.iter().any(|new| is_described(new)) => DESCRIBED_MAX,
         false => TRANSFERS_MAX,
     };
     if transfers.is_empty() || transfers.len() > limit {
@@ -105,7 +106,7 @@ pub(super) async fn make_transfers(
             transfers.len()
         )));
     }
-    if let Some(index) = transfers.iter().position(NewPayment::is_too_long) {
+    if let Some(index) = transfers.iter().position(|new| new.is_too_long()) {
         let limit =
             format!("a reference has up to {REFERENCE_BYTES_MAX} characters, and a note up to {NOTE_BYTES_MAX}");
         return Err(Problem::usage(format!("transfers[{index}]: {limit}; nothing is paid")));
@@ -134,66 +135,82 @@ enum ListResult<T> {
     KeyUsed(Outcomes),
 }
 
-/// Checks the payments of a list. Returns each leg that can be sent, and the outcome of each that cannot.
+/// The outcomes of payments that are not sent. Inserted at their positions in turn, they complete the other outcomes.
+#[derive(Default)]
+struct Unsent(Vec<(usize, Box<OutcomeJson>)>);
+
+impl Unsent {
+    fn complete(self, mut others: Outcomes) -> Outcomes {
+        self.0.into_iter().for_each(|(position, outcome)| others.insert(position, outcome));
+        others
+    }
+}
+
+/// The payments of a list as legs.
+struct ListedLegs {
+    legs: Vec<OneLeg>,
+    /// The units that payments name, each with the position of its leg.
+    units: Vec<(String, usize)>,
+    unsent: Unsent,
+}
+
+impl ListedLegs {
+    fn new(transfers: Payments, key: Option<&Key>, client: &Client) -> Self {
+        let mut list = Self { legs: Vec::with_capacity(transfers.len()), units: Vec::new(), unsent: Unsent::default() };
+        for (position, mut new) in transfers.into_iter().enumerate() {
+            match new.take_leg(key.map(|key| key.at(position as u64)).as_ref(), client) {
+                Ok(leg) => {
+                    list.legs.push(leg);
+                    list.units.extend(new.unit.take().map(|unit| (unit, list.legs.len() - 1)));
+                }
+                Err(outcome) => list.unsent.0.push((position, outcome)),
+            }
+        }
+        list
+    }
+}
+
+/// Checks the payments of a list. Returns the legs that can be sent, and the outcomes of the others.
 ///
 /// The last of the `keys` names the payments.
 async fn check_all(
     client: &Client,
-    transfers: Vec<NewPayment>,
+    transfers: Payments,
     keys: &[Key],
     delivery: Delivery,
-) -> Result<ListResult<Vec<Sendable<CheckedLeg>>>, Problem> {
-    let mut legs = Vec::with_capacity(transfers.len());
-    let mut rejected = Vec::new();
-    let mut units = Vec::new();
-    for (mut new, index) in transfers.into_iter().zip(0..) {
-        let unit = new.unit.take();
-        match new.into_leg(keys.last().map(|key| key.at(index)).as_ref(), client) {
-            Ok(leg) => {
-                units.extend(unit.map(|unit| (unit, legs.len())));
-                legs.push(leg);
-            }
-            Err(outcome) => rejected.push((legs.len() + rejected.len(), outcome)),
-        }
-    }
+) -> Result<ListResult<(Vec<CheckedLeg>, Unsent)>, Problem> {
+    let ListedLegs { mut legs, units, unsent } = ListedLegs::new(transfers, keys.last(), client);
     let texts: Vec<_> = keys.iter().map(Key::text).collect();
     let are_keys_valid = client.expand_batch(&mut legs, &texts, delivery.left()).await;
     let units: Vec<_> = units.iter().map(|(unit, position)| (unit.as_str(), &legs[*position])).collect();
     check_units(client, &units).await?;
     if !are_keys_valid {
-        let mut outcomes: Vec<_> = legs.iter().map(|leg| key_conflict(leg, client)).collect();
-        rejected.into_iter().for_each(|(position, outcome)| outcomes.insert(position, outcome));
-        return Ok(ListResult::KeyUsed(outcomes));
+        return Ok(ListResult::KeyUsed(unsent.complete(legs.iter().map(|leg| key_conflict(leg, client)).collect())));
     }
     let checked = client.check_legs(&legs, delivery.together, delivery.left()).await;
-    let checked = checked.into_iter().zip(&legs).map(|(checked, leg)| sendable(leg, checked, client));
-    let mut checked: Vec<_> = checked.collect::<Result<_, _>>()?;
-    rejected.into_iter().for_each(|(position, outcome)| checked.insert(position, Err(outcome)));
-    Ok(ListResult::Done(checked))
+    let failed = checked.errors.into_iter().map(|(at, error)| Ok((at, unsendable(&legs[at], error, client)?)));
+    let unsent = failed.chain(unsent.0.into_iter().map(Ok)).collect::<Result<_, Problem>>()?;
+    Ok(ListResult::Done((checked.sendable, Unsent(unsent))))
 }
 
 async fn pay(
     client: Borrowed,
-    transfers: Vec<NewPayment>,
+    transfers: Payments,
     keys: Vec<Key>,
     together: bool,
     (wait, within): (Wait, Duration),
 ) -> Result<ListResult<Outcomes>, Problem> {
     let delivery = Delivery::new(wait, within).together(together);
-    let checked = match check_all(&client, transfers, &keys, delivery).await? {
+    let (legs, unsent) = match check_all(&client, transfers, &keys, delivery).await? {
         ListResult::Done(checked) => checked,
         ListResult::KeyUsed(conflicts) => return Ok(ListResult::KeyUsed(conflicts)),
     };
-    // From here on, `checked` has only the positions: `Ok(())` for each leg in `legs`, and the outcome of each other
-    // one.
-    let mut legs = Vec::with_capacity(checked.len());
-    let checked: Vec<_> = checked.into_iter().map(|leg| leg.map(|leg| legs.push(leg))).collect();
     let not_sent = |leg: &CheckedLeg, code: &str, why: String| {
         let outcome = OutcomeJson::without_entry(leg.id(), OutcomeCode::NotSent, ReasonJson::new(code, Some(why)));
         Box::new(outcome.asked(&leg.action(), Some(&leg.payment.details)).of_leg(leg))
     };
     let objection = match together {
-        true if legs.len() < checked.len() => Some("another payment of the same group cannot be sent".to_owned()),
+        true if !unsent.0.is_empty() => Some("another payment of the same group cannot be sent".to_owned()),
         true => client.check_group(&legs, delivery.left()).await.err().as_ref().map(OrderError::to_string),
         false => None,
     };
@@ -213,8 +230,5 @@ async fn pay(
             });
         }
     }
-    for (position, rejected) in checked.into_iter().enumerate() {
-        rejected.unwrap_or_else(|outcome| outcomes.insert(position, outcome));
-    }
-    Ok(ListResult::Done(outcomes))
+    Ok(ListResult::Done(unsent.complete(outcomes)))
 }

@@ -127,9 +127,10 @@ pub(super) async fn make_hold(
     caller: HttpCaller,
     request: &HttpRequest,
     SettleParams { wait, within_ms }: SettleParams,
-    mut payment: NewPayment,
+    payment: NewPayment,
     HoldTerms { key, until_ms, instead_of }: HoldTerms,
 ) -> Result<HttpResponse, Problem> {
+    let mut payment = Box::new(payment);
     let until = Instant::now() + within_ms.left(request);
     #[expect(
         clippy::cast_possible_truncation,
@@ -143,7 +144,7 @@ pub(super) async fn make_hold(
     let hold = move |client: Borrowed| async move {
         let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Hold, within_ms.0).await?;
         let unit = payment.unit.take();
-        let mut hold = match payment.into_leg(key.as_ref(), &client) {
+        let mut hold = match payment.take_leg(key.as_ref(), &client) {
             Ok(leg) => OneLeg { is_hold: true, instead_of, ..leg },
             Err(outcome) => return Ok(outcome),
         };

@@ -44,7 +44,7 @@ impl KeyReadings {
     pub(super) async fn choose(
         self,
         client: &Client,
-        payments: &[NewPayment],
+        payments: &[Box<NewPayment>],
         key_use: KeyUse,
         within: Duration,
     ) -> Result<Option<Key>, Problem> {
@@ -56,7 +56,7 @@ impl KeyReadings {
         let mut legs = Vec::new();
         for (new, index) in payments.iter().zip(0..).filter(|(new, _)| is_named_by_key(new)).take(RECORDING_LEGS) {
             let key = if key_use == KeyUse::Batch { other.at(index) } else { other.clone() };
-            let leg = new.clone().into_leg(Some(&key), client).ok();
+            let leg = new.clone().take_leg(Some(&key), client).ok();
             legs.extend(leg.map(|leg| OneLeg { is_hold: key_use == KeyUse::Hold, ..leg }));
         }
         Ok(if client.knows_any(legs, within).await? { Some(other) } else { self.present })

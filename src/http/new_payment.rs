@@ -93,10 +93,11 @@ pub(super) struct NewPayment {
     pub(super) open: bool,
 }
 
-impl<'de> Deserialize<'de> for NewPayment {
+/// A payment is large, and would be copied by each step of the parser.
+impl<'de> Deserialize<'de> for Box<NewPayment> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         // The derived function, which `remote` makes an inherent one.
-        let payment = Self::deserialize(deserializer)?;
+        let payment = NewPayment::deserialize(deserializer).map(Box::new)?;
         let is_short = payment.is_short();
         if payment.of.is_some() && (!is_short || payment.refund_of.or(payment.from_hold).is_some()) {
             return Err(de::Error::custom("`of` replaces `from`, `to` and `refund_of`, and excludes `from_hold`"));
@@ -131,43 +132,50 @@ impl NewPayment {
         texts.into_iter().any(|(text, most)| text.as_ref().is_some_and(|text| text.chars().count() > most))
     }
 
-    /// Joins the body and the header Idempotency-Key. The reference of the body comes first.
-    pub(super) fn into_leg(self, key: Option<&Key>, client: &Client) -> Sendable<OneLeg> {
-        let amount = self.units().map(|units| units.amount);
+    /// Joins the body and the header Idempotency-Key, and leaves the body without its texts and accounts.
+    pub(super) fn take_leg(&mut self, key: Option<&Key>, client: &Client) -> Sendable<OneLeg> {
+        if matches!((key, self.id), (Some(Key::Id(key)), Some(id)) if id != *key) {
+            // The payment may already have been made under either of the two ids.
+            let why = "`id` and the header Idempotency-Key name two payments, and nothing was sent; send one of them, and keep it \
+                       through retries";
+            return Err(unsent(&self.take_leg(None, client)?, client, (OutcomeCode::NotSent, "key"), why.to_owned()));
+        }
+        // The reference of the body comes first.
+        let reference = self.reference.take().filter(|text| !text.trim().is_empty());
+        let (id, reference) = match key {
+            Some(Key::Id(key)) => (Some(*key), reference.or_else(|| self.of.is_some().then(|| key.to_string()))),
+            Some(Key::Reference(key)) => (self.id, reference.or_else(|| Some(key.clone()))),
+            None => (self.id, reference),
+        };
+        let texts = Details::new(&reference.unwrap_or_default(), &self.note.take().unwrap_or_default(), None);
+        let (reference, note, fault) = match texts {
+            Ok(texts) => (texts.reference, texts.note, None),
+            Err(error) => (None, None, Some(Box::new(error.into()))),
+        };
         let price = match self.fill_to {
             Some(_) => Price::FillTo,
             None if self.all => Price::All,
             None => Price::Fixed,
         };
-        let Self { at: site, to_at: payee_site, id, refund_of, from_hold, open: opens_payee, .. } = self;
-        let key_id = self.of.as_deref().and_then(key::id);
-        let is_short_refund = self.of.is_some();
-        let mut leg = match (self.from, self.to) {
-            (Some(from), Some(to)) => OneLeg::new(from.0, to.0, amount.unwrap_or(Amount::new(u64::MAX))),
-            _ => OneLeg::short(self.of, amount),
-        };
-        leg.lookup.iter_mut().for_each(|lookup| lookup.key_id = key_id);
+        let Self { at: site, to_at: payee_site, refund_of, from_hold, open: opens_payee, .. } = *self;
         let manner = Manner { pays_part: self.up_to, is_alone: self.alone == Some(true) };
         let declines_alone = self.alone == Some(false);
-        let details = Details { refund_of, from_hold, ..Details::default() };
-        leg = OneLeg { id, site, payee_site, price, manner, details, opens_payee, declines_alone, ..leg };
-        let mut reference = self.reference.filter(|text| !text.trim().is_empty());
-        match key {
-            Some(Key::Id(key)) if id.is_some_and(|id| id != *key) => {
-                // The payment may already have been made under either of the two ids.
-                let why = "`id` and the header Idempotency-Key name two payments, and nothing was sent; send one of them, and keep it \
-                           through retries";
-                return Err(unsent(&leg, client, (OutcomeCode::NotSent, "key"), why.to_owned()));
-            }
-            Some(Key::Id(key)) => {
-                leg.id = Some(*key);
-                reference = reference.or_else(|| is_short_refund.then(|| key.to_string()));
-            }
-            Some(Key::Reference(key)) => reference = reference.or(Some(key.clone())),
-            None => {}
+        let details = Details { reference, note, refund_of, from_hold, ..Details::default() };
+        let parties = self.take_parties();
+        Ok(OneLeg { id, site, payee_site, price, manner, details, fault, opens_payee, declines_alone, ..parties })
+    }
+
+    /// Returns a leg with the amount, and with the accounts or their source.
+    #[inline]
+    fn take_parties(&mut self) -> OneLeg {
+        let amount = self.units().map(|units| units.amount);
+        if let (Some(from), Some(to)) = (self.from.take(), self.to.take()) {
+            return OneLeg::new(from.0, to.0, amount.unwrap_or(Amount::new(u64::MAX)));
         }
-        leg.add_texts(Details::new(&reference.unwrap_or_default(), &self.note.unwrap_or_default(), None));
-        Ok(leg)
+        let key_id = self.of.as_deref().and_then(key::id);
+        let mut leg = OneLeg::short(self.of.take(), amount);
+        leg.lookup.iter_mut().for_each(|lookup| lookup.key_id = key_id);
+        leg
     }
 }
 
@@ -205,22 +213,25 @@ pub(super) fn sendable(
     checked: Result<CheckedLeg, OrderError>,
     client: &Client,
 ) -> Result<Sendable<CheckedLeg>, Problem> {
-    let (code, error) = match checked {
-        Ok(checked) => return Ok(Ok(checked)),
-        Err(error @ (OrderError::Client(_) | OrderError::NotAllHeard(_))) => return Err(error.into()),
-        Err(error @ (OrderError::Name(_) | OrderError::NoReference)) => return Err(error.into()),
-        Err(error @ OrderError::UnknownPayment(_)) => ((OutcomeCode::Refused, "unknown_payment"), error),
-        Err(error @ OrderError::RefundedElsewhere(..)) => ((OutcomeCode::Refused, "conflict"), error),
-        Err(error @ OrderError::HiddenPayers) => ((OutcomeCode::NotSent, "hidden_payers"), error),
-        Err(error @ OrderError::UnknownHold) => ((OutcomeCode::Refused, "not_held"), error),
-        Err(error @ (OrderError::SeveralPayments(_) | OrderError::SeveralHolds)) => {
-            ((OutcomeCode::NotSent, "several"), error)
+    checked.map(Ok).or_else(|error| unsendable(leg, error, client).map(Err))
+}
+
+/// Like [`sendable`], for a check that has failed.
+pub(super) fn unsendable(leg: &OneLeg, error: OrderError, client: &Client) -> Result<Box<OutcomeJson>, Problem> {
+    let code = match &error {
+        OrderError::Client(_) | OrderError::NotAllHeard(_) | OrderError::Name(_) | OrderError::NoReference => {
+            return Err(error.into());
         }
-        Err(error @ OrderError::Site(_)) => ((OutcomeCode::Refused, "at"), error),
-        Err(error @ OrderError::NoSite) => ((OutcomeCode::NotSent, "at"), error),
-        Err(error @ OrderError::Details(_)) => ((OutcomeCode::Refused, "details"), error),
-        Err(error @ OrderError::Excluded(_)) if leg.manner.pays_part => ((OutcomeCode::Refused, "details"), error),
-        Err(error) => ((OutcomeCode::NotSent, "details"), error),
+        OrderError::UnknownPayment(_) => (OutcomeCode::Refused, "unknown_payment"),
+        OrderError::RefundedElsewhere(..) => (OutcomeCode::Refused, "conflict"),
+        OrderError::HiddenPayers => (OutcomeCode::NotSent, "hidden_payers"),
+        OrderError::UnknownHold => (OutcomeCode::Refused, "not_held"),
+        OrderError::SeveralPayments(_) | OrderError::SeveralHolds => (OutcomeCode::NotSent, "several"),
+        OrderError::Site(_) => (OutcomeCode::Refused, "at"),
+        OrderError::NoSite => (OutcomeCode::NotSent, "at"),
+        OrderError::Details(_) => (OutcomeCode::Refused, "details"),
+        OrderError::Excluded(_) if leg.manner.pays_part => (OutcomeCode::Refused, "details"),
+        _ => (OutcomeCode::NotSent, "details"),
     };
     let mut outcome = unsent(leg, client, code, error.to_string());
     match (error, &mut outcome.reason) {
@@ -228,7 +239,7 @@ pub(super) fn sendable(
         (OrderError::UnknownPayment(sites), Some(reason)) => reason.not_heard = Some(sites),
         _ => {}
     }
-    Ok(Err(outcome))
+    Ok(outcome)
 }
 
 /// Returns the outcome of a leg that is not sent.

@@ -72,9 +72,9 @@ pub(super) async fn pay(
     let is_sale = id.or(refund_of).or(from_hold).is_none() && payment.of.is_none() && !matches!(key, Some(Key::Id(_)));
     let readings = KeyReadings::new(request, key)?;
     let pay = move |client: Borrowed| async move {
-        let key = readings.choose(&client, std::slice::from_ref(&*payment), KeyUse::Payment, within).await?;
+        let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Payment, within).await?;
         let unit = payment.unit.take();
-        let outcome = match payment.into_leg(key.as_ref(), &client) {
+        let outcome = match payment.take_leg(key.as_ref(), &client) {
             Ok(ref mut leg) => match complete(&client, leg, key.as_ref(), unit.as_deref(), within).await? {
                 Ok(()) => send(&client, leg, wait.into(), until).await?,
                 Err(outcome) => outcome,
@@ -162,16 +162,16 @@ pub(super) fn outcome_of_receipt(
     result: &Result<Receipt, ClientError>,
 ) -> Result<Box<OutcomeJson>, ClientError> {
     let payer = result.as_ref().ok().and_then(|receipt| receipt.payer);
-    let mut outcome = Box::new(match result {
-        Ok(receipt) if wait == Wait::Local => OutcomeJson::of(id, receipt, action.account()),
-        Ok(receipt) => OutcomeJson::of(id, receipt, action.account()).waited_for(wait),
+    let mut outcome = match result {
+        Ok(receipt) => OutcomeJson::boxed(id, receipt, action.account()),
         Err(error @ ClientError::Conflict(_)) => {
             let has_reference = details.is_some_and(|details| details.reference.is_some());
             let reason = ReasonJson::new(error.code(), Some(conflict(id, &action, has_reference)));
-            OutcomeJson::without_entry(id, OutcomeCode::Refused, reason)
+            OutcomeJson::without_entry(id, OutcomeCode::Refused, reason).into()
         }
-        Err(error) => too_early(id, error.clone())?,
-    });
+        Err(error) => too_early(id, error.clone())?.into(),
+    };
+    outcome.note_wait(wait);
     outcome.add_request((&action, details), payer);
     Ok(outcome)
 }

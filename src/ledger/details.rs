@@ -275,11 +275,11 @@ impl Details {
 /// are the same, and so are hyphens that look like a minus sign. UUIDs and ULIDs are in small letters, because
 /// databases and languages write both.
 pub fn canonical(reference: &str) -> Cow<'_, str> {
-    let reference = reference.trim();
     // The fast path. The loop has no branch, so the processor checks many bytes at once.
-    if reference.bytes().fold(true, |is_plain, byte| is_plain & byte.is_ascii() & !byte.is_ascii_uppercase()) {
+    if reference.bytes().fold(true, |is_plain, byte| is_plain & byte.is_ascii_graphic() & !byte.is_ascii_uppercase()) {
         return reference.into();
     }
+    let reference = reference.trim();
     if reference.is_ascii() {
         let digits = reference.bytes().filter(u8::is_ascii_hexdigit).count();
         let is_uuid = digits == 32 && reference.bytes().all(|byte| byte.is_ascii_hexdigit() || b"-{}".contains(&byte));

@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, VecDeque, vec_deque};
 use std::ops::Range;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -30,13 +31,13 @@ pub struct Extras {
     times: VecDeque<(u32, u64)>,
     /// Number of entries that `times` covers.
     timed: usize,
-    /// Sorted by seq, with each entry once.
-    details: VecDeque<(Seq, Details)>,
+    /// Sorted by seq, with each entry once. The log, its records and the block share the details of an entry.
+    details: VecDeque<(Seq, Arc<Details>)>,
 }
 
 /// The stored and sent form. Each time is the difference to the one before it.
 #[derive(Deserialize)]
-struct StoredExtras(Vec<(u32, u64)>, Vec<(Seq, Details)>);
+struct StoredExtras(Vec<(u32, u64)>, Vec<(Seq, Arc<Details>)>);
 
 impl From<StoredExtras> for Extras {
     fn from(StoredExtras(times, details): StoredExtras) -> Self {
@@ -85,7 +86,7 @@ impl Extras {
 
     /// Returns the details of an entry.
     pub fn details(&self, seq: Seq) -> Option<&Details> {
-        self.details.get(self.count_before(seq)).filter(|(own, _)| *own == seq).map(|(_, details)| details)
+        self.details.get(self.count_before(seq)).filter(|(own, _)| *own == seq).map(|(_, details)| &**details)
     }
 
     /// Counts the entries with details before `seq`.
@@ -101,7 +102,7 @@ impl Extras {
         }
     }
 
-    fn details_in(&self, seqs: Range<Seq>) -> vec_deque::Iter<'_, (Seq, Details)> {
+    fn details_in(&self, seqs: Range<Seq>) -> vec_deque::Iter<'_, (Seq, Arc<Details>)> {
         self.details.range(self.count_before(seqs.start)..self.count_before(seqs.end))
     }
 
@@ -128,7 +129,7 @@ impl Extras {
 
     /// Returns all entries with details.
     pub fn all_details(&self) -> impl Iterator<Item = (Seq, &Details)> {
-        self.details.iter().map(|(seq, details)| (*seq, details))
+        self.details.iter().map(|(seq, details)| (*seq, &**details))
     }
 
     /// Adds a time for `count` entries that follow `before` others.
@@ -157,12 +158,17 @@ impl Extras {
 
     /// Adds the details of an entry.
     pub fn put(&mut self, seq: Seq, details: Details) {
+        self.put_shared(seq, details.into());
+    }
+
+    /// Like [`Extras::put`], without a copy.
+    pub(crate) fn put_shared(&mut self, seq: Seq, details: Arc<Details>) {
         if !details.is_empty() {
             self.insert(seq, details);
         }
     }
 
-    fn insert(&mut self, seq: Seq, details: Details) {
+    fn insert(&mut self, seq: Seq, details: Arc<Details>) {
         let position = self.count_before(seq);
         match self.details.get_mut(position) {
             None => self.details.push_back((seq, details)),
@@ -279,7 +285,7 @@ impl Extras {
         // A peer may send any number.
         let Some(end) = first.0.checked_add(count as u64) else { return false };
         let seqs = first..Seq(end);
-        let is_whole = |(seq, details): &(Seq, Details)| {
+        let is_whole = |(seq, details): &(Seq, Arc<Details>)| {
             let together = u64::from(details.together);
             together <= TOGETHER_MAX as u64 && seq.0.saturating_add(together) <= end
         };
@@ -300,7 +306,7 @@ impl Extras {
         })?;
         let details = from.rows(6, |from| {
             from.row(2)?;
-            Some((Seq(from.number()?), Details::read(from)?))
+            Some((Seq(from.number()?), Details::read(from)?.into()))
         })?;
         Some(StoredExtras(times, details).into())
     }

@@ -73,7 +73,8 @@ fn non_canonical_extras_and_those_of_other_entries_do_not_fit() {
         assert!(!extras(wrong).fits(Seq(1), 3), "{wrong:?}");
     }
     assert!(!extras(&[(3, 5)]).fits(Seq(u64::MAX - 1), 3), "the last of them have no numbers");
-    let with_details = |seq, details| Extras { details: [(Seq(seq), details)].into(), ..Extras::default() };
+    let with_details =
+        |seq, details: Details| Extras { details: [(Seq(seq), details.into())].into(), ..Extras::default() };
     assert!(with_details(3, note("x")).fits(Seq(1), 3));
     for wrong in [with_details(4, note("x")), with_details(1, Details::default())] {
         assert!(!wrong.fits(Seq(1), 3), "{wrong:?}");

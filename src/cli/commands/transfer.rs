@@ -336,7 +336,8 @@ fn finished_for(
         let home = if is_home { format!("node {}: ", from.home()) } else { String::new() };
         CommandFailure { message: home + &failure.message, ..failure }
     })?;
-    let mut outcome = json::OutcomeJson::of(id, receipt, from).waited_for(wait);
+    let mut outcome = json::OutcomeJson::of(id, receipt, from);
+    outcome.note_wait(wait);
     let mut text = sentence(&outcome);
     if receipt.hold_state != Some(HoldState::Open) {
         text.push_str(&held_text(&outcome));

@@ -1,6 +1,7 @@
 //! Checks the legs of an order before any is sent. Most checks need only the leg. Holds and lists of payers also need
 //! facts from the bank.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
@@ -9,6 +10,24 @@ use super::leg::{CheckedLeg, OneLeg, OrderError};
 use crate::client::Client;
 use crate::ledger::exclusions::REPLACED_HOLD_AMONG_LEGS;
 use crate::ledger::extras::TOGETHER_MAX;
+
+/// The legs of an order after their checks.
+pub(crate) struct CheckedLegs {
+    pub(crate) sendable: Vec<CheckedLeg>,
+    /// The errors of the other legs, by their positions in the order.
+    pub(crate) errors: BTreeMap<usize, OrderError>,
+}
+
+impl CheckedLegs {
+    fn new(results: impl ExactSizeIterator<Item = Result<CheckedLeg, OrderError>>) -> Self {
+        let mut legs = Self { sendable: Vec::with_capacity(results.len()), errors: BTreeMap::new() };
+        results.for_each(|result| match result {
+            Ok(leg) => legs.sendable.push(leg),
+            Err(error) => drop(legs.errors.insert(legs.sendable.len() + legs.errors.len(), error)),
+        });
+        legs
+    }
+}
 
 impl Client {
     /// Checks a leg that is an order of its own.
@@ -31,12 +50,7 @@ impl Client {
     }
 
     /// Checks the legs of a batch or a group.
-    pub(crate) async fn check_legs(
-        &self,
-        legs: &[OneLeg],
-        together: bool,
-        within: Duration,
-    ) -> Vec<Result<CheckedLeg, OrderError>> {
+    pub(crate) async fn check_legs(&self, legs: &[OneLeg], together: bool, within: Duration) -> CheckedLegs {
         let is_group_alone = together && legs.iter().any(|leg| leg.manner.is_alone);
         let check = |leg: &OneLeg| match leg {
             OneLeg { instead_of: Some(_), .. } => Err(OrderError::Excluded(REPLACED_HOLD_AMONG_LEGS.to_string())),
@@ -47,6 +61,9 @@ impl Client {
             }
             _ => leg.check(|payer| self.new_id_for(payer)),
         };
+        if !legs.iter().any(needs_bank) {
+            return CheckedLegs::new(legs.iter().map(check));
+        }
         let mut checked: Vec<_> = legs.iter().map(check).collect();
         let incomplete = legs.iter().zip(&mut checked).filter(|(leg, _)| needs_bank(leg));
         let completions = incomplete.map(|(leg, result)| async move {
@@ -55,7 +72,7 @@ impl Client {
             }
         });
         join_all(completions.collect::<Vec<_>>()).await;
-        checked
+        CheckedLegs::new(checked.into_iter())
     }
 
     /// Adds what only the bank knows: the default end of a hold, and in a group the site of the hold that a leg ends.

@@ -176,19 +176,21 @@ impl OneLeg {
         let others = others.collect::<Result<_, SiteError>>()?;
         let id = self.id.unwrap_or_else(|| new_id(first_payer));
         let kind = reference_kind(self.is_hold, details, *amount);
-        let payment = Payment::new(id, first_payer, first_payee, *amount).with(details.clone().naming(kind));
+        let details = details.clone().naming(kind);
         Ok(CheckedLeg {
+            payment: Payment { id, from: first_payer, to: first_payee, amount: *amount, details },
             others,
             price,
             manner,
             instead_of: *instead_of,
+            is_record: false,
             is_pinned: self.knows_hold,
             names_site: site.is_some(),
+            old_payers: None,
             opens_payee: self.opens_payee,
             is_top_up: self.opens_payee || self.payee_site.is_some(),
             is_id_given: self.id.is_some(),
             planned: self.planned.clone(),
-            ..payment.into()
         })
     }
 

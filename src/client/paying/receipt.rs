@@ -98,11 +98,9 @@ pub struct Receipt {
 
 impl Receipt {
     /// Returns a receipt without details of the approved payment.
+    #[inline]
     pub(crate) fn new(outcome: Outcome, cause: Option<Cause>) -> Self {
-        let id = match cause {
-            Some(Cause::PaidBefore(id)) => Some(id),
-            _ => None,
-        };
+        let id = earlier_id(cause.as_ref());
         Self {
             outcome,
             cause,
@@ -139,28 +137,32 @@ impl Receipt {
         }
     }
 
-    /// Returns a receipt with the facts that a site has added to its decision.
-    pub(super) fn with_facts(outcome: Outcome, cause: Option<Cause>, facts: Split) -> Self {
-        let receipt = Self::new(outcome, cause);
-        Self {
-            accounts: facts.accounts,
-            refund_left: facts.refund_left,
-            may_be_charged: facts.is_held == Some(false),
-            lacks_refunds: receipt.lacks_refunds || facts.lacks_refunds,
-            payer: facts.used_by,
-            parts: facts.parts,
-            out_of_reach: facts.out_of_reach,
-            balance: facts.balance,
-            payee_balance: facts.payee_balance,
-            balances: facts.balances,
-            hold_state: facts.is_held.map(|is_held| if is_held { HoldState::Open } else { HoldState::Ended }),
-            refunded: facts.refunded,
-            left_behind: facts.left_behind,
-            not_heard: facts.not_heard,
-            obstacle: facts.obstacle,
-            waiting: facts.waiting,
-            ..receipt
-        }
+    /// Records the decision of a site in a receipt that has none yet.
+    pub(super) fn set_decision(&mut self, outcome: Outcome, cause: Option<Cause>) {
+        self.id = earlier_id(cause.as_ref());
+        self.lacks_refunds = self.id.is_some();
+        self.outcome = outcome;
+        self.cause = cause;
+    }
+
+    /// Records the facts that a site has added to its decision.
+    pub(super) fn add_facts(&mut self, facts: Split) {
+        self.accounts = facts.accounts;
+        self.refund_left = facts.refund_left;
+        self.may_be_charged = facts.is_held == Some(false);
+        self.lacks_refunds |= facts.lacks_refunds;
+        self.payer = facts.used_by;
+        self.parts = facts.parts;
+        self.out_of_reach = facts.out_of_reach;
+        self.balance = facts.balance;
+        self.payee_balance = facts.payee_balance;
+        self.balances = facts.balances;
+        self.hold_state = facts.is_held.map(|is_held| if is_held { HoldState::Open } else { HoldState::Ended });
+        self.refunded = facts.refunded;
+        self.left_behind = facts.left_behind;
+        self.not_heard = facts.not_heard;
+        self.obstacle = facts.obstacle;
+        self.waiting = facts.waiting;
     }
 
     /// Adds the requested id, unless the receipt is about an earlier payment or nothing was approved.
@@ -257,6 +259,11 @@ impl Receipt {
             Outcome::Approved(_) | Outcome::Unknown(_) => None,
         }
     }
+}
+
+/// Returns the id of the earlier payment that has used the reference.
+fn earlier_id(cause: Option<&Cause>) -> Option<TransferId> {
+    if let Some(Cause::PaidBefore(id)) = cause { Some(*id) } else { None }
 }
 
 impl From<Outcome> for Receipt {

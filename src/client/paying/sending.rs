@@ -16,6 +16,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::{Instant, timeout};
 
 use super::cancelling::has_expired;
+use super::checking::CheckedLegs;
 use super::delivery::Delivery;
 use super::keys::reference_for;
 use super::leg::{CheckedLeg, OneLeg, OrderError};
@@ -82,8 +83,8 @@ impl Legs for ManyLegs {
         if key.is_some() || client.may_expand(&legs) {
             is_key_valid = client.expand_batch(legs.to_mut(), key.as_slice(), delivery.left()).await;
         }
-        let legs = client.check_legs(&legs, *together, delivery.left()).await;
-        let legs: Vec<_> = legs.into_iter().collect::<Result<_, _>>()?;
+        let CheckedLegs { sendable: legs, errors } = client.check_legs(&legs, *together, delivery.left()).await;
+        errors.into_values().next().map_or(Ok(()), Err)?;
         if !is_key_valid {
             return Ok(legs.iter().map(|leg| Err(ClientError::Conflict(leg.id()))).collect());
         }

@@ -32,9 +32,9 @@ use crate::wire::client::{CLIENT_PROTOCOL_NEWEST, FailureCode, KEEPS_DEADLINES};
 pub(crate) use orders::AccountRequest;
 pub(in crate::client) use orders::{Cancelling, ClientOrder, LegRequest, Terms};
 
-/// The state of a request that is not decided yet.
+/// The state of a request.
 #[derive(Clone, Copy, Default)]
-struct OpenRequest {
+struct RequestState {
     /// True if the home may have received the request. Without a decision, its outcome is then unknown.
     sent: bool,
     /// True if the home has rejected an attempt because it was not ready. It has not processed that attempt.
@@ -42,6 +42,10 @@ struct OpenRequest {
     /// True if the home may have decided the request, because an answer is missing or was not final. Unlike `sent`,
     /// this is not set by the answer `Busy`, which says that nothing was decided.
     undecided: bool,
+    /// True if the receipt has an approval, whose settlement is not known yet.
+    is_unsettled: bool,
+    /// True if the result is final.
+    is_done: bool,
 }
 
 /// Message for a home that is not ready.
@@ -69,11 +73,9 @@ struct RequestQueue<'a, T> {
     is_enforced: bool,
     /// Indexes of the requests to send, in their order.
     waiting: VecDeque<usize>,
-    /// The state of each request, until it has a result.
-    open: Vec<OpenRequest>,
-    /// The receipts of open requests that are approved, and whose settlement is not known yet.
-    unsettled: BTreeMap<usize, Receipt>,
-    results: Vec<Option<Result<Receipt, ClientError>>>,
+    states: Vec<RequestState>,
+    /// The result of each request, with an unknown outcome at first. Receipts are large, so they are filled in here.
+    results: Vec<Result<Receipt, ClientError>>,
     /// Maximum number of requests in the next call. It is halved to isolate a request that makes the home reject a
     /// whole call, and doubles after any other call.
     per_call: usize,
@@ -156,9 +158,8 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             // Normally set when a call is sent. With a deadline of zero, the client would stop before that call.
             is_enforced: wants_enforcement && deadline.is_zero(),
             waiting: (0..orders.len()).collect(),
-            open: vec![OpenRequest::default(); orders.len()],
-            unsettled: BTreeMap::new(),
-            results: orders.iter().map(|_| None).collect(),
+            states: vec![RequestState::default(); orders.len()],
+            results: orders.iter().map(|order| Ok(Receipt::new(unknown(order.id(), deadline, None), None))).collect(),
             per_call: usize::MAX,
             resume: began,
             delays: None,
@@ -187,10 +188,8 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     /// Drops requests that must not be sent after the deadline. Requests that a home may have received stay, because a
     /// home that enforces the deadline can still report its decision.
     fn drop_late(&mut self) {
-        let open = &self.open;
-        let unsettled = &self.unsettled;
         let is_too_late = self.is_too_late();
-        self.waiting.retain(|index| (open[*index].sent || is_too_late) && !unsettled.contains_key(index));
+        self.waiting.retain(|index| (self.states[*index].sent || is_too_late) && !self.states[*index].is_unsettled);
     }
 
     /// Has the requests decided, and returns their results.
@@ -315,7 +314,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         let wait = self.wait;
         let until = self.until;
         let is_enforced = self.is_enforced;
-        let are_approved = chunk.iter().all(|index| self.unsettled.contains_key(index));
+        let are_approved = chunk.iter().all(|index| self.states[*index].is_unsettled);
         let client = self.client;
         let version = connection.protocol_version();
         async move {
@@ -333,7 +332,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
 
     /// Processes the result of one call.
     fn handle_batch(&mut self, chunk: Vec<usize>, batch: BatchResult) {
-        let BatchResult { answers, sent, error } = batch;
+        let BatchResult { mut answers, sent, error } = batch;
         // The home's rejection of the whole call, if sending the same call again cannot help.
         let final_failure = error.as_ref().filter(|error| match &***error {
             NodeError::Failed { failure, .. } => !failure.code.may_be_retried(),
@@ -347,7 +346,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         self.per_call = if must_split { chunk.len() / 2 } else { self.per_call.saturating_mul(2) };
         let mut to_retry = Vec::new();
         let mut retry_reason = None;
-        for (index, answer) in chunk.into_iter().zip(answers) {
+        for (index, answer) in chunk.into_iter().zip(&mut answers) {
             match (answer, final_failure) {
                 (Some(answer), _) => match self.handle_answer(index, answer) {
                     Ok(()) => continue,
@@ -356,13 +355,13 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 // The request is retried in a smaller call.
                 (None, Some(_)) if must_split => {}
                 // The rejection of this call is final only if no earlier call may have delivered the request.
-                (None, Some(error)) if !self.open[index].sent => {
-                    self.set_result(index, Err(ClientError::of(error.clone())));
+                (None, Some(error)) if !self.states[index].sent => {
+                    self.fail(index, ClientError::of(error.clone()));
                     continue;
                 }
                 (None, _) => {
-                    self.open[index].sent |= sent;
-                    self.open[index].undecided |= sent;
+                    self.states[index].sent |= sent;
+                    self.states[index].undecided |= sent;
                 }
             }
             to_retry.push(index);
@@ -382,43 +381,31 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     }
 
     /// Processes one answer. Returns an error with the reason if the answer is not a decision.
-    fn handle_answer(&mut self, index: usize, home_answer: HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
-        let HomeAnswer { answer, cause, paid, split } = home_answer;
-        let split = split.map(|split| *split).unwrap_or_default();
+    fn handle_answer(&mut self, index: usize, home_answer: &mut HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
         let id = self.orders[index].id();
-        // An heir may not know yet that it has taken over the accounts, and then it decides nothing (R18). If the home
-        // itself names another node, the account is a remote part, and only the home of the whole account can change
-        // its state.
-        let answer = match answer {
-            Answer::Refused(Reason::NotHome { .. }) if self.client.directory.serving_node(self.home) != self.home => {
-                Answer::NotReady
-            }
-            answer => answer,
-        };
-        let awaits_block = self.wait == Wait::Settled && matches!(answer, Answer::Approved(_));
-        let result = match answer {
+        let outcome = match &home_answer.answer {
             Answer::Approved(approval) => {
                 self.record_height(approval.height.unwrap_or_default());
                 // If a part at another site has already used the order's reference, the entry is that site's.
-                let origin =
-                    split.used_by.map_or(approval.origin, |part| self.client.directory.serving_node(part.home()));
-                Ok(Outcome::Approved(Approval { origin, ..approval }))
+                let used_by = home_answer.split.as_ref().and_then(|split| split.used_by);
+                let origin = used_by.map_or(approval.origin, |part| self.client.directory.serving_node(part.home()));
+                Ok(Outcome::Approved(Approval { origin, ..*approval }))
             }
-            Answer::NotReady => {
-                // The home has no pending request with this id: neither before it is ready, nor after it has stopped
-                // using its store.
-                self.open[index].turned_away = true;
-                self.needs_clock_check = true;
-                return Err((FailureCode::NotReady, NOT_READY));
+            Answer::NotReady => return self.turn_away(index),
+            // An heir may not know yet that it has taken over the accounts, and then it decides nothing (R18). If the
+            // home itself names another node, the account is a remote part, and only the home of the whole account can
+            // change its state.
+            Answer::Refused(Reason::NotHome { .. }) if self.client.directory.serving_node(self.home) != self.home => {
+                return self.turn_away(index);
             }
             Answer::Refused(reason) => {
                 if let Reason::InsufficientFunds { height, .. }
                 | Reason::UnknownAccount { height, .. }
-                | Reason::AccountExists { height, .. } = &reason
+                | Reason::AccountExists { height, .. } = reason
                 {
                     self.record_height(*height);
                 }
-                Ok(Outcome::Refused(reason))
+                Ok(Outcome::Refused(reason.clone()))
             }
             Answer::Conflict => Err(ClientError::Conflict(id)),
             Answer::Expired => self.handle_expired(index, id),
@@ -426,7 +413,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 return self.keep_for_retry(index, FailureCode::Busy, "it is overloaded, nothing is decided");
             }
             Answer::Pending => {
-                self.open[index].undecided = true;
+                self.states[index].undecided = true;
                 return self.keep_for_retry(
                     index,
                     FailureCode::TimedOut,
@@ -434,27 +421,46 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 );
             }
         };
-        let result = result.map(|outcome| match self.unsettled.remove(&index) {
-            // The first answer has the amounts.
-            Some(first) => Receipt { outcome, ..first },
-            None => Receipt { paid, ..Receipt::with_facts(outcome, cause, split) },
-        });
-        match result {
-            // The caller waits for the block. Keep the approval in case the deadline comes first, and ask again.
-            Ok(receipt @ Receipt { outcome: Outcome::Approved(Approval { height: None, .. }), .. }) if awaits_block => {
-                self.open[index] = OpenRequest { sent: true, undecided: true, turned_away: false };
-                self.unsettled.insert(index, receipt);
-                return Err((FailureCode::TimedOut, "it is approved, and not settled yet"));
-            }
-            result => self.set_result(index, result),
+        match outcome {
+            Ok(outcome) => self.record_outcome(index, outcome, home_answer),
+            Err(error) => self.fail(index, error),
+        }
+        // The caller waits for the block. Keep the approval in case the deadline comes first, and ask again.
+        if self.wait == Wait::Settled && matches!(home_answer.answer, Answer::Approved(Approval { height: None, .. })) {
+            self.states[index] = RequestState { sent: true, undecided: true, is_unsettled: true, ..Default::default() };
+            return Err((FailureCode::TimedOut, "it is approved, and not settled yet"));
         }
         Ok(())
+    }
+
+    /// Writes an outcome into its receipt, with the facts of the home's answer.
+    fn record_outcome(&mut self, index: usize, outcome: Outcome, home_answer: &mut HomeAnswer) {
+        let Ok(receipt) = &mut self.results[index] else { return };
+        self.states[index].is_done = true;
+        // The first answer has the amounts.
+        if self.states[index].is_unsettled {
+            receipt.outcome = outcome;
+            return;
+        }
+        receipt.set_decision(outcome, home_answer.cause.take());
+        receipt.paid = home_answer.paid;
+        if let Some(split) = home_answer.split.take() {
+            receipt.add_facts(*split);
+        }
+    }
+
+    /// Records that the home has no pending request with this id, and asks to retry. It has none before it is ready, and
+    /// none after it has stopped using its store.
+    fn turn_away(&mut self, index: usize) -> Result<(), (FailureCode, &'static str)> {
+        self.states[index].turned_away = true;
+        self.needs_clock_check = true;
+        Err((FailureCode::NotReady, NOT_READY))
     }
 
     /// Returns the result of an order whose id is older than the memory of its home.
     fn handle_expired(&mut self, index: usize, id: TransferId) -> Result<Outcome, ClientError> {
         // This client sent the id for the first time, and no earlier attempt can have been decided.
-        if !self.open[index].undecided && self.client.directory.clocks.is_first(id) {
+        if !self.states[index].undecided && self.client.directory.clocks.is_first(id) {
             self.client.directory.clocks.record_rejection(self.home);
             self.needs_clock_check = true;
             let why = format!(
@@ -463,8 +469,10 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             );
             return Err(self.not_ready(&why));
         }
-        let approved = self.unsettled.get(&index).map(|receipt| receipt.outcome.clone());
-        Ok(approved.unwrap_or(Outcome::Unknown(Unknown { id, why: Why::Expired })))
+        Ok(match &self.results[index] {
+            Ok(approved) if self.states[index].is_unsettled => approved.outcome.clone(),
+            _ => Outcome::Unknown(Unknown { id, why: Why::Expired }),
+        })
     }
 
     /// Records that the home has received the request, and returns the error with which `handle_answer` asks to retry.
@@ -474,12 +482,13 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         code: FailureCode,
         why: &'static str,
     ) -> Result<(), (FailureCode, &'static str)> {
-        self.open[index].sent = true;
+        self.states[index].sent = true;
         Err((code, why))
     }
 
-    fn set_result(&mut self, index: usize, result: Result<Receipt, ClientError>) {
-        self.results[index] = Some(result);
+    fn fail(&mut self, index: usize, error: ClientError) {
+        self.states[index].is_done = true;
+        self.results[index] = Err(error);
     }
 
     fn pause(&mut self) {
@@ -500,36 +509,35 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
 
     /// Returns all results, in the order of the requests.
     fn finish(&mut self) -> Vec<Result<Receipt, ClientError>> {
-        let results = std::mem::take(&mut self.results).into_iter().enumerate();
-        let mut results: Vec<_> =
-            results.map(|(index, result)| result.unwrap_or_else(|| self.best_known(index))).collect();
-        for (result, order) in results.iter_mut().zip(self.orders) {
+        let mut results = std::mem::take(&mut self.results);
+        for ((result, state), order) in results.iter_mut().zip(&self.states).zip(self.orders) {
+            if !state.is_done && !state.is_unsettled {
+                *result = self.best_known(order.id(), *state).map(Receipt::from);
+            }
             result.iter_mut().for_each(|receipt| receipt.add_id(order.id()));
         }
         results
     }
 
     /// Returns the best known result of a request that is not decided.
-    fn best_known(&mut self, index: usize) -> Result<Receipt, ClientError> {
-        let OpenRequest { sent, turned_away, .. } = self.open[index];
-        match self.unsettled.remove(&index) {
-            Some(receipt) => Ok(receipt),
-            None if sent => {
-                let why = Why::Deadline { within: self.deadline, last: self.last_error.clone() };
-                Ok(Outcome::Unknown(Unknown { id: self.orders[index].id(), why }).into())
-            }
-            // The home accepted nothing before it became unreachable, so the outcome is certain.
-            None if turned_away => {
-                Err(self.not_ready(&format!("{NOT_READY}; its status shows why, try again once it is ready")))
-            }
-            None => {
-                let error = self.last_error.clone().unwrap_or_else(|| Arc::new(NodeError::Silent { node: self.home }));
-                Err(match ClientError::of(error.clone()) {
-                    // The request was never sent, for example because the home was busy with others.
-                    ClientError::Late(_) | ClientError::Failed(_) => ClientError::NotReady(error),
-                    error => error,
-                })
-            }
+    fn best_known(&self, id: TransferId, state: RequestState) -> Result<Outcome, ClientError> {
+        if state.sent {
+            return Ok(unknown(id, self.deadline, self.last_error.clone()));
         }
+        // The home accepted nothing before it became unreachable, so the outcome is certain.
+        if state.turned_away {
+            return Err(self.not_ready(&format!("{NOT_READY}; its status shows why, try again once it is ready")));
+        }
+        let error = self.last_error.clone().unwrap_or_else(|| Arc::new(NodeError::Silent { node: self.home }));
+        Err(match ClientError::of(error.clone()) {
+            // The request was never sent, for example because the home was busy with others.
+            ClientError::Late(_) | ClientError::Failed(_) => ClientError::NotReady(error),
+            error => error,
+        })
     }
+}
+
+/// Returns the outcome of a request whose decision was not heard by its deadline.
+fn unknown(id: TransferId, within: Duration, last: Option<Arc<NodeError>>) -> Outcome {
+    Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last } })
 }

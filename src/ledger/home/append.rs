@@ -3,6 +3,8 @@
 //! All functions write to a [`Step`], which collects the records and answers of one call of the home. Its answers are
 //! sent after its log entries and refusals are durable. The *memory* has the outcomes of recent ids, for retries.
 
+use std::sync::Arc;
+
 use super::own_entry::OwnEntry;
 use super::{Home, Step, TransferAccounts};
 use crate::ledger::answers::Facts;
@@ -161,14 +163,15 @@ impl Home {
         }
         let earliest_ms = details.map_or(0, |details| self.earliest_date_ms(operation, details));
         let time_ms = step.repeated_ms.unwrap_or_else(|| self.clock.date_entry().max(earliest_ms));
-        self.local.book.append_extras(seq, time_ms, details);
+        let details = details.map(|details| Arc::new(details.clone()));
+        self.local.book.append_extras(seq, time_ms, details.clone());
         step.extras.push(step.appended.len(), 1, time_ms);
         if let Some(details) = details {
-            self.remember_details(seq, operation, details);
-            step.extras.put(seq, details.clone());
+            self.remember_details(seq, operation, &details);
             // Until a block has this payment, the home of the account could make it again (S11).
             step.settle |=
                 details.reference.is_some() && self.local.bank.whole_of_remote_part(operation.account()).is_some();
+            step.extras.put_shared(seq, details);
         }
     }
 

@@ -68,6 +68,11 @@ impl Waiter {
             gets_accounts: leg.tells_accounts,
         }
     }
+
+    /// Returns true if the approval of a simple leg has any facts for this client.
+    fn gets_receipt(&self) -> bool {
+        self.gets_balance || self.gets_payee_balance || self.gets_accounts
+    }
 }
 
 /// A new order whose references and refunds are judged. Only money and the states of accounts can still refuse it.

@@ -172,24 +172,32 @@ pub(super) fn account_rows(
 }
 
 /// Returns the rows of the details of a transfer.
-pub(super) fn details_rows(details: &Details, seq: Seq, sale: SaleAccounts) -> impl Iterator<Item = Row> + use<> {
-    let [reference, note] = [&details.reference, &details.note].map(|text| text.as_deref().unwrap_or_default());
-    let lengths = [reference, note].map(|text| u8::try_from(text.len()).unwrap_or(u8::MAX));
-    let mut all = [0; FIRST_TEXT_BYTES + (DETAILS_ROWS_MAX - 1) * TEXT_BYTES];
-    let mut rest = &mut all[..];
-    let length: usize = [reference, note].iter().map(|text| rest.write(text.as_bytes()).unwrap_or_default()).sum();
+pub(super) fn details_rows(details: &Details, seq: Seq, sale: SaleAccounts) -> impl Iterator<Item = Row> {
+    let texts = [&details.reference, &details.note].map(|text| text.as_deref().unwrap_or_default());
+    let lengths = texts.map(|text| u8::try_from(text.len()).unwrap_or(u8::MAX));
     let Details { refund_of, from_hold, debt, due, .. } = *details;
     let source = match (from_hold, refund_of) {
         (None, _) => Source::Balance,
         (Some(hold), None) => Source::Hold(hold),
         (Some(_), Some(_)) => Source::Unrecorded,
     };
-    let text = std::array::from_fn(|index| all[index]);
+    let replaces = details.replaces.is_some();
     let head =
-        DetailsRow { seq, refund_of, source, debt, due, replaces: details.replaces.is_some(), sale, lengths, text };
-    let more = 0..length.saturating_sub(FIRST_TEXT_BYTES).div_ceil(TEXT_BYTES);
-    std::iter::once(Row::Details(head))
-        .chain(more.map(move |row| Row::Text(all[FIRST_TEXT_BYTES..].as_chunks().0[row])))
+        move || DetailsRow { seq, refund_of, source, debt, due, replaces, sale, lengths, text: part_of(texts, 0) };
+    let more = (FIRST_TEXT_BYTES..texts[0].len() + texts[1].len()).step_by(TEXT_BYTES).take(DETAILS_ROWS_MAX - 1);
+    std::iter::once_with(head).map(Row::Details).chain(more.map(move |start| Row::Text(part_of(texts, start))))
+}
+
+/// Returns the bytes of the joined texts from `start` on, padded with zeros.
+fn part_of<const BYTES: usize>(texts: [&str; 2], mut start: usize) -> [u8; BYTES] {
+    let mut part = [0; BYTES];
+    let mut room = &mut part[..];
+    for text in texts {
+        // A slice takes what fits, and never fails.
+        drop(room.write(text.as_bytes().get(start..).unwrap_or_default()));
+        start = start.saturating_sub(text.len());
+    }
+    part
 }
 
 /// Reads the details of a transfer from the rows after its own.

@@ -143,52 +143,47 @@ pub(crate) struct TermsJson {
 
 impl TermsJson {
     pub(super) fn of(action: &Action, details: Option<&Details>) -> Self {
+        let mut terms = Self::default();
+        terms.add_request(action, details);
+        terms
+    }
+
+    /// Adds the terms of a request. Those of [its repetition](Self::set_repeated) stay.
+    pub(super) fn add_request(&mut self, action: &Action, details: Option<&Details>) {
         let ActionFields { hold, set, .. } = action.into();
         let (account, state) = set.unzip();
-        let (until_ms, from_hold) = details.map_or((None, None), |details| (details.until_ms, details.from_hold));
-        let together = details.map(|details| details.together).filter(|together| *together > 0);
-        let debt = details.and_then(|details| details.debt);
-        let unit = UnitJson::further_of(action.account());
-        let replaces = details.and_then(|details| details.replaces.clone());
-        let successor = details.and_then(|details| details.successor.clone());
-        let paid_to = details.and_then(|details| details.paid_to.clone());
-        Self {
-            hold,
-            hold_text: hold.map(Digits),
-            until_ms,
-            from_hold,
-            together,
-            debt,
-            due: details.and_then(|details| details.due),
-            schedule: details.and_then(|details| details.schedule.clone()),
-            replaces,
-            successor,
-            paid_to,
-            account,
-            state,
-            unit,
-        }
+        self.hold = hold;
+        self.hold_text = hold.map(Digits);
+        self.account = account;
+        self.state = self.state.or(state);
+        self.set_unit_of(action.account());
+        let Some(details) = details else { return };
+        self.until_ms = self.until_ms.or(details.until_ms);
+        self.from_hold = details.from_hold;
+        self.together = Some(details.together).filter(|together| *together > 0);
+        self.debt = details.debt;
+        self.due = details.due;
+        self.schedule.clone_from(&details.schedule);
+        self.replaces.clone_from(&details.replaces);
+        self.successor.clone_from(&details.successor);
+        self.paid_to.clone_from(&details.paid_to);
     }
 
     /// Replaces the amount of a hold by the sum that its payers hold, if that is known.
-    pub(super) fn holding(self, held: Option<Amount>) -> Self {
-        let hold = self.hold.map(|asked| held.unwrap_or(asked));
-        Self { hold, hold_text: hold.map(Digits), ..self }
+    pub(super) fn set_held(&mut self, held: Option<Amount>) {
+        self.hold = self.hold.map(|asked| held.unwrap_or(asked));
+        self.hold_text = self.hold.map(Digits);
     }
 
-    /// Returns the terms of a repeated request that may differ from those that were asked for.
-    pub(super) fn of_repeated(receipt: &Receipt) -> Self {
-        Self { until_ms: receipt.until_ms, state: receipt.state, ..Self::default() }
-    }
-
-    /// Replaces the terms that were asked for by those of a repeated request.
-    pub(super) fn corrected_by(self, repeated: &Self) -> Self {
-        Self { until_ms: repeated.until_ms.or(self.until_ms), state: repeated.state.or(self.state), ..self }
+    /// Sets the terms of a repeated request that may differ from those that were asked for.
+    pub(super) fn set_repeated(&mut self, receipt: &Receipt) {
+        self.until_ms = receipt.until_ms;
+        self.state = receipt.state;
     }
 
     /// Names the unit of an account, unless that is the bank's own.
-    pub(super) fn in_unit_of(self, account: AccountId) -> Self {
-        Self { unit: UnitJson::further_of(account), ..self }
+    pub(super) fn set_unit_of(&mut self, account: AccountId) {
+        self.unit = UnitJson::further_of(account);
     }
 
     /// Returns the fields of an action that are among the terms.

@@ -134,15 +134,15 @@ impl OutcomeJson {
     }
 
     /// Turns the outcome of the first entry of a payment into that of the whole payment.
-    fn of_all_payers(self, first: &Found, findings: &Findings) -> Self {
+    fn of_all_payers(mut self, first: &Found, findings: &Findings) -> Self {
         let (Some(whole), Verdict::Approved(approval)) = (findings.receipt_with(first), &first.verdict) else {
             return self;
         };
         let amount = self.amount.and(whole.amount);
-        let terms = self.terms.holding(whole.amount);
+        self.terms.set_held(whole.amount);
         let seq = Some(approval.seq);
         let split = SplitJson::of(&whole);
-        Self { seq, amount, amount_text: amount.map(Digits), terms, split, ..self }.refunded(whole.refunded)
+        Self { seq, amount, amount_text: amount.map(Digits), split, ..self }.refunded(whole.refunded)
     }
 
     /// Returns the approved payments with an id that name none of these payers.

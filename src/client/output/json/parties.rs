@@ -26,9 +26,14 @@ pub(crate) struct PartiesJson {
 
 impl PartiesJson {
     pub(super) fn new(from: Option<AccountId>, to: Option<AccountId>) -> Self {
-        let (from_account, at) = split_part(from);
-        let (to_account, to_at) = split_part(to);
-        Self { from_account, at, to_account, to_at }
+        let mut parties = Self::default();
+        parties.set(from, to);
+        parties
+    }
+
+    pub(super) fn set(&mut self, from: Option<AccountId>, to: Option<AccountId>) {
+        (self.from_account, self.at) = split_part(from);
+        (self.to_account, self.to_at) = split_part(to);
     }
 }
 

@@ -151,6 +151,7 @@ impl OutcomeJson {
         Self { outcome, reason: Some(reason.into()), ..Self::approved(id) }
     }
 
+    #[inline(always)]
     fn approved(id: TransferId) -> Self {
         Self {
             id,
@@ -192,62 +193,73 @@ impl OutcomeJson {
     /// Returns the outcome of the request `id`. An approval has the id of the payment that was made. Amounts are in
     /// the unit of `account`.
     pub(crate) fn of(id: TransferId, receipt: &Receipt, account: AccountId) -> Self {
+        *Self::boxed(id, receipt, account)
+    }
+
+    /// Like [`OutcomeJson::of`]. An outcome has more than a kilobyte, so it is filled in where it stays.
+    pub(crate) fn boxed(id: TransferId, receipt: &Receipt, account: AccountId) -> Box<Self> {
+        let mut outcome = Box::write(Box::new_uninit(), Self::approved(id));
         let unit = Unit::of(account);
-        let refunded = receipt.refunded.filter(|refunded| *refunded > Amount::ZERO);
-        let mut outcome = match &receipt.outcome {
-            Outcome::Approved(Approval { origin, seq, height }) => Self {
-                origin: Some(*origin),
-                seq: Some(*seq),
-                height: *height,
-                paid_before: match receipt.cause {
-                    Some(Cause::PaidBefore(id)) => Some(id),
-                    _ => None,
-                },
-                reach: ReachJson::of(receipt),
-                terms: TermsJson::of_repeated(receipt),
-                swept: receipt.swept.iter().map(SweepJson::from).collect(),
-                is_payment: receipt.is_payment,
-                is_chosen: receipt.paid.is_some(),
-                amount: receipt.amount.or(receipt.paid),
-                amount_text: receipt.amount.or(receipt.paid).map(Digits),
-                rest: receipt.rest,
-                rest_text: receipt.rest.map(Digits),
-                refunded,
-                refunded_text: refunded.map(Digits),
-                ..Self::approved(receipt.id.unwrap_or(id))
-            },
+        match &receipt.outcome {
+            Outcome::Approved(approval) => outcome.set_approval(approval, receipt),
             Outcome::Refused(reason) => {
                 let reason = ReasonJson::because(reason, receipt.cause.as_ref(), unit).ended_by(receipt.site_clock_ms);
                 let reason =
                     reason.with_verdict(receipt.would_suffice).with_obstacle(receipt).with_waiting(&receipt.waiting);
                 let reason = reason.with_left(receipt.refund_left, unit);
-                Self::without_entry(id, OutcomeCode::Refused, reason.accepting_ids_from(receipt.ids_from_ms))
+                outcome.set_reason(OutcomeCode::Refused, reason.accepting_ids_from(receipt.ids_from_ms));
             }
             Outcome::Unknown(_) if !receipt.not_heard.is_empty() => {
                 let missing = nodes_text(&receipt.not_heard);
                 let message = format!("not heard: {missing}; the payment may have been made there, now or later");
-                Self::without_entry(id, OutcomeCode::Unknown, ReasonJson::not_all_heard(message, &receipt.not_heard))
+                outcome.set_reason(OutcomeCode::Unknown, ReasonJson::not_all_heard(message, &receipt.not_heard));
             }
             Outcome::Unknown(unknown) => {
                 let reason = ReasonJson::new(unknown.why.code(), Some(unknown.why.to_string()));
-                Self::without_entry(unknown.id, OutcomeCode::Unknown, reason.accepting_ids_from(receipt.ids_from_ms))
+                outcome.id = unknown.id;
+                outcome.set_reason(OutcomeCode::Unknown, reason.accepting_ids_from(receipt.ids_from_ms));
             }
-        };
+        }
         outcome.payer_unit = unit;
         outcome.split = SplitJson::of(receipt);
         outcome.set_hold_state(receipt.hold_state);
         outcome.may_be_charged = receipt.may_be_charged;
-        outcome.terms = outcome.terms.in_unit_of(account);
+        outcome.terms.set_unit_of(account);
         outcome
     }
 
+    fn set_approval(&mut self, Approval { origin, seq, height }: &Approval, receipt: &Receipt) {
+        self.id = receipt.id.unwrap_or(self.id);
+        self.origin = Some(*origin);
+        self.seq = Some(*seq);
+        self.height = *height;
+        if let Some(Cause::PaidBefore(id)) = receipt.cause {
+            self.paid_before = Some(id);
+        }
+        self.reach = ReachJson::of(receipt);
+        self.terms.set_repeated(receipt);
+        self.swept = receipt.swept.iter().map(SweepJson::from).collect();
+        self.is_payment = receipt.is_payment;
+        self.is_chosen = receipt.paid.is_some();
+        self.amount = receipt.amount.or(receipt.paid);
+        self.amount_text = self.amount.map(Digits);
+        self.rest = receipt.rest;
+        self.rest_text = receipt.rest.map(Digits);
+        self.refunded = receipt.refunded.filter(|refunded| *refunded > Amount::ZERO);
+        self.refunded_text = self.refunded.map(Digits);
+    }
+
+    fn set_reason(&mut self, outcome: OutcomeCode, reason: ReasonJson) {
+        self.outcome = outcome;
+        self.reason = Some(reason.into());
+    }
+
     /// Adds a reason to an approval if the client waited for a block, and none has the payment yet.
-    pub(crate) fn waited_for(mut self, wait: Wait) -> Self {
+    pub(crate) fn note_wait(&mut self, wait: Wait) {
         if self.outcome == OutcomeCode::Approved && self.height.is_none() && wait == Wait::Settled {
             let why = "it is approved, and not settled yet; it stays approved".to_owned();
             self.reason = Some(ReasonJson::new("not_settled", Some(why)).into());
         }
-        self
     }
 
     pub(super) fn refunded(self, refunded: Option<Amount>) -> Self {

@@ -32,10 +32,10 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         let left_ms = millis(self.until.saturating_duration_since(Instant::now()));
         let too_far_ahead = |index: &usize| {
             let after_ms = clocks.accepted_after_ms(self.home, self.orders[*index].id())?;
-            let open = self.open[*index];
+            let state = self.states[*index];
             let is_first = clocks.is_first(self.orders[*index].id());
             // An id that was sent before may be known to the home, which checks that only once it is ready.
-            let is_undecided_for_sure = open.turned_away && !open.undecided && (is_first || was_ready);
+            let is_undecided_for_sure = state.turned_away && !state.undecided && (is_first || was_ready);
             (after_ms > left_ms && is_undecided_for_sure).then_some((*index, is_first))
         };
         let rejected: BTreeMap<usize, bool> = self.waiting.iter().filter_map(too_far_ahead).collect();
@@ -44,13 +44,11 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         if self.is_group() {
             // The rest of a group must not be sent without this order.
             let error = self.clock_error(first_index, is_first);
-            return std::mem::take(&mut self.waiting)
-                .into_iter()
-                .for_each(|index| self.set_result(index, Err(error.clone())));
+            return std::mem::take(&mut self.waiting).into_iter().for_each(|index| self.fail(index, error.clone()));
         }
         self.waiting.retain(|index| !rejected.contains_key(index));
         for (index, is_first) in rejected {
-            self.set_result(index, Err(self.clock_error(index, is_first)));
+            self.fail(index, self.clock_error(index, is_first));
         }
     }
 

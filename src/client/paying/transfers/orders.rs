@@ -168,7 +168,7 @@ impl ClientOrder for LegRequest<'_> {
         if leg.payment.details.reference_kind == ReferenceKind::Hold {
             return (ORDERS, "it does not support references of holds; run a later version of paxbank there");
         }
-        let details = &*details_for(CLIENT_PROTOCOL_VERSION, leg);
+        let details = &*details_for(CLIENT_PROTOCOL_VERSION, &leg.payment.details);
         if leg.is_ordinary() { self.version_of_ordinary(details) } else { self.version_of_options(details) }
     }
 
@@ -224,12 +224,20 @@ impl ClientOrder for LegRequest<'_> {
 /// Returns the call for ordinary legs: their transfers, and the details of those that have any.
 fn call_of_ordinary_legs(orders: &[LegRequest<'_>], together: bool, terms: Terms) -> CallBody {
     let Terms { wait, within_ms, version, .. } = terms;
-    let legs = || orders.iter().map(|order| order.leg);
     let mut transfers = Vec::with_capacity(orders.len());
-    legs().for_each(|leg| transfers.extend(leg.transfers()));
-    let mut details: Vec<_> = (0..).zip(legs().map(|leg| details_for(version, leg).into_owned())).collect();
-    // The details of the first leg carry the size of a group, so they stay even if they are empty.
-    details.retain(|(index, one)| (together && *index == 0) || !one.is_empty());
+    let mut details = Vec::new();
+    for (index, LegRequest { leg, .. }) in (0..).zip(orders) {
+        transfers.extend(leg.transfers());
+        // The details of the first leg carry the size of a group, so they stay even if they are empty.
+        if (together && index == 0) || !leg.payment.details.is_empty() {
+            details.reserve_exact(orders.len() - index as usize);
+            details.push((index, leg.payment.details.clone()));
+        }
+    }
+    if version < ORDERS {
+        details.iter_mut().for_each(|(_, one)| *one = details_for(version, one).into_owned());
+        details.retain(|(index, one)| (together && *index == 0) || !one.is_empty());
+    }
     let Some((_, first)) = details.first_mut() else { return Transfer::ask(&transfers, terms) };
     if together {
         first.together = u32::try_from(transfers.len()).unwrap_or(u32::MAX);
@@ -237,9 +245,9 @@ fn call_of_ordinary_legs(orders: &[LegRequest<'_>], together: bool, terms: Terms
     CallBody::Pay { wait, within_ms, until_ms: terms.until_ms.unwrap_or(u64::MAX), transfers, details }
 }
 
-/// Returns the details of a leg without the keys that a home of this version does not know (K5).
-fn details_for(version: u32, leg: &CheckedLeg) -> Cow<'_, Details> {
-    let mut details = Cow::Borrowed(&leg.payment.details);
+/// Returns the details without the keys that a home of this version does not know (K5).
+fn details_for(version: u32, details: &Details) -> Cow<'_, Details> {
+    let mut details = Cow::Borrowed(details);
     if version < ORDERS && details.level() >= LEVEL_WITH_KEYS {
         details.to_mut().leave_out_above(LEVEL_WITH_KEYS - 1);
     }
@@ -250,7 +258,7 @@ fn details_for(version: u32, leg: &CheckedLeg) -> Cow<'_, Details> {
 /// does not wait for a block.
 fn call_of_older_home(leg: &CheckedLeg, Terms { wait, within_ms, until_ms, version, are_approved }: Terms) -> CallBody {
     let CallLeg { transfers, price, up_to, alone, .. } = leg.for_call();
-    let details = details_for(version, leg).into_owned();
+    let details = details_for(version, &leg.payment.details).into_owned();
     let until_ms = until_ms.unwrap_or(u64::MAX);
     if version < BALANCES {
         return CallBody::PayUpTo { within_ms, until_ms, transfer: transfers[0], details };

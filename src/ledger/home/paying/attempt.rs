@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::bill::{Bill, BillPart, Division, Need, divide};
-use super::rules::{Judge, Judgement};
+use super::rules::{Judge, Judgement, Objection};
 use super::{AdmittedOrder, pay_out};
 use crate::ledger::home::advances::Advance;
 use crate::ledger::home::references::ClaimVerdict;
@@ -49,7 +49,7 @@ pub(in crate::ledger::home) enum Attempt {
     /// The order is made with these entries.
     Approved(Plan),
     /// The leg at this position is refused for good, and the others with it.
-    Refused { leg: usize, grounds: Grounds, facts: Box<Split> },
+    Refused { leg: usize, grounds: Box<Grounds>, facts: Box<Split> },
     /// Nothing is decided, and all clients get this answer.
     NotNow(Answer),
     /// The order waits for a settlement, which may bring this money or a missing account.
@@ -136,7 +136,7 @@ impl Judge<'_> {
         };
         if let Some(leg) = find_over_limit(&divided) {
             let grounds = self.local.grounds_for(&order.legs[leg].payment.request, Cause::OverLimit);
-            return Attempt::Refused { leg, grounds, facts: Box::default() };
+            return Objection::Refused(grounds).against(leg);
         }
         if divided.is_whole() {
             return self.plan(&divided, &divided.here, Vec::new(), None);
@@ -214,7 +214,8 @@ impl Judge<'_> {
             None => self.obstacle_to(bills[leg].leg, bills.len() > 1, &grounds),
         };
         let out_of_reach = self.left_out_of_reach(divided, here, leg, silent);
-        Attempt::Refused { leg, grounds, facts: Split { out_of_reach, obstacle, ..Split::default() }.into() }
+        let facts = Split { out_of_reach, obstacle, ..Split::default() };
+        Attempt::Refused { leg, grounds: grounds.into(), facts: facts.into() }
     }
 
     /// Returns the entries for a division, unless the log has no room for them.
@@ -243,7 +244,7 @@ impl Judge<'_> {
         let plan = Plan { advances, legs };
         if !self.limited.plan_fits_daily_limits(self.local, &plan) {
             let grounds = self.local.grounds_for(&divided.bills[0].leg.payment.request, Cause::SiteLimit);
-            return Attempt::Refused { leg: 0, grounds, facts: Box::default() };
+            return Objection::Refused(grounds).against(0);
         }
         Attempt::Approved(plan)
     }

@@ -178,7 +178,8 @@ impl Home {
                     self.request_funds_early(step, request, accounts);
                 }
                 for waiter in waiters {
-                    let facts = self.facts_of_approval(leg, *waiter, &[], Some(seq), Split::default());
+                    let find_facts = || self.facts_of_approval(leg, *waiter, &[], Some(seq), Split::default());
+                    let facts = waiter.gets_receipt().then(find_facts).flatten();
                     self.reply_approved(step, waiter.ticket, waiter.wait, seq, facts);
                 }
             }
@@ -198,7 +199,7 @@ impl Home {
                 }
             }
             Attempt::Refused { leg, grounds, facts } => {
-                self.refuse_order(step, &order.legs, waiters, leg, grounds, &facts);
+                self.refuse_order(step, &order.legs, waiters, leg, *grounds, &facts);
             }
             Attempt::NotNow(answer) => {
                 step.settle |= answer == Answer::Busy;

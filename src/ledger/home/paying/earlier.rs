@@ -232,6 +232,8 @@ impl Home {
         }
         match self.recognize_ids(leg) {
             Some(by_id) => Some(self.choose_fate(leg, by_id, by_reference)),
+            // The fast path of a new leg, which moves no large value.
+            None if by_reference.is_none() => None,
             None => by_reference,
         }
     }

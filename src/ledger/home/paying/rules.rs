@@ -40,7 +40,7 @@ impl Objection {
     /// Returns the result for an order whose leg at this position has this objection.
     pub(super) fn against(self, leg: usize) -> Attempt {
         match self {
-            Self::Refused(grounds) => Attempt::Refused { leg, grounds, facts: Box::default() },
+            Self::Refused(grounds) => Attempt::Refused { leg, grounds: grounds.into(), facts: Box::default() },
             Self::NotNow(answer) => Attempt::NotNow(answer),
         }
     }

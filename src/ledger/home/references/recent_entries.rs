@@ -51,6 +51,7 @@ struct KeySlot {
 }
 
 impl RecentEntries {
+    #[inline]
     pub(in crate::ledger::home) fn push(&mut self, used: Used, details: &Details) {
         let mut keys = [None, None];
         let number = self.first_number + self.oldest_first.len();
@@ -64,8 +65,8 @@ impl RecentEntries {
         self.oldest_first.push_back(RecentEntry { used, keys });
     }
 
-    pub(super) fn pop_oldest(&mut self) -> Option<RecentEntry> {
-        let oldest = self.oldest_first.pop_front()?;
+    pub(super) fn remove_oldest(&mut self) {
+        let Some(oldest) = self.oldest_first.front() else { return };
         for key in oldest.keys.iter().flatten() {
             self.texts.drain(..key.bytes.len());
             self.first_byte = key.bytes.end;
@@ -74,8 +75,8 @@ impl RecentEntries {
                 slot.remove();
             }
         }
+        self.oldest_first.pop_front();
         self.first_number += 1;
-        Some(oldest)
     }
 
     /// Returns the entry after so many older ones.

@@ -5,17 +5,17 @@
 
 use super::OutcomeJson;
 use crate::client::output::json::Digits;
-use crate::client::output::json::fields::{ActionFields, DetailsJson, TermsJson};
+use crate::client::output::json::fields::{ActionFields, DetailsJson};
 use crate::client::output::json::parties::PartiesJson;
 use crate::ledger::{Action, Details, Found};
 use crate::types::{AccountId, Amount};
 
 impl OutcomeJson {
     /// Adds the accounts and the amount of a payment.
-    pub(crate) fn moving(self, from: AccountId, to: AccountId, amount: Amount) -> Self {
-        let terms = self.terms.in_unit_of(from);
+    pub(crate) fn moving(mut self, from: AccountId, to: AccountId, amount: Amount) -> Self {
+        self.terms.set_unit_of(from);
         let amount_text = Some(Digits(amount));
-        Self { to: Some(to), amount: Some(amount), amount_text, terms, ..self }.paid_by(Some(from))
+        Self { to: Some(to), amount: Some(amount), amount_text, ..self }.paid_by(Some(from))
     }
 
     /// Adds the content of the request.
@@ -27,12 +27,13 @@ impl OutcomeJson {
     /// Adds the content of the request. `payer` is the part that has decided, if that is another one than requested.
     pub(crate) fn add_request(&mut self, (action, details): (&Action, Option<&Details>), payer: Option<AccountId>) {
         let ActionFields { from, to, amount, open, .. } = action.into();
-        self.terms = TermsJson::of(action, details).holding(self.amount).corrected_by(&self.terms);
+        self.terms.add_request(action, details);
+        self.terms.set_held(self.amount);
         self.from = payer.or(from);
         self.to = to;
         self.open = open;
         self.amount = self.amount.or(amount);
-        self.parties = PartiesJson::new(self.from, to);
+        self.parties.set(self.from, to);
         self.amount_text = self.amount.map(Digits);
     }
 
@@ -55,7 +56,7 @@ impl OutcomeJson {
         if !leg.others.is_empty() {
             let listed_side = if leg.is_refund() { &mut self.to } else { &mut self.from };
             *listed_side = None;
-            self.parties = PartiesJson::new(self.from, self.to);
+            self.parties.set(self.from, self.to);
         }
         if !leg.price.is_fixed() && !self.is_chosen {
             self.amount = None;
