@@ -139,6 +139,21 @@ impl<V> Accounts<V> {
         self.verify_all(pairs, found);
     }
 
+    /// Adds the position to each of many accounts, and keeps their labels. This is several times quicker than one search
+    /// after the other.
+    pub(crate) fn places_of<T>(
+        &self,
+        mut labelled: impl Iterator<Item = (T, AccountId)>,
+    ) -> impl Iterator<Item = (T, Option<Place>)> {
+        let next_batch = move || {
+            let batch: Vec<_> = labelled.by_ref().take(LOOKUP_BATCH).collect();
+            let mut found = Vec::new();
+            self.find_all(batch.iter().map(|(_, account)| [account, account]), &mut found);
+            (!batch.is_empty()).then(|| batch.into_iter().zip(found).map(|((label, _), [place, _])| (label, place)))
+        };
+        std::iter::from_fn(next_batch).flatten()
+    }
+
     /// Corrects the likely positions of the accounts of some operations, and prefetches their values.
     #[inline]
     pub(super) fn verify_all<'a>(&self, pairs: impl Iterator<Item = [&'a AccountId; 2]>, likely: &mut [Places]) {
@@ -307,6 +322,17 @@ impl<V> Accounts<V> {
     /// Appends an account. Returns false if it exists already.
     pub(crate) fn push(&mut self, account: AccountId, value: V) -> bool {
         self.find(&account).is_none().then(|| self.append(&account, value)).is_some()
+    }
+
+    /// Like [`Accounts::push`], for many accounts.
+    pub(crate) fn push_all(&mut self, rows: &[(AccountId, V)])
+    where
+        V: Copy,
+    {
+        for batch in rows.chunks(LOOKUP_BATCH) {
+            batch.iter().for_each(|(account, _)| self.names.by_hash.prefetch(self.names.hash(account)));
+            batch.iter().for_each(|(account, value)| _ = self.push(*account, *value));
+        }
     }
 
     /// Returns the number of an account.

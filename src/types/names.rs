@@ -138,6 +138,16 @@ impl AccountId {
         Some(Self { home, name: Name(name) })
     }
 
+    /// Returns the account with the first bytes of this name, or `None` if no account can have that many.
+    pub(super) fn with_name_cut(&self, length: usize) -> Option<Self> {
+        let name = Name::of_allowed(self.name.0[..ACCOUNT_NAME_BYTES_MAX].get(..length)?)?;
+        Some(Self { name, home: self.home })
+    }
+
+    pub(super) fn name_bytes(&self) -> &[u8] {
+        self.name.as_bytes()
+    }
+
     pub(super) fn with_home(self, home: NodeId) -> Self {
         Self { home, ..self }
     }

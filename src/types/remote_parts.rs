@@ -96,8 +96,9 @@ impl AccountId {
     }
 
     fn whole_in_dotted_name(&self) -> Option<Self> {
-        let (name, home) = self.name().rsplit_once(SEPARATOR)?;
-        let whole = Self::new(name, home.parse().ok()?).ok()?;
+        let name = self.name_bytes();
+        let end = name.windows(SEPARATOR.len()).rposition(|pair| pair == SEPARATOR.as_bytes())?;
+        let whole = self.with_name_cut(end)?.with_home(NodeId::from_text(&name[end + SEPARATOR.len()..])?);
         (whole.home() != self.home() && !whole.is_remote_part()).then_some(whole)
     }
 }

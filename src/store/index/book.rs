@@ -19,7 +19,7 @@ use super::row::{
     encode_transfer,
 };
 use super::rows::{Rows, RowsChecksum};
-use super::snapshot::{self, LastSnapshot};
+use super::snapshot::{self, LastSnapshot, Pace};
 use super::sums::Summaries;
 use super::zones::ZoneMap;
 use crate::ledger::accounts::Place;
@@ -166,7 +166,7 @@ impl ChainIndex {
                     valid_rows = position;
                     self.height = sealed;
                     self.tip = tip;
-                    self.save_if_due(position);
+                    self.save_if_due(position, Pace::Busy);
                     on_progress(sealed);
                     if sealed == height {
                         break 'file;
@@ -310,7 +310,7 @@ impl ChainIndex {
             self.add_account(account, None, Height(0), *balance);
             self.rows.write_if_full()?;
         }
-        self.seal(Height(0), genesis.id())
+        self.seal(Height(0), genesis.id(), Pace::Busy)
     }
 
     pub(super) fn push(&mut self, row: &Row) -> u64 {
@@ -319,21 +319,23 @@ impl ChainIndex {
         position
     }
 
-    fn seal(&mut self, height: Height, tip: Hash) -> io::Result<()> {
+    fn seal(&mut self, height: Height, tip: Hash, pace: Pace) -> io::Result<()> {
         let seal = Row::Seal { height, tip, checksum: 0 };
         self.rows.seal(seal.encode(&self.nodes))?;
         self.height = height;
         self.tip = tip;
-        self.save_if_due(self.rows.len());
+        self.save_if_due(self.rows.len(), pace);
         Ok(())
     }
 
-    /// Queues the recent keys for a file if there are enough of them, and if the seal before `end` is written.
-    fn save_if_due(&mut self, end: u64) {
-        if self.keys.recent_len() >= self.recent_keys_max
+    /// Queues the recent keys for a file if there are enough of them, or if a quiet index needs a snapshot. The seal
+    /// before `end` must be written.
+    fn save_if_due(&mut self, end: u64, pace: Pace) {
+        let needs_snapshot = self.is_snapshot_due(end, pace);
+        if (self.keys.recent_len() >= self.recent_keys_max || needs_snapshot && pace == Pace::Quiet)
             && let Some(seal) = self.rows.seal_before(end)
         {
-            let snapshot = self.take_snapshot(&seal);
+            let snapshot = needs_snapshot.then(|| self.take_snapshot(&seal));
             self.keys.end_batch(seal, snapshot);
         }
         self.keys.advance();
@@ -350,7 +352,7 @@ impl ChainIndex {
             self.add_block(block)?;
         }
         self.summarize()?;
-        self.seal(self.height, self.tip)
+        self.seal(self.height, self.tip, Pace::of(blocks))
     }
 
     fn add_block(&mut self, block: &Block) -> io::Result<()> {

@@ -39,7 +39,7 @@ pub(super) const RECENT_KEYS_MAX: usize = 1 << 20;
 const MERGED_FILES: usize = 4;
 
 /// Size of the filter and the directory of a file, above which they are not kept in memory. Three files of each size wait
-/// for a merge, and the sizes grow fourfold. So all files together keep less than 256 MiB.
+/// for a merge, and the sizes grow fourfold. So all files together keep about 256 MiB at most.
 const RESIDENT_BYTES_MAX: usize = 48 << 20;
 
 /// Number of seals after which a failed write is repeated.

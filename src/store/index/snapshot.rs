@@ -21,7 +21,7 @@ use super::replacements::Replacements;
 use super::rows::{SealMark, extend_chunk_sums};
 use super::side_files::{self, NewFile};
 use super::zones::ZoneMap;
-use crate::ledger::Accounts;
+use crate::ledger::{Accounts, Block};
 use crate::types::AccountId;
 
 /// The version of the format. It seeds the checksums, so a start ignores a file of another version.
@@ -33,8 +33,28 @@ const PORTION_ACCOUNTS: usize = 4096;
 /// Number of new rows for each account after which a snapshot is worth writing.
 const ROWS_PER_ACCOUNT: u64 = 4;
 
+/// Like [`ROWS_PER_ACCOUNT`], the other way round, for an index that gets few rows at a time. It has time for snapshots.
+const ACCOUNTS_PER_QUIET_ROW: u64 = 2;
+
 /// Number of old rows for each further new row that a snapshot waits for, because a snapshot also grows with the rows.
 const OLD_ROWS_PER_NEW: u64 = 400;
+
+/// The rate at which an index grows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pace {
+    /// The index is being built or read, or its bank makes many payments.
+    Busy,
+    Quiet,
+}
+
+impl Pace {
+    /// Returns the pace of an index that gets these blocks at once.
+    pub(super) fn of(blocks: &[Arc<Block>]) -> Self {
+        const QUIET_ENTRIES_MAX: usize = 16;
+        let entries: usize = blocks.iter().map(|block| block.entry_count()).sum();
+        if entries <= QUIET_ENTRIES_MAX { Self::Quiet } else { Self::Busy }
+    }
+}
 
 pub(super) struct IndexSnapshot {
     head: SnapshotHead,
@@ -61,13 +81,18 @@ pub(super) struct LastSnapshot {
 }
 
 impl ChainIndex {
-    /// Returns a snapshot at the last seal, if one is due.
-    pub(super) fn take_snapshot(&mut self, seal: &SealMark) -> Option<IndexSnapshot> {
-        let new_rows = seal.end - self.last_snapshot.rows;
-        let new_rows_min = ROWS_PER_ACCOUNT * self.accounts.len() as u64 + seal.end / OLD_ROWS_PER_NEW;
-        if new_rows < new_rows_min {
-            return None;
-        }
+    /// Returns true if a snapshot of the rows before `end` is worth writing.
+    pub(super) fn is_snapshot_due(&self, end: u64, pace: Pace) -> bool {
+        let accounts = self.accounts.len() as u64;
+        let for_accounts = match pace {
+            Pace::Busy => ROWS_PER_ACCOUNT * accounts,
+            Pace::Quiet => (accounts / ACCOUNTS_PER_QUIET_ROW).max(self.recent_keys_max as u64 / 4),
+        };
+        end - self.last_snapshot.rows >= for_accounts + end / OLD_ROWS_PER_NEW
+    }
+
+    /// Returns a snapshot at the last seal.
+    pub(super) fn take_snapshot(&mut self, seal: &SealMark) -> IndexSnapshot {
         self.last_snapshot.rows = seal.end;
         let head = SnapshotHead {
             seal: seal.clone(),
@@ -76,7 +101,7 @@ impl ChainIndex {
             replacements: self.replacements.clone(),
             has_references_of_remote_parts: self.has_references_of_remote_parts,
         };
-        Some(IndexSnapshot { head, accounts: self.accounts.clone(), chunk_sums: self.last_snapshot.chunk_sums.clone() })
+        IndexSnapshot { head, accounts: self.accounts.clone(), chunk_sums: self.last_snapshot.chunk_sums.clone() }
     }
 
     /// Takes the state of the stored snapshot, and returns its seal. Changes nothing if there is none, or if it does not
@@ -90,9 +115,7 @@ impl ChainIndex {
         let chunk_sums: Vec<u64> = read_record(&file).ok()?;
         let mut accounts = Accounts::with_room_for(head.accounts_len);
         while accounts.len() < head.accounts_len {
-            for (name, account) in read_record::<Vec<(AccountId, Account)>>(&file).ok()? {
-                accounts.push(name, account);
-            }
+            accounts.push_all(&read_record::<Vec<(AccountId, Account)>>(&file).ok()?);
         }
         self.rows.check_when_read(head.seal.end, &chunk_sums).ok()?;
         self.last_snapshot = LastSnapshot { rows: head.seal.end, chunk_sums: Mutex::new(chunk_sums).into() };

@@ -55,6 +55,21 @@ fn a_start_reads_only_the_rows_after_the_snapshot_and_continues_like_one_that_re
 }
 
 #[test]
+fn a_start_of_a_quiet_index_reads_no_more_blocks_if_the_chain_is_ten_times_as_long() {
+    for blocks in [300, 3_000] {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("index");
+        let mut chain = RandomChain::new(5, 12);
+        chain.grow(blocks, 2);
+        drop(start(&chain, &path));
+        let (index, first) = start(&chain, &path);
+        let read = index.height.0.saturating_sub(first);
+        assert!(read < 50 && index.keys.recent_len() < 120, "{read} of {blocks} blocks");
+        assert!(finds_all(&chain, &index));
+    }
+}
+
+#[test]
 fn damage_to_a_skipped_row_is_noticed_before_its_use_and_then_repaired() {
     let (_directory, path, chain) = indexed_chain();
     let whole = fs::read(&path).unwrap();

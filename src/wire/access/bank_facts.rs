@@ -64,8 +64,8 @@ impl BankFacts {
         if accounts.len() > known {
             let is_ordinary =
                 |account: &AccountId| account.is_remote_part() && bank.whole_of_remote_part(*account).is_none();
-            let opened = (known..accounts.len()).filter_map(|number| accounts.nth(number)).map(|(account, _)| account);
-            let opened: Vec<_> = opened.filter(is_ordinary).collect();
+            let opened = bank.named_like_parts(known).filter(|(_, whole)| whole.is_none());
+            let opened: Vec<_> = opened.map(|(at, _)| accounts.name_at(at)).collect();
             self.accounts.send_if_modified(|all| {
                 let before = all.len();
                 all.retain(is_ordinary);

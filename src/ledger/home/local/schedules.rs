@@ -76,9 +76,8 @@ impl LocalBank {
 
     /// Computes ends and refills again, from the chain and the log.
     pub(in crate::ledger::home) fn rebuild_schedules(&mut self) {
-        for at in self.bank.schedules().ends.names().filter_map(|account| self.bank.balances().place(account)) {
-            self.book.mark_end(at);
-        }
+        let ending = self.bank.schedules().ends.names().map(|account| ((), account));
+        self.bank.balances().places_of(ending).filter_map(|((), at)| at).for_each(|at| self.book.mark_end(at));
         self.copy_rules_to_parts();
         self.apply_logged_schedules();
     }

@@ -19,6 +19,12 @@ const CHECKPOINT_AFTER_BYTES: usize = 64 << 20;
 /// Approximate size of an account, an end or an id in a checkpoint.
 const ROW_BYTES: usize = 64;
 
+/// Number of blocks after which a checkpoint is due, unless it is large. Small blocks are slow to read for their size.
+const CHECKPOINT_AFTER_BLOCKS: usize = 32_768;
+
+/// Number of rows that a checkpoint may have for each of these blocks. Writing them costs a fifth of the block's syncs.
+const ROWS_PER_BLOCK: usize = 16;
+
 /// Largest number of entries in a tail, for each id that the home remembers.
 const TAIL_ENTRIES_PER_ID: u64 = 4;
 
@@ -47,6 +53,8 @@ pub(in crate::ledger::home) struct Checkpoints {
     /// Size of the blocks since the last checkpoint. At first, that of all blocks that the start has read, so that the
     /// long tail of an earlier release is replaced.
     bytes: IgnoredInEq<usize>,
+    /// Number of these blocks.
+    blocks: IgnoredInEq<usize>,
     /// Length of the chain at some earlier heights, in ascending order.
     progress: VecDeque<Progress>,
     /// The checkpoint that is being written.
@@ -54,13 +62,17 @@ pub(in crate::ledger::home) struct Checkpoints {
 }
 
 impl Checkpoints {
-    pub(in crate::ledger::home) fn new(saved: u64, read_from: Progress, read_bytes: usize) -> Self {
-        Self { saved, bytes: IgnoredInEq(read_bytes), progress: VecDeque::from([read_from]), saving: None }
+    /// Creates the state after a start, which has read the blocks from `read_from` up to `height`.
+    pub(in crate::ledger::home) fn new(saved: u64, read_from: Progress, read_bytes: usize, height: Height) -> Self {
+        let bytes = IgnoredInEq(read_bytes);
+        let blocks = IgnoredInEq(usize::try_from(height.0.saturating_sub(read_from.height.0)).unwrap_or(usize::MAX));
+        Self { saved, bytes, blocks, progress: VecDeque::from([read_from]), saving: None }
     }
 
     /// Counts a block that the next start would have to apply.
     pub(super) fn count(&mut self, block: &Block) {
         self.bytes.0 = self.bytes.0.saturating_add(block.bytes().len());
+        self.blocks.0 = self.blocks.0.saturating_add(1);
     }
 
     /// Returns the position from which a restart reads blocks, instead of ids from the checkpoint.
@@ -99,12 +111,17 @@ impl Checkpoints {
     }
 
     /// Returns true if the blocks since the last checkpoint are more work than a new one.
-    fn is_due(&self, bank: &Bank, memory: &Memory, limits: &HomeLimits) -> bool {
+    fn is_due(&self, local: &LocalBank, memory: &Memory, limits: &HomeLimits) -> bool {
+        let bank = &local.bank;
         let accounts = bank.balances().len();
         let entries_min = limits.checkpoint_entries.max(2 * accounts + memory.len() / 4);
-        let size = ROW_BYTES * (accounts + bank.schedules().ends.len() + memory.len());
+        let rows = accounts + bank.schedules().ends.len() + memory.len();
+        // A node that catches up has no sync for each block, so checkpoints would be much of its work.
+        let has_many_blocks =
+            local.mode.is_ready() && self.blocks.0 >= CHECKPOINT_AFTER_BLOCKS.max(rows / ROWS_PER_BLOCK);
         bank.entries().saturating_sub(self.saved) >= entries_min as u64
-            || self.bytes.0 >= size.max(CHECKPOINT_AFTER_BYTES)
+            || self.bytes.0 >= CHECKPOINT_AFTER_BYTES.max(ROW_BYTES * rows)
+            || has_many_blocks
     }
 
     /// Begins a checkpoint of the settled state if one is due. A limited site gets no tail, because it makes few
@@ -118,7 +135,7 @@ impl Checkpoints {
         is_limited: bool,
     ) -> Option<Record> {
         // Only one at a time. A node that catches up would otherwise begin checkpoints faster than it completes them.
-        if self.is_saving() || !self.is_due(&local.bank, memory, limits) {
+        if self.is_saving() || !self.is_due(local, memory, limits) {
             return None;
         }
         let entries = local.bank.entries();
@@ -128,6 +145,7 @@ impl Checkpoints {
         self.saving = Some(Saving::new(&local.bank, memory, settled_at, (tail.own, tail.height), rows_max));
         self.saved = entries;
         self.bytes.0 = 0;
+        self.blocks.0 = 0;
         self.next_part(&local.bank, memory, limits)
     }
 

@@ -80,7 +80,7 @@ fn tail_blocks(entries_per_block: u64) -> u64 {
         entries: height * entries_per_block,
     };
     let settled_at: SettledAt = (1..=200_000).map(|height| (at(height).own, Height(height))).collect();
-    let mut checkpoints = Checkpoints::new(0, Progress::default(), 0);
+    let mut checkpoints = Checkpoints::new(0, Progress::default(), 0, Height(0));
     let tails = (1..=4).map(|number| checkpoints.tail(at(number * 50_000), 1_000_000, &settled_at));
     200_000 - tails.collect::<Vec<_>>()[3].height.0
 }
@@ -106,6 +106,22 @@ fn many_bytes_make_a_checkpoint_due_and_that_of_a_limited_site_has_no_tail() {
     assert_eq!(tail_after_block(&mut home, 7), Some((0, 0)));
     assert_eq!(tail_after_block(&mut limited, 7), Some((1, 1)));
     assert_eq!(tail_after_block(&mut home, 8), None, "the bytes count from the checkpoint on");
+}
+
+#[test]
+fn many_small_blocks_make_a_checkpoint_due_unless_the_node_catches_up() {
+    let (mut home, _) = Home::new(node("A"), 2, HomeLimits::default(), start()).unwrap();
+    home.checkpoints.blocks.0 = CHECKPOINT_AFTER_BLOCKS - 2;
+    let mut catching_up = home.clone();
+    home.set_ready();
+    let saves_after_block = |home: &mut Home, id| {
+        let next = block(home, Some(from_b(id, "A", 1)));
+        checkpoint(&home.apply(&next)).is_some()
+    };
+    assert_eq!([1, 2, 3].map(|id| saves_after_block(&mut home, id)), [false, true, false]);
+    assert_eq!([1, 2, 3].map(|id| saves_after_block(&mut catching_up, id)), [false; 3]);
+    catching_up.set_ready();
+    assert!(saves_after_block(&mut catching_up, 4));
 }
 
 #[test]
