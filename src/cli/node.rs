@@ -10,6 +10,8 @@ mod failed_start;
 pub(super) mod flags;
 pub(super) mod http;
 pub(super) mod kept;
+#[cfg(feature = "http")]
+mod memory;
 mod origin;
 mod room;
 mod sockets;
