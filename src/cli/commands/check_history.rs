@@ -22,7 +22,7 @@ use crate::types::{Height, NodeId, nodes_text};
 const EXAMPLES: &str = "Examples:
   paxbank check-history history.jsonl
   paxbank check-history history.jsonl --complete --nodes 127.0.0.1:8001,127.0.0.1:8002
-  paxbank check-history history.jsonl --export bank.jsonl      without nodes, against an read_export chain
+  paxbank check-history history.jsonl --export bank.jsonl      without nodes, against an exported chain
   paxbank run transfers.txt --history run.jsonl && paxbank check-history run.jsonl";
 
 const NOTES: &str = "\
