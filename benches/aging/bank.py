@@ -12,6 +12,7 @@ import subprocess
 import time
 import uuid
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,8 @@ from .meter import MB, Job, Meter, Process, usage_of
 
 SHOP = "shop000"
 OPENING = 10**15
+# The file of id ranges has a record of so many bytes for so many blocks.
+SPAN_BYTES, SPAN_BLOCKS = 80, 256
 NODE_IDS = {"hq": "hq", "shop": SHOP}
 ACCESS = """[client.admin]
 read = ["*@*"]
@@ -160,6 +163,22 @@ class Bank:
 
     def wait_for_index(self, node: str) -> None:
         self.wait_until(lambda: self.send(node, "GET", "/v1/payments?count=1")[0] == 200)
+
+    def wait_for_id_ranges(self) -> None:
+        """Waits until the running nodes have saved the ranges of all ids."""
+        size = self.facts["blocks"] // SPAN_BLOCKS * SPAN_BYTES
+        for node in self.meter.nodes:
+            self.wait_until(partial(self.has_id_ranges, node, size))
+
+    def has_id_ranges(self, node: str, size: int) -> bool:
+        return any(file.stat().st_size >= size for file in self.directory.glob(f"{node}*/**/*.ids"))
+
+    def forget_cached_files(self, node: str) -> None:
+        """Drops a stopped node's files from the cache of the system, as a power cut does."""
+        for path in filter(Path.is_file, self.directory.glob(f"{node}*/**/*")):
+            with open(path, "rb") as file:
+                os.fsync(file.fileno())
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
     def wait_for_voter(self) -> None:
         self.wait_until(lambda: self.send("hq", "GET", "/readyz")[0] == 200)

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from urllib.parse import urlencode
 
 from .bank import OPENING, SHOP, Bank, new_uuid
+from .meter import MB, figure_of
 
 DAY_MS = 86_400_000
 SALES = f"sales@{SHOP}"
@@ -80,6 +81,17 @@ def need_shop(bank: Bank) -> None:
 
 def starts(bank: Bank) -> None:
     need_shop(bank)
+    with bank.meter.job("until both nodes have the ranges of all ids"):
+        bank.wait_for_id_ranges()
+    with bank.meter.job("ten idle seconds") as job:
+        time.sleep(10)
+        job.note = f"the shop then has {figure_of(bank.meter.nodes['shop'].pid, 'status', 'VmRSS') * 1024 / MB:.0f} MB"
+    bank.stop("shop", kills=True)
+    bank.forget_cached_files("shop")
+    with bank.meter.job("shop: start after a power cut, until a sale") as job:
+        bank.start("shop")
+        bank.wait_until(bank.sells)
+        job.note = f"{figure_of(bank.meter.nodes['shop'].pid, 'io', 'read_bytes') / MB:.0f} MB from the disk"
     bank.stop("shop", kills=True)
     with bank.meter.job("shop: start after a kill, until a sale"):
         bank.start("shop")
@@ -91,8 +103,6 @@ def starts(bank: Bank) -> None:
     with bank.meter.job("hq: start after a kill, until a sale is settled"):
         bank.start("hq")
         bank.wait_until(lambda: bank.send("shop", "POST", "/v1/transfers?wait=settled", bank.sale())[1].get("height"))
-    with bank.meter.job("ten idle seconds"):
-        time.sleep(10)
     with bank.meter.job("100 sales, each in a block") as job:
         for _ in range(100):
             bank.ask(job, "shop", "POST /v1/transfers?wait=settled", bank.sale())
@@ -145,9 +155,15 @@ def writing_commands(bank: Bank) -> None:
     bank.command(f"release {field(bank.must(hold), 'id')}")
     for line in [
         f"freeze {card}", f"reopen {card}", f"replace {card} {successor}", f"close {card}", "settle", "upgrade",
-        f"supply {higher_total()} --at hq", f"invite keys {SHOP} --advance 2000", f"drain {SHOP}",
+        f"supply {higher_total()} --at hq", f"invite keys {SHOP} --advance 2000",
     ]:
         bank.command(line)
+
+
+def drain(bank: Bank) -> None:
+    """Moves the money of all cards of the shop. It comes late, because the reports of that day have all of them."""
+    need_shop(bank)
+    bank.command(f"drain {SHOP}")
     # A drained shop takes no money until it restarts.
     bank.stop("shop")
 
@@ -245,6 +261,9 @@ def audits(bank: Bank) -> None:
     if not (bank.directory / "bank.jsonl").exists():
         bank.command("export bank.jsonl")
     bank.command("import bank.jsonl")
+    # This command keeps the whole chain in memory.
+    if (bank.directory / "calls.jsonl").exists() and bank.facts["blocks"] < 1_000_000:
+        bank.command("check-history calls.jsonl")
     (bank.directory / "genesis.toml").unlink(missing_ok=True)
     # A bank of up to 15 nodes begins again with all of them, and needs an odd number.
     spare = "--with spare" if bank.facts["shops"] in range(1, 15, 2) else ""
@@ -300,5 +319,5 @@ def commands(bank: Bank) -> None:
 
 STEPS: dict[str, Callable[[Bank], None]] = {
     "box": new_box, "start": starts, "commands": commands, "routes": routes, "page": page, "backups": backups,
-    "audits": audits, "disaster": disaster,
+    "audits": audits, "drain": drain, "disaster": disaster,
 }

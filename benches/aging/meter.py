@@ -34,6 +34,11 @@ def usage_of(pid: int) -> Usage:
     return Usage(sum(map(int, ticks)) / sysconf("SC_CLK_TCK"), int(fields["rchar:"]), int(fields.get("VmHWM:", 0)) * 1024)
 
 
+def figure_of(pid: int, file: str, name: str) -> int:
+    """Returns a number of a file in /proc, such as `VmRSS` of `status`."""
+    return next(int(line.split()[1]) for line in Path(f"/proc/{pid}/{file}").read_text().splitlines() if line.startswith(f"{name}:"))
+
+
 @dataclass
 class Job:
     """What the code of a job reports."""
