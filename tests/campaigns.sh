@@ -3,6 +3,8 @@
 #
 #   tests/campaigns.sh [simulation] [planted] [page] [languages] [kubernetes] [package]     all six without a name
 #   tests/campaigns.sh released     a chain of shops with a box of 0.6.0, which it builds from the history; needs root
+#   tests/campaigns.sh training     a short docs/deploy/train with the program of the tests
+#   tests/campaigns.sh trained      the suite nodes with the program of docs/deploy/build
 #
 # SIM_SEEDS, PLANTED_SEEDS, ASLEEP_SEEDS, CASES: sizes.
 set -euo pipefail
@@ -51,7 +53,19 @@ for part; do
             cargo test "${packages[@]}" --test nodes --no-run
             tests/campaigns/package/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
             ;;
-        *) echo "campaigns: there is no part $part; there are simulation, planted, page, languages, kubernetes, package and released" >&2 && exit 2 ;;
+        training)
+            cargo test "${packages[@]}" --test nodes --no-run
+            CARDS=10 docs/deploy/train "${CARGO_TARGET_DIR:-target}/debug/paxbank" "${CARGO_TARGET_DIR:-target}/tmp"
+            ;;
+        trained)
+            program=$(env -u RUSTC_WORKSPACE_WRAPPER docs/deploy/build)
+            suite=$(cargo test "${packages[@]}" --test nodes --no-run --message-format=json-render-diagnostics |
+                jq -r 'select(.profile.test? and .executable).executable')
+            # The next run of cargo puts its own program back.
+            cp --remove-destination "$program" "${CARGO_TARGET_DIR:-target}/debug/paxbank"
+            NEWER_REDIS=$(tests/scripts/newer-redis) "$suite"
+            ;;
+        *) echo "campaigns: there is no part $part; see the head of $0" >&2 && exit 2 ;;
     esac
     echo "campaigns: $part passed, $((SECONDS - began)) s"
 done

@@ -23,6 +23,9 @@ use crate::wire::client::{State, Status};
 /// Time for nodes to start, stop or catch up.
 const TIMEOUT: Duration = Duration::from_secs(600);
 
+/// Time for the nodes to stop after their measurement. They are killed then.
+const LAST_STOP_WITHIN: Duration = Duration::from_secs(10);
+
 /// Pause between two status queries while a node starts, stops or catches up.
 const POLL: Duration = Duration::from_millis(2);
 
@@ -359,7 +362,18 @@ impl LocalBank {
 }
 
 impl Drop for LocalBank {
+    /// Lets the nodes end by themselves, because only then a program for training writes its profile.
     fn drop(&mut self) {
+        let mut running: Vec<_> = self.members.iter_mut().filter_map(|member| member.process.as_mut()).collect();
+        running.iter().for_each(|process| terminate(process));
+        for _ in 0..LAST_STOP_WITHIN.div_duration_f32(POLL) as u32 {
+            running.retain_mut(|process| matches!(process.try_wait(), Ok(None)));
+            if running.is_empty() {
+                break;
+            }
+            #[expect(clippy::disallowed_methods, reason = "a destructor cannot wait for a task")]
+            std::thread::sleep(POLL);
+        }
         (0..self.members.len()).for_each(|index| self.kill(index));
     }
 }

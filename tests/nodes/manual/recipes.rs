@@ -212,7 +212,7 @@ async fn unpacking_the_archive_keeps_the_permissions_of_existing_directories() {
         printf '#!/bin/sh\n' > stub/cargo
         cp stub/cargo stub/strip
         chmod 755 stub/* target/dist/paxbank
-        (umask 077; PATH=$PWD/stub:$PATH CARGO_TARGET_DIR=$PWD/target "$SOURCE/docs/deploy/archive" out)
+        (umask 077; PATH=$PWD/stub:$PATH CARGO_TARGET_DIR=$PWD/target PROFILE=dist "$SOURCE/docs/deploy/archive" out)
         (umask 022; tar -C root -xzf out/paxbank-*.tar.gz --strip-components=1)
         cd root
         stat -c '%a %n' usr etc usr/local usr/local/bin usr/local/bin/paxbank usr/local/share/man/man1/paxbank.1"#;
@@ -221,4 +221,27 @@ async fn unpacking_the_archive_keeps_the_permissions_of_existing_directories() {
     let expected = "755 usr\n755 etc\n2775 usr/local\n2775 usr/local/bin\n755 usr/local/bin/paxbank\n\
                     644 usr/local/share/man/man1/paxbank.1\n";
     assert!(reply.ends_with(expected), "{reply}\n{}", String::from_utf8_lossy(&output.stderr));
+}
+
+#[tokio::test]
+async fn no_archive_is_made_without_the_right_llvm_or_after_a_failed_training() {
+    let directory = tempfile::tempdir().unwrap();
+    // The stubs are a compiler of another LLVM, installers that fail, and a program that fails.
+    let script = r#"mkdir -p stub out target/trained/box/dist
+        stub() { printf '#!/bin/sh\n%s\n' "$2" > "$1" && chmod 755 "$1"; }
+        stub stub/rustc 'printf "host: box\nLLVM version: 7.1.0\n"'
+        stub stub/cargo true
+        stub stub/rustup false
+        stub stub/micromamba false
+        stub target/trained/box/dist/paxbank 'echo "it is broken"; exit 2'
+        for version in 17.0.1 7.1.0; do
+            stub stub/llvm-profdata "echo 'LLVM version $version'"
+            PATH=$PWD/stub:$PATH CARGO_TARGET_DIR=$PWD/target "$SOURCE/docs/deploy/archive" out 2>&1
+            echo "status $?, archives: $(ls out)."
+        done"#;
+    let output = shell(&format!("set +e\n{script}"), directory.path(), &[("SOURCE", env!("CARGO_MANIFEST_DIR"))]).await;
+    let reply = String::from_utf8(output.stdout).unwrap();
+    let (without_tool, with_tool) = reply.split_once("status 2, archives: .\n").expect(&reply);
+    assert!(without_tool.contains("no llvm-profdata of LLVM 7; run rustup component add llvm-tools"), "{reply}");
+    assert!(with_tool.ends_with("it is broken\nbuild: the training has failed\nstatus 2, archives: .\n"), "{reply}");
 }
