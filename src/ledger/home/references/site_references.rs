@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::{KEPT, References, Reserved};
+use super::{References, Reserved, forgets_oldest};
 use crate::ledger::home::LocalBank;
 use crate::ledger::{Answer, Bank, Block, Described, Past, Used};
 use crate::types::{AccountId, Height, NodeId, PAYERS_MAX};
@@ -34,7 +34,8 @@ impl SiteReferences {
         }
         self.oldest_first.push_back(key.clone());
         self.by_reference.insert(key, used);
-        if self.oldest_first.len() > KEPT
+        let oldest_height = self.oldest_first.front().and_then(|key| self.by_reference.get(key)?.height);
+        if forgets_oldest(self.oldest_first.len(), oldest_height, used.height)
             && let Some(oldest) = self.oldest_first.pop_front().and_then(|key| self.by_reference.remove(&key))
         {
             self.since = oldest.height.unwrap_or_default();

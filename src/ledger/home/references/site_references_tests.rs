@@ -1,11 +1,13 @@
 use super::*;
+use crate::ledger::home::references::{KEPT_BLOCKS, KEPT_IF_OLD};
 use crate::ledger::home::sites::{Sites, account, outcomes, payment};
 use crate::ledger::home::tests::{answer, node, ticket};
 use crate::ledger::past::Described;
 use crate::ledger::{
-    AccountOrder, AccountState, Approval, Change, Deadline, Details, LEVEL_SIXTH, ReferenceKind, Wait,
+    AccountOrder, AccountState, Action, Approval, Change, Deadline, Details, LEVEL_SIXTH, Operation, ReferenceKind,
+    Wait,
 };
-use crate::types::Seq;
+use crate::types::{Amount, Seq};
 
 const SPREAD: &[(&str, u64)] = &[("card@A", 30), ("card..A@B", 30), ("card..A@C", 30)];
 
@@ -156,4 +158,20 @@ fn k1_a_freeze_does_not_wait_for_the_index_and_a_reopening_does() {
         assert_eq!(change(3, AccountState::Open, "lost"), "Conflict");
         assert_eq!(change(4, AccountState::Open, "found"), "NotReady");
     });
+}
+
+#[test]
+fn old_payments_of_other_sites_are_left_to_the_index() {
+    let action = Action::Transfer { from: account("card..A@B"), to: account("B"), amount: Amount::new(1) };
+    let used = Used::new(Seq(1), &Operation { id: 1.into(), action }, &Details::default());
+    let after_payments = |blocks_apart: u64| {
+        let mut table = SiteReferences::default();
+        for number in 1..=5_000 {
+            let height = Some(Height(number * blocks_apart));
+            table.add((account("card@A"), number.to_string().into()), Used { height, ..used });
+        }
+        (table.by_reference.len(), table.since.0 / blocks_apart)
+    };
+    assert_eq!(after_payments(1), (5_000, 0));
+    assert_eq!(after_payments(KEPT_BLOCKS), (KEPT_IF_OLD, 5_000 - KEPT_IF_OLD as u64));
 }

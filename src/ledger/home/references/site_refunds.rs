@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::{KEPT, References};
+use super::{References, forgets_oldest};
 use crate::ledger::home::LocalBank;
 use crate::ledger::{Block, Details, Used};
 use crate::types::{AccountId, Height, TransferId};
@@ -47,7 +47,9 @@ impl SiteRefunds {
         let used = Used { to: details.refunded_payer(refund.to), ..refund };
         refunds.push(SiteRefund { used, reference_key: details.reference_key().map(Box::from) });
         self.settled_oldest_first.extend(refund.height.map(|_| key));
-        if self.settled_oldest_first.len() > KEPT {
+        let oldest_sale = self.settled_oldest_first.front().and_then(|key| self.by_sale.get(key));
+        let oldest_height = oldest_sale.into_iter().flatten().find_map(|refund| refund.used.height);
+        if forgets_oldest(self.settled_oldest_first.len(), oldest_height, refund.height) {
             self.forget_oldest();
         }
     }
