@@ -5,12 +5,15 @@ import secrets
 import shutil
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from urllib.parse import urlencode
 
 from .bank import OPENING, SHOP, Bank, new_uuid
 from .meter import MB, figure_of
 
 DAY_MS = 86_400_000
+BROWSER_CONNECTIONS = 6
 SALES = f"sales@{SHOP}"
 CASH = f"cash@{SHOP}"
 FLOAT = f"float@{SHOP}"
@@ -240,9 +243,8 @@ def page(bank: Bank) -> None:
             "Advances": [*floats, *debts],
         }
         for tab, paths in tabs.items():
-            with bank.meter.job(f"{node}: the page, {tab}") as job:
-                for path in paths:
-                    bank.ask(job, node, f"GET {path}")
+            with bank.meter.job(f"{node}: the page, {tab}") as job, ThreadPoolExecutor(BROWSER_CONNECTIONS) as browser:
+                list(browser.map(partial(bank.ask, job, node), [f"GET {path}" for path in paths]))
 
 
 def backups(bank: Bank) -> None:

@@ -49,6 +49,9 @@ const RECENT_BLOCKS_MAX: usize = 4_096;
 /// question is refused with that reason.
 const MISSING_BLOCKS_MAX: u64 = 1_024;
 
+/// Time after a start in which questions wait for the index to open. Their clients would pause longer before a retry.
+const OPENING_PATIENCE: Duration = Duration::from_millis(1_500);
+
 /// Time after which an index that could not be opened or written is tried again. It doubles with each failure in a row.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
@@ -105,6 +108,8 @@ pub(crate) struct IndexActor {
     is_due: bool,
     /// True if a timer is running that sets `is_due`.
     is_timer_running: bool,
+    /// True while questions wait for the first opening of the index.
+    is_opening: bool,
     /// True while blocks are being read or added, and during the pause after that.
     is_busy: bool,
     state: watch::Sender<IndexState>,
@@ -130,6 +135,7 @@ impl IndexActor {
             entries: 0,
             is_due: false,
             is_timer_running: false,
+            is_opening: false,
             is_busy: false,
             state: watch::Sender::new(IndexState::Building(Instant::now(), None)),
             pause: RETRY_DELAY,
@@ -191,6 +197,7 @@ impl IndexActor {
         }
         self.state.send_replace(IndexState::Failed(reason));
         self.indexed = None;
+        self.is_opening = false;
         ctx.run_later(self.pause, Self::open);
         self.pause = RETRY_DELAY_MAX.min(self.pause * 2);
         self.retry_waiting();
@@ -311,7 +318,8 @@ impl IndexActor {
     fn answer_or_queue(&mut self, ReadPast { question, durable }: ReadPast) {
         let height = durable.unwrap_or_default();
         let missing = self.indexed.map(|indexed| height.0.saturating_sub(indexed.0));
-        if missing.is_some_and(|missing| (1..=MISSING_BLOCKS_MAX).contains(&missing)) && !question.is_abandoned() {
+        let comes_soon = missing.map_or(self.is_opening, |missing| (1..=MISSING_BLOCKS_MAX).contains(&missing));
+        if comes_soon && !question.is_abandoned() {
             return self.waiting.push(ReadPast { question, durable });
         }
         match (self.refusal(question.seen(), height), &self.thread) {
@@ -364,6 +372,11 @@ impl Handler<Feed> for IndexActor {
     fn handle(&mut self, feed: Feed, ctx: &mut Context<Self>) {
         self.feed = Some(feed);
         self.state.send_replace(IndexState::Building(Instant::now(), None));
+        self.is_opening = true;
+        ctx.run_later(OPENING_PATIENCE, |actor, _| {
+            actor.is_opening = false;
+            actor.retry_waiting();
+        });
         self.open(ctx);
     }
 }

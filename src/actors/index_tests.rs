@@ -143,3 +143,19 @@ async fn the_status_shows_an_index_that_has_fallen_far_behind() {
     index.report_progress(Height(2_000));
     assert!(health.trouble().unwrap().ends_with("until that is done (block 2000 of 5000, about 30 s left)"));
 }
+
+#[actix_rt::test]
+async fn a_question_waits_a_moment_for_an_index_that_is_being_opened() {
+    tokio::time::pause();
+    let chain = RandomChain::new(1, 4);
+    let directory = tempfile::tempdir().unwrap();
+    let index = IndexActor::new(directory.path().join("index"), chain.genesis.clone()).start();
+    // This store never runs, so the index never opens.
+    let store = Context::<FakeStore>::new();
+    index.do_send(Feed { blocks: store.address().recipient(), head: store.address().recipient(), added: Vec::new() });
+    for least_wait in [OPENING_PATIENCE, Duration::ZERO] {
+        let began = Instant::now();
+        assert_eq!(ask(&index, &chain, Height(0)).await.unwrap_err().code, FailureCode::NotReady);
+        assert!((least_wait..least_wait + Duration::from_millis(10)).contains(&began.elapsed()));
+    }
+}

@@ -98,6 +98,15 @@ impl<V> Accounts<V> {
         Self { names: Arc::default(), values: Vec::new(), order: SortedPlaces::default(), unpacked: OnceLock::new() }
     }
 
+    /// Creates an empty table with room for this number of accounts, and some more.
+    pub(crate) fn with_room_for(count: usize) -> Self {
+        let capacity = slots::capacity_for(count);
+        let by_place = Vec::with_capacity(capacity);
+        let by_hash = Slots::with_capacity(capacity);
+        let names = Arc::new(AccountNames { by_place, by_hash, ..AccountNames::default() });
+        Self { names, values: Vec::with_capacity(capacity), ..Self::new() }
+    }
+
     /// Returns the number of accounts.
     pub fn len(&self) -> usize {
         self.values.len()
@@ -305,15 +314,6 @@ impl<V> Accounts<V> {
 /// nothing may iterate over such a table in that order.
 #[cfg(feature = "node")]
 impl<V> Accounts<V> {
-    /// Creates an empty table with room for this number of accounts, and some more.
-    pub(crate) fn with_room_for(count: usize) -> Self {
-        let capacity = slots::capacity_for(count);
-        let by_place = Vec::with_capacity(capacity);
-        let by_hash = Slots::with_capacity(capacity);
-        let names = Arc::new(AccountNames { by_place, by_hash, ..AccountNames::default() });
-        Self { names, values: Vec::with_capacity(capacity), ..Self::new() }
-    }
-
     /// Returns a table of the same accounts with other values. Both share the names until one of them grows.
     pub(crate) fn map<W>(&self, value: impl FnMut(&V) -> W) -> Accounts<W> {
         Accounts { names: self.names.clone(), values: self.values.iter().map(value).collect(), ..Accounts::new() }

@@ -73,6 +73,8 @@ impl<'a> ChainReplay<'a> {
     ) -> Result<Self, StoreError> {
         let mut replay = Self::from_genesis(store, start, head, memory)?;
         let Some(StoredCheckpoint { mut checkpoint, bank, .. }) = replay.stored.take() else { return Ok(replay) };
+        // The bank has the ends, so they need not be sorted.
+        checkpoint.ends = Vec::new();
         checkpoint.tidy(replay.memory);
         for (seq, operation) in &checkpoint.approvals {
             replay.memory.approved(bank.balances(), operation, *seq);

@@ -56,7 +56,7 @@ pub(super) async fn start(
     let access = flags.load_access()?;
     flags.dial_out |= access.as_ref().is_some_and(|access| access.now().identity().is_limited());
     #[cfg(feature = "http")]
-    let _purging = super::memory::PromptPurging::begin(flags.dial_out);
+    let _allocator = super::memory::StartingAllocator::new(flags.dial_out);
     let http = flags.http_sockets(access.as_ref()).await?;
     if access.is_none() {
         warn_if_exposed(&peer_listeners)?;

@@ -115,7 +115,7 @@ impl Schedules {
 
     /// Returns the state of a checkpoint.
     pub(crate) fn of_rows(ends: &[(AccountId, EndRecord)], refills: &[(AccountId, Refill)]) -> Self {
-        let mut all = Self::default();
+        let mut all = Self { ends: Accounts::with_room_for(ends.len()), refills: Accounts::new() };
         ends.iter().for_each(|(account, end)| put(&mut all.ends, *account, *end));
         refills.iter().for_each(|(account, refill)| put(&mut all.refills, *account, refill.clone()));
         all
