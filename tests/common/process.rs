@@ -100,6 +100,13 @@ impl NodeProcess {
         found.await.unwrap_or_else(|| panic!("{text:?} is not in the log:\n{}", self.log.text()))
     }
 
+    /// Waits for a log line that contains `text` in any field, and returns its JSON. A line can arrive after the answer
+    /// that it belongs to.
+    pub async fn line_with(&self, text: &str) -> String {
+        let found = self.log.wait(|event| Some(event.to_string()).filter(|line| line.contains(text)));
+        found.await.unwrap_or_else(|| panic!("{text:?} is not in the log:\n{}", self.log.text()))
+    }
+
     /// Returns the log so far.
     pub fn log(&self) -> String {
         self.log.text()

@@ -211,7 +211,7 @@ async fn each_client_has_the_rights_in_the_access_file_and_changes_apply_at_once
             troubles.filter(|trouble| trouble.contains("access.toml, line") && !trouble.contains("debitt")).count() == 3
         })
         .await;
-    assert!(known.bank.nodes["A"].log().contains("did you mean debit?"));
+    known.bank.nodes["A"].line_with("did you mean debit?").await;
     assert!(!known.paxbank("shop", &["transfer", "A", "B", "5"]).await.status.success());
     known.write_access(&granted);
     known.wait_for_reloads(1).await;
@@ -221,8 +221,7 @@ async fn each_client_has_the_rights_in_the_access_file_and_changes_apply_at_once
     assert!(known.paxbank("shop", &["balance", "A"]).await.status.success(), "whose money it spends, it sees");
 
     // The log names the client and its call. The clients below have no valid identity.
-    let log = known.bank.nodes["A"].log();
-    let line = log.lines().find(|line| line.contains(&id)).unwrap();
+    let line = known.bank.nodes["A"].line_with(&id).await;
     assert!(line.contains("\"client\":\"shop\"") && line.contains("\"call\":\"transfer\""), "{line}");
     let output = known.bank.paxbank(&["status"]).await;
     assert!(text_of(&output).contains("this node answers only over TLS; give --identity"), "{output:?}");
@@ -411,7 +410,7 @@ async fn an_expired_certificate_locks_out_a_client_but_no_node_and_each_mistake_
     bank.nodes["A"].logged("link up").await;
     let shop = status(&bank, authority.file("shop-identity.pem")).await;
     assert!(shop.contains("this node serves no clients yet") && shop.contains("access.toml, line 2"), "{shop}");
-    assert!(bank.nodes["A"].log().contains("debit must be a list"));
+    bank.nodes["A"].line_with("debit must be a list").await;
 }
 
 #[tokio::test]

@@ -387,5 +387,6 @@ async fn other_machines_are_served_over_tls_alone_and_each_token_does_what_the_a
         assert!(began.elapsed() < PATIENCE, "{}", bank.nodes["B"].log());
     }
     assert_eq!(http.get("/v1/accounts/A").await.0, 401);
-    assert!(bank.nodes["B"].log().contains("GET /v1/accounts/A"), "the audit has each request");
+    // The audit has each request.
+    bank.nodes["B"].line_with("GET /v1/accounts/A").await;
 }

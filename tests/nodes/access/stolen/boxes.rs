@@ -111,7 +111,7 @@ async fn d6_a_copy_of_a_store_is_named_when_it_has_stopped_the_shop() {
     head.office.run("second", &format!("{SHOP} --store redb:second")).await;
     head.office.until("paxbank doctor | grep 'site north: a second box'").await;
     head.until_metric(r#"site_second_box{site="north"} 1"#).await;
-    assert!(head.office.nodes["A"].log().contains("a second box uses the key"));
+    head.office.nodes["A"].line_with("a second box uses the key").await;
 }
 
 #[tokio::test]

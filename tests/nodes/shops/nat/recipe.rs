@@ -89,7 +89,8 @@ impl Bakery {
         assert!(waiting.contains("settled 50.00"), "{waiting}");
         self.ok("hq", "cp keys/access.toml.before keys/access.toml").await;
         self.chain.nodes["south"].logged("2 of 2 approvals of the lost bank are settled").await;
-        assert!(self.chain.nodes["south"].log().contains(r#""client":"this node""#), "the audit log lacks them");
+        // The audit log has them.
+        self.chain.nodes["south"].line_with(r#""client":"this node""#).await;
         self.pay(4, ("card-2", "sales"), 2_500).await;
         self.until("hq", "paxbank balance sales@south", "can spend 75.00 EUR; settled 75.00").await;
     }
