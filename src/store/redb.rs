@@ -52,6 +52,7 @@ mod places;
 mod scrub;
 mod segment;
 mod tables;
+mod verification;
 mod wal;
 
 pub use database::panics_are_contained;

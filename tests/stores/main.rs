@@ -21,6 +21,7 @@ mod redb_power;
 mod redis_advice;
 mod redis_answers;
 mod redis_archive;
+mod redis_archive_large;
 mod redis_archive_misfits;
 mod redis_damage;
 mod redis_disk;

@@ -6,16 +6,23 @@
 use std::path::Path;
 
 use super::super::{StoreError, Stream, field};
-use super::database::DatabaseHandle;
-use super::open::{self, DatabaseFile, full_name};
+use super::database::{DatabaseHandle, Snapshot};
+use super::open::{self, DatabaseFile, absolute_path, full_name};
 use super::tables::Tables;
+use super::verification::Verification;
 
 /// Readers and writers only need a few pages of the tree at a time.
 const CACHE_BYTES: usize = 8 << 20;
 
+/// Size of the largest archive that a node verifies before it starts. It verifies a larger one in the background.
+const VERIFIED_AT_ONCE_BYTES: u64 = 8 << 20;
+
 /// An open archive.
 pub(in crate::store) struct Archive {
     name: String,
+    /// Set until the file is verified. It must be dropped before `database`.
+    verification: Option<Verification>,
+    /// Only a preview while `verification` is set.
     database: DatabaseHandle,
 }
 
@@ -29,15 +36,23 @@ impl DatabaseFile for Archive {
 }
 
 impl Archive {
-    /// Opens an archive, or creates an empty one with its directories.
+    /// Opens an archive, or creates an empty one with its directories. A large one is not verified yet.
     ///
     /// # Errors
     /// [`StoreError::Locked`], [`StoreError::Open`] or [`StoreError::Corrupt`], with the path.
     pub(in crate::store) fn open(path: &Path) -> Result<Self, StoreError> {
+        let is_large = std::fs::metadata(path).is_ok_and(|found| found.len() > VERIFIED_AT_ONCE_BYTES);
+        if is_large && let Some(file) = open::lock::<Self>(&absolute_path(path))? {
+            let mut verification = Verification::new(full_name(path), file, CACHE_BYTES);
+            return Ok(match verification.preview() {
+                Ok(preview) => Self { verification: Some(verification), ..Self::new(path, preview) },
+                Err(_) => Self::new(path, verification.finish()?),
+            });
+        }
         open::open_or_create(path, |database| Ok(Self::new(path, database)))
     }
 
-    /// Opens an archive. Returns `None` if there is none.
+    /// Opens and verifies an archive. Returns `None` if there is none.
     ///
     /// # Errors
     /// Like [`Archive::open`].
@@ -46,7 +61,46 @@ impl Archive {
     }
 
     fn new(path: &Path, database: DatabaseHandle) -> Self {
-        Self { name: full_name(path), database }
+        Self { name: full_name(path), verification: None, database }
+    }
+
+    /// Begins to verify the file in the background, unless it is verified.
+    pub(in crate::store) fn begin_verification(&mut self) {
+        self.verification.iter_mut().for_each(Verification::begin);
+    }
+
+    /// Returns true if the file is verified, so that [`Archive::append`] does not wait for that.
+    ///
+    /// # Errors
+    /// [`StoreError::Corrupt`] if the verification has found damage.
+    pub(in crate::store) fn poll_verification(&mut self) -> Result<bool, StoreError> {
+        if self.verification.as_ref().is_some_and(Verification::has_result) {
+            self.finish_verification()?;
+        }
+        Ok(self.verification.is_none())
+    }
+
+    fn finish_verification(&mut self) -> Result<(), StoreError> {
+        let Some(verification) = &mut self.verification else { return Ok(()) };
+        let verified = verification.finish().map_err(|error| match error {
+            // The preview could be opened, so this error may be transient.
+            StoreError::Open { path, what } => StoreError::Unread(format!("{path}: {what}")),
+            error => error,
+        })?;
+        self.verification = None;
+        self.database = verified;
+        Ok(())
+    }
+
+    /// Runs `read` on the present content. If the preview fails, the verified database decides.
+    fn with_snapshot<T>(&mut self, read: impl Fn(&Snapshot<'_>) -> Result<T, StoreError>) -> Result<T, StoreError> {
+        match self.database.run(StoreError::Unread, |open| read(&open.snapshot()?)) {
+            Err(_) if self.verification.is_some() => {
+                self.finish_verification()?;
+                self.with_snapshot(read)
+            }
+            result => result,
+        }
     }
 
     /// Returns the path of an archive for messages.
@@ -62,12 +116,12 @@ impl Archive {
 
     /// Returns the stored identity of the store that the blocks come from, or `None` if the archive is empty.
     pub(in crate::store) fn identity(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
-        self.database.run(StoreError::Unread, |open| open.snapshot()?.field(field::IDENTITY))
+        self.with_snapshot(|snapshot| snapshot.field(field::IDENTITY))
     }
 
     /// Returns the height of the last block, or 0 if the archive is empty.
     pub(in crate::store) fn height(&mut self) -> Result<u64, StoreError> {
-        Ok(self.database.run(StoreError::Unread, |open| open.snapshot()?.last_id(Stream::Chain))?.unwrap_or(0))
+        Ok(self.with_snapshot(|snapshot| snapshot.last_id(Stream::Chain))?.unwrap_or(0))
     }
 
     /// Returns the blocks at heights `from..=to`, in order.
@@ -79,10 +133,10 @@ impl Archive {
         to: u64,
         bytes_max: usize,
     ) -> Result<Vec<(u64, Vec<u8>)>, StoreError> {
-        self.database.run(StoreError::Unread, |open| {
+        self.with_snapshot(|snapshot| {
             let mut found = Vec::new();
             let mut total = 0;
-            open.snapshot()?.records(Stream::Chain, from, to, |id, bytes| {
+            snapshot.records(Stream::Chain, from, to, |id, bytes| {
                 total += bytes.len();
                 found.push((id, bytes.to_vec()));
                 total <= bytes_max
@@ -100,6 +154,7 @@ impl Archive {
     /// [`StoreError::Corrupt`] if the archive contains another block at the same height. After an error that may be
     /// retried, call it again with the same blocks.
     pub(in crate::store) fn append(&mut self, identity: &[u8], blocks: &[(u64, Vec<u8>)]) -> Result<(), StoreError> {
+        self.finish_verification()?;
         let name = &self.name;
         self.database.run(StoreError::NotWritten, |open| {
             let snapshot = open.snapshot()?;

@@ -19,6 +19,8 @@ pub(super) struct LockedFile {
     path: PathBuf,
     unsynced: Arc<Mutex<Unsynced>>,
     priority: WritePriority,
+    /// True if all reads fail.
+    is_abandoned: Arc<AtomicBool>,
 }
 
 /// Bytes that were written since the last sync.
@@ -179,6 +181,16 @@ impl LockedFile {
         self.priority.clone()
     }
 
+    /// Returns a handle of the same file that [`Self::fail_reads`] treats separately.
+    pub(super) fn second_handle(&self) -> Self {
+        Self { is_abandoned: Arc::default(), ..self.clone() }
+    }
+
+    /// Makes all further reads of this handle and its clones fail. This ends the long work of another thread.
+    pub(super) fn fail_reads(&self) {
+        self.is_abandoned.store(true, Ordering::Relaxed);
+    }
+
     fn unsynced(&self) -> MutexGuard<'_, Unsynced> {
         self.unsynced.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -190,6 +202,7 @@ impl LockedFile {
                 path: path.to_owned(),
                 unsynced: Arc::default(),
                 priority: WritePriority::default(),
+                is_abandoned: Arc::default(),
             }),
             Err(TryLockError::WouldBlock) => Err(LockError::InUse),
             Err(TryLockError::Error(error)) => Err(error.into()),
@@ -239,6 +252,9 @@ impl StorageBackend for LockedFile {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        if self.is_abandoned.load(Ordering::Relaxed) {
+            return Err(io::Error::other("the file is being closed"));
+        }
         self.file.read(offset, out)
     }
 

@@ -141,8 +141,8 @@ impl RedbStore {
 const NICE_INCREMENT: i32 = 10;
 
 /// Lowers the priority of this thread, on systems that support this for single threads.
-fn lower_thread_priority() {
-    // If the system does not allow it, fold with normal priority.
+pub(super) fn lower_thread_priority() {
+    // If the system does not allow it, the thread keeps its priority.
     #[cfg(target_os = "linux")]
     let _ = rustix::process::nice(NICE_INCREMENT);
 }

@@ -53,17 +53,24 @@ pub(super) fn open<T: DatabaseFile>(
     path: &Path,
     build: impl Fn(DatabaseHandle) -> Result<T, StoreError>,
 ) -> Result<Option<T>, StoreError> {
+    let Some(file) = lock::<T>(path)? else { return Ok(None) };
+    build(open_database(&full_name(path), file, T::CACHE_BYTES)?).map(Some)
+}
+
+/// Locks an existing database file. Returns `None` if there is none.
+pub(super) fn lock<T: DatabaseFile>(path: &Path) -> Result<Option<LockedFile>, StoreError> {
     let name = full_name(path);
     match LockedFile::open(path).map_err(|error| lock_failure(&name, error))? {
         Some(file) if file.check_in_place().is_err() => Err(StoreError::corrupt(name, T::EMPTY)),
-        Some(file) => {
-            let priority = file.priority();
-            let mut database = DatabaseHandle::open(&name, opener(file.clone()), T::CACHE_BYTES, priority)?;
-            database.set_file(file);
-            build(database).map(Some)
-        }
-        None => Ok(None),
+        file => Ok(file),
     }
+}
+
+/// Opens and verifies the database in a locked file.
+pub(super) fn open_database(name: &str, file: LockedFile, cache_bytes: usize) -> Result<DatabaseHandle, StoreError> {
+    let mut database = DatabaseHandle::open(name, opener(file.clone()), cache_bytes, file.priority())?;
+    database.set_file(file);
+    Ok(database)
 }
 
 /// Creates a file with a new database. Returns `None` if another process was faster.

@@ -49,6 +49,8 @@ pub struct ArchivedRedis {
 impl ArchivedRedis {
     /// Opens both parts. Creates the archive if one is configured and missing.
     ///
+    /// A large archive is verified in the background. No blocks move meanwhile, and [`Store::tidy`] reports damage.
+    ///
     /// # Errors
     /// Errors of [`RedisStore::open`]; for the archive [`StoreError::Locked`], [`StoreError::Open`] and
     /// [`StoreError::Corrupt`].
@@ -213,6 +215,8 @@ impl Store for ArchivedRedis {
     }
 
     fn check_epoch(&mut self, epoch: Epoch) -> Result<(), StoreError> {
+        // A node calls this once it runs, so the verification takes no time from its start.
+        self.archive.iter_mut().for_each(Archive::begin_verification);
         self.redis.check_epoch(epoch)
     }
 
@@ -256,6 +260,7 @@ impl Store for ArchivedRedis {
     }
 
     fn tidy(&mut self) -> Result<bool, StoreError> {
+        let is_verified = self.archive.as_mut().map_or(Ok(true), Archive::poll_verification)?;
         let (Some(epoch), Some(identity)) = (self.epoch, self.identity.clone()) else { return Ok(false) };
         if self.archive.is_none() || self.keeps_blocks || self.last_movable == 0 {
             return Ok(false);
@@ -265,6 +270,10 @@ impl Store for ArchivedRedis {
             return Err(StoreError::NotWritten(missing));
         }
         let Some(first) = self.first_height()?.filter(|first| *first <= self.last_movable) else { return Ok(false) };
+        if !is_verified {
+            self.archive.iter_mut().for_each(Archive::begin_verification);
+            return Ok(false);
+        }
         self.check_gap(1, first)?;
         let last = self.last_movable.min(first.saturating_add(PART_BLOCKS - 1));
         let blocks = self.redis.read(Stream::Chain, first, last, PART_BYTES)?;
