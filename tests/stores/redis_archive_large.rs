@@ -1,9 +1,10 @@
 //! Tests of an archive that is too large to be verified before a start.
 #![cfg(target_os = "linux")]
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use paxos_banking::store::{ArchivedRedis, Store as _, StoreError, Stream};
+use tokio::time::Instant;
 
 use crate::archived_fixture::{ArchivedFixture, GrowingChain, read_archived, run_check, tidy};
 use crate::redb_file::quiet_contained_panics;
