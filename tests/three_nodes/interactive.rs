@@ -75,26 +75,15 @@ fn nodes_are_killed_revived_cut_off_and_heard_again_as_a_script_says() {
         "  The chains agree, and all of them reach height 4.",
     ];
     assert_eq!(rest, expected, "{stdout}");
-    let first_round = [
-        "A > B ACCEPT",
-        "A > B COMMIT",
-        "A > B PREPARE",
-        "A > C ACCEPT",
-        "A > C COMMIT",
-        "A > C PREPARE",
-        "B > A ACCEPTED",
-        "B > A PROMISE",
-        "C > A ACCEPTED",
-        "C > A PROMISE",
-    ];
-    // A slow node receives a COMMIT twice.
-    let mut round = BTreeSet::new();
-    for message in messages.iter().map(String::as_str) {
-        if round.len() < first_round.len() {
-            round.insert(message);
-        }
+    // Timing decides whose vote makes the majority, and who else is told of votes or gets a COMMIT twice.
+    let first_round: BTreeSet<_> =
+        messages.iter().map(String::as_str).take_while(|it| *it != "B > A PREPARE").collect();
+    for node in ["B", "C"] {
+        let from_a = ["PREPARE", "ACCEPT", "COMMIT"].map(|message| format!("A > {node} {message}"));
+        assert!(from_a.iter().all(|message| first_round.contains(message.as_str())), "{stdout}");
+        assert!(first_round.contains(format!("{node} > A PROMISE").as_str()), "{stdout}");
     }
-    assert_eq!(round, first_round.into(), "{stdout}");
+    assert!(first_round.iter().any(|message| message.ends_with("> A ACCEPTED")), "{stdout}");
     assert!(messages.iter().any(|message| message == "C > A RECONCILE_REQUEST"), "{stdout}");
     assert!(messages.iter().any(|message| message.ends_with("> C R_BLOCKS_RESP")), "{stdout}");
 }
