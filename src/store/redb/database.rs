@@ -28,9 +28,9 @@ pub(super) const FIELDS: TableDefinition<'static, &str, &[u8]> = TableDefinition
 /// State of the other files: the [`WalState`], and [`BlocksFileEnd`] if there is a blocks file.
 pub(super) const WAL: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("wal");
 
-/// Cache of the database. The default of redb would grow to a gigabyte for each node. Only a start reads much, and
-/// it reads each record once.
-pub(super) const CACHE_BYTES: usize = 16 << 20;
+/// Cache of the database. The default of redb would grow to a gigabyte for each node. Half of it must hold what is
+/// folded at once, up to half of the write-ahead log: redb writes pages twice if they do not fit.
+pub(super) const CACHE_BYTES: usize = 32 << 20;
 
 pub(super) const fn table(stream: Stream) -> TableDefinition<'static, u64, &'static [u8]> {
     TableDefinition::new(stream.name())
