@@ -2,6 +2,8 @@
 //!
 //! An archive contains the chain from height 1 on without gaps, and the identity of its store. The records have the
 //! same bytes as in the store, so readers verify them in the same way. The file is locked while it is open.
+//!
+//! The file is verified only once, and not again after an IO error: payments wait while the store's thread reads it.
 
 use std::path::Path;
 
@@ -61,7 +63,7 @@ impl Archive {
     }
 
     fn new(path: &Path, database: DatabaseHandle) -> Self {
-        Self { name: full_name(path), verification: None, database }
+        Self { name: full_name(path), verification: None, database: database.verified_once() }
     }
 
     /// Begins to verify the file in the background, unless it is verified.
@@ -88,7 +90,7 @@ impl Archive {
             error => error,
         })?;
         self.verification = None;
-        self.database = verified;
+        self.database = verified.verified_once();
         Ok(())
     }
 
@@ -169,5 +171,77 @@ impl Archive {
                 blocks.iter().try_for_each(|(id, bytes)| tables.append(Stream::Chain, *id, bytes))
             })
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{self, ErrorKind};
+    use std::sync::Arc;
+    use std::sync::atomic::Ordering::Relaxed;
+    use std::sync::atomic::{AtomicBool, AtomicUsize};
+
+    use ::redb::backends::InMemoryBackend;
+    use ::redb::{Builder, StorageBackend};
+
+    use super::super::file::WritePriority;
+    use super::*;
+
+    /// A file that counts the bytes that are read. While the disk is full, only its header can be written.
+    #[derive(Clone, Debug, Default)]
+    struct File {
+        content: Arc<InMemoryBackend>,
+        bytes_read: Arc<AtomicUsize>,
+        is_full: Arc<AtomicBool>,
+    }
+
+    impl StorageBackend for File {
+        fn len(&self) -> io::Result<u64> {
+            self.content.len()
+        }
+
+        fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+            self.bytes_read.fetch_add(out.len(), Relaxed);
+            self.content.read(offset, out)
+        }
+
+        fn set_len(&self, len: u64) -> io::Result<()> {
+            self.content.set_len(len)
+        }
+
+        fn sync_data(&self) -> io::Result<()> {
+            Ok(())
+        }
+
+        fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+            if offset > 0 && self.is_full.load(Relaxed) {
+                return Err(ErrorKind::StorageFull.into());
+            }
+            self.content.write(offset, data)
+        }
+    }
+
+    #[test]
+    fn on_a_full_disk_the_archive_stays_readable_and_is_not_verified_again() {
+        let file = File::default();
+        let backend = file.clone();
+        let opener = Box::new(move |builder: &Builder| builder.create_with_backend(backend.clone()));
+        let database = DatabaseHandle::open("A.archive", opener, CACHE_BYTES, WritePriority::default()).unwrap();
+        let mut archive = Archive::new(Path::new("A.archive"), database);
+        let blocks: Vec<_> = (1..=401).map(|height| (height, vec![height as u8; 10_000])).collect();
+        let (old, new) = blocks.split_at(400);
+        archive.append(b"A", old).unwrap();
+
+        file.is_full.store(true, Relaxed);
+        file.bytes_read.store(0, Relaxed);
+        for _ in 0..3 {
+            assert!(archive.append(b"A", new).unwrap_err().may_be_retried());
+            assert_eq!(archive.read(400, 401, usize::MAX).unwrap(), old[399..]);
+        }
+        file.is_full.store(false, Relaxed);
+        archive.append(b"A", new).unwrap();
+        let bytes_read = file.bytes_read.load(Relaxed);
+        assert!(bytes_read < 1 << 20, "{bytes_read} bytes");
+        assert!(archive.read(1, 401, usize::MAX).unwrap() == blocks);
     }
 }

@@ -54,6 +54,8 @@ pub(super) struct DatabaseHandle {
     name: Arc<str>,
     opener: Opener,
     cache_bytes: usize,
+    /// True if the next opening verifies the whole file.
+    verifies: bool,
     /// `None` after a failure, until the next call opens it again.
     database: Option<Arc<Database>>,
     /// The file of the database, if it is in a file.
@@ -77,7 +79,8 @@ impl DatabaseHandle {
         cache_bytes: usize,
         priority: WritePriority,
     ) -> Result<Self, StoreError> {
-        let mut handle = Self { name: name.into(), opener, cache_bytes, database: None, file: None, priority };
+        let name = name.into();
+        let mut handle = Self { name, opener, cache_bytes, verifies: true, database: None, file: None, priority };
         handle.database = Some(handle.open_database()?);
         Ok(handle)
     }
@@ -85,6 +88,13 @@ impl DatabaseHandle {
     /// Sets the function that opens the database after a failure.
     pub(super) fn reopen_with(&mut self, opener: Opener) {
         self.opener = opener;
+    }
+
+    /// Skips the verification when the database is opened again after an IO error. A failed commit leaves the pages of
+    /// the last one untouched.
+    pub(super) fn verified_once(mut self) -> Self {
+        self.verifies = false;
+        self
     }
 
     /// Sets the file of the database, so that [`missing`](Self::missing) can check it.
@@ -104,7 +114,7 @@ impl DatabaseHandle {
     fn open_database(&self) -> Result<Arc<Database>, StoreError> {
         let mut builder = Builder::new();
         // By default redb skips the check after a clean shutdown, but a store must verify its data.
-        builder.set_cache_size(self.cache_bytes).set_check_integrity_on_open(true);
+        builder.set_cache_size(self.cache_bytes).set_check_integrity_on_open(self.verifies);
         let opened = catch_panic(|| (self.opener)(&builder)).map_err(|panic| corrupt(&self.name, panic))?;
         opened.map(Arc::new).map_err(|error| match error {
             DatabaseError::Storage(StorageError::Io(error)) if error.kind() == ErrorKind::InvalidData => {
@@ -166,9 +176,9 @@ impl DatabaseHandle {
         let open = self.handle(to_error)?;
         let result = open.catch_panics(action);
         drop(open);
-        if let Err(error) = &result
-            && (error.may_be_retried() || matches!(error, StoreError::Corrupt { .. }))
-        {
+        let is_damaged = matches!(result, Err(StoreError::Corrupt { .. }));
+        self.verifies |= is_damaged;
+        if is_damaged || result.as_ref().is_err_and(StoreError::may_be_retried) {
             self.close();
         }
         result
