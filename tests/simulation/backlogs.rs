@@ -20,8 +20,6 @@ const NEWS_WITHIN: Duration = Duration::from_secs(15);
 
 async fn restart(bank: &mut Shops, victim: NodeId) {
     bank.0.kill(victim).await;
-    // The first start may find a torn write.
-    bank.0.revive(victim).await;
     bank.0.revive(victim).await;
 }
 
@@ -79,7 +77,6 @@ async fn a_shop_sells_above_its_limit(seed: u64) {
         bank.change(a, Change::Remove(Removal::new(north, a, 0.into(), [].into()))).await;
     } else {
         bank.0.limit(north, limits("card-*@*", 1_000, 1_000));
-        bank.0.revive(north).await;
         bank.0.revive(north).await;
         calm_down(&bank).await;
         assert_eq!(balance(&bank, till), takings, "T3: sales are lost");

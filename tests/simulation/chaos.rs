@@ -226,7 +226,7 @@ async fn check_all_requests_are_decided(world: &World, clients: &mut [Client]) {
 async fn check_outcomes_survive_a_restart(nemesis: &mut Nemesis<'_>, context: &ClientContext, clients: &mut [Client]) {
     for node in nemesis.world.alive() {
         nemesis.world.kill(node).await;
-        nemesis.world.revive(node).await;
+        nemesis.world.try_to_revive(node).await;
     }
     nemesis.world.wait_until_ready(Duration::from_secs(30)).await;
     context.update_accesses(nemesis.world);

@@ -69,10 +69,7 @@ impl Run {
 
     async fn restart(&mut self) {
         self.bank.0.kill(self.shop).await;
-        // After a torn write, the first start fails, and the world repairs the store.
-        while !self.bank.0.is_running(self.shop) {
-            self.bank.0.revive(self.shop).await;
-        }
+        self.bank.0.revive(self.shop).await;
         self.guesses = self.is_cut_off;
         // A shop ends no hold in its first minute anyway.
         sleep(Duration::from_secs(if self.guesses { 65 } else { 10 })).await;

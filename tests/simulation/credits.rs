@@ -99,10 +99,7 @@ impl Company {
 
     async fn restart(&mut self, site: NodeId) {
         self.world.kill(site).await;
-        // After a torn write, the first start fails, and the world repairs the store.
-        while !self.world.is_running(site) {
-            self.world.revive(site).await;
-        }
+        self.world.revive(site).await;
         *self.counts.entry("restart").or_default() += 1;
     }
 

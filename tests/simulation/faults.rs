@@ -230,7 +230,7 @@ impl<'a> Nemesis<'a> {
             if self.below(4) > 0 {
                 self.restart_if_stopped(node).await;
                 self.world.pause(node, false);
-                self.world.revive(node).await;
+                self.world.try_to_revive(node).await;
             }
         }
     }
@@ -248,7 +248,7 @@ impl<'a> Nemesis<'a> {
             self.world.kill(node).await;
             let pause = self.ms(300);
             self.wait(pause).await;
-            self.world.revive(node).await;
+            self.world.try_to_revive(node).await;
             let pause = self.ms(300);
             self.wait(pause).await;
         }
@@ -263,7 +263,7 @@ impl<'a> Nemesis<'a> {
         let pause = self.ms(500);
         self.wait(pause).await;
         for node in self.shuffled() {
-            self.world.revive(node).await;
+            self.world.try_to_revive(node).await;
         }
         self.world.record.borrow_mut().counts.add("crashes of all nodes at once");
     }
@@ -372,7 +372,7 @@ impl<'a> Nemesis<'a> {
             record.fetching.retain(|(node, _)| *node != owner);
         }
         self.context.update_accesses(self.world);
-        self.world.revive(owner).await;
+        self.world.try_to_revive(owner).await;
         self.wait(Duration::from_millis(1_500)).await;
         let noticed = self.world.with_observed(owner, |seen| seen.halted).unwrap_or_default();
         {
@@ -404,7 +404,7 @@ impl<'a> Nemesis<'a> {
             return;
         }
         self.destroy(node).await;
-        self.world.revive(node).await;
+        self.world.try_to_revive(node).await;
     }
 
     /// Readmits nodes that have lost their stores, as an operator does, if that is possible now. Their processes
@@ -434,7 +434,7 @@ impl<'a> Nemesis<'a> {
                 if self.below(3) == 0 {
                     self.start_on_old_store(node).await;
                 }
-                self.world.revive(node).await;
+                self.world.try_to_revive(node).await;
                 self.context.update_accesses(self.world);
             }
         }
@@ -481,9 +481,9 @@ impl<'a> Nemesis<'a> {
         for node in self.world.nodes() {
             if !self.world.record.borrow().is_out(node) {
                 self.restart_if_stopped(node).await;
-                self.world.revive(node).await;
+                self.world.try_to_revive(node).await;
                 // The restart may have torn a write. The first start has then reported that, and the store is repaired.
-                self.world.revive(node).await;
+                self.world.try_to_revive(node).await;
             }
         }
         self.context.update_accesses(self.world);
@@ -531,7 +531,7 @@ impl<'a> Nemesis<'a> {
         let newest = self.world.disks[&gone].image();
         self.world.disks[&gone].restore(old);
         self.world.record.borrow_mut().rolled_back.insert(gone);
-        self.world.revive(gone).await;
+        self.world.try_to_revive(gone).await;
         self.wait(Duration::from_secs(8)).await;
         let is_ready = self.world.with_observed(gone, |seen| seen.ready && !seen.halted).unwrap_or_default();
         if is_ready {
@@ -575,7 +575,7 @@ impl<'a> Nemesis<'a> {
         self.world.disks[&node].restore(old);
         self.world.record.borrow_mut().rolled_back.insert(node);
         self.context.update_accesses(self.world);
-        self.world.revive(node).await;
+        self.world.try_to_revive(node).await;
         self.wait(Duration::from_millis(1_500)).await;
         let noticed = self.world.with_observed(node, |seen| seen.halted).unwrap_or_default();
         self.world.kill(node).await;
@@ -628,7 +628,7 @@ impl<'a> Nemesis<'a> {
         }
         for _ in 0..2 {
             for node in losing {
-                self.world.revive(*node).await;
+                self.world.try_to_revive(*node).await;
             }
             self.context.update_accesses(self.world);
             self.wait(Duration::from_secs(4)).await;
@@ -638,7 +638,7 @@ impl<'a> Nemesis<'a> {
         }
         self.world.record.borrow_mut().counts.add("majorities of stores lost");
         for node in nodes {
-            self.world.revive(node).await;
+            self.world.try_to_revive(node).await;
         }
         self.context.update_accesses(self.world);
     }
@@ -665,11 +665,11 @@ impl<'a> Nemesis<'a> {
             // The next start must detect and report the damage that is left.
             if self.world.disks[&node].is_damaged() {
                 self.world.kill(node).await;
-                self.world.revive(node).await;
+                self.world.try_to_revive(node).await;
             }
             if !self.world.record.borrow().is_out(node) {
                 self.restart_if_stopped(node).await;
-                self.world.revive(node).await;
+                self.world.try_to_revive(node).await;
             }
         }
         self.context.update_accesses(self.world);

@@ -157,8 +157,6 @@ fn t3_a_day_of_honest_shops_with_outages_and_drains_stays_within_the_default_lim
                     bank.0.node(shop).unwrap().change(AdminCommand::Drain, PATIENCE).await.unwrap();
                     assert_eq!(balance(&bank, card(0).at(shop).unwrap()), 0);
                     bank.0.kill(shop).await;
-                    // The first start may find a torn write.
-                    bank.0.revive(shop).await;
                     bank.0.revive(shop).await;
                     bank.0.wait_until_ready(PATIENCE).await;
                 }

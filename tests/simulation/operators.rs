@@ -88,7 +88,7 @@ impl Scenario<'_> {
                 }
                 self.given_up.extend(self.store_of(node));
                 self.nemesis.destroy(node).await;
-                self.nemesis.world.revive(node).await;
+                self.nemesis.world.try_to_revive(node).await;
             }
             2..=4 => self.nemesis.replace_stores().await,
             5 if self.is_healthy() => self.nemesis.world.kill(node).await,
@@ -100,7 +100,7 @@ impl Scenario<'_> {
             }
             _ => {
                 for node in nodes {
-                    self.nemesis.world.revive(node).await;
+                    self.nemesis.world.try_to_revive(node).await;
                 }
             }
         }
@@ -131,7 +131,7 @@ impl Scenario<'_> {
             if !is_off && self.any(2) == 0 {
                 // The machine restarts while the node is leaving.
                 self.nemesis.world.kill(node).await;
-                self.nemesis.world.revive(node).await;
+                self.nemesis.world.try_to_revive(node).await;
             }
             self.pass_time(1_500).await;
         }

@@ -73,8 +73,6 @@ impl Desk {
 
     async fn restart(&mut self, site: NodeId) {
         self.bank.0.kill(site).await;
-        // The first start may find a torn write.
-        self.bank.0.revive(site).await;
         self.bank.0.revive(site).await;
         self.bank.0.wait_until_ready(PATIENCE).await;
     }

@@ -52,10 +52,7 @@ impl Shops {
 
     async fn restart(&mut self, site: NodeId) {
         self.world.kill(site).await;
-        // After a torn write, the first start fails, and the world repairs the store.
-        while !self.world.is_running(site) {
-            self.world.revive(site).await;
-        }
+        self.world.revive(site).await;
         self.counts.restarts += 1;
     }
 

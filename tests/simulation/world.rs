@@ -245,7 +245,7 @@ impl World {
         } else {
             self.record.borrow_mut().counts.add("starts because the bank changed");
             self.kill(id).await;
-            self.revive(id).await;
+            self.try_to_revive(id).await;
         }
     }
 
@@ -292,8 +292,15 @@ impl World {
         self.with_observed(id, |seen| seen.excuses.insert(excuse));
     }
 
-    /// Starts a node that does not run. The start fails if its store is damaged.
+    /// Starts a node that does not run. If a crash has torn a write, that takes two starts.
     pub async fn revive(&mut self, id: NodeId) {
+        while !self.is_running(id) {
+            self.try_to_revive(id).await;
+        }
+    }
+
+    /// Starts a node that does not run. The start fails if its store is damaged, and the damage is then undone.
+    pub async fn try_to_revive(&mut self, id: NodeId) {
         if self.running.contains_key(&id) {
             return;
         }
@@ -421,7 +428,7 @@ impl World {
             record.processes.entry(older.process).or_default().excuses.insert(Excuse::Replaced);
         }
         self.replaced.insert(id, older);
-        self.revive(id).await;
+        self.try_to_revive(id).await;
     }
 
     /// Pauses or continues a process, like a debugger or a machine that is out of memory.
@@ -448,7 +455,7 @@ impl World {
             self.kill(node).await;
         }
         for node in self.nodes() {
-            self.revive(node).await;
+            self.try_to_revive(node).await;
         }
         self.wait_until_ready(Duration::from_secs(30)).await;
     }

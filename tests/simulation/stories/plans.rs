@@ -110,8 +110,6 @@ impl ChainOfShops {
     async fn crash_a_voter(&mut self) {
         let voter = self.dice.pick(&sites());
         self.shops.0.kill(voter).await;
-        // The first start may find a torn write.
-        self.shops.0.revive(voter).await;
         self.shops.0.revive(voter).await;
         self.recover().await;
     }
