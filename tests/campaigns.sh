@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
 # The long tests. Run tests/all.sh first, which installs most of what they need.
 #
-#   tests/campaigns.sh [simulation] [planted] [page] [clients] [languages] [kubernetes] [package]     all seven without a name
+#   tests/campaigns.sh [simulation] [planted] [page] [clients] [orders] [languages] [kubernetes] [package]     all eight without a name
 #   tests/campaigns.sh released     a chain of shops with a box of 0.6.0, which it builds from the history; needs root
 #   tests/campaigns.sh training     a short docs/deploy/train with the program of the tests
 #   tests/campaigns.sh trained      the suite nodes with the program of docs/deploy/build
 #
-# SIM_SEEDS, PLANTED_SEEDS, ASLEEP_SEEDS, CASES: sizes.
+# SIM_SEEDS, PLANTED_SEEDS, ASLEEP_SEEDS, ORDERS, CASES: sizes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source tests/scripts/build-settings.sh
 
-[ $# -gt 0 ] || set -- simulation planted page clients languages kubernetes package
+[ $# -gt 0 ] || set -- simulation planted page clients orders languages kubernetes package
 for part; do
     began=$SECONDS
     case $part in
@@ -30,6 +30,13 @@ for part; do
             python3 -c 'import ensurepip' 2> /dev/null || tests/scripts/need ensurepip python3-venv
             cargo test "${packages[@]}" --test nodes --no-run
             tests/campaigns/clients/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
+            ;;
+        orders)
+            tests/scripts/need npm npm
+            tests/scripts/need python3 python3
+            python3 -c 'import ensurepip' 2> /dev/null || tests/scripts/need ensurepip python3-venv
+            cargo test "${packages[@]}" --test nodes --no-run
+            tests/campaigns/orders/run "${CARGO_TARGET_DIR:-target}/debug/paxbank" ${ORDERS:+--orders "$ORDERS"}
             ;;
         languages)
             tests/scripts/need npm npm

@@ -1,0 +1,153 @@
+"""Checks that what a till is told about an order is true and final, against real nodes under faults."""
+
+import argparse
+import asyncio
+import contextlib
+import itertools
+import logging
+import shutil
+import signal
+import ssl
+import sys
+import tempfile
+import time
+from collections import Counter
+from pathlib import Path
+from random import Random
+
+from cluster import HEAD_OFFICE, PATIENCE, SITES, Cluster
+from faults import FAULTS
+from judge import Entry, judge, read_export
+from messages import Pool
+from proxy import Proxy
+from report import missing_situations, report
+from till import Journal, Till
+
+from clients import DEADLINES_MS, Client, Driver, HttpClient, PackageClient
+
+HERE = Path(__file__).parent
+SURPLUS_MAX = 5000
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program", type=Path, help="a paxbank with HTTP")
+    parser.add_argument("--orders", type=int, default=1000, help="the least number of orders (default: 1000)")
+    parser.add_argument("--tills", type=int, default=4, help="tills for each site and kind of client (default: 4)")
+    parser.add_argument("--seed", type=int, default=1, help="determines the faults, but not their timing (default: 1)")
+    parser.add_argument("--python", type=Path, help="adds tills that use the package, which this interpreter has")
+    parser.add_argument("--typescript", type=Path, help="adds tills that use the package, with this built entry file")
+    parser.add_argument("--old-node", action="store_true", help="never give up, and send refunds without `from`")
+    parser.add_argument("--old-packages", action="store_true", help="expect no ids and no giving up of the packages")
+    return parser.parse_args()
+
+
+class Campaign:
+    def __init__(self, options: argparse.Namespace, cluster: Cluster) -> None:
+        self.options = options
+        self.cluster = cluster
+        self.random = Random(options.seed)
+        self.journal = Journal()
+        self.faults: Counter[str] = Counter()
+        self.drivers: dict[str, Driver] = {}
+        self.proxies: list[Proxy] = []
+        self.is_open = True
+
+    async def run(self) -> list[Entry]:
+        """Sells under faults, and returns the ledger without the opening balances."""
+        await self.cluster.start()
+        await self.start_drivers()
+        tills = [till for site in SITES for till in await self.connect_tills(site)]
+
+        async with asyncio.TaskGroup() as tasks:
+            readers = [tasks.create_task(driver.read_results()) for driver in self.drivers.values()]
+            selling = [tasks.create_task(self.keep_selling(till)) for till in tills]
+            await self.cause_faults()
+            self.is_open = False
+            await asyncio.wait_for(asyncio.wait(selling), 4 * PATIENCE)
+            for reader in readers:
+                reader.cancel()
+
+        await self.outlast_attempts()
+        return [entry for entry in read_export(await self.cluster.export()) if entry.payer != HEAD_OFFICE]
+
+    async def start_drivers(self) -> None:
+        if self.options.python:
+            self.drivers["python"] = Driver()
+            await self.drivers["python"].start(self.options.python, HERE / "driver.py")
+        if self.options.typescript:
+            self.drivers["typescript"] = Driver()
+            await self.drivers["typescript"].start("node", HERE / "driver.mjs", self.options.typescript)
+
+    async def connect_tills(self, site: str) -> list[Till]:
+        tls = ssl.create_default_context(cafile=self.cluster.folder / "keys/bank.pem")
+        node = Pool(self.cluster.http_port[site], tls)
+        token = self.cluster.tokens[site]
+        is_current = not self.options.old_node
+
+        tills = []
+        for kind in ("references", "ids", *self.drivers):
+            driver = self.drivers.get(kind)
+            sends_ids = not self.options.old_packages if driver else kind == "ids"
+            proxy = Proxy(node, self.random, self.faults, reorders=sends_ids)
+            self.proxies.append(proxy)
+            port = await proxy.listen()
+
+            client: Client = (
+                PackageClient(port, token, driver) if driver else HttpClient(port, token, self.random, sends_ids)
+            )
+            can_give_up = is_current and not driver
+            till = Till(kind, site, client, self.journal, self.random, can_give_up, names_payer=is_current)
+            tills += [till] * self.options.tills
+        return tills
+
+    async def keep_selling(self, till: Till) -> None:
+        while self.is_open:
+            await till.serve_customer()
+
+    async def cause_faults(self) -> None:
+        """Causes one fault at a time, until each has occurred and there are enough orders."""
+        random = Random(self.options.seed)
+        for count, fault in enumerate(itertools.cycle(FAULTS)):
+            await asyncio.sleep(random.uniform(0.3, 2))
+            self.cluster.assert_running()
+            if count >= len(FAULTS) and self.has_enough_orders():
+                return
+
+            await fault(self.cluster, random, random.choice([0.3, 0.6, 1.2, 2.5]))
+            self.faults[fault.__name__] += 1
+
+    def has_enough_orders(self) -> bool:
+        """A short run may miss a situation by chance, and then continues."""
+        surplus = len(self.journal.orders) - self.options.orders
+        return surplus >= SURPLUS_MAX or (surplus >= 0 and not missing_situations(self.journal.orders))
+
+    async def outlast_attempts(self) -> None:
+        """Waits until no attempt can pay any more. One whose connection was closed may run until its deadline."""
+        async with asyncio.timeout(PATIENCE):
+            while any(proxy.in_flight for proxy in self.proxies):
+                await asyncio.sleep(0.1)
+        await asyncio.sleep(max(DEADLINES_MS) / 1000)
+
+
+def main() -> int:
+    options = parse_arguments()
+    began = time.monotonic()
+    folder = Path(tempfile.mkdtemp(prefix="paxbank-orders-"))
+    print(f"orders: seed {options.seed}; after a failure, the logs and the chain stay in {folder}", flush=True)
+    logging.basicConfig(filename=folder / "attempts.log", level=logging.INFO, format="%(asctime)s %(message)s")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+    with contextlib.closing(Cluster(options.program.resolve(), folder)) as cluster:
+        campaign = Campaign(options, cluster)
+        ledger = asyncio.run(campaign.run())
+
+    orders = campaign.journal.orders
+    if not report(orders, judge(orders, ledger), campaign.faults, time.monotonic() - began):
+        return 1
+    shutil.rmtree(folder)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,30 @@
+// Makes the tills' calls with the TypeScript package, whose built entry file is the argument.
+// `Driver` in clients.py is the other side.
+
+import { createInterface } from 'node:readline';
+import { pathToFileURL } from 'node:url';
+
+const { Client, PaxbankError } = await import(pathToFileURL(process.argv[2]));
+const clients = new Map();
+
+async function send({ url, token, timeout, path, rows, together }) {
+    if (!clients.has(url)) clients.set(url, new Client({ url, token, timeout_ms: timeout * 1000, deadline_ms: timeout * 1000 }));
+    const client = clients.get(url);
+
+    if (path === 'batches') return client.batch(rows.map((row) => ({ path: 'transfers', body: JSON.stringify(row) })), { together });
+    return [await client.send({ path, body: JSON.stringify(rows[0]) })];
+}
+
+function plain({ status, id, code, amount = 0, refunded = 0 }) {
+    return { status, id, code, amount: Number(amount), refunded: Number(refunded) };
+}
+
+createInterface({ input: process.stdin }).on('line', async (line) => {
+    const call = JSON.parse(line);
+    const results = await send(call).catch((error) => {
+        if (!(error instanceof PaxbankError)) throw error;
+        // The package promises that a call which throws has changed nothing.
+        return call.rows.map(() => ({ status: 'refused', code: error.code }));
+    });
+    console.log(JSON.stringify({ number: call.number, results: results.map(plain) }));
+});

@@ -1,0 +1,49 @@
+"""Makes the tills' calls with the Python package. `Driver` in clients.py is the other side."""
+
+import asyncio
+import functools
+import json
+import sys
+
+import paxbank
+from orders import Json
+
+FIELDS = ("id", "amount", "refunded", "code")
+
+
+@functools.cache
+def client_of(url: str, token: str, timeout: float) -> paxbank.AsyncClient:
+    return paxbank.AsyncClient(url, token=token, timeout=timeout, deadline=timeout)
+
+
+async def send(call: Json) -> list[object]:
+    client = client_of(call["url"], call["token"], call["timeout"])
+    if call["path"] == "batches":
+        rows = [paxbank.Request("transfers", json.dumps(row)) for row in call["rows"]]
+        return list(await client.batch(rows, together=call["together"]))
+    return [await client.send(paxbank.Request(call["path"], json.dumps(call["rows"][0])))]
+
+
+def plain(result: object) -> Json:
+    fields = {name: getattr(result, name) for name in FIELDS if hasattr(result, name)}
+    return {"status": type(result).__name__.lower(), **fields}
+
+
+async def answer(call: Json) -> None:
+    try:
+        results = [plain(result) for result in await send(call)]
+    except paxbank.PaxbankError as error:
+        # The package promises that a call which raises has changed nothing.
+        results = [{"status": "refused", "code": error.code}] * len(call["rows"])
+    print(json.dumps({"number": call["number"], "results": results}), flush=True)
+
+
+async def main() -> None:
+    lines = asyncio.StreamReader()
+    await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
+    async with asyncio.TaskGroup() as calls:
+        async for line in lines:
+            calls.create_task(answer(json.loads(line)))
+
+
+asyncio.run(main())

@@ -1,0 +1,102 @@
+"""What a till asks for, and what it is told."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+Json = dict[str, Any]
+Kind = Literal["payment", "hold", "charge", "refund"]
+
+
+@dataclass(frozen=True)
+class Approved:
+    id: str
+    amount: int
+
+
+@dataclass(frozen=True)
+class Refused:
+    """Any answer from which a cashier concludes that nothing was paid."""
+
+    code: str
+
+
+Answer = Approved | Refused | None
+"""None means that the outcome is unknown."""
+
+
+@dataclass(eq=False)
+class Order:
+    """One intention of a customer, however many attempts it takes."""
+
+    kind: Kind
+    reference: str
+    payers: list[str]
+    payees: list[str]
+    amount: int | None
+    """None for a void, which refunds all that is left."""
+    up_to: bool = False
+    of: Order | None = None
+    """The sale of a refund, or the hold of a charge."""
+    by_id: bool = False
+    """True if a refund identifies its sale by id, and not by reference."""
+    group: list[Order] = field(default_factory=list, repr=False)
+    """All orders of its atomic group."""
+    till: str = ""
+    told: Answer = None
+    was_given_up: bool = False
+
+    @property
+    def approval(self) -> Approved:
+        assert isinstance(self.told, Approved)
+        return self.told
+
+    @property
+    def is_approved(self) -> bool:
+        return isinstance(self.told, Approved)
+
+
+@dataclass
+class Request:
+    """A POST to `/v1/{path}`, with one row for each order."""
+
+    path: str
+    rows: list[Json]
+    together: bool = False
+    gives_up: bool = False
+
+    @property
+    def body(self) -> Json:
+        return {"transfers": self.rows, "together": self.together} if self.path == "batches" else self.rows[0]
+
+
+def request_for(orders: list[Order], names_payer: bool) -> Request:
+    """Returns a single request or a batch. With `names_payer`, a refund by reference has `from`."""
+    rows = [row_of(order, names_payer) for order in orders]
+    first = orders[0]
+    if len(orders) > 1:
+        return Request("batches", rows, together=bool(first.group))
+    if first.kind == "charge" and first.of:
+        return Request(f"holds/{first.of.approval.id}/charge", rows)
+    return Request({"payment": "transfers", "hold": "holds", "refund": "refunds"}[first.kind], rows)
+
+
+def row_of(order: Order, names_payer: bool) -> Json:
+    row: Json = {"reference": order.reference}
+    if order.amount is not None:
+        row["amount"] = order.amount
+    if order.up_to:
+        row["up_to"] = True
+
+    if order.of is None:
+        row |= {"from": one_or_list(order.payers), "to": one_or_list(order.payees)}
+    elif order.kind == "refund":
+        row["of"] = order.of.approval.id if order.by_id else order.of.reference
+        if names_payer and not order.by_id:
+            row["from"] = one_or_list(order.of.payers)
+    return row
+
+
+def one_or_list(accounts: list[str]) -> str | list[str]:
+    return accounts[0] if len(accounts) == 1 else accounts

@@ -1,0 +1,62 @@
+"""The unreliable network between tills and their node. It logs every attempt, including those with lost answers."""
+
+import asyncio
+import contextlib
+import logging
+from collections import Counter
+from random import Random
+
+from messages import BROKEN, Message, Pool, read_message
+
+PROBE = Message(b"GET /livez HTTP/1.1\r\nHost: node\r\n\r\n")
+log = logging.getLogger("attempts")
+
+
+class Proxy:
+    def __init__(self, node: Pool, random: Random, faults: Counter[str], reorders: bool) -> None:
+        """With `reorders`, a request may reach the node after its retry, which is safe only if they share an id."""
+        self.node = node
+        self.random = random
+        self.faults = faults
+        self.weights = {"none": 60, "lost answer": 5, "overlap": 30, "closed connection": 5, "late copy": 8 * reorders}
+        self.in_flight = 0
+
+    async def listen(self) -> int:
+        server = await asyncio.start_server(self.serve, "127.0.0.1", 0)
+        return int(server.sockets[0].getsockname()[1])
+
+    async def serve(self, reader: asyncio.StreamReader, till: asyncio.StreamWriter) -> None:
+        with contextlib.closing(till), contextlib.suppress(*BROKEN, asyncio.CancelledError):
+            while not till.is_closing():
+                request = await read_message(reader)
+                self.in_flight += 1
+                try:
+                    await self.forward(request, till)
+                finally:
+                    self.in_flight -= 1
+
+    async def forward(self, request: Message, till: asyncio.StreamWriter) -> None:
+        [fault] = self.random.choices(list(self.weights), list(self.weights.values()))
+        if fault == "late copy":
+            till.close()
+            await asyncio.sleep(self.random.uniform(0, 2))
+
+        reader, writer = await self.node.send(request)
+        self.faults[fault] += 1
+        number = self.faults.total()
+        log.info("#%d (fault: %s) %s", number, fault, request)
+
+        if fault in ("overlap", "closed connection"):
+            # A paused node reads its sockets in any order, so the retry waits until the node has been reading again.
+            await self.node.exchange(PROBE)
+            till.close()
+        if fault == "closed connection":
+            writer.transport.abort()
+            return
+
+        response = await self.node.receive((reader, writer))
+        log.info("#%d %s -> %s", number, request.body.decode(), response)
+        if fault == "none":
+            till.write(response.head + response.body)
+        else:
+            till.close()

@@ -1,0 +1,131 @@
+"""A till that follows the manual, and the customers who come to it.
+
+Cards stay nearly empty, because a customer tops up only after a refusal. That is also the moment at which a forgotten
+attempt of the refused order would find money.
+"""
+
+import asyncio
+import time
+from dataclasses import dataclass, field
+from random import Random
+
+from cluster import CARDS, HEAD_OFFICE, PATIENCE, SITES
+from orders import Kind, Order, request_for
+
+from clients import Client
+
+
+@dataclass
+class Journal:
+    """The orders of all tills."""
+
+    orders: list[Order] = field(default_factory=list)
+    last_number: int = 0
+    receipt: str = ""
+    cards_on_receipt: set[str] = field(default_factory=set)
+
+    def new_reference(self) -> str:
+        self.last_number += 1
+        return f"R-{self.last_number}"
+
+    def shared_reference(self, cards: list[str]) -> str:
+        """Returns a receipt number that a few other customers also get, at this site or another."""
+        if not 0 < len(self.cards_on_receipt) < 4 or self.cards_on_receipt.intersection(cards):
+            self.receipt = self.new_reference()
+            self.cards_on_receipt.clear()
+        self.cards_on_receipt.update(cards)
+        return self.receipt
+
+
+@dataclass
+class Till:
+    name: str
+    site: str
+    client: Client
+    journal: Journal
+    random: Random
+    can_give_up: bool
+    names_payer: bool
+
+    async def serve_customer(self) -> None:
+        [visit] = self.random.choices([self.sell, self.hold_and_charge, self.sell_many], [7, 2, 1])
+        await visit()
+
+    async def sell(self) -> None:
+        sale = self.new_order("payment", self.choose_cards(self.random.choice([1, 1, 1, 2])))
+        if self.chance(0.3):
+            sale.reference = self.journal.shared_reference(sale.payers)
+        await self.place([sale])
+        await self.follow_up(sale)
+
+    async def hold_and_charge(self) -> None:
+        hold = self.new_order("hold", self.choose_cards(self.random.choice([1, 1, 2])))
+        await self.place([hold])
+        if not hold.is_approved:
+            return await self.top_up(hold)
+
+        amount = self.random.randint(1, hold.approval.amount)
+        reference = hold.reference if self.chance(0.5) else self.journal.new_reference()
+        charge = Order("charge", reference, hold.payers, hold.payees, amount, of=hold)
+        await self.place([charge])
+        await self.follow_up(charge)
+
+    async def sell_many(self) -> None:
+        sales = [self.new_order("payment", [card]) for card in self.choose_cards(self.random.randint(2, 4))]
+        if self.chance(0.5):
+            for sale in sales:
+                sale.group = sales
+        await self.place(sales)
+        await asyncio.gather(*map(self.follow_up, sales))
+
+    async def follow_up(self, sale: Order) -> None:
+        if not sale.is_approved:
+            await self.top_up(sale)
+            # A cautious cashier voids even a refused sale, which must not refund anybody else.
+            if self.chance(0.1):
+                await self.refund(sale, None)
+        elif sale.was_given_up:
+            await self.refund(sale, None, by_id=True)
+        else:
+            if self.chance(0.15):
+                await self.refund(sale, self.random.randint(1, sale.approval.amount), by_id=self.chance(0.3))
+            if self.chance(0.2):
+                await self.refund(sale, None)
+
+    async def top_up(self, refused: Order) -> None:
+        reference = self.journal.new_reference()
+        await self.place([Order("payment", reference, [f"cash@{self.site}"], refused.payers[:1], refused.amount)])
+
+    async def refund(self, sale: Order, amount: int | None, by_id: bool = False) -> None:
+        reference = self.journal.new_reference()
+        await self.place([Order("refund", reference, sale.payees, sale.payers, amount, of=sale, by_id=by_id)])
+
+    async def place(self, orders: list[Order]) -> None:
+        """Repeats one request until a single response decides all of its orders, and records that response."""
+        request = request_for(orders, self.names_payer)
+        end = time.monotonic() + PATIENCE
+        pause = 0.01
+        answers = await self.client.send(request, is_retry=False)
+        while None in answers and time.monotonic() < end:
+            await asyncio.sleep(self.random.uniform(0, pause))
+            pause = min(3 * pause, 1)
+            request.gives_up |= self.can_give_up and self.chance(0.15)
+            answers = await self.client.send(request, is_retry=True)
+
+        for order, answer in zip(orders, answers, strict=True):
+            order.till = self.name
+            order.told = answer
+            order.was_given_up = request.gives_up
+        self.journal.orders += orders
+
+    def new_order(self, kind: Kind, cards: list[str]) -> Order:
+        amount = self.random.randint(10, 60)
+        return Order(kind, self.journal.new_reference(), cards, [f"sales@{self.site}"], amount, up_to=self.chance(0.15))
+
+    def choose_cards(self, count: int) -> list[str]:
+        """Returns cards of one home, so that a single site can decide for all of them."""
+        is_visitor = self.site == HEAD_OFFICE or self.chance(0.4)
+        return self.random.sample(CARDS[self.random.choice(SITES) if is_visitor else self.site], count)
+
+    def chance(self, probability: float) -> bool:
+        return self.random.random() < probability
