@@ -228,10 +228,14 @@ impl Details {
         self.until_ms.unwrap_or(0) > 0 || self.from_hold.is_some() || self.together > 0 || has_mark
     }
 
-    /// Returns true if the details are the same. References may be spelled differently.
-    pub(in crate::ledger) fn is_equivalent(&self, other: &Self) -> bool {
-        let others = |details: &Self| (details.note.clone(), details.refund_of, StoredTerms::of(details));
-        self.reference_key() == other.reference_key() && others(self) == others(other)
+    /// Returns true if a retry with these details asks for the same as the `first` request with its id (R10).
+    ///
+    /// Notes are not compared, and references may be spelled differently. A retry may omit the reference, or all
+    /// details, because its client then only asks for the outcome.
+    pub(in crate::ledger) fn repeats(&self, first: &Self) -> bool {
+        let terms = |details: &Self| (details.refund_of, StoredTerms::of(details));
+        let has_same_reference = self.reference.is_none() || self.reference_key() == first.reference_key();
+        has_same_reference && terms(self) == terms(first) || Self { note: None, ..self.clone() }.is_empty()
     }
 
     /// Returns an upper bound of the encoded length.
@@ -451,7 +455,7 @@ mod tests {
         }
         let details = |reference| Details::new(reference, "", None).unwrap();
         assert_eq!(details(capital).reference.as_deref(), Some(capital), "it stays as it was written");
-        assert!(details(capital).is_equivalent(&details(small)));
+        assert!(details(capital).repeats(&details(small)));
     }
 
     #[test]

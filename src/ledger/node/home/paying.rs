@@ -273,11 +273,19 @@ impl Home {
         if has_repetition(legs) {
             return Err(Attempt::NotNow(Answer::Conflict));
         }
+
+        // This comes before any refusal, even that of a late order, because the pending attempt may still be approved.
+        // It may also be refused, which frees its reference.
+        if legs.iter().flat_map(Leg::parts).any(|part| self.pending.reserved().has_reference_of(part)) {
+            return Err(Attempt::NotNow(Answer::Busy));
+        }
+
         let is_late = |leg: &Leg| leg.payment.until <= self.clock.now();
         let mut payers = legs.iter().flat_map(Leg::payers).map(|part| part.request.from);
         if legs.iter().any(is_late) && payers.any(|payer| self.local.is_draining_payer(payer)) {
             return Err(Attempt::NotNow(Answer::NotReady));
         }
+
         let mut order = AdmittedOrder::new(legs);
         let mut own_refunds = Reserved::default();
         for (position, leg) in legs.iter().enumerate() {
@@ -295,10 +303,6 @@ impl Home {
         }
         if *until <= self.clock.now() {
             return Err(Objection::Refused(self.local.grounds(request.from, Refusal::TooLate)));
-        }
-        // The pending order may still be refused, which frees its reference.
-        if leg.parts().any(|part| self.pending.reserved().has_reference_of(part)) {
-            return Err(Objection::NotNow(Answer::Busy));
         }
         if details.refund_of.is_none() || details.is_hold(request.amount) {
             return Ok(None);

@@ -260,8 +260,11 @@ fn l14_a_repeated_id_gets_the_first_amount_although_the_card_has_more_by_then() 
 fn l14_a_copy_of_a_waiting_payment_gets_its_answer_unless_it_wants_the_whole_price() {
     let mut till = Till::new();
     assert_eq!([(); 2].map(|()| till.pay(&up_to(1, "card@A", 50))), [WAITS; 2]);
-    assert_eq!(till.pay(&fixed(1, "card@A", 50)), (Answer::Conflict, None));
+    assert_eq!(till.pay(&fixed(1, "card@A", 50)), (Answer::Pending, None), "the whole price may still be paid");
+    assert_eq!(till.pay(&fixed(1, "card@A", 51)), (Answer::Conflict, None));
+
     assert_eq!(all_told(&till.collect(&[])), [(approved(1, None), Some(30)), (approved(1, None), Some(30))]);
+    assert_eq!(till.pay(&fixed(1, "card@A", 50)), (Answer::Conflict, None));
 }
 
 #[test]

@@ -4,6 +4,8 @@
 //! A *leg* is one payment of an order, and the *fate* of a request is what became of it. *Facts* are what a client
 //! learns besides the outcome, such as the amounts that were paid.
 
+use std::cmp::Ordering;
+
 use super::pending::PendingOrder;
 use super::{Waiter, pay_out};
 use crate::ledger::node::home::references::PaidElsewhere;
@@ -217,12 +219,13 @@ impl Home {
     /// Returns the fate of a leg, or `None` if it is new for all its payers.
     fn recognize(&mut self, leg: &Leg) -> Option<Recognized> {
         let pending = leg.parts().find_map(|part| self.pending.find(part.request.from, part.request.id));
-        if let Some((number, position)) = pending {
-            let is_same = self.pending.get(number).is_some_and(|order| is_copy(leg, &order.order.legs[position]));
-            let earlier =
-                if is_same { Earlier::Pending(number, position) } else { Earlier::Undecided(Answer::Conflict) };
-            return Some(earlier.into());
+        if let Some((number, position)) = pending
+            && let Some(pending) = self.pending.get(number)
+        {
+            let compared = check_copy(leg, &pending.order.legs[position]);
+            return Some(compared.map_or_else(Earlier::Undecided, |()| Earlier::Pending(number, position)).into());
         }
+
         let by_reference = self.comparison().recognize_reference(leg);
         let is_known = |Described { request, .. }: &Described| {
             self.memory.find_own(self.local.bank.balances(), (request.id, request.from)).is_some()
@@ -356,14 +359,28 @@ fn as_entry(part: &Described, amount: Amount) -> Described {
     Described { request: Request { amount, ..part.request }, ..part.clone() }
 }
 
-/// Returns true if `leg` asks for the same as the `pending` one, which has one of its ids.
+/// Checks that `leg` asks for the same as the `pending` one, which has one of its ids.
 ///
-/// A copy without details also counts: its client only asks for the outcome.
-fn is_copy(leg: &Leg, pending: &Leg) -> bool {
+/// # Errors
+/// The answer to the client. It is a conflict only if it would also be one after the pending leg is approved.
+fn check_copy(leg: &Leg, pending: &Leg) -> Result<(), Answer> {
+    if !leg.payment.details.repeats(&pending.payment.details) {
+        return Err(Answer::Conflict);
+    }
+
     let actions = |leg: &Leg| leg.parts().map(|one| one.request.action(Some(&one.details))).collect::<Vec<_>>();
-    let details = &leg.payment.details;
-    actions(leg) == actions(pending)
-        && leg.price == pending.price
-        && (leg.manner.pays_part || !pending.manner.pays_part)
-        && (details.is_empty() || details.is_equivalent(&pending.payment.details))
+    let accepts_any_result = leg.price == pending.price && (leg.manner.pays_part || !pending.manner.pays_part);
+    if accepts_any_result && actions(leg) == actions(pending) {
+        return Ok(());
+    }
+
+    // A retry with another list or price is compared with the entries (L14, L15), which only the decision determines.
+    let accounts = |part: &Described| (part.request.from, part.request.to, part.details.is_hold(part.request.amount));
+    let shares_accounts = leg.parts().any(|own| pending.parts().any(|other| accounts(own) == accounts(other)));
+    let may_share_amount = match leg.payment.request.amount.cmp(&pending.payment.request.amount) {
+        Ordering::Less => pending.may_pay_less(),
+        Ordering::Equal => true,
+        Ordering::Greater => leg.may_pay_less(),
+    };
+    Err(if shares_accounts && may_share_amount { Answer::Pending } else { Answer::Conflict })
 }
