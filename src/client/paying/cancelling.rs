@@ -42,7 +42,8 @@ impl Client {
     ///
     /// The result is a refusal if the payment will never be executed, even if a copy of the request arrives later. If a
     /// site had already approved the payment, you get that approval instead. If a site does not respond, the result is
-    /// unknown, and [`Receipt::not_heard`] lists the site. [`Client::cancel_at`] needs only one site.
+    /// unknown, and [`Receipt::not_heard`] lists the site. [`Client::cancel_at`] needs only one site, and so does a
+    /// client that the access file binds to a site, because no other site takes its payments.
     ///
     /// Other accounts may have used the same id, and [`Client::find`] finds their payments. For a payment with several
     /// payers, see [`Client::cancel_list`].
@@ -90,9 +91,43 @@ impl Client {
     ) -> Result<Receipt, ClientError> {
         match payer {
             Payer::Part(part) => self.cancel_part(id, part, deadline).await,
-            Payer::Account(account) => self.cancel_everywhere(id, account, deadline).await,
+            Payer::Account(account) => {
+                // The greeting of a node says whether this client is bound to a site.
+                self.check_node(account.home(), deadline).await?;
+                match self.directory.bound_to().and_then(|site| account.at(site).ok()) {
+                    Some(part) => self.cancel_at_bound_site(id, part, deadline).await,
+                    None => self.cancel_everywhere(id, account, deadline).await,
+                }
+            }
             Payer::Any => Ok(interrupted(id)),
         }
+    }
+
+    /// Cancels a payment of a client whose orders only the site of `part` takes (T4). The other sites would deny the
+    /// cancellation, as they deny the payment.
+    async fn cancel_at_bound_site(
+        &self,
+        id: TransferId,
+        part: AccountId,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let receipt = self.cancel_part(id, part, deadline).await?;
+        if receipt.refusal().is_none() {
+            return Ok(receipt);
+        }
+
+        // Another client may have sent the id to another site.
+        let payer = Payer::Account(part.whole());
+        let findings = self.search_id(id, payer, OTHER_SITES_WITHIN).await?;
+        let is_pending =
+            findings.found.iter().any(|found| payer.includes(found.from) && found.verdict == Verdict::Pending);
+        Ok(match findings.approval_of(payer) {
+            Some(approval) => approval,
+            None if is_pending => {
+                Outcome::Unknown(Unknown { id, why: Why::Deadline { within: deadline, last: None } }).into()
+            }
+            None => receipt,
+        })
     }
 
     /// Asks all sites to cancel, until one reports an approval, all have answered, or the time is over.
@@ -105,7 +140,7 @@ impl Client {
         let began = Instant::now();
         let payer = Payer::Account(account);
         let until = moment_after(began, deadline);
-        self.check_node(account.home(), deadline).await?;
+
         let mut receipts = BTreeMap::new();
         let mut not_heard = BTreeMap::new();
         let mut delays = self.delays();
