@@ -53,9 +53,7 @@ impl KeyReadings {
     ) -> Result<Option<Key>, Problem> {
         let Some(other) = self.other else { return Ok(self.present) };
         // Its own id or reference, or the end of its hold, keeps any other payment from being made twice.
-        let is_named_by_key = |new: &NewPayment| {
-            new.id.or(new.from_hold).is_none() && new.reference.as_deref().is_none_or(|text| text.trim().is_empty())
-        };
+        let is_named_by_key = |new: &NewPayment| new.id.or(new.from_hold).is_none() && new.own_reference().is_none();
         let mut legs = Vec::new();
         for (new, index) in payments.iter().zip(0..).filter(|(new, _)| is_named_by_key(new)).take(RECORDING_LEGS) {
             let key = if key_use == KeyUse::Batch { other.at(index) } else { other.clone() };

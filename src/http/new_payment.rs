@@ -70,7 +70,8 @@ pub(super) struct NewPayment {
     /// Id of the payment that this one refunds, in full or in part.
     #[serde(default)]
     pub(super) refund_of: Option<TransferId>,
-    /// Reference or id of the payment that this one refunds, in place of the accounts: see `/v1/refunds`.
+    /// Reference or id of the payment that this one refunds, in place of the accounts: see `/v1/refunds`. `from` is
+    /// then the payer of that payment.
     #[serde(default)]
     pub(super) of: Option<String>,
     /// Id of the hold that the money comes from. The hold ends for the payers in `from`, or for all without `from` and `to`.
@@ -99,7 +100,7 @@ impl<'de> Deserialize<'de> for Box<NewPayment> {
         let payment = NewPayment::deserialize(deserializer).map(Box::new)?;
         let is_short = payment.is_short();
         if payment.of.is_some() && (!is_short || payment.refund_of.or(payment.from_hold).is_some()) {
-            return Err(de::Error::custom("`of` replaces `from`, `to` and `refund_of`, and excludes `from_hold`"));
+            return Err(de::Error::custom("`of` replaces `to` and `refund_of`, and excludes `from_hold`"));
         }
         match (payment.amount, payment.fill_to, payment.all) {
             _ if payment.from.is_none() && !is_short => Err(de::Error::missing_field("from")),
@@ -117,7 +118,16 @@ pub(super) type Sendable<T> = Result<T, Box<OutcomeJson>>;
 impl NewPayment {
     /// Returns true if the accounts are those of a payment or a hold.
     pub(super) fn is_short(&self) -> bool {
-        self.from.is_none() && self.to.is_none() && (self.of.is_some() || self.from_hold.is_some())
+        self.to.is_none() && (self.of.is_some() || self.from.is_none() && self.from_hold.is_some())
+    }
+
+    pub(super) fn is_refund(&self) -> bool {
+        self.of.is_some() || self.refund_of.is_some()
+    }
+
+    /// Returns the reference in the body, unless it is blank.
+    pub(super) fn own_reference(&self) -> Option<&str> {
+        self.reference.as_deref().filter(|text| !text.trim().is_empty())
     }
 
     /// Returns the amount or the total, unless everything is paid.
@@ -168,10 +178,16 @@ impl NewPayment {
     #[inline]
     fn take_parties(&mut self) -> OneLeg {
         let amount = self.units().map(|units| units.amount);
-        if let (Some(from), Some(to)) = (self.from.take(), self.to.take()) {
-            return OneLeg::new(from.0, to.0, amount.unwrap_or(Amount::new(u64::MAX)));
+        match (self.from.take(), self.to.take()) {
+            (Some(from), Some(to)) => OneLeg::new(from.0, to.0, amount.unwrap_or(Amount::new(u64::MAX))),
+            (payers, _) => {
+                let mut leg = OneLeg::short(self.of.take(), amount);
+                if let Some(payers) = payers {
+                    leg.set_refunded_payers(payers.0);
+                }
+                leg
+            }
         }
-        OneLeg::short(self.of.take(), amount)
     }
 }
 

@@ -12,7 +12,7 @@ use super::new_payment::NewPayment;
 use super::payments::pay;
 use super::waiting::WaitParams;
 use crate::output::json::{self, OutcomeJson};
-use crate::types::{NodeId, TransferId};
+use crate::types::{NodeId, ShortList, TransferId};
 
 /// A refund to make.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -40,12 +40,15 @@ pub(super) struct NewRefund {
     /// Pass over closed accounts.
     #[serde(default)]
     up_to: bool,
+    /// The account that made the payment. Send it whenever `of` is a reference, because other payers may have used the
+    /// same one. If there were several payers, send the list or any one of them.
+    from: Option<ShortList>,
 }
 
 /// Refunds a payment, in full or in part.
 ///
 /// The money goes back to the accounts that paid, starting with the last one. A retry with the same `reference` returns
-/// the first amount. If `of` matches several payments, the reason is `several`, and lists their `ids`.
+/// the first amount. If several payments match `of` and `from`, the reason is `several`, and lists their `ids`.
 #[utoipa::path(
     tag = "payments",
     params(WaitParams, AnyKey),
@@ -65,8 +68,8 @@ pub(super) async fn refund_payment(
     waiting: web::Query<WaitParams>,
     refund: Body<NewRefund>,
 ) -> Result<HttpResponse, Problem> {
-    let NewRefund { of, reference, amount, unit, note, id, at, to_at, up_to } = refund.0;
+    let NewRefund { of, reference, amount, unit, note, id, at, to_at, up_to, from } = refund.0;
     let refund =
-        NewPayment { of: Some(of), reference, amount, unit, note, id, at, to_at, up_to, ..NewPayment::default() };
+        NewPayment { of: Some(of), reference, amount, unit, note, id, at, to_at, up_to, from, ..NewPayment::default() };
     pay(caller, &request, waiting.into_inner(), Box::new(refund)).await
 }

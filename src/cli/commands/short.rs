@@ -9,11 +9,11 @@ use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{CommandFailure, Finished};
 use crate::client::{LegKind, OneLeg};
 use crate::ledger::Details;
-use crate::types::{NodeId, TransferId};
+use crate::types::{NodeId, ShortList, TransferId};
 
 const REFUND_EXAMPLES: &str = "Examples:
-  paxbank refund S-2 --reference S-3        refunds what is left of the payment S-2
-  paxbank refund ID 4.50 --reference S-4    refunds 4.50 of the payment with this id";
+  paxbank refund S-2 --from card-7@A --reference S-3    refunds what is left of that card's payment S-2
+  paxbank refund ID 4.50 --reference S-4                refunds 4.50 of the payment with this id";
 
 const REFUND_NOTES: &str = "\
 The money goes back to the accounts that paid, starting with the last one. A refund needs its own reference as an
@@ -76,6 +76,10 @@ pub(in crate::cli) struct Refund {
     /// The amount to refund [default: everything that is not refunded yet].
     #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
     amount: Option<TypedAmount>,
+    /// The account that made the payment, because other payers may have used the same reference. If there were several
+    /// payers, give the list or any one of them.
+    #[arg(long, value_name = "PAYER")]
+    from: Option<ShortList>,
     /// Skip closed accounts, and refund the others.
     #[arg(long)]
     up_to: bool,
@@ -86,6 +90,9 @@ pub(in crate::cli) struct Refund {
 impl Refund {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let mut leg = OneLeg::short(Some(self.payment), None);
+        if let Some(payers) = self.from {
+            leg.set_refunded_payers(payers.0);
+        }
         leg.manner.pays_part = self.up_to;
         self.order.send(leg, self.amount).await
     }

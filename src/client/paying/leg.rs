@@ -106,7 +106,7 @@ pub enum OrderError {
     #[error("No payment with this reference or id was found.{}", not_heard_text(.0))]
     UnknownPayment(BTreeSet<NodeId>),
     /// The reference or id to refund matches several payments, which have these ids.
-    #[error("Several payments match. Refund one by its id, or also name its accounts: {}", ids_text(.0))]
+    #[error("Several payments match. Name the payer, or refund one by its id: {}", ids_text(.0))]
     SeveralPayments(Vec<TransferId>),
     /// The reference to refund is the key of a batch, whose payments have these ids.
     #[error("This is the key of a batch, which cannot be refunded as a whole. Refund each payment by its id: {}.", ids_text(.0))]

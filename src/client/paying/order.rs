@@ -120,6 +120,12 @@ impl Order {
         Self::of(OneLeg::short(Some(payment.to_owned()), amount))
     }
 
+    /// Makes [`Order::refund_of`] match only a payment of one of these payers. Use it whenever you refund by reference,
+    /// because another customer's payment can have the same reference.
+    pub fn paid_by(self, payers: impl Into<AccountList>) -> Self {
+        self.with(|leg| leg.set_refunded_payers(payers.into()))
+    }
+
     /// Creates a payment out of the hold with this id, whose accounts the client looks up. The rest is released.
     pub fn charge_hold(hold: TransferId, amount: Amount) -> Self {
         Self::of(OneLeg::short(None, Some(amount))).with(|leg| leg.details.from_hold = Some(hold))

@@ -36,6 +36,8 @@ const LEGS_AT_ONCE: usize = 16;
 pub(crate) struct Lookup {
     /// The id or the reference of a payment. `None` for a hold, whose id the leg has.
     pub(crate) payment: Option<String>,
+    /// If set, only a payment that names one of these payers matches.
+    pub(crate) payers: Option<AccountList>,
     /// True if the leg takes all that is left of the payment or the hold.
     pub(crate) lacks_amount: bool,
 }
@@ -44,14 +46,27 @@ impl Lookup {
     fn name(&self) -> &str {
         self.payment.as_deref().unwrap_or_default().trim()
     }
+
+    /// Returns true if a payment out of this account may be the one to refund.
+    fn allows_payer(&self, account: &AccountId) -> bool {
+        self.payers.as_ref().is_none_or(|payers| payers.iter().any(|payer| payer.whole() == account.whole()))
+    }
 }
 
 impl OneLeg {
     /// Returns a leg without accounts: the refund of this payment, or else one that is to end a hold.
     pub(crate) fn short(payment: Option<String>, amount: Option<Amount>) -> Self {
-        let lookup = Lookup { payment, lacks_amount: amount.is_none() };
+        let lookup = Lookup { payment, payers: None, lacks_amount: amount.is_none() };
         let unknown = || AccountList::from(AccountId::FIRST);
         Self { lookup: Some(lookup.into()), ..Self::new(unknown(), unknown(), amount.unwrap_or(Amount::new(u64::MAX))) }
+    }
+
+    /// Limits the search of a refund to the payments of these payers.
+    pub(crate) fn set_refunded_payers(&mut self, payers: AccountList) {
+        match &mut self.lookup {
+            Some(lookup) if lookup.payment.is_some() => lookup.payers = Some(payers),
+            _ => self.record_fault(Err(OrderError::Excluded("`paid_by` applies only to `refund_of`.".to_owned()))),
+        }
     }
 }
 
@@ -171,10 +186,15 @@ impl Client {
 
     /// Completes the names of a leg, and adds the defaults of a till.
     fn add_site(&self, till: Option<&Till>, leg: &mut OneLeg) -> Result<(), OrderError> {
-        if leg.lookup.is_none() {
-            leg.from = leg.from.try_map(|name| self.name_at(till, name))?;
-            leg.to = leg.to.try_map(|name| self.name_at(till, name))?;
+        let in_full = |names: &AccountList| names.try_map(|name| self.name_at(till, name));
+        match &mut leg.lookup {
+            Some(lookup) => lookup.payers = lookup.payers.as_ref().map(in_full).transpose()?,
+            None => {
+                leg.from = in_full(&leg.from)?;
+                leg.to = in_full(&leg.to)?;
+            }
         }
+
         till.into_iter().for_each(|till| till.complete(leg));
         Ok(())
     }

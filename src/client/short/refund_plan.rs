@@ -11,6 +11,9 @@ use super::{Lookup, Till};
 use crate::client::{Details, OneLeg, OrderError, Referred};
 use crate::types::{AccountId, AccountList, Amount, NodeId, PAYERS_MAX, TransferId, sum};
 
+/// Longest time between two payments that count as one order.
+const ORDER_SPAN_MS_MAX: u64 = 15 * 60 * 1_000;
+
 /// The part of a refund's plan that the client must remember.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Planned {
@@ -202,11 +205,11 @@ impl<'a> Planner<'a> {
     }
 
     /// Returns the only sale. If a till voids an order that several cards have paid in turn, returns the last of its
-    /// payments of which something is left. More payments than an order has payers are unrelated, such as monthly fees.
+    /// payments of which something is left.
     fn choose_among_equals<'s>(&self, sales: &[&'s Sale]) -> Option<&'s Sale> {
-        let is_one_order = sales.len() <= PAYERS_MAX && sales.iter().all(|sale| sale.payee == sales[0].payee);
-        let can_choose = sales.len() == 1 || self.till.is_some() && self.lookup.lacks_amount && is_one_order;
-        sales.iter().copied().max_by_key(|sale| (sale.left() > Amount::ZERO, sale.id)).filter(|_| can_choose)
+        let can_choose = sales.len() == 1 || self.till.is_some() && self.lookup.lacks_amount && are_one_order(sales);
+        let last = sales.iter().copied().max_by_key(|sale| (sale.left() > Amount::ZERO, sale.time_ms, sale.id));
+        last.filter(|_| can_choose)
     }
 
     /// Returns the account that was paid. If that is another shop's, returns its *namesake*: the account with its name at
@@ -253,6 +256,19 @@ impl<'a> Planner<'a> {
         let answer = self.answers.has_opened.get(&(sale.id, sale.payee));
         answer.copied().ok_or_else(|| Stop::Ask(Question::HasOpened(sale.clone().into())))
     }
+}
+
+/// Returns true if payments with one reference look like one visit to a till. Otherwise they may be those of different
+/// customers, because receipt numbers start again.
+///
+/// Refunded payments count too, or a second void would reach the other customer.
+fn are_one_order(sales: &[&Sale]) -> bool {
+    let belong_together = |one: &Sale, other: &Sale| {
+        one.payee == other.payee
+            && one.payers[0].home() == other.payers[0].home()
+            && one.time_ms.abs_diff(other.time_ms) <= ORDER_SPAN_MS_MAX
+    };
+    sales.len() <= PAYERS_MAX && sales.iter().all(|one| sales.iter().all(|other| belong_together(one, other)))
 }
 
 /// Gives a refund the parts that its first try has used, whichever the client would choose now.

@@ -45,7 +45,7 @@ impl Client {
         match question {
             Question::Sales(search @ (site, id)) => {
                 let within = search_time(site, delivery);
-                let (sales, silent) = if let Some(id) = id {
+                let (mut sales, silent) = if let Some(id) = id {
                     let findings = self.search_id_at(site, id, Payer::Any, within).await?;
                     let is_refused =
                         |found: &Found| matches!(found.verdict, Verdict::Refused(_)) && !found.was_never_seen();
@@ -55,11 +55,12 @@ impl Client {
                     let findings = self.find_all_referred(site, lookup.name(), within).await?;
                     (Sale::all_with_reference(&findings.found), findings.not_heard)
                 };
+
+                sales.retain(|sale| sale.named.iter().chain(&sale.payers).any(|payer| lookup.allows_payer(payer)));
                 answers.sales.insert(search, (sales, silent.into_keys().collect()));
             }
             Question::OtherUses(site) => {
-                answers.other_uses =
-                    Some(self.find_other_uses(site, lookup.name(), search_time(site, delivery)).await?);
+                answers.other_uses = Some(self.find_other_uses(site, lookup, search_time(site, delivery)).await?);
             }
             Question::Tries { site, is_needed } => {
                 let reference = leg.details.reference.as_deref().unwrap_or_default();
@@ -86,10 +87,16 @@ impl Client {
     async fn find_other_uses(
         &self,
         site: Option<NodeId>,
-        name: &str,
+        lookup: &Lookup,
         within: Duration,
     ) -> Result<OtherUses, OrderError> {
-        let requests = self.find_requests(site, name, None, within).await?;
+        let mut requests = self.find_requests(site, lookup.name(), None, within).await?;
+
+        // A request with several payers keeps all its entries.
+        let is_wanted = |entry: &&Referred| entry.named.iter().chain([&entry.from]).any(|one| lookup.allows_payer(one));
+        let wanted: Vec<_> = requests.found.iter().filter(is_wanted).cloned().collect();
+        requests.found.retain(|entry| wanted.iter().any(|other| other == entry || other.is_same_payment(entry)));
+
         let (batch, singles): (Vec<_>, Vec<_>) = requests.found.iter().cloned().partition(|entry| entry.is_in_batch);
         let mut uses = OtherUses {
             sales: Sale::all_with_reference(&singles),

@@ -10,6 +10,8 @@ use crate::types::{AccountId, Amount, TransferId, sum};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Sale {
     pub(super) id: TransferId,
+    /// The time of the approval, by the clock of the ledger.
+    pub(super) time_ms: u64,
     pub(super) reference: Option<Box<str>>,
     /// All payers that the request has named, in any order.
     pub(super) named: Vec<AccountId>,
@@ -31,6 +33,7 @@ impl Sale {
             let others = first.parts.iter().skip(1).map(|part| part.from);
             Some(Self {
                 id: first.id,
+                time_ms: first.time_ms.unwrap_or(first.id.unix_ms()),
                 reference: first.details.as_ref().and_then(|details| details.reference.clone()),
                 named: findings.entries_with(first).map(|entry| entry.from).collect(),
                 payers: std::iter::once(first.from).chain(others).collect(),
@@ -54,6 +57,7 @@ impl Sale {
         entries.sort_by_key(|entry| (entry.id, entry.from.home(), entry.to, entry.time_ms, Reverse(position(entry))));
         let sale = |entries: &[&Referred]| Self {
             id: entries[0].id,
+            time_ms: entries[0].time_ms,
             reference: entries[0].details.reference.clone(),
             named: entries[0].named.iter().copied().chain([entries[0].from]).collect(),
             payers: entries.iter().map(|entry| entry.from).collect(),

@@ -29,6 +29,7 @@ fn sale(id: u128, payer: &str, payee: &str, refunded: u64) -> Sale {
     let named = payers.clone();
     Sale {
         id: id.into(),
+        time_ms: 0,
         reference: None,
         named,
         payers,
@@ -154,6 +155,26 @@ fn q3_the_other_payments_of_an_order_are_named() {
             Bank { sales: (1..10).map(|id| sale(id, "card@B", "sales@B", 0)).collect(), ..Bank::default() },
             "SeveralPayments",
         ),
+    ] {
+        assert_eq!(plan(&bank, Some(&[]), Manner::default()), expected);
+    }
+}
+
+#[test]
+fn q3_a_void_chooses_only_among_the_payments_of_one_visit() {
+    let bob_after = |time_ms, refunded| {
+        let bob = Sale { time_ms, ..sale(2, "bob@B", "sales@B", refunded) };
+        Bank { sales: vec![sale(SALE, "ann@B", "sales@B", 0), bob], ..Bank::default() }
+    };
+    let two_sites = vec![sale(SALE, "ann@A", "sales@B", 0), sale(2, "bob@C", "sales@B", 0)];
+    let late = ORDER_SPAN_MS_MAX + 1;
+
+    for (bank, expected) in [
+        (bob_after(ORDER_SPAN_MS_MAX, 0), "sales@B to bob@B: 300, may change, not 1"),
+        (bob_after(late, 0), "SeveralPayments"),
+        (bob_after(late, 300), "SeveralPayments"),
+        (Bank { sales: two_sites, ..Bank::default() }, "SeveralPayments"),
+        (Bank { tries: first_try("sales@B", "ann@B", 300), ..bob_after(late, 0) }, "sales@B to ann@B: 300, not 2"),
     ] {
         assert_eq!(plan(&bank, Some(&[]), Manner::default()), expected);
     }
