@@ -91,7 +91,10 @@ pub(super) async fn make_transfers(
     let mut transfers: Vec<_> = transfers.into_iter().map(|Object(new)| new).collect();
     transfers.iter_mut().for_each(|new| new.alone = alone.then_some(true).or(new.alone));
     let reference = checked_reference(reference.as_deref())?.map(|text| Key::Reference(text.into()));
-    let readings = KeyReadings::new(&request, Key::of_any_age(&request)?)?;
+    let key = Key::of_any_age(&request)?;
+    let until = tokio::time::Instant::now() + within_ms.left(&request);
+    let turn = caller.queue(&transfers, reference.as_ref().or(key.as_ref()), until);
+    let readings = KeyReadings::new(&request, key)?;
     check_unambiguous(&caller, transfers.iter().filter_map(|new| new.units())).await?;
     let is_described = |new: &NewPayment| {
         new.reference.is_some() || new.note.is_some() || new.refund_of.or(new.from_hold).is_some() || new.of.is_some()
@@ -112,12 +115,14 @@ pub(super) async fn make_transfers(
             format!("a reference has up to {REFERENCE_BYTES_MAX} characters, and a note up to {NOTE_BYTES_MAX}");
         return Err(Problem::usage(format!("transfers[{index}]: {limit}. Nothing was paid.")));
     }
-    let within = within_ms.left(&request);
+    let left = move || until.saturating_duration_since(tokio::time::Instant::now());
     let pay_all = move |client: Borrowed| async move {
-        let key = readings.choose(&client, &transfers, KeyUse::Batch, within).await?;
+        let key = readings.choose(&client, &transfers, KeyUse::Batch, left()).await?;
         let keys = key.into_iter().chain(reference).collect();
-        pay(client, transfers, keys, together, (wait.into(), within)).await
+        pay(client, transfers, keys, together, (wait.into(), left())).await
     };
+    let has_unknown = |result: &ListResult<Outcomes>| matches!(result, ListResult::Done(all) if all.iter().any(|one| one.outcome == OutcomeCode::Unknown));
+    let pay_all = |client| turn.run(async move || pay_all(client).await, has_unknown);
     let outcomes = match caller.run_to_completion(pay_all).await?? {
         ListResult::Done(outcomes) => outcomes,
         ListResult::KeyUsed(outcomes) => return Ok(HttpResponse::Conflict().json(BatchOutcomes { outcomes })),

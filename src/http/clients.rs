@@ -15,10 +15,13 @@ use actix_web::http::header::AUTHORIZATION;
 use actix_web::{FromRequest, HttpRequest, web};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::AbortHandle;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::answer::Problem;
+use super::key::Key;
+use super::new_payment::NewPayment;
 use super::pool::{Borrowed, ClientPool, Login, Sharing};
+use super::turns::{OrderNames, Turn, Turns};
 use super::{ServerState, till};
 use crate::client::locked;
 use crate::types::{ClientName, NodeId};
@@ -37,13 +40,15 @@ pub(super) struct Clients {
     pool: Arc<ClientPool>,
     access: Option<Access>,
     slots: Arc<Semaphore>,
+    turns: Arc<Turns>,
     /// Running work whose callers have disconnected, the oldest first. New requests can take its slots.
     abandoned: Mutex<VecDeque<(OwnedSemaphorePermit, AbortHandle)>>,
 }
 
 impl Clients {
     pub(super) fn new(pool: Arc<ClientPool>, access: Option<Access>) -> Arc<Self> {
-        Arc::new(Self { pool, access, slots: Arc::new(Semaphore::new(ORDERS_MAX)), abandoned: Mutex::default() })
+        let slots = Arc::new(Semaphore::new(ORDERS_MAX));
+        Arc::new(Self { pool, access, slots, turns: Arc::default(), abandoned: Mutex::default() })
     }
 
     /// Admits a caller that has a token of this bank, or needs none. The node that decides a request checks the
@@ -52,7 +57,7 @@ impl Clients {
         let clients = self.clone();
         let token = token.map(Box::<str>::from);
         match &self.access {
-            None => Ok(HttpCaller { clients, token: None, till_site: None }),
+            None => Ok(HttpCaller { clients, name: None, token: None, till_site: None }),
             Some(access) => {
                 let token = token.ok_or_else(|| {
                     Problem::unauthorized(
@@ -66,7 +71,7 @@ impl Clients {
                     .map_err(|why| Problem::busy(format!("the node is not serving requests yet: {why}")))?;
                 let fingerprint = Fingerprint::of(token.as_bytes());
                 match rights.of_token(fingerprint) {
-                    Some(_) => Ok(HttpCaller { clients, token: Some(token), till_site: None }),
+                    Some(name) => Ok(HttpCaller { clients, name: Some(name), token: Some(token), till_site: None }),
                     None => Err(Problem::unauthorized(rights.no_owner(fingerprint))),
                 }
             }
@@ -90,6 +95,7 @@ impl Clients {
 /// A caller that has been admitted.
 pub(super) struct HttpCaller {
     clients: Arc<Clients>,
+    name: Option<ClientName>,
     token: Option<Box<str>>,
     /// The site in the header of a till.
     till_site: Option<NodeId>,
@@ -142,6 +148,11 @@ impl HttpCaller {
     /// Returns the client that the caller's sales share, for work that asks no node.
     pub(super) fn shared_client(&self) -> Result<Borrowed, Problem> {
         Ok(self.clients.pool.lend_for_order(self.login()?, Sharing::Always)?.with_till_site(self.till_site))
+    }
+
+    /// Queues a request behind the earlier attempts of its orders. Handlers call this before they await anything.
+    pub(super) fn queue(&self, payments: &[Box<NewPayment>], key: Option<&Key>, deadline: Instant) -> Turn {
+        self.clients.turns.enter(&OrderNames { client: self.name, payments, key }, deadline)
     }
 
     /// Runs `work`, which moves money, to its end even if the caller disconnects: many programs send a payment and do

@@ -138,6 +138,7 @@ pub(super) async fn make_hold(
         reason = "an invalid time becomes one in the past, or too far ahead"
     )]
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
+    let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), until);
     check_unambiguous(&caller, payment.units().into_iter()).await?;
     let has_reference = payment.reference.as_deref().is_some_and(|text| !text.trim().is_empty());
     let readings = KeyReadings::new(request, key)?;
@@ -166,6 +167,7 @@ pub(super) async fn make_hold(
             _ => send(&client, &hold, wait, until).await,
         }
     };
+    let hold = |client| turn.run(async move || hold(client).await, |hold| hold.outcome == OutcomeCode::Unknown);
     let outcome = caller.run_to_completion(hold).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }

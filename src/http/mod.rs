@@ -48,6 +48,7 @@ mod tables;
 mod till;
 mod tour;
 mod turnover;
+mod turns;
 mod units;
 mod unread_body;
 mod waiting;

@@ -68,11 +68,13 @@ pub(super) async fn pay(
     };
     let within = within_ms.left(request);
     let until = Instant::now() + within;
+    let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), until);
     check_unambiguous(&caller, payment.units().into_iter()).await?;
     // Other payments may search the chain, which would delay the questions of a shared client.
     let is_sale = id.or(refund_of).or(from_hold).is_none() && payment.of.is_none() && !matches!(key, Some(Key::Id(_)));
     let readings = KeyReadings::new(request, key)?;
-    let pay = move |client: Borrowed| async move {
+    let pay = async move |client: Borrowed| {
+        let within = until.saturating_duration_since(Instant::now());
         let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Payment, within).await?;
         let unit = payment.unit.take();
         let outcome = match payment.take_leg(key.as_ref(), &client) {
@@ -84,6 +86,8 @@ pub(super) async fn pay(
         };
         Ok(json_response(status_of(&outcome), &outcome, 1))
     };
+    let pay =
+        |client| turn.run(async move || pay(client).await, |response| response.status() == StatusCode::GATEWAY_TIMEOUT);
     caller.run_order(if is_sale { Sharing::Always } else { Sharing::IfNeeded }, pay).await?
 }
 

@@ -1,0 +1,333 @@
+//! Makes the attempts of one order take turns, in the order in which the server has read them.
+//!
+//! Each attempt has an id of its own, and a site's refusal is final only for that id. Without turns, an earlier attempt
+//! could pause between two calls to the site, be overtaken by a retry that is refused, and then pay. The ledger cannot
+//! prevent that, because it knows nothing of an attempt that it has answered with `Busy`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, Hash as _, Hasher as _};
+use std::sync::{Arc, Mutex};
+
+use actix_web::http::StatusCode;
+use foldhash::fast::RandomState;
+use hashbrown::HashTable;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use super::answer::Problem;
+use super::key::Key;
+use super::new_payment::NewPayment;
+use crate::client::locked;
+use crate::ledger::details::canonical;
+use crate::types::{ClientName, TransferId};
+
+/// Number of claims for which the table keeps its memory while it is empty.
+const IDLE_CLAIMS_MAX: usize = 4_096;
+
+/// The requests in progress, by the orders that they attempt.
+#[derive(Default)]
+pub(super) struct Turns {
+    hasher: RandomState,
+    queue: Mutex<TurnQueue>,
+}
+
+#[derive(Default)]
+struct TurnQueue {
+    last_arrival: u64,
+    by_arrival: BTreeMap<u64, RunningRequest>,
+    /// An order has one claim for each of its attempts.
+    by_order: HashTable<OrderClaim>,
+}
+
+struct RunningRequest {
+    /// A hash of the caller's ids, if the ledger decides all requests with these ids as one.
+    ids: Option<u64>,
+    /// Created by the first request that waits for this one, and closed at its end.
+    end: Option<Arc<Semaphore>>,
+}
+
+/// A request's place in the queue of one order. A collision of hashes only makes a request wait.
+struct OrderClaim {
+    /// A hash of the client, and of a reference, key or id.
+    name: u64,
+    /// A hash of the name, and of the payer or the hold within which the name is unique.
+    order: u64,
+    arrival: u64,
+}
+
+/// The parts of a request that identify its orders.
+pub(super) struct OrderNames<'a> {
+    /// Each client has its own queues, so that it cannot delay the orders of another one.
+    pub(super) client: Option<ClientName>,
+    pub(super) payments: &'a [Box<NewPayment>],
+    pub(super) key: Option<&'a Key>,
+}
+
+/// A request's right to run after the earlier attempts of its orders. It belongs to the work, which can outlive the
+/// caller's connection.
+pub(super) struct Turn {
+    turns: Arc<Turns>,
+    arrival: u64,
+    orders: Vec<u64>,
+    earlier: Vec<Arc<Semaphore>>,
+    deadline: Instant,
+    may_be_approved: bool,
+}
+
+impl Turns {
+    /// Queues all payments of a request in one step, so that no two requests wait for each other.
+    pub(super) fn enter(self: &Arc<Self>, request: &OrderNames<'_>, deadline: Instant) -> Turn {
+        let names = NameHasher { state: &self.hasher, client: self.hasher.hash_one(request.client) };
+        let ids = names.joined_ids(request);
+        let prerequisites = names.prerequisites(request);
+
+        let queue = &mut *locked(&self.queue);
+        queue.last_arrival += 1;
+        let arrival = queue.last_arrival;
+
+        let mut earlier = BTreeSet::new();
+        if !prerequisites.is_empty() {
+            let claims = queue.by_order.iter().filter(|claim| prerequisites.contains(&claim.name));
+            earlier.extend(claims.map(|claim| claim.arrival));
+        }
+
+        let mut orders = Vec::with_capacity(request.payments.len());
+        names.for_each_order(request, |name, order| {
+            let mut is_claimed = false;
+            for claim in queue.by_order.iter_hash(order).filter(|claim| claim.order == order) {
+                is_claimed |= claim.arrival == arrival;
+                earlier.insert(claim.arrival);
+            }
+            if !is_claimed {
+                queue.by_order.insert_unique(order, OrderClaim { name, order, arrival }, |claim| claim.order);
+                orders.push(order);
+            }
+        });
+
+        // This request is added last, so that it does not wait for itself.
+        let earlier = earlier.into_iter().filter_map(|other| queue.end_to_await(other, ids)).collect();
+        queue.by_arrival.insert(arrival, RunningRequest { ids, end: None });
+        Turn { turns: self.clone(), arrival, orders, earlier, deadline, may_be_approved: false }
+    }
+
+    fn leave(&self, arrival: u64, orders: &[u64]) {
+        let mut queue = locked(&self.queue);
+        for &order in orders {
+            if let Ok(claim) =
+                queue.by_order.find_entry(order, |claim| claim.order == order && claim.arrival == arrival)
+            {
+                claim.remove();
+            }
+        }
+        if queue.by_order.is_empty() {
+            queue.by_order.shrink_to(IDLE_CLAIMS_MAX, |claim| claim.order);
+        }
+
+        if let Some(end) = queue.by_arrival.remove(&arrival).and_then(|request| request.end) {
+            end.close();
+        }
+    }
+}
+
+impl TurnQueue {
+    /// Returns the end of an earlier request, unless the ledger joins it with a request that has these ids.
+    fn end_to_await(&mut self, arrival: u64, ids: Option<u64>) -> Option<Arc<Semaphore>> {
+        let earlier = self.by_arrival.get_mut(&arrival).filter(|earlier| ids.is_none() || earlier.ids != ids)?;
+        Some(earlier.end.get_or_insert_with(|| Arc::new(Semaphore::new(0))).clone())
+    }
+}
+
+impl Turn {
+    /// Waits for the earlier attempts, and then runs `work`, which must have the deadline of this turn.
+    ///
+    /// # Errors
+    /// Those of `work`, which mean that it has sent nothing, or `timed_out` if the deadline comes before the turn.
+    pub(super) async fn run<T>(
+        mut self,
+        work: impl AsyncFnOnce() -> Result<T, Problem>,
+        is_unknown: impl FnOnce(&T) -> bool,
+    ) -> Result<T, Problem> {
+        for end in std::mem::take(&mut self.earlier) {
+            if timeout_at(self.deadline, end.acquire()).await.is_err() {
+                // The response has no id, because cancelling this attempt would say nothing about the earlier one.
+                let why = "The result is unknown, because an earlier request for this order is still in progress. \
+                           Send the request again.";
+                return Err(Problem::new(StatusCode::GATEWAY_TIMEOUT, "timed_out", why));
+            }
+        }
+
+        // The flag stays set if the work is aborted.
+        self.may_be_approved = true;
+        let result = work().await;
+        self.may_be_approved = result.as_ref().is_ok_and(is_unknown);
+        result
+    }
+}
+
+impl Drop for Turn {
+    /// Passes the turn on. An undecided request keeps it until its deadline, after which no site approves the request.
+    fn drop(&mut self) {
+        if !self.may_be_approved || self.deadline <= Instant::now() {
+            return self.turns.leave(self.arrival, &self.orders);
+        }
+
+        // Without a runtime, the server has stopped.
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        let Self { arrival, deadline, .. } = *self;
+        let turns = self.turns.clone();
+        let orders = std::mem::take(&mut self.orders);
+        runtime.spawn(async move {
+            sleep_until(deadline).await;
+            turns.leave(arrival, &orders);
+        });
+    }
+}
+
+/// Hashes the names in the requests of one client.
+struct NameHasher<'a> {
+    state: &'a RandomState,
+    client: u64,
+}
+
+impl NameHasher<'_> {
+    fn of_text(&self, text: &str) -> u64 {
+        self.state.hash_one((self.client, &*canonical(text)))
+    }
+
+    fn of_id(&self, id: TransferId) -> u64 {
+        self.state.hash_one((self.client, id))
+    }
+
+    /// Passes the hashes of each name and its order to `visit`. Attempts of one order may differ in all other fields.
+    fn for_each_order(&self, request: &OrderNames<'_>, mut visit: impl FnMut(u64, u64)) {
+        let key = request.key.map(|key| match key {
+            Key::Id(id) => self.of_id(*id),
+            Key::Reference(text) => self.of_text(text),
+        });
+
+        for payment in request.payments {
+            let reference = payment.own_reference().map(|text| self.of_text(text));
+            for name in [reference, payment.id.map(|id| self.of_id(id)), key].into_iter().flatten() {
+                match (payment.from_hold, &payment.from) {
+                    (Some(hold), _) => visit(name, self.state.hash_one((name, hold))),
+                    // A till may omit the site of an account.
+                    (None, Some(payers)) if !payment.is_refund() => {
+                        payers
+                            .0
+                            .iter()
+                            .for_each(|payer| visit(name, self.state.hash_one((name, payer.whole().name()))));
+                    }
+                    // The account that pays a refund is known only after a search.
+                    (None, _) => visit(name, name),
+                }
+            }
+        }
+    }
+
+    /// Returns the names of the sales that a request refunds, and of the holds that it ends. If it overtook them, it
+    /// would report that there is nothing to undo.
+    fn prerequisites(&self, request: &OrderNames<'_>) -> BTreeSet<u64> {
+        let mut names = BTreeSet::new();
+        for payment in request.payments {
+            if let Some(id) = payment.refund_of.or(payment.from_hold) {
+                names.insert(self.of_id(id));
+            }
+            if let Some(sale) = &payment.of {
+                names.insert(self.of_text(sale));
+                names.extend(sale.trim().parse().ok().map(|id| self.of_id(id)));
+                // The payment `KEY#0` is queued under the key of its batch.
+                names.extend(sale.rsplit_once('#').map(|(key, _)| self.of_text(key)));
+            }
+        }
+        names
+    }
+
+    /// Returns a hash of the caller's ids, if each payment has one. A payment without its accounts counts as having
+    /// none, because the search for them can refuse it before the ledger has seen its id.
+    fn joined_ids(&self, request: &OrderNames<'_>) -> Option<u64> {
+        let key = if let Some(Key::Id(id)) = request.key { Some(*id) } else { None };
+
+        let mut hasher = self.state.build_hasher();
+        for payment in request.payments {
+            let id = payment.id.or(key).filter(|_| payment.to.is_some())?;
+            (id, payment.at).hash(&mut hasher);
+        }
+        Some(hasher.finish())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+    use std::time::Duration;
+
+    use futures_util::FutureExt as _;
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
+
+    fn enter(turns: &Arc<Turns>, client: &str, rows: &[Value], seconds: u64) -> Turn {
+        let payments: Vec<_> = rows.iter().map(|row| serde_json::from_str(&row.to_string()).unwrap()).collect();
+        let request = OrderNames { client: client.parse().ok(), payments: &payments, key: None };
+        turns.enter(&request, Instant::now() + Duration::from_secs(seconds))
+    }
+
+    fn sale(from: impl Into<Value>, reference: &str) -> Value {
+        json!({ "from": from.into(), "to": "B", "amount": 5, "reference": reference })
+    }
+
+    fn with_id(mut row: Value) -> Value {
+        row["id"] = ID.into();
+        row
+    }
+
+    #[tokio::test]
+    async fn a_request_waits_only_for_attempts_of_its_orders_and_for_what_it_undoes() {
+        let first = || sale("ann@A", "17");
+        let void = |of: &str| json!({ "of": of, "reference": "18" });
+
+        for (earlier, client, later, waits) in [
+            (first(), "till", vec![first()], true),
+            (first(), "till", vec![sale("ann", " 17 ")], true),
+            (first(), "till", vec![sale(json!(["promo@A", "ann..A@B"]), "17")], true),
+            (first(), "till", vec![sale("bob@A", "16"), first()], true),
+            (first(), "till", vec![with_id(first())], true),
+            (first(), "till", vec![void("17")], true),
+            (with_id(first()), "till", vec![void(ID)], true),
+            (with_id(void("17")), "till", vec![with_id(void("17"))], true),
+            (with_id(first()), "till", vec![with_id(first())], false),
+            (first(), "other", vec![first()], false),
+            (first(), "till", vec![sale("bob@A", "17"), sale("bob@A", "17")], false),
+            (first(), "till", vec![sale("ann@A", "16"), void("16")], false),
+            (sale("ann@A", " "), "till", vec![sale("ann@A", " ")], false),
+        ] {
+            let turns = Arc::default();
+            let running = enter(&turns, "till", std::slice::from_ref(&earlier), 10);
+            assert_eq!(
+                enter(&turns, client, &later, 10).earlier.len(),
+                usize::from(waits),
+                "{later:?} after {earlier}"
+            );
+
+            drop(running);
+            let queue = locked(&turns.queue);
+            assert!(queue.by_order.is_empty() && queue.by_arrival.is_empty());
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn work_that_is_aborted_or_ends_unknown_keeps_its_turn_until_its_deadline() {
+        let turns = Arc::default();
+        let attempt = |seconds| enter(&turns, "till", &[sale("ann@A", "17")], seconds);
+        let began = Instant::now();
+        let start_time = async || Ok(began.elapsed().as_secs());
+
+        assert!(attempt(10).run(async || pending().await, |(): &()| false).now_or_never().is_none());
+        assert!(attempt(5).run(start_time, |_| false).await.unwrap_err().has_code("timed_out"));
+        assert_eq!(attempt(15).run(start_time, |_| true).await.unwrap(), 10);
+        assert_eq!(attempt(60).run(start_time, |_| false).await.unwrap(), 20);
+        assert_eq!(attempt(60).run(start_time, |_| false).await.unwrap(), 20);
+    }
+}
