@@ -34,7 +34,8 @@
 //!
 //! After a network error, the client retries with the same id, so an order is executed at most once. If no decision
 //! arrives by the deadline, the result is [`OrderResult::Unknown`]. Send the order again with the same
-//! [reference](Order::reference) to find out, which also works after your program has restarted.
+//! [reference](Order::reference) to find out, which also works after your program has restarted. If you no
+//! longer want the order, [give it up](Order::give_up) instead.
 //!
 //! An `Err` from [`Client::send`] means that this call has executed nothing. [`render`] formats results as text or
 //! JSON.
@@ -50,6 +51,7 @@ mod administration;
 mod connections;
 mod error;
 mod options;
+mod order_scope;
 mod released;
 mod sites;
 
@@ -81,9 +83,15 @@ pub(crate) use paying::leg::LegKind;
 pub use paying::leg::{OneLeg, OrderError};
 pub use paying::order::{AccountChange, ManyLegs, Order};
 pub(crate) use paying::payments;
+#[cfg(feature = "http")]
+pub(crate) use paying::prepared::BatchObjection;
+pub use paying::prepared::Legs;
+#[cfg(feature = "cli")]
+pub(crate) use paying::prepared::PreparedLeg;
 pub use paying::receipt::{OrderResult, Receipt};
 pub use paying::schedules::Sweep;
-pub use paying::sending::Legs;
+#[cfg(feature = "cli")]
+pub(crate) use paying::sending::{SendEvent, Sent};
 #[cfg(feature = "cli")]
 pub(crate) use paying::transfers::AccountRequest;
 #[cfg(feature = "cli")]
@@ -157,6 +165,8 @@ pub struct Client {
     repeats_refill: bool,
     /// The site whose till this client is, whatever the access file says.
     till_site: Option<NodeId>,
+    /// Set in the clone that sends one order.
+    order: Option<order_scope::OrderScope>,
 }
 
 // Earlier releases promised these. Only the function in `own_node` lacks them, and it has no state of its own.
@@ -213,6 +223,7 @@ impl Client {
             repeated_ms: None,
             repeats_refill: false,
             till_site: None,
+            order: None,
         })
     }
 
@@ -290,7 +301,7 @@ impl Client {
     /// # Errors
     /// [`ClientError::NoNode`] and [`ClientError::WrongPlace`].
     pub async fn nodes(&self, deadline: Duration) -> Result<BTreeMap<NodeId, Option<String>>, ClientError> {
-        let until = moment_after(Instant::now(), deadline);
+        let until = self.within_order(moment_after(Instant::now(), deadline));
         self.directory.connection(None, until).await.map_err(|missing| ClientError::of(missing.error))?;
         Ok(self.directory.homes())
     }

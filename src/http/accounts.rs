@@ -63,21 +63,22 @@ pub(super) async fn open_account(
     account: Body<NewAccount>,
 ) -> Result<HttpResponse, Problem> {
     let NewAccount { account, id, reference, expires_ms, never_expires } = account.0;
-    let wait = settling.wait.map_or(Wait::Settled, Wait::from);
-    let within = settling.within_ms.0;
     let (id, reference) = names_of(&request, id, reference.as_deref())?;
     let account = caller.full_name(account).await?;
     let order = end_of(expires_ms, never_expires)?.into_iter().fold(Order::open(account), Order::expires);
+    let order = settling.apply(order, id, reference.as_deref());
+    let wait = order.wait;
+
     let open = move |client: Borrowed| async move {
-        let id = id.unwrap_or_else(|| client.new_id_for(account));
-        match client.try_change(&order.reference(reference.as_deref().unwrap_or_default()), id, wait, within).await {
+        let (id, result) = order.prepare(&client).await?.send(&drop).await;
+        match result {
             Ok(receipt) => Ok(OutcomeJson::of(id, &receipt, account)),
             Err(error @ ClientError::Conflict(_)) => Ok(OutcomeJson::without_entry(
                 id,
                 OutcomeCode::Refused,
                 ReasonJson::new(error.code(), Some(error.to_string())),
             )),
-            Err(error) => too_early(id, error),
+            Err(error) => too_early(id, error).map_err(Problem::from),
         }
     };
     let opened = caller.run_to_completion(open).await??;

@@ -26,6 +26,9 @@ pub(super) struct Problem {
 #[derive(Serialize, ToSchema)]
 pub(super) struct Failed {
     error: FailureBody,
+    /// `unknown` with the status 504, which means that the order may have been paid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    outcome: Option<&'static str>,
 }
 
 /// The reason of a failure.
@@ -172,7 +175,9 @@ impl ResponseError for Problem {
         if let Some(allow) = &self.allow {
             response.insert_header((ALLOW, allow.as_str()));
         }
-        response.json(Failed { error: FailureBody { code: self.code, message: self.message.clone() } })
+
+        let outcome = (self.status == StatusCode::GATEWAY_TIMEOUT).then_some("unknown");
+        response.json(Failed { error: FailureBody { code: self.code, message: self.message.clone() }, outcome })
     }
 }
 

@@ -3,8 +3,6 @@
 //! A checked payment is a *leg*. The *key* of a list is its header `Idempotency-Key` or its `reference`: with the same
 //! key, a retry pays nothing twice.
 
-use std::time::Duration;
-
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, post, web};
 use serde::{Deserialize, Serialize};
@@ -16,14 +14,14 @@ use super::clients::HttpCaller;
 use super::key::{AnyKey, Key, checked_reference};
 use super::key_readings::{KeyReadings, KeyUse};
 use super::new_payment::{NewPayment, key_conflict, unsendable};
-use super::payments::{asked, json_response, outcome_of_receipt, status_of};
+use super::payments::{asked, is_unknown, json_response, outcome_of_receipt, status_of};
 use super::pool::Borrowed;
 use super::short_bodies::BatchPayment;
 use super::units::{check_unambiguous, check_units};
-use super::waiting::WaitParams;
-use crate::client::{CheckedLeg, Client, Delivery, OneLeg, OrderError, Refusal};
+use super::waiting::{OrderTerms, WaitParams};
+use crate::client::{BatchObjection, CheckedLeg, Client, ManyLegs, OneLeg, Refusal};
 use crate::ledger::extras::TOGETHER_MAX;
-use crate::ledger::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, Wait};
+use crate::ledger::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
 use crate::output::json::{OutcomeCode, OutcomeJson, ReasonJson};
 use crate::wire::client::{DESCRIBED_MAX, TRANSFERS_MAX};
 
@@ -64,9 +62,9 @@ pub(super) struct BatchOutcomes {
 
 /// Makes many payments. Some of them may be refused, unless they are made `together`.
 ///
-/// With the header `Idempotency-Key`, the same list can be sent again, and no payment is made twice. A ULID or a UUID of
-/// version 7 determines the ids. With any other key, each payment without a reference gets `KEY#0`, `KEY#1` and so on.
-/// The same key with more or other payments is a conflict, and pays nothing.
+/// With the header `Idempotency-Key`, the same list can be sent to the same site again, and no payment is made twice. A
+/// ULID or a UUID of version 7 determines the ids. With any other key, each payment without a reference gets `KEY#0`,
+/// `KEY#1` and so on. The same key with more or other payments is a conflict, and pays nothing.
 #[utoipa::path(
     tag = "payments",
     params(WaitParams, AnyKey),
@@ -75,7 +73,7 @@ pub(super) struct BatchOutcomes {
         (status = 200, description = "The outcome of each payment. With `together`, all are paid.", body = BatchOutcomes),
         (status = 202, description = "With `together`: all are paid, and not settled yet.", body = BatchOutcomes),
         (status = 409, description = "None is paid: the key was used for other payments, or one of those `together` is refused.", body = BatchOutcomes),
-        (status = 504, description = "With `together`: the outcome is unknown. Retry with the same key.", body = BatchOutcomes),
+        (status = 504, description = "The outcome of a group is unknown, or the body has an `error` because an earlier attempt is still in progress. Retry with the same key.", body = BatchOutcomes),
         Problems,
     )
 )]
@@ -86,16 +84,32 @@ pub(super) async fn make_transfers(
     waiting: web::Query<WaitParams>,
     payments: Body<NewPayments>,
 ) -> Result<HttpResponse, Problem> {
-    let WaitParams { wait, within_ms } = waiting.into_inner();
+    let terms = waiting.terms(&request);
     let NewPayments { transfers, together, alone, reference } = payments.0;
     let mut transfers: Vec<_> = transfers.into_iter().map(|Object(new)| new).collect();
     transfers.iter_mut().for_each(|new| new.alone = alone.then_some(true).or(new.alone));
     let reference = checked_reference(reference.as_deref())?.map(|text| Key::Reference(text.into()));
     let key = Key::of_any_age(&request)?;
-    let until = tokio::time::Instant::now() + within_ms.left(&request);
-    let turn = caller.queue(&transfers, reference.as_ref().or(key.as_ref()), until);
-    let readings = KeyReadings::new(&request, key)?;
+    check_limits(&transfers, together)?;
+
+    let turn = caller.queue(&transfers, reference.as_ref().or(key.as_ref()), terms.deadline);
     check_unambiguous(&caller, transfers.iter().filter_map(|new| new.units())).await?;
+
+    let readings = KeyReadings::new(&request, key)?;
+    let pay_all = async move |client: Borrowed| {
+        let key = readings.choose(&client, &transfers, KeyUse::Batch, terms.left()).await?;
+        let keys: Vec<_> = key.into_iter().chain(reference).collect();
+        pay(&client, transfers, &keys, together, terms).await
+    };
+    let has_unknown = |(_, outcomes): &(StatusCode, Outcomes)| outcomes.iter().any(|outcome| is_unknown(outcome));
+    let (status, outcomes) = caller.run_to_completion(|client| turn.run(client, pay_all, has_unknown)).await??;
+
+    let count = outcomes.len();
+    Ok(json_response(status, &BatchOutcomes { outcomes }, count))
+}
+
+/// Checks the number of payments, and the lengths of their texts.
+fn check_limits(transfers: &Payments, together: bool) -> Result<(), Problem> {
     let is_described = |new: &NewPayment| {
         new.reference.is_some() || new.note.is_some() || new.refund_of.or(new.from_hold).is_some() || new.of.is_some()
     };
@@ -110,35 +124,13 @@ pub(super) async fn make_transfers(
             transfers.len()
         )));
     }
+
     if let Some(index) = transfers.iter().position(|new| new.is_too_long()) {
         let limit =
             format!("a reference has up to {REFERENCE_BYTES_MAX} characters, and a note up to {NOTE_BYTES_MAX}");
         return Err(Problem::usage(format!("transfers[{index}]: {limit}. Nothing was paid.")));
     }
-    let left = move || until.saturating_duration_since(tokio::time::Instant::now());
-    let pay_all = move |client: Borrowed| async move {
-        let key = readings.choose(&client, &transfers, KeyUse::Batch, left()).await?;
-        let keys = key.into_iter().chain(reference).collect();
-        pay(client, transfers, keys, together, (wait.into(), left())).await
-    };
-    let has_unknown = |result: &ListResult<Outcomes>| matches!(result, ListResult::Done(all) if all.iter().any(|one| one.outcome == OutcomeCode::Unknown));
-    let pay_all = |client| turn.run(async move || pay_all(client).await, has_unknown);
-    let outcomes = match caller.run_to_completion(pay_all).await?? {
-        ListResult::Done(outcomes) => outcomes,
-        ListResult::KeyUsed(outcomes) => return Ok(HttpResponse::Conflict().json(BatchOutcomes { outcomes })),
-    };
-    // A group has a single result, so the first status that is not 200 describes all of its payments.
-    let status =
-        outcomes.iter().filter(|_| together).map(|outcome| status_of(outcome)).find(|status| *status != StatusCode::OK);
-    let count = outcomes.len();
-    Ok(json_response(status.unwrap_or(StatusCode::OK), &BatchOutcomes { outcomes }, count))
-}
-
-/// The result of a step with a list of payments.
-enum ListResult<T> {
-    Done(T),
-    /// The key of the list was used for other payments. These are the outcomes that say so.
-    KeyUsed(Outcomes),
+    Ok(())
 }
 
 /// The outcomes of payments that are not sent. Inserted at their positions in turn, they complete the other outcomes.
@@ -176,65 +168,63 @@ impl ListedLegs {
     }
 }
 
-/// Checks the payments of a list. Returns the legs that can be sent, and the outcomes of the others.
-///
-/// The last of the `keys` names the payments.
-async fn check_all(
+/// Sends the payments of a list, which the last of the `keys` names. Returns the status and the outcomes.
+async fn pay(
     client: &Client,
     transfers: Payments,
     keys: &[Key],
-    delivery: Delivery,
-) -> Result<ListResult<(Vec<CheckedLeg>, Unsent)>, Problem> {
-    let ListedLegs { mut legs, units, unsent } = ListedLegs::new(transfers, keys.last(), client);
-    let texts: Vec<_> = keys.iter().map(Key::text).collect();
-    let are_keys_valid = client.expand_batch(&mut legs, &texts, delivery.left()).await;
-    let units: Vec<_> = units.iter().map(|(unit, position)| (unit.as_str(), &legs[*position])).collect();
-    check_units(client, &units).await?;
-    if !are_keys_valid {
-        return Ok(ListResult::KeyUsed(unsent.complete(legs.iter().map(|leg| key_conflict(leg, client)).collect())));
-    }
-    let checked = client.check_legs(&legs, delivery.together, delivery.left()).await;
-    let failed = checked.errors.into_iter().map(|(at, error)| Ok((at, unsendable(&legs[at], error, client)?)));
-    let unsent = failed.chain(unsent.0.into_iter().map(Ok)).collect::<Result<_, Problem>>()?;
-    Ok(ListResult::Done((checked.sendable, Unsent(unsent))))
-}
-
-async fn pay(
-    client: Borrowed,
-    transfers: Payments,
-    keys: Vec<Key>,
     together: bool,
-    (wait, within): (Wait, Duration),
-) -> Result<ListResult<Outcomes>, Problem> {
-    let delivery = Delivery::new(wait, within).together(together);
-    let (legs, unsent) = match check_all(&client, transfers, &keys, delivery).await? {
-        ListResult::Done(checked) => checked,
-        ListResult::KeyUsed(conflicts) => return Ok(ListResult::KeyUsed(conflicts)),
-    };
+    terms: OrderTerms,
+) -> Result<(StatusCode, Outcomes), Problem> {
+    let ListedLegs { legs, units, unsent } = ListedLegs::new(transfers, keys.last(), client);
+    let order = terms.order(ManyLegs { legs, together, key: None }, keys.iter().map(Key::text).collect());
+    let batch = order.prepare(client).await?;
+
+    // These checks can fail the whole request, so they come before anything is sent.
+    let units: Vec<_> = units.iter().map(|(unit, position)| (unit.as_str(), &batch.legs[*position])).collect();
+    check_units(client, &units).await?;
+    let mut invalid = Unsent::default();
+    for (&position, error) in &batch.checked.errors {
+        invalid.0.push((position, unsendable(&batch.legs[position], error.clone(), client)?));
+    }
+
     let not_sent = |leg: &CheckedLeg, code: &str, why: String| {
         let outcome = OutcomeJson::without_entry(leg.id(), OutcomeCode::NotSent, ReasonJson::new(code, Some(why)));
         Box::new(outcome.asked(&leg.action(), Some(&leg.payment.details)).of_leg(leg))
     };
-    let objection = match together {
-        true if !unsent.0.is_empty() => Some("Another payment of the same group cannot be sent.".to_owned()),
-        true => client.check_group(&legs, delivery.left()).await.err().as_ref().map(OrderError::to_string),
-        false => None,
-    };
-    let mut outcomes = Vec::with_capacity(legs.len());
-    if let Some(why) = objection {
-        outcomes.extend(legs.iter().map(|leg| not_sent(leg, Refusal::Together.code(), why.clone())));
-    } else {
-        for (leg, result) in legs.iter().zip(&client.send_legs(&legs, delivery).await) {
-            outcomes.push(match outcome_of_receipt(leg.id(), asked(leg), wait, result) {
-                Ok(mut outcome) => {
-                    outcome.keep_to_leg(leg);
-                    outcome
-                }
-                Err(error) if together => return Err(error.into()),
-                // All errors that reach this line mean that nothing was executed.
-                Err(error) => not_sent(leg, error.code(), error.to_string()),
-            });
+    let legs = &batch.checked.sendable;
+    let none_sent =
+        |why: &str| legs.iter().map(|leg| not_sent(leg, Refusal::Together.code(), why.to_owned())).collect();
+
+    let is_incomplete_group = together && !(unsent.0.is_empty() && invalid.0.is_empty());
+    let sent = if is_incomplete_group { None } else { Some(batch.send().await) };
+    let outcomes: Outcomes = match sent {
+        None => none_sent("Another payment of the same group cannot be sent."),
+        Some(Err(BatchObjection::Group(error))) => none_sent(&error.to_string()),
+        Some(Err(BatchObjection::KeyUsed)) => {
+            let conflicts = batch.legs.iter().map(|leg| key_conflict(leg, client)).collect();
+            return Ok((StatusCode::CONFLICT, unsent.complete(conflicts)));
         }
-    }
-    Ok(ListResult::Done(unsent.complete(outcomes)))
+        Some(Ok(results)) => {
+            let mut outcomes = Vec::with_capacity(legs.len());
+            for (leg, result) in legs.iter().zip(&results) {
+                let mut outcome = match outcome_of_receipt(leg.id(), asked(leg), order.wait, result) {
+                    Ok(outcome) => outcome,
+                    // After giving up, `not_sent` would suggest that the earlier attempts have paid nothing.
+                    Err(error) if together || terms.gives_up => return Err(error.into()),
+                    // All errors that reach this line mean that nothing was executed.
+                    Err(error) => not_sent(leg, error.code(), error.to_string()),
+                };
+                outcome.keep_to_leg(leg);
+                outcomes.push(outcome);
+            }
+            outcomes
+        }
+    };
+
+    // A group has a single result, so the first status that is not 200 describes all of its payments.
+    let outcomes = unsent.complete(invalid.complete(outcomes));
+    let status =
+        outcomes.iter().filter(|_| together).map(|outcome| status_of(outcome)).find(|status| *status != StatusCode::OK);
+    Ok((status.unwrap_or(StatusCode::OK), outcomes))
 }

@@ -11,11 +11,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use actix_web::dev::Payload;
-use actix_web::http::header::AUTHORIZATION;
+use actix_web::http::header::{AUTHORIZATION, HeaderName};
 use actix_web::{FromRequest, HttpRequest, web};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};
+use tracing::instrument::Instrumented;
+use tracing::{Instrument as _, Span, debug_span};
 
 use super::answer::Problem;
 use super::key::Key;
@@ -57,7 +59,7 @@ impl Clients {
         let clients = self.clone();
         let token = token.map(Box::<str>::from);
         match &self.access {
-            None => Ok(HttpCaller { clients, name: None, token: None, till_site: None }),
+            None => Ok(HttpCaller { clients, name: None, token: None, till_site: None, trace_id: None }),
             Some(access) => {
                 let token = token.ok_or_else(|| {
                     Problem::unauthorized(
@@ -71,7 +73,13 @@ impl Clients {
                     .map_err(|why| Problem::busy(format!("the node is not serving requests yet: {why}")))?;
                 let fingerprint = Fingerprint::of(token.as_bytes());
                 match rights.of_token(fingerprint) {
-                    Some(name) => Ok(HttpCaller { clients, name: Some(name), token: Some(token), till_site: None }),
+                    Some(name) => Ok(HttpCaller {
+                        clients,
+                        name: Some(name),
+                        token: Some(token),
+                        till_site: None,
+                        trace_id: None,
+                    }),
                     None => Err(Problem::unauthorized(rights.no_owner(fingerprint))),
                 }
             }
@@ -99,6 +107,8 @@ pub(super) struct HttpCaller {
     token: Option<Box<str>>,
     /// The site in the header of a till.
     till_site: Option<NodeId>,
+    /// The trace in the header `traceparent`.
+    trace_id: Option<u128>,
 }
 
 impl HttpCaller {
@@ -175,8 +185,14 @@ impl HttpCaller {
         let busy = || Problem::busy(format!("The limit of {ORDERS_MAX} concurrent requests is reached. Try again."));
         let slot = wait_for_slot(|| self.clients.take_slot()).await.ok_or_else(busy)?;
         let client = self.clients.pool.lend_for_order(self.login()?, sharing)?.with_till_site(self.till_site);
+
+        // The target is that of the order's span, so that one filter enables both.
+        let span_of =
+            |id| debug_span!(target: "paxos_banking::client", "request", trace_id = %format_args!("{id:032x}"));
+        let span = self.trace_id.map_or_else(Span::none, span_of);
+
         let mut running = RunningOrder { clients: &self.clients, work: None };
-        let (work, _) = running.work.insert((Box::pin(work(client)), slot));
+        let (work, _) = running.work.insert((Box::pin(work(client)).instrument(span), slot));
         let output = work.await;
         running.work = None;
         Ok(output)
@@ -192,7 +208,7 @@ impl HttpCaller {
 /// Work with its slot. If this is dropped before the work has ended, a task continues it, and offers the slot to others.
 struct RunningOrder<'a, F: Future<Output: 'static> + 'static> {
     clients: &'a Clients,
-    work: Option<(Pin<Box<F>>, OwnedSemaphorePermit)>,
+    work: Option<(Instrumented<Pin<Box<F>>>, OwnedSemaphorePermit)>,
 }
 
 impl<F: Future<Output: 'static> + 'static> Drop for RunningOrder<'_, F> {
@@ -212,7 +228,11 @@ impl FromRequest for HttpCaller {
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
         let server_state = request.app_data::<web::Data<ServerState>>().expect("the server has it");
         let caller = server_state.clients.admit(token(request));
-        ready(caller.and_then(|caller| Ok(Self { till_site: till::site_of(request)?, ..caller })))
+        ready(
+            caller.and_then(|caller| {
+                Ok(Self { till_site: till::site_of(request)?, trace_id: trace_id(request), ..caller })
+            }),
+        )
     }
 }
 
@@ -227,6 +247,13 @@ pub(super) async fn wait_for_slot<T>(take: impl Fn() -> Option<T>) -> Option<T> 
         }
     }
     take()
+}
+
+/// Returns the trace id in a W3C `traceparent` header, which is `VERSION-TRACE-PARENT-FLAGS`. Ignores an invalid header.
+fn trace_id(request: &HttpRequest) -> Option<u128> {
+    static HEADER: HeaderName = HeaderName::from_static("traceparent");
+    let digits = request.headers().get(&HEADER)?.to_str().ok()?.split('-').nth(1)?;
+    u128::from_str_radix(digits, 16).ok().filter(|id| digits.len() == 32 && *id != 0)
 }
 
 /// Returns the bearer token of a request.

@@ -11,13 +11,13 @@ use super::clients::HttpCaller;
 use super::holds::{HoldTerms, make_hold};
 use super::key::{AnyKey, Key, checked_reference};
 use super::new_payment::NewPayment;
-use super::payments::{pay, send, status_of};
+use super::payments::{is_unknown, pay, send, status_of};
 use super::pool::Borrowed;
 use super::short_bodies::Release;
-use super::waiting::{SettleParams, TimeoutParams, WaitParams};
+use super::waiting::{HoldParams, OrderTerms, TimeoutParams, WaitParams};
 use crate::client::keys::reference_for;
 use crate::client::{Details, OneLeg, Refusal};
-use crate::ledger::{Manner, Wait};
+use crate::ledger::Manner;
 use crate::output::json::{self, OutcomeJson};
 use crate::types::{Amount, NodeId, ShortList, ShortName, TransferId};
 
@@ -67,7 +67,7 @@ pub(super) async fn charge_hold(
 ) -> Result<HttpResponse, Problem> {
     let NewCharge { amount, unit, reference, note, id, at } = charge.0;
     let charge = NewPayment { amount: Some(amount), unit, reference, note, id, at, ..NewPayment::default() };
-    pay(caller, &request, waiting.into_inner(), Box::new(NewPayment { from_hold: Some(*hold), ..charge })).await
+    pay(caller, &request, waiting.terms(&request), Box::new(NewPayment { from_hold: Some(*hold), ..charge })).await
 }
 
 /// A hold that takes the place of another one.
@@ -102,7 +102,7 @@ pub(super) struct NewReplacement {
 /// header `Idempotency-Key` may be that of the old hold.
 #[utoipa::path(
     tag = "holds",
-    params(("id" = TransferId, Path, description = "The id of the old hold."), SettleParams, AnyKey),
+    params(("id" = TransferId, Path, description = "The id of the old hold."), HoldParams, AnyKey),
     request_body = NewReplacement,
     responses(
         (status = 200, description = "The hold is replaced.", body = OutcomeJson),
@@ -117,7 +117,7 @@ pub(super) async fn replace_hold(
     caller: HttpCaller,
     request: HttpRequest,
     hold: web::Path<TransferId>,
-    settling: web::Query<SettleParams>,
+    settling: web::Query<HoldParams>,
     new: Body<NewReplacement>,
 ) -> Result<HttpResponse, Problem> {
     let NewReplacement { amount, unit, until_ms, reference, note, id, at, up_to } = new.0;
@@ -125,7 +125,7 @@ pub(super) async fn replace_hold(
     // The old hold may have used the key.
     let key = Key::as_reference(&request)?.map(|key| Key::Reference(reference_for(&key.text(), &hold.to_string())));
     let terms = HoldTerms { key, until_ms, instead_of: Some(*hold) };
-    make_hold(caller, &request, settling.into_inner(), payment, terms).await
+    make_hold(caller, &request, settling.terms(&request), payment, terms).await
 }
 
 /// The accounts of a hold. Both can be left out, and so can the whole body, unless several holds have the id.
@@ -172,7 +172,7 @@ pub(super) async fn release_hold(
     ends: OptionalBody<HoldAccounts>,
 ) -> Result<HttpResponse, Problem> {
     let HoldAccounts { from, to, at: site, reference } = ends.0;
-    let until = Instant::now() + timeout.within_ms.0;
+    let terms = OrderTerms { wait: None, deadline: Instant::now() + timeout.within_ms.0, gives_up: false };
     let hold = *hold;
     let leg = match (from, to) {
         (Some(from), Some(to)) => OneLeg::new(from.0, to.0.into(), Amount::ZERO),
@@ -187,17 +187,26 @@ pub(super) async fn release_hold(
         (None, Some(Key::Reference(key))) => checked_reference(Some(key.as_str()))?,
         (reference, _) => reference,
     };
-    let release = move |client: Borrowed| async move {
+
+    let names =
+        NewPayment { from_hold: Some(hold), reference: reference.clone().map(Into::into), ..NewPayment::default() };
+    let turn = caller.queue(&[names.into()], key.as_ref(), terms.deadline);
+    let release = async move |client: Borrowed| {
+        let id = key.as_ref().map(|key| key.release_id(hold));
         let manner = Manner { is_alone: site.is_some(), ..Manner::default() };
         let details = Details { reference, ..Details::default() }.out_of(hold);
-        let mut leg = OneLeg { site, manner, details, ..leg };
-        client.expand(&mut leg, timeout.within_ms.0).await;
-        let release = async |id| send(&client, &OneLeg { id, ..leg.clone() }, Wait::Local, until).await;
-        let outcome = release(key.as_ref().map(|key| key.release_id(hold))).await?;
+        let order = terms.order(OneLeg { id, site, manner, details, ..leg }, Vec::new());
+        let mut prepared = order.prepare(&client).await;
+        let outcome = send(&client, &prepared).await?;
+
         // The id for a text is as old as the hold, so the home of a busy account may no longer accept it.
         let is_too_old = outcome.reason.as_ref().is_some_and(|reason| &*reason.code == Refusal::Expired.code());
-        if is_too_old && matches!(key, Some(Key::Reference(_))) { release(None).await } else { Ok(outcome) }
+        if is_too_old && matches!(key, Some(Key::Reference(_))) {
+            prepared.leg.to_mut().id = None;
+            return send(&client, &prepared).await;
+        }
+        Ok(outcome)
     };
-    let outcome = caller.run_to_completion(release).await??;
+    let outcome = caller.run_to_completion(|client| turn.run(client, release, |outcome| is_unknown(outcome))).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }

@@ -1,11 +1,10 @@
 //! Requests that make and list holds: money that is reserved for a payee, who can be paid out of it later.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use actix_web::{HttpRequest, HttpResponse, get, post, web};
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{Problem, Problems};
@@ -13,14 +12,14 @@ use super::body::Body;
 use super::clients::HttpCaller;
 use super::key::{AnyKey, Key, id_at};
 use super::key_readings::{KeyReadings, KeyUse};
-use super::new_payment::{NewPayment, complete, given_flag, sendable, unsent};
-use super::payments::{send, send_checked, status_of};
+use super::new_payment::{NewPayment, given_flag, unsent};
+use super::payments::{is_unknown, send, status_of};
 use super::pool::Borrowed;
 use super::till::PathAccount;
-use super::units::check_unambiguous;
-use super::waiting::{SettleParams, Within};
+use super::units::{check_unambiguous, check_units};
+use super::waiting::{HoldParams, OrderTerms, Within};
 use crate::client::keys::reference_for;
-use crate::client::{CheckedLeg, Client, Delivery, Details, FromNode, LegKind, OneLeg};
+use crate::client::{Client, Details, FromNode, LegKind, OneLeg, PreparedLeg};
 use crate::ledger::{Action, Manner, Wait};
 use crate::output::json::{self, HoldJson, OutcomeCode, OutcomeJson};
 use crate::types::{AccountId, Amount, Height, NodeId, ShortList, ShortName, TransferId};
@@ -81,13 +80,13 @@ pub(super) struct NewHold {
 /// twice, and returns the `hold_state`.
 #[utoipa::path(
     tag = "holds",
-    params(SettleParams, AnyKey),
+    params(HoldParams, AnyKey),
     request_body = NewHold,
     responses(
         (status = 200, description = "The money is held.", body = OutcomeJson),
         (status = 202, description = "The money is held, and not settled yet.", body = OutcomeJson),
         (status = 409, description = "The hold is refused.", body = OutcomeJson),
-        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same `id`.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Repeat the request. The body has `error` instead of `id` if an earlier attempt is still in progress.", body = OutcomeJson),
         Problems,
     )
 )]
@@ -95,7 +94,7 @@ pub(super) struct NewHold {
 pub(super) async fn hold_money(
     caller: HttpCaller,
     request: HttpRequest,
-    settling: web::Query<SettleParams>,
+    settling: web::Query<HoldParams>,
     hold: Body<NewHold>,
 ) -> Result<HttpResponse, Problem> {
     let NewHold { from, at, to, amount, unit, until_ms, id, reference, note, instead_of, up_to, alone } = hold.0;
@@ -113,7 +112,7 @@ pub(super) async fn hold_money(
         ..NewPayment::default()
     };
     let terms = HoldTerms { key: Key::of_any_age(&request)?, until_ms, instead_of };
-    make_hold(caller, &request, settling.into_inner(), payment, terms).await
+    make_hold(caller, &request, settling.terms(&request), payment, terms).await
 }
 
 /// The properties of a request for a hold that a payment lacks.
@@ -126,117 +125,96 @@ pub(super) struct HoldTerms {
 pub(super) async fn make_hold(
     caller: HttpCaller,
     request: &HttpRequest,
-    SettleParams { wait, within_ms }: SettleParams,
+    terms: OrderTerms,
     payment: NewPayment,
     HoldTerms { key, until_ms, instead_of }: HoldTerms,
 ) -> Result<HttpResponse, Problem> {
     let mut payment = Box::new(payment);
-    let until = Instant::now() + within_ms.left(request);
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
         reason = "an invalid time becomes one in the past, or too far ahead"
     )]
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
-    let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), until);
+    let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), terms.deadline);
     check_unambiguous(&caller, payment.units().into_iter()).await?;
-    let has_reference = payment.reference.as_deref().is_some_and(|text| !text.trim().is_empty());
+
+    let has_reference = payment.own_reference().is_some();
     let readings = KeyReadings::new(request, key)?;
-    let hold = move |client: Borrowed| async move {
-        let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Hold, within_ms.0).await?;
-        let unit = payment.unit.take();
-        let mut hold = match payment.take_leg(key.as_ref(), &client) {
-            Ok(leg) => OneLeg { kind: LegKind::hold(instead_of), ..leg },
+    let hold = async move |client: Borrowed| {
+        let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Hold, terms.left()).await?;
+        let leg = match payment.take_leg(key.as_ref(), &client) {
+            Ok(leg) => leg,
             Err(outcome) => return Ok(outcome),
         };
-        if let Err(outcome) = complete(&client, &mut hold, key.as_ref(), unit.as_deref(), within_ms.0).await? {
-            return Ok(outcome);
-        }
-        let wait = wait.map_or(if hold.manner.is_alone { Wait::Local } else { Wait::Settled }, Wait::from);
+        let details = until_ms.into_iter().fold(leg.details, Details::held_until);
+        let leg = OneLeg { kind: LegKind::hold(instead_of), details, ..leg };
+        let order = terms.order(leg, Vec::from_iter(key.and_then(Key::into_reference)));
+
+        let mut hold = order.prepare(&client).await;
+        hold.wait_for(terms.wait);
+        check_units(&client, payment.unit.as_deref().map(|unit| (unit, &*hold.leg)).as_slice()).await?;
+
         // A hold with an id or a reference may be a retry, and its home repeats the first answer.
-        let is_new = hold.id.is_none() && hold.details.reference.is_none();
+        let is_new = hold.leg.id.is_none() && hold.leg.details.reference.is_none();
         if is_new && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms()) {
             let why = "`until_ms` is in the past. It must be in milliseconds since 1970.".to_owned();
-            return Ok(unsent(&hold, &client, (OutcomeCode::NotSent, "until"), why));
+            return Ok(unsent(&hold.leg, &client, (OutcomeCode::NotSent, "until"), why));
         }
-        hold.details = until_ms.into_iter().fold(hold.details, Details::held_until);
-        match key {
-            Some(Key::Reference(key)) if !has_reference && hold.fault.is_none() => {
-                hold_with_key(&client, &key, hold, wait, until).await
-            }
-            _ => send(&client, &hold, wait, until).await,
+
+        match order.keys.first() {
+            Some(key) if !has_reference && hold.leg.fault.is_none() => hold_with_key(&client, key, hold).await,
+            _ => send(&client, &hold).await,
         }
     };
-    let hold = |client| turn.run(async move || hold(client).await, |hold| hold.outcome == OutcomeCode::Unknown);
-    let outcome = caller.run_to_completion(hold).await??;
+    let outcome = caller.run_to_completion(|client| turn.run(client, hold, |outcome| is_unknown(outcome))).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }
 
-/// Makes a hold whose reference is the key of its request. Below format level 6, the key becomes its id (K5).
-async fn hold_with_key(
-    client: &Client,
-    key: &str,
-    hold: OneLeg,
-    wait: Wait,
-    until: Instant,
-) -> Result<Box<OutcomeJson>, Problem> {
-    let left = || until.saturating_duration_since(Instant::now());
-    let payer = hold.from.first();
-    let mut id = hold.id;
+/// Makes a hold whose reference is the key of its request.
+///
+/// Below format level 6, a hold has no reference (K5). The bank then records the key in an entry that pays nothing.
+/// Each retry finds that entry, and derives the same id for the hold from it.
+async fn hold_with_key(client: &Client, key: &str, mut hold: PreparedLeg<'_>) -> Result<Box<OutcomeJson>, Problem> {
+    let OneLeg { id: given, site, amount, manner, .. } = *hold.leg;
+    let from = hold.leg.from.first();
+    let to = hold.leg.to.first();
+    let record = Details { reference: Some(reference_for(key, "hold").into()), ..Details::default() };
+
+    // The first try may have come before the bank had that level.
+    let mut id = given;
     if id.is_none() {
-        // The first try may have come before the bank had that level.
-        let record = Details { reference: Some(reference_for(key, "hold").into()), ..Details::default() };
-        let part = hold.site.and_then(|site| payer.at(site).ok()).unwrap_or(payer);
-        id = client.find_use(part, &record, left()).await?.map(|(record, _)| id_at(record, 0));
+        let part = site.and_then(|site| from.at(site).ok()).unwrap_or(from);
+        id = client.find_use(part, &record, hold.delivery.left()).await?.map(|(record, _)| id_at(record, 0));
     }
-    if id == hold.id {
-        match send(client, &hold, wait, until).await {
+    if id == given {
+        match send(client, &hold).await {
             Err(problem) if problem.has_code(FailureCode::Version.name()) => {}
             result => return result,
         }
     }
-    let id = match id {
-        Some(id) => id,
-        None => match id_for_key(client, key, &hold, left()).await? {
-            KeyRecord::Made { hold } => hold,
-            KeyRecord::NotMade(outcome) => return Ok(outcome),
-        },
-    };
-    send(client, &OneLeg { id: Some(id), details: Details { reference: None, ..hold.details }, ..hold }, wait, until)
-        .await
-}
 
-/// The result of recording the key of a hold.
-enum KeyRecord {
-    /// The bank has the record, which gives the hold this id.
-    Made { hold: TransferId },
-    /// The bank has not approved the record, so the hold has this outcome.
-    NotMade(Box<OutcomeJson>),
-}
+    if id.is_none() {
+        let manner = Manner { pays_part: false, ..manner };
+        let nothing = OneLeg::new(from.into(), to.into(), Amount::ZERO);
+        let mut recording = hold.clone();
+        recording.leg = Cow::Owned(OneLeg { kind: LegKind::Record, site, manner, details: record, ..nothing });
+        recording.delivery.wait = Wait::Local;
 
-/// Finds the id of the hold for a key that is no id.
-///
-/// The bank records the key as the reference of an entry that pays nothing. Each retry finds
-/// that entry, and derives the same id from it.
-async fn id_for_key(client: &Client, key: &str, hold: &OneLeg, within: Duration) -> Result<KeyRecord, Problem> {
-    let from = hold.from.first();
-    let to = hold.to.first();
-    let action = Action::Hold { from, to, amount: hold.amount };
-    let manner = Manner { pays_part: false, ..hold.manner };
-    let mut record = OneLeg { site: hold.site, manner, ..OneLeg::new(from.into(), to.into(), Amount::ZERO) };
-    record.add_texts(Details::new(&reference_for(key, "hold"), "", None));
-    let outcome = match sendable(&record, client.check_leg(&record, within).await, client)? {
-        Ok(leg) => {
-            send_checked(client, &CheckedLeg { kind: LegKind::Record, ..leg }, Delivery::new(Wait::Local, within))
-                .await?
+        let outcome = send(client, &recording).await?;
+        let derived = id_at(outcome.id, 0);
+        if outcome.outcome != OutcomeCode::Approved {
+            return Ok(Box::new(
+                OutcomeJson { id: derived, ..*outcome }.asked(&Action::Hold { from, to, amount }, None),
+            ));
         }
-        Err(outcome) => outcome,
-    };
-    let id = id_at(outcome.id, 0);
-    Ok(match outcome.outcome {
-        OutcomeCode::Approved => KeyRecord::Made { hold: id },
-        _ => KeyRecord::NotMade(Box::new(OutcomeJson { id, ..*outcome }.asked(&action, None))),
-    })
+        id = Some(derived);
+    }
+
+    let leg = hold.leg.to_mut();
+    leg.id = id;
+    leg.details.reference = None;
+    send(client, &hold).await
 }
 
 /// Parameters of a list of holds.

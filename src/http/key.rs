@@ -36,9 +36,9 @@ pub(super) enum Key {
 #[into_params(parameter_in = Header)]
 #[expect(dead_code, reason = "[`Key::of`] reads it")]
 pub(super) struct AnyKey {
-    /// The request is executed only once, however often it is sent with the same key. A ULID or a version 7 UUID is
-    /// used as the `id`, which is unique at one site, so retry it with the same `at` and no other `id`. Any other text,
-    /// such as a version 4 UUID, is used as the `reference`, which is unique across all sites of the account.
+    /// A site executes the request only once, however often it gets the same key. Retry at the same site, because two
+    /// sites can each pay one key. A ULID or a version 7 UUID is used as the `id`, so send no other `id`. Any other
+    /// text, such as a version 4 UUID, is used as the `reference`.
     #[param(rename = "Idempotency-Key", value_type = String, required = false, max_length = 64, pattern = "^[!-~]+$")]
     key: Option<String>,
 }
@@ -65,6 +65,11 @@ impl Key {
             Self::Id(id) => id.to_string(),
             Self::Reference(text) => text.clone(),
         }
+    }
+
+    /// Returns the text of a key that is no id.
+    pub(super) fn into_reference(self) -> Option<String> {
+        if let Self::Reference(text) = self { Some(text) } else { None }
     }
 
     /// Returns the key of the payment at this index of a batch.

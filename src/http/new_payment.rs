@@ -3,15 +3,12 @@
 //! The body becomes a *leg*, which is the client's form of one payment or hold. The *key* of a request is its header
 //! `Idempotency-Key` (`key.rs`).
 
-use std::time::Duration;
-
 use serde::{Deserialize, Deserializer, de};
 use utoipa::ToSchema;
 
 use super::answer::Problem;
 use super::key::Key;
-use super::units::check_units;
-use crate::client::{CheckedLeg, Client, Details, OneLeg, OrderError};
+use crate::client::{Client, ClientError, Details, OneLeg, OrderError};
 use crate::ledger::{Manner, NOTE_BYTES_MAX, Price, REFERENCE_BYTES_MAX};
 use crate::output::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::types::{Amount, NodeId, ShortList, TransferId};
@@ -59,7 +56,8 @@ pub(super) struct NewPayment {
     /// Id of the payment. Retries must repeat it [default: a new id].
     #[serde(default)]
     pub(super) id: Option<TransferId>,
-    /// An idempotency key of up to 64 bytes, such as an invoice number. An account pays each reference only once.
+    /// An idempotency key of up to 64 bytes, such as an invoice number. A site pays each reference of an account
+    /// only once.
     #[serde(default)]
     #[schema(max_length = 64)]
     pub(super) reference: Option<String>,
@@ -191,25 +189,6 @@ impl NewPayment {
     }
 }
 
-/// Gives a single leg its long form, and a key that is no id. Returns the conflict if the key was used for another leg.
-pub(super) async fn complete(
-    client: &Client,
-    leg: &mut OneLeg,
-    key: Option<&Key>,
-    unit: Option<&str>,
-    within: Duration,
-) -> Result<Sendable<()>, Problem> {
-    let sent_amount = leg.amount;
-    client.expand(leg, within).await;
-    check_units(client, unit.map(|unit| (unit, &*leg)).as_slice()).await?;
-    let Some(Key::Reference(key)) = key else { return Ok(Ok(())) };
-    // The key counts for the amount as it was sent, because the retry of a refund may find another one.
-    let amount = std::mem::replace(&mut leg.amount, sent_amount);
-    let is_key_valid = client.claim_key(key, leg, within).await;
-    leg.amount = amount;
-    Ok(if is_key_valid { Ok(()) } else { Err(key_conflict(leg, client)) })
-}
-
 /// Returns the outcome of a leg whose key was used for other legs.
 pub(super) fn key_conflict(leg: &OneLeg, client: &Client) -> Box<OutcomeJson> {
     let why = "This idempotency key was already used for different payments. Nothing was paid. Use a new key for each \
@@ -221,18 +200,14 @@ pub(super) fn key_conflict(leg: &OneLeg, client: &Client) -> Box<OutcomeJson> {
 ///
 /// # Errors
 /// The bank could not be asked, or the request is invalid.
-pub(super) fn sendable(
-    leg: &OneLeg,
-    checked: Result<CheckedLeg, OrderError>,
-    client: &Client,
-) -> Result<Sendable<CheckedLeg>, Problem> {
-    checked.map(Ok).or_else(|error| unsendable(leg, error, client).map(Err))
-}
-
-/// Like [`sendable`], for a check that has failed.
 pub(super) fn unsendable(leg: &OneLeg, error: OrderError, client: &Client) -> Result<Box<OutcomeJson>, Problem> {
     let kind = match &error {
-        OrderError::Client(_) | OrderError::NotAllHeard(_) | OrderError::Name(_) | OrderError::NoReference => {
+        OrderError::Client(ClientError::Conflict(_)) => return Ok(key_conflict(leg, client)),
+        OrderError::Client(_)
+        | OrderError::NotAllHeard(_)
+        | OrderError::NothingToGiveUp
+        | OrderError::Name(_)
+        | OrderError::NoReference => {
             return Err(error.into());
         }
         OrderError::UnknownPayment(_)

@@ -55,10 +55,12 @@ pub(super) fn document() -> OpenApi {
             parameters.sort_by_key(|parameter| later.iter().position(|name| parameter.name == *name));
         }
     }
-    // The header comes last for the same reason.
+    // For the same reason, the header follows them, and `give_up` follows the header.
     let items = api.paths.paths.iter_mut().filter(|(path, _)| TILL_PATHS.iter().any(|first| path.starts_with(first)));
     for operation in items.flat_map(|(_, item)| [&mut item.get, &mut item.post]).flatten() {
-        operation.parameters.get_or_insert_default().extend(TillHeader::into_params(|| None));
+        let parameters = operation.parameters.get_or_insert_default();
+        parameters.extend(TillHeader::into_params(|| None));
+        parameters.sort_by_key(|parameter| parameter.name == "give_up");
     }
     let release = api.paths.paths.get_mut("/v1/holds/{id}/release").and_then(|item| item.post.as_mut());
     if let Some(body) = release.and_then(|operation| operation.request_body.as_mut()) {

@@ -1,15 +1,12 @@
-//! Requests for payments. Each payment is made only once, however often it is sent.
+//! Requests for single payments, and the outcomes that all orders share.
 //!
 //! A *site* is a node that can pay out of an account: its home, or another node that has a part of its money. A *leg*
 //! is the client's form of one payment or hold.
-
-use std::time::Duration;
 
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderValue;
 use actix_web::{HttpRequest, HttpResponse, get, post, web};
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 use utoipa::IntoParams;
 
 use super::answer::{Problem, Problems};
@@ -17,21 +14,26 @@ use super::body::Body;
 use super::clients::HttpCaller;
 use super::key::{AnyKey, DAY_MS, Key};
 use super::key_readings::{KeyReadings, KeyUse};
-use super::new_payment::{NewPayment, complete, sendable};
+use super::new_payment::{NewPayment, unsendable};
 use super::pool::{Borrowed, Sharing};
-use super::units::check_unambiguous;
-use super::waiting::{WaitParams, Within};
-use crate::client::{self, CheckedLeg, Client, ClientError, Delivery, Details, OneLeg, Receipt};
+use super::units::{check_unambiguous, check_units};
+use super::waiting::{OrderTerms, WaitParams, Within};
+use crate::client::{self, AccountChange, CheckedLeg, Client, ClientError, Details, Order, PreparedLeg, Receipt};
 use crate::ledger::{Action, REFERENCE_BYTES_MAX, Wait};
 use crate::output::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::types::text::printable;
 use crate::types::{AccountList, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
 
+/// Age up to which the caller's id counts as that of a sale in progress.
+const RECENT_ID_MS: u64 = 60_000;
+
 /// Makes a payment.
 ///
-/// The payment is made only once, however often it is sent with the same `id`, `reference` or `Idempotency-Key` header.
-/// Without any of these, each request is a new payment.
+/// A site makes the payment only once, however often it gets the same `id`, `reference` or `Idempotency-Key` header.
+/// Without any of these, each request is a new payment. Send every retry to the same node with the same token, because
+/// the tills of two sites can each pay one reference. After `refused`, no attempt that this node has read is paid. To
+/// cover attempts that are still on their way, also send one `id` in all of them.
 #[utoipa::path(
     tag = "payments",
     params(WaitParams, AnyKey),
@@ -40,7 +42,7 @@ use crate::wire::wall_clock_ms;
         (status = 200, description = "The payment is made.", body = OutcomeJson),
         (status = 202, description = "The payment is made, and not settled yet.", body = OutcomeJson),
         (status = 409, description = "The payment is not made.", body = OutcomeJson),
-        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same `id`.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Repeat the request. The body has `error` instead of `id` if an earlier attempt is still in progress.", body = OutcomeJson),
         Problems,
     )
 )]
@@ -51,44 +53,46 @@ pub(super) async fn make_transfer(
     waiting: web::Query<WaitParams>,
     payment: Body<Box<NewPayment>>,
 ) -> Result<HttpResponse, Problem> {
-    pay(caller, &request, waiting.into_inner(), payment.0).await
+    pay(caller, &request, waiting.terms(&request), payment.0).await
 }
 
 /// Makes a single payment, charge or refund. The payment is boxed, because each future on its way would copy it.
 pub(super) async fn pay(
     caller: HttpCaller,
     request: &HttpRequest,
-    WaitParams { wait, within_ms }: WaitParams,
+    terms: OrderTerms,
     mut payment: Box<NewPayment>,
 ) -> Result<HttpResponse, Problem> {
-    let NewPayment { id, refund_of, from_hold, .. } = *payment;
-    let key = match (Key::of(request)?, from_hold) {
+    let key = match (Key::of(request)?, payment.from_hold) {
         (Some(Key::Id(key)), Some(hold)) if key == hold || payment.is_short() => Key::as_reference(request)?,
         (key, _) => key,
     };
-    let within = within_ms.left(request);
-    let until = Instant::now() + within;
-    let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), until);
+    let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), terms.deadline);
     check_unambiguous(&caller, payment.units().into_iter()).await?;
+
     // Other payments may search the chain, which would delay the questions of a shared client.
-    let is_sale = id.or(refund_of).or(from_hold).is_none() && payment.of.is_none() && !matches!(key, Some(Key::Id(_)));
+    let is_recent = payment.id.is_none_or(|id| id.unix_ms() + RECENT_ID_MS > wall_clock_ms());
+    let is_sale = is_recent && !payment.is_refund() && payment.from_hold.is_none() && !matches!(key, Some(Key::Id(_)));
+    let sharing = if is_sale { Sharing::Always } else { Sharing::IfNeeded };
+
     let readings = KeyReadings::new(request, key)?;
     let pay = async move |client: Borrowed| {
-        let within = until.saturating_duration_since(Instant::now());
-        let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Payment, within).await?;
-        let unit = payment.unit.take();
-        let outcome = match payment.take_leg(key.as_ref(), &client) {
-            Ok(ref mut leg) => match complete(&client, leg, key.as_ref(), unit.as_deref(), within).await? {
-                Ok(()) => send(&client, leg, wait.into(), until).await?,
-                Err(outcome) => outcome,
-            },
-            Err(outcome) => outcome,
+        let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Payment, terms.left()).await?;
+        let order = match payment.take_leg(key.as_ref(), &client) {
+            Ok(leg) => terms.order(leg, Vec::from_iter(key.and_then(Key::into_reference))),
+            Err(outcome) => return Ok(outcome),
         };
-        Ok(json_response(status_of(&outcome), &outcome, 1))
+
+        let prepared = order.prepare(&client).await;
+        check_units(&client, payment.unit.as_deref().map(|unit| (unit, &*prepared.leg)).as_slice()).await?;
+        send(&client, &prepared).await
     };
-    let pay =
-        |client| turn.run(async move || pay(client).await, |response| response.status() == StatusCode::GATEWAY_TIMEOUT);
-    caller.run_order(if is_sale { Sharing::Always } else { Sharing::IfNeeded }, pay).await?
+    let outcome = caller.run_order(sharing, |client| turn.run(client, pay, |outcome| is_unknown(outcome))).await??;
+    Ok(json_response(status_of(&outcome), &outcome, 1))
+}
+
+pub(super) fn is_unknown(outcome: &OutcomeJson) -> bool {
+    outcome.outcome == OutcomeCode::Unknown
 }
 
 /// Returns the response with so many outcomes.
@@ -99,30 +103,16 @@ pub(super) fn json_response(status: StatusCode, body: &impl Serialize, outcomes:
     HttpResponse::build(status).content_type(HeaderValue::from_static("application/json")).body(bytes)
 }
 
-/// Sends an order with one leg. Without an id of its own, it gets one that the home accepts.
-pub(super) async fn send(
-    client: &Client,
-    asked: &OneLeg,
-    wait: Wait,
-    until: Instant,
-) -> Result<Box<OutcomeJson>, Problem> {
-    let delivery = Delivery::ending_at(wait, until);
-    match sendable(asked, client.check_leg(asked, delivery.left()).await, client)? {
-        Ok(ref leg) => send_checked(client, leg, delivery).await,
-        Err(outcome) => Ok(outcome),
+/// Sends an order with one leg, and returns its outcome.
+pub(super) async fn send(client: &Client, prepared: &PreparedLeg<'_>) -> Result<Box<OutcomeJson>, Problem> {
+    match prepared.send(&|_, _| {}).await {
+        Ok((ref leg, (id, ref result))) => {
+            let mut outcome = outcome_of_order(id, asked(leg), prepared.delivery.wait, result)?;
+            outcome.keep_to_leg(leg);
+            Ok(outcome)
+        }
+        Err(error) => unsendable(&prepared.leg, error, client),
     }
-}
-
-/// Like [`send`], for a leg that is checked.
-pub(super) async fn send_checked(
-    client: &Client,
-    leg: &CheckedLeg,
-    delivery: Delivery,
-) -> Result<Box<OutcomeJson>, Problem> {
-    let (id, result) = client.send_checked(leg, delivery).await;
-    let mut outcome = outcome_of_order(id, asked(leg), delivery.wait, &result)?;
-    outcome.keep_to_leg(leg);
-    Ok(outcome)
 }
 
 /// An action to decide, and its details.
@@ -132,18 +122,14 @@ pub(super) fn asked(leg: &CheckedLeg) -> AskedAction<'_> {
     (leg.action(), Some(&leg.payment.details))
 }
 
-/// Sends a request until it is decided. Unless the caller gave the id, it is replaced if the home does not accept its
-/// time.
-pub(super) async fn send_until_decided<F: Future<Output = Result<Receipt, ClientError>>>(
+/// Sends a change of an account, and returns its outcome with these details.
+pub(super) async fn send_change(
     client: &Client,
-    first: (TransferId, bool),
-    asked: AskedAction<'_>,
-    wait: Wait,
-    within: Duration,
-    send: impl Fn(TransferId, Duration) -> F,
+    order: &Order<AccountChange>,
+    details: &Details,
 ) -> Result<Box<OutcomeJson>, Problem> {
-    let (id, result) = client.with_valid_id(first, asked.0, Instant::now() + within, send, drop).await;
-    outcome_of_order(id, asked, wait, &result)
+    let (id, result) = order.prepare(client).await?.send(&drop).await;
+    outcome_of_order(id, (order.action(), Some(details)), order.wait, &result)
 }
 
 /// Like [`outcome_of_receipt`], for a request that is an order of its own.

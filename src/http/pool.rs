@@ -5,7 +5,7 @@
 //! their turn, and orders use the shared client.
 //!
 //! An *order* moves money or changes an account. A *sale* is a single payment that is no refund and no charge of a
-//! hold, and whose id the server generates.
+//! hold, and whose id is new or recent.
 
 use std::collections::VecDeque;
 use std::ops::Deref;

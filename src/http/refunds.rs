@@ -71,5 +71,5 @@ pub(super) async fn refund_payment(
     let NewRefund { of, reference, amount, unit, note, id, at, to_at, up_to, from } = refund.0;
     let refund =
         NewPayment { of: Some(of), reference, amount, unit, note, id, at, to_at, up_to, from, ..NewPayment::default() };
-    pay(caller, &request, waiting.into_inner(), Box::new(refund)).await
+    pay(caller, &request, waiting.terms(&request), Box::new(refund)).await
 }

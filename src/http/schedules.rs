@@ -11,13 +11,13 @@ use super::body::Body;
 use super::clients::HttpCaller;
 use super::key::{AnyKey, names_of};
 use super::nodes::{NotPossible, not_possible};
-use super::payments::{send_until_decided, status_of};
+use super::payments::{send_change, status_of};
 use super::pool::Borrowed;
 use super::till::PathAccount;
 use super::units::check_unambiguous;
 use super::waiting::{SettleParams, TimeoutParams};
 use crate::client::{AccountChange, Order};
-use crate::ledger::{Details, End, ExpiryRule, Refill, Wait, ZoneName};
+use crate::ledger::{Details, End, ExpiryRule, Refill, ZoneName};
 use crate::output::json::ScheduleNotesJson;
 use crate::output::json::{GapsJson, OutcomeCode, OutcomeJson, RuleJson, Units};
 use crate::types::{AccountId, NodeId, ShortName, TransferId};
@@ -227,16 +227,9 @@ async fn send(
     (id, reference): (Option<TransferId>, Option<Box<str>>),
     settling: &SettleParams,
 ) -> Result<HttpResponse, Problem> {
-    order.check().map_err(|error| Problem::usage(error.to_string()))?;
-    let wait = settling.wait.map_or(Wait::Settled, Wait::from);
-    let within = settling.within_ms.0;
+    let order = settling.apply(order, id, reference.as_deref());
     let change = move |client: Borrowed| async move {
-        let order = order.reference(reference.as_deref().unwrap_or_default());
-        let details = Details { reference, ..Details::default() };
-        let action = order.action();
-        let given = (id.unwrap_or_else(|| client.new_id_for(action.account())), id.is_some());
-        let send = |id, left| client.try_change(&order, id, wait, left);
-        let mut outcome = send_until_decided(&client, given, (action, Some(&details)), wait, within, send).await?;
+        let mut outcome = send_change(&client, &order, &Details { reference, ..Details::default() }).await?;
         if outcome.outcome == OutcomeCode::Approved {
             outcome.schedule_notes = ScheduleNotesJson::read(&client, &order, outcome.height.is_some()).await;
         }

@@ -3,7 +3,6 @@
 //! A replacement is a freeze that names a *successor*: the account that gets the money of the old one.
 
 use actix_web::{HttpRequest, HttpResponse, post, web};
-use futures_util::FutureExt as _;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
@@ -11,11 +10,12 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::HttpCaller;
 use super::key::{AnyKey, names_of};
-use super::payments::{send_until_decided, status_of};
+use super::payments::{send_change, status_of};
 use super::pool::Borrowed;
 use super::till::PathAccount;
 use super::waiting::SettleParams;
-use crate::ledger::{AccountState, Action, Details, Wait};
+use crate::client::{AccountChange, Order};
+use crate::ledger::{AccountState, Details};
 use crate::output::json::OutcomeJson;
 use crate::types::{AccountId, NodeId, ShortName, TransferId};
 
@@ -120,25 +120,17 @@ pub(super) async fn replace_account(
 async fn change_state(
     caller: HttpCaller,
     request: &HttpRequest,
-    SettleParams { wait, within_ms }: SettleParams,
+    settling: SettleParams,
     account: AccountId,
     NewState { state, at, id, reference }: NewState,
     successor: Option<AccountId>,
 ) -> Result<HttpResponse, Problem> {
     let (id, reference) = names_of(request, id, reference.as_deref())?;
-    let wait = wait.map_or(Wait::Settled, Wait::from);
-    let part = at.map(|site| account.at(site)).transpose().map_err(|error| Problem::usage(error.to_string()))?;
-    let action = Action::Set { account, state };
-    let set = move |client: Borrowed| async move {
-        let details = Details { reference, successor: successor.map(Into::into), ..Details::default() };
-        let given = (id.unwrap_or_else(|| client.new_id_for(part.unwrap_or(account))), id.is_some());
-        let reference = details.reference.as_deref();
-        let send = |id, left| match successor {
-            Some(new) => client.replace_account(id, reference, (account, part), new, wait, left).left_future(),
-            None => client.set_state_of(id, reference, (account, part), state, wait, left).right_future(),
-        };
-        send_until_decided(&client, given, (action, Some(&details)), wait, within_ms.0, send).await
-    };
+    let order = successor.map_or_else(|| Order::set_state(account, state), |new| Order::replace(account, new));
+    let order = settling.apply(at.into_iter().fold(order, Order::<AccountChange>::at), id, reference.as_deref());
+    let details = Details { reference, successor: successor.map(Into::into), ..Details::default() };
+
+    let set = move |client: Borrowed| async move { send_change(&client, &order, &details).await };
     let outcome = caller.run_to_completion(set).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }

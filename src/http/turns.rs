@@ -142,9 +142,10 @@ impl Turn {
     ///
     /// # Errors
     /// Those of `work`, which mean that it has sent nothing, or `timed_out` if the deadline comes before the turn.
-    pub(super) async fn run<T>(
+    pub(super) async fn run<C, T>(
         mut self,
-        work: impl AsyncFnOnce() -> Result<T, Problem>,
+        client: C,
+        work: impl AsyncFnOnce(C) -> Result<T, Problem>,
         is_unknown: impl FnOnce(&T) -> bool,
     ) -> Result<T, Problem> {
         for end in std::mem::take(&mut self.earlier) {
@@ -158,7 +159,7 @@ impl Turn {
 
         // The flag stays set if the work is aborted.
         self.may_be_approved = true;
-        let result = work().await;
+        let result = work(client).await;
         self.may_be_approved = result.as_ref().is_ok_and(is_unknown);
         result
     }
@@ -322,12 +323,12 @@ mod tests {
         let turns = Arc::default();
         let attempt = |seconds| enter(&turns, "till", &[sale("ann@A", "17")], seconds);
         let began = Instant::now();
-        let start_time = async || Ok(began.elapsed().as_secs());
+        let start_time = async |()| Ok(began.elapsed().as_secs());
 
-        assert!(attempt(10).run(async || pending().await, |(): &()| false).now_or_never().is_none());
-        assert!(attempt(5).run(start_time, |_| false).await.unwrap_err().has_code("timed_out"));
-        assert_eq!(attempt(15).run(start_time, |_| true).await.unwrap(), 10);
-        assert_eq!(attempt(60).run(start_time, |_| false).await.unwrap(), 20);
-        assert_eq!(attempt(60).run(start_time, |_| false).await.unwrap(), 20);
+        assert!(attempt(10).run((), async |()| pending().await, |(): &()| false).now_or_never().is_none());
+        assert!(attempt(5).run((), start_time, |_| false).await.unwrap_err().has_code("timed_out"));
+        assert_eq!(attempt(15).run((), start_time, |_| true).await.unwrap(), 10);
+        assert_eq!(attempt(60).run((), start_time, |_| false).await.unwrap(), 20);
+        assert_eq!(attempt(60).run((), start_time, |_| false).await.unwrap(), 20);
     }
 }

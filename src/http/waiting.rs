@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use actix_web::HttpRequest;
 use serde::Deserialize;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::actors::steady::SteadyClock;
+use crate::client::{AccountChange, Order};
 use crate::ledger::Wait;
+use crate::types::TransferId;
 
 /// The event to wait for.
 #[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
@@ -128,15 +130,71 @@ pub(super) struct WaitParams {
     /// The event to wait for.
     #[serde(default)]
     #[param(inline, default = "local")]
-    pub(super) wait: Until,
+    wait: Until,
     /// Timeout in milliseconds, counted from the arrival of the request. A payment that is not decided by then is
     /// refused permanently. That answer may arrive up to 5 seconds later.
     #[serde(default)]
     #[param(value_type = u64, minimum = 500, maximum = 60000, default = 10000)]
-    pub(super) within_ms: Within,
+    within_ms: Within,
+    /// Give up on the order, whose result is unknown, instead of repeating it. This never pays. The outcome is
+    /// `approved` if an earlier attempt was, and `refused` if none that this node has read from you ever will be.
+    #[serde(default)]
+    #[param(default = false)]
+    give_up: bool,
 }
 
-/// The event that a hold, an opening or an account state waits for, and the timeout.
+/// Like [`WaitParams`], for a hold, which waits for its block by default.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct HoldParams {
+    /// The event to wait for.
+    #[param(inline, value_type = Until, required = false, default = "settled")]
+    wait: Option<Until>,
+    /// Timeout in milliseconds.
+    #[serde(default)]
+    #[param(value_type = u64, minimum = 500, maximum = 60000, default = 10000)]
+    within_ms: Within,
+    /// Give up on the order, whose result is unknown, instead of repeating it. This never pays. The outcome is
+    /// `approved` if an earlier attempt was, and `refused` if none that this node has read from you ever will be.
+    #[serde(default)]
+    #[param(default = false)]
+    give_up: bool,
+}
+
+/// The query of a request that moves or holds money, with a deadline that has begun.
+#[derive(Clone, Copy)]
+pub(super) struct OrderTerms {
+    pub(super) wait: Option<Wait>,
+    pub(super) deadline: Instant,
+    pub(super) gives_up: bool,
+}
+
+impl WaitParams {
+    pub(super) fn terms(&self, request: &HttpRequest) -> OrderTerms {
+        HoldParams { wait: Some(self.wait), within_ms: self.within_ms, give_up: self.give_up }.terms(request)
+    }
+}
+
+impl HoldParams {
+    pub(super) fn terms(&self, request: &HttpRequest) -> OrderTerms {
+        let deadline = Instant::now() + self.within_ms.left(request);
+        OrderTerms { wait: self.wait.map(Wait::from), deadline, gives_up: self.give_up }
+    }
+}
+
+impl OrderTerms {
+    pub(super) fn left(self) -> Duration {
+        self.deadline.saturating_duration_since(Instant::now())
+    }
+
+    /// Returns the order for these legs and idempotency keys, with the time that is left.
+    pub(super) fn order<L>(self, legs: L, keys: Vec<String>) -> Order<L> {
+        Order { legs, wait: self.wait.unwrap_or(Wait::Local), deadline: self.left(), gives_up: self.gives_up, keys }
+    }
+}
+
+/// The event that an opening or an account state waits for, and the timeout.
 ///
 /// The default is `settled`: only the home knows the change before, and would lose it together with its store.
 #[derive(Debug, Deserialize, IntoParams)]
@@ -150,6 +208,20 @@ pub(super) struct SettleParams {
     #[serde(default)]
     #[param(value_type = u64, minimum = 500, maximum = 60000, default = 10000)]
     pub(super) within_ms: Within,
+}
+
+impl SettleParams {
+    /// Gives a change of an account these parameters, and the names of its request.
+    pub(super) fn apply(
+        &self,
+        mut order: Order<AccountChange>,
+        id: Option<TransferId>,
+        reference: Option<&str>,
+    ) -> Order<AccountChange> {
+        order.legs.id = id;
+        let wait = self.wait.map_or(Wait::Settled, Wait::from);
+        order.reference(reference.unwrap_or_default()).waiting(wait).within(self.within_ms.0)
+    }
 }
 
 /// The timeout of a request.

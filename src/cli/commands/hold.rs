@@ -8,13 +8,13 @@ use serde_json::json;
 
 use super::listing::Listing;
 use super::sending::{Typed, TypedAmount, parse_amount};
-use super::transfer::parse_text;
+use super::transfer::{AttemptArgs, parse_text};
 use super::{DeadlineArgs, NodesArgs, WaitArg, transfer};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, remark};
-use crate::client::{Client, FromNode, Hold, LegKind, OneLeg};
-use crate::ledger::{Details, Manner, Wait};
+use crate::client::{Client, FromNode, Hold, LegKind, OneLeg, Order};
+use crate::ledger::{Details, Manner};
 use crate::output::json;
 use crate::output::render::account_text;
 use crate::types::shell::paxbank;
@@ -102,7 +102,7 @@ pub(in crate::cli) struct HoldMoney {
     #[arg(long, value_enum)]
     wait: Option<WaitArg>,
     #[command(flatten)]
-    deadline: DeadlineArgs,
+    attempt: AttemptArgs,
     #[command(flatten)]
     nodes: NodesArgs,
 }
@@ -124,7 +124,7 @@ impl HoldMoney {
         let hold = OneLeg::new(self.from.0, self.to.0.into(), Amount::new(u64::MAX));
         let mut hold = OneLeg { id, site, manner, details, kind: LegKind::hold(instead_of), ..hold };
         hold.add_texts(Details::new(&self.reference, &self.note, None));
-        transfer::send_typed(&client, hold, Some(self.amount), self.wait, self.deadline.deadline).await
+        transfer::send_typed(&client, self.attempt.order(hold), Some(self.amount), self.wait).await
     }
 }
 
@@ -158,7 +158,9 @@ impl Release {
         let details = Details::default().out_of(id);
         let mut leg = OneLeg { id: release, details, ..OneLeg::short(None, Some(Amount::ZERO)) };
         leg.add_texts(Details::new(reference, "", None));
-        let Some(accounts) = accounts else { return transfer::send_typed(&client, leg, None, None, within).await };
+        let Some(accounts) = accounts else {
+            return transfer::send_typed(&client, Order::of(leg).within(within), None, None).await;
+        };
         let accounts = client.full_names(&accounts, within).await?;
         let account = accounts.first();
         let mut signals = Signals::new()?;
@@ -175,9 +177,8 @@ impl Release {
         };
         let (from, to) = parties.ok_or_else(not_held)?;
         let from = if accounts.others().is_empty() { from.into() } else { accounts };
-        leg = OneLeg { from, to: to.into(), lookup: None, ..leg };
-        client.expand(&mut leg, within).await;
-        let ended = transfer::ask(&client, leg, Wait::Local, within, signals.next(), Typed::CommandLine).await?;
+        let order = Order::of(OneLeg { from, to: to.into(), lookup: None, ..leg }).within(within);
+        let ended = transfer::ask(&client, &order.prepare(&client).await, signals.next(), Typed::CommandLine).await?;
         let is_refused = ended.report.as_ref().is_some_and(|report| report.json["reason"]["code"] == "not_held");
         if is_refused && release.is_none() { Err(not_held()) } else { Ok(ended) }
     }

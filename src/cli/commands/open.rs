@@ -13,7 +13,6 @@ mod table;
 
 use std::cell::{Cell, RefCell};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::Args;
 use tokio::sync::Semaphore;
@@ -21,7 +20,7 @@ use tokio::sync::Semaphore;
 use self::schedules::Schedules;
 use self::table::{SEARCHES_IN_FLIGHT, TableOpener};
 use super::schedule::{end_of, rule_of};
-use super::sending::{Sending, Typed};
+use super::sending::{Typed, send_change};
 use super::transfer::{checked_reference, finished, parse_text};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::moment::{Moment, OtherZone, moment};
@@ -29,7 +28,6 @@ use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, remark};
 use crate::client::{AccountChange, Client, Order, ReadLevel, STATUS_WITHIN};
 use crate::input::table::{DateOrder, TableOptions};
-use crate::ledger::Wait;
 use crate::output::render::opening_text;
 use crate::types::shell::paxbank;
 use crate::types::{AccountId, NameError, NodeId, ShortName, TransferId};
@@ -158,7 +156,11 @@ impl OpenAccount {
             AccountOrTable::Account(account) => {
                 let client = nodes.client()?;
                 let account = client.full_name(account, within).await?;
-                let mut order = Order::open(account).reference(reference.as_deref().unwrap_or_default());
+                let mut order = Order::open(account)
+                    .reference(reference.as_deref().unwrap_or_default())
+                    .waiting(wait.into())
+                    .within(within);
+                order.legs.id = id;
                 let mut terms = String::new();
                 if has_end {
                     let (end, text) = end_of(&client, account, self.expires.as_ref(), &self.zone, within).await?;
@@ -166,7 +168,7 @@ impl OpenAccount {
                     terms = format!(", which {text}");
                 }
                 let mut signals = Signals::new()?;
-                let sent = ask(&client, (id, &order, wait.into()), &terms, within, signals.next(), Typed::CommandLine);
+                let sent = ask(&client, &order, &terms, signals.next(), Typed::CommandLine);
                 let mut finished = sent.await?;
                 if let Some(report) = finished.report.as_mut().filter(|_| finished.status == 0 && !has_end)
                     && let Some(end_ms) = name_end_of_rule(&client, account, &self.zone).await
@@ -231,19 +233,16 @@ async fn name_end_of_rule(client: &Client, account: AccountId, zone: &OtherZone)
 /// account in the messages.
 pub(super) async fn ask<T>(
     client: &Client,
-    (id, order, wait): (Option<TransferId>, &Order<AccountChange>, Wait),
+    order: &Order<AccountChange>,
     terms: &str,
-    within: Duration,
     stop: impl Future<Output = T>,
     typed: Typed,
 ) -> Result<Finished, CommandFailure> {
-    let action = order.action();
-    let account = action.account();
+    let account = order.legs.account;
     let what = opening_text(account) + terms;
-    let sending = Sending { client, what: &what, action, id, within, typed };
-    let send = |id, within| client.try_change(order, id, wait, within);
-    let (id, result) = sending.run(send, stop).await?;
-    let mut finished = finished(&what, id, account, None, wait, result, typed)?;
+    let (id, result) = send_change(client, order, &what, typed, stop).await?;
+
+    let mut finished = finished(&what, id, account, None, order.wait, result, typed)?;
     if let Some(report) = finished.report.as_mut().filter(|report| report.json["outcome"] == "approved")
         && report.json["height"].is_null()
     {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
+use super::sending::{Typed, TypedAmount, nothing_sent, parse_amount, send_change};
 use super::state::ChangeArgs;
 use super::transfer::finished;
 use crate::cli::moment::{Moment, OtherZone, Zone, moment};
@@ -193,15 +193,11 @@ impl ChangeArgs {
         order: Order<AccountChange>,
         what: &str,
     ) -> Result<(Finished, ScheduleNotesJson), CommandFailure> {
-        let order = order.reference(&self.reference);
-        order.check()?;
-        let action = order.action();
-        let account = action.account().whole();
-        let wait = self.wait.into();
+        let order = self.apply(order);
+        let account = order.legs.account.whole();
         let mut signals = Signals::new()?;
-        let within = self.deadline.deadline;
-        let sending = Sending { client, what, action, id: self.id, within, typed: Typed::CommandLine };
-        let (id, result) = sending.run(|id, left| client.try_change(&order, id, wait, left), signals.next()).await?;
+        let (id, result) = send_change(client, &order, what, Typed::CommandLine, signals.next()).await?;
+
         let sweeps = result.iter().flat_map(|receipt| &receipt.swept);
         let advice: String = sweeps.map(|sweep| "\n".to_owned() + &sweep_text(account, sweep)).collect();
         let notes = match &result {
@@ -210,7 +206,7 @@ impl ChangeArgs {
             }
             _ => ScheduleNotesJson::default(),
         };
-        let mut finished = finished(what, id, account, None, wait, result, Typed::CommandLine)?;
+        let mut finished = finished(what, id, account, None, order.wait, result, Typed::CommandLine)?;
         if let Some(report) = &mut finished.report {
             report.human.push_str(&advice);
             for (name, note) in json::value(&notes).as_object().into_iter().flatten() {

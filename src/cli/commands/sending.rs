@@ -3,15 +3,12 @@
 //! The id is printed first, so that users can ask for the outcome after an interruption. If the home rejects an id
 //! because of its time, the request gets a new id. This is only done for ids that were generated here and sent once.
 
-use std::cell::Cell;
+use std::sync::Mutex;
 use std::time::Duration;
-
-use tokio::time::Instant;
 
 use super::clocks::cause;
 use crate::cli::{CommandFailure, remark};
-use crate::client::{Client, ClientError, Outcome, Receipt, Unknown, Why, moment_after};
-use crate::ledger::Action;
+use crate::client::{AccountChange, Client, ClientError, Order, Outcome, SendEvent, Sent, Unknown, Why, locked};
 use crate::types::shell::paxbank;
 use crate::types::text::followed_by;
 use crate::types::{AccountId, Amount, AmountError, TransferId, Unit};
@@ -25,65 +22,59 @@ pub(super) enum Typed {
     Prompt,
 }
 
-/// A request to send.
-pub(super) struct Sending<'a> {
-    pub(super) client: &'a Client,
-    /// Description of the request for people.
-    pub(super) what: &'a str,
-    pub(super) action: Action,
-    /// Id that the user gave, which is never replaced.
-    pub(super) id: Option<TransferId>,
-    pub(super) within: Duration,
-    pub(super) typed: Typed,
+/// Prints the ids under which a request is sent, and remembers the last one for an interruption.
+pub(super) struct IdPrinter {
+    typed: Typed,
+    last_id: Mutex<Option<TransferId>>,
 }
 
-/// Id of a request, and its result.
-pub(super) type Sent = (TransferId, Result<Receipt, ClientError>);
-
-impl Sending<'_> {
-    /// Sends the request, and stops waiting after `stop`. `send` gets the id and the remaining time.
-    pub(super) async fn run<T, F: Future<Output = Result<Receipt, ClientError>>>(
-        self,
-        send: impl Fn(TransferId, Duration) -> F,
-        stop: impl Future<Output = T>,
-    ) -> Result<Sent, CommandFailure> {
-        let payer = Some(self.action.account());
-        self.run_for(payer, send, stop).await
+impl IdPrinter {
+    pub(super) fn new(typed: Typed) -> Self {
+        Self { typed, last_id: Mutex::default() }
     }
 
-    /// Like [`Sending::run`]. The printed command looks the id up for `payer`, or for all accounts.
-    pub(super) async fn run_for<T, F: Future<Output = Result<Receipt, ClientError>>>(
-        self,
-        payer: Option<AccountId>,
-        send: impl Fn(TransferId, Duration) -> F,
-        stop: impl Future<Output = T>,
-    ) -> Result<Sent, CommandFailure> {
-        let id = Cell::new(self.id.unwrap_or_else(|| self.client.new_id_for(self.action.account())));
-        let send = |next, left| {
-            id.set(next);
-            self.print_id(next, payer);
-            send(next, left)
-        };
-        let report_new_id = |clocks| {
-            let why = cause(&clocks, self.action.account().home());
-            remark(format_args!("{why}; nothing is executed under the id {}, retrying with a new id", id.get()));
-        };
-        let first = (id.get(), self.id.is_some());
-        let until = moment_after(Instant::now(), self.within);
-        tokio::select! {
-            biased;
-            sent = self.client.with_valid_id(first, self.action, until, send, report_new_id) => Ok(sent),
-            // The request may be in transit or executed, so the user must get its id.
-            _ = stop => Ok((id.get(), Ok(outcome_after_interrupt(self.client, id.get())?.into()))),
+    /// Prints an event of the request `what` of `account`. The advice looks the id up for `payer`, or for all accounts.
+    pub(super) fn print(&self, event: SendEvent, what: &str, account: AccountId, payer: Option<AccountId>) {
+        match event {
+            SendEvent::Sending(id) => {
+                *locked(&self.last_id) = Some(id);
+                if self.typed != Typed::Prompt {
+                    let outcome = look_up_command(id, payer);
+                    remark(format_args!("sending {what} with the id {id}; to ask for it later: {outcome}"));
+                }
+            }
+            SendEvent::IdRejected(id, clocks) => {
+                let why = cause(&clocks, account.home());
+                remark(format_args!("{why}; nothing is executed under the id {id}, retrying with a new id"));
+            }
         }
     }
 
-    fn print_id(&self, id: TransferId, payer: Option<AccountId>) {
-        if self.typed != Typed::Prompt {
-            let what = self.what;
-            let outcome = look_up_command(id, payer);
-            remark(format_args!("sending {what} with the id {id}; to ask for it later: {outcome}"));
-        }
+    /// Returns the unknown result of an interrupted request, which may be in transit or executed. Fails if nothing can
+    /// have been sent.
+    pub(super) fn after_interrupt(&self, client: &Client) -> Result<Sent, CommandFailure> {
+        let id = locked(&self.last_id).filter(|_| client.cluster().is_some()).ok_or_else(interrupted_early)?;
+        Ok((id, Ok(interrupted(id).into())))
+    }
+}
+
+/// Sends the change of an account that `what` describes, and stops waiting after `stop`.
+pub(super) async fn send_change<T>(
+    client: &Client,
+    order: &Order<AccountChange>,
+    what: &str,
+    typed: Typed,
+    stop: impl Future<Output = T>,
+) -> Result<Sent, CommandFailure> {
+    let account = order.legs.account;
+    let prepared = order.prepare(client).await?;
+
+    let printer = IdPrinter::new(typed);
+    let print = |event| printer.print(event, what, account, Some(account));
+    tokio::select! {
+        biased;
+        sent = prepared.send(&print) => Ok(sent),
+        _ = stop => printer.after_interrupt(client),
     }
 }
 
@@ -158,17 +149,9 @@ pub(super) fn nothing_sent(error: ClientError) -> CommandFailure {
     CommandFailure { message, ..failure }
 }
 
-fn interrupted_early() -> CommandFailure {
+pub(super) fn interrupted_early() -> CommandFailure {
     let message = "Interrupted before a node was reached. Nothing was sent.".to_owned();
     CommandFailure { code: "interrupted", status: 3, message }
-}
-
-/// Returns the outcome of an interrupted request, or an error if no node was reached, so that nothing was sent.
-fn outcome_after_interrupt(client: &Client, id: TransferId) -> Result<Outcome, CommandFailure> {
-    if client.cluster().is_some() {
-        return Ok(interrupted(id));
-    }
-    Err(interrupted_early())
 }
 
 /// Returns the unknown outcome of an interrupted request.

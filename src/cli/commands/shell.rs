@@ -16,7 +16,7 @@ use crate::cli::moment::Zone;
 use crate::cli::session::{ClientCommands, Executor, KnownNames, Session, SessionArgs, interrupted};
 use crate::cli::shell::{Command, Grammar, Names};
 use crate::cli::{CommandFailure, Finished, Output};
-use crate::client::{Client, OneLeg, Order, Payer, ReadLevel};
+use crate::client::{Client, Order, Payer, ReadLevel};
 use crate::ledger::Wait;
 use crate::node::demo::Orders;
 use crate::types::ShortName;
@@ -106,14 +106,13 @@ impl Executor for BankExecutor {
         match command {
             Command::Transfer { transfer: asked, settled } => {
                 let wait = if settled { Wait::Settled } else { Wait::Local };
-                let mut leg = OneLeg::new(asked.from.into(), asked.to.into(), asked.amount);
-                self.client.expand(&mut leg, self.within).await;
-                transfer::ask(&self.client, leg, wait, self.within, stop.notified(), self.typed).await
+                let order = Order::pay(asked.from, asked.to, asked.amount).waiting(wait).within(self.within);
+                transfer::ask(&self.client, &order.prepare(&self.client).await, stop.notified(), self.typed).await
             }
             Command::Open(account) => {
                 let account = self.client.full_name(ShortName(account), self.within).await?;
-                let opening = (None, &Order::open(account), Wait::Settled);
-                open::ask(&self.client, opening, "", self.within, stop.notified(), self.typed).await
+                let order = Order::open(account).settled().within(self.within);
+                open::ask(&self.client, &order, "", stop.notified(), self.typed).await
             }
             // All other commands change nothing that a user would have to look up after an interruption.
             command => tokio::select! {

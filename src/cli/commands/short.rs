@@ -3,8 +3,8 @@
 use clap::Args;
 
 use super::sending::{TypedAmount, parse_amount};
-use super::transfer::{parse_text, send_typed};
-use super::{DeadlineArgs, NodesArgs, WaitArg};
+use super::transfer::{AttemptArgs, parse_text, send_typed};
+use super::{NodesArgs, WaitArg};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{CommandFailure, Finished};
 use crate::client::{LegKind, OneLeg};
@@ -54,7 +54,7 @@ struct OrderArgs {
     #[arg(long, value_enum)]
     wait: Option<WaitArg>,
     #[command(flatten)]
-    deadline: DeadlineArgs,
+    attempt: AttemptArgs,
     #[command(flatten)]
     nodes: NodesArgs,
 }
@@ -63,7 +63,7 @@ impl OrderArgs {
     async fn send(self, leg: OneLeg, amount: Option<TypedAmount>) -> Result<Finished, CommandFailure> {
         let mut leg = OneLeg { id: self.id, site: self.at, ..leg };
         leg.add_texts(Details::new(&self.reference, &self.note, None));
-        send_typed(&self.nodes.client()?, leg, amount, self.wait, self.deadline.deadline).await
+        send_typed(&self.nodes.client()?, self.attempt.order(leg), amount, self.wait).await
     }
 }
 

@@ -2,13 +2,13 @@
 
 use clap::Args;
 
-use super::sending::{Sending, Typed};
+use super::sending::{Typed, send_change};
 use super::transfer::{checked_reference, finished, parse_text};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished};
-use crate::client::{ClientError, Receipt, Refusal};
-use crate::ledger::{AccountState, Action, Details};
+use crate::client::{AccountChange, ClientError, Order, Receipt, Refusal};
+use crate::ledger::{AccountState, Details};
 use crate::output::json::{OutcomeJson, ReachJson};
 use crate::output::render::{action_text_of, details_text};
 use crate::types::shell::paxbank;
@@ -110,6 +110,14 @@ pub(super) struct ChangeArgs {
     pub(super) nodes: NodesArgs,
 }
 
+impl ChangeArgs {
+    /// Gives an order the values of these flags.
+    pub(super) fn apply(&self, mut order: Order<AccountChange>) -> Order<AccountChange> {
+        order.legs.id = self.id;
+        order.reference(&self.reference).waiting(self.wait.into()).within(self.deadline.deadline)
+    }
+}
+
 impl SetState {
     pub(super) async fn run(self, state: AccountState) -> Result<Finished, CommandFailure> {
         self.change.run(self.account, state, None).await
@@ -137,26 +145,15 @@ impl StateArgs {
             Some(new) => Some(client.full_name(new, within).await?),
             None => None,
         };
-        let part = self
-            .at
-            .map(|site| account.at(site))
-            .transpose()
-            .map_err(|error| CommandFailure::usage(error.to_string()))?;
         let reference = checked_reference(&change.reference)?;
-        let mut signals = Signals::new()?;
-        let action = Action::Set { account, state };
+        let order = successor.map_or_else(|| Order::set_state(account, state), |new| Order::replace(account, new));
+        let order = change.apply(self.at.into_iter().fold(order, Order::<AccountChange>::at));
+
         let details = Details { successor: successor.map(Box::new), ..Details::default() };
-        let what = action_text_of(&action) + &details_text(Some(&details));
-        let wait = change.wait.into();
-        let sending = Sending { client, what: &what, action, id: change.id, within, typed: Typed::CommandLine };
-        let name = reference.as_deref();
-        let send = |id, within| async move {
-            match successor {
-                Some(new) => client.replace_account(id, name, (account, part), new, wait, within).await,
-                None => client.set_state_of(id, name, (account, part), state, wait, within).await,
-            }
-        };
-        let (id, result) = sending.run(send, signals.next()).await?;
+        let what = action_text_of(&order.action()) + &details_text(Some(&details));
+        let mut signals = Signals::new()?;
+        let (id, result) = send_change(client, &order, &what, Typed::CommandLine, signals.next()).await?;
+
         let reach = result.as_ref().map(|receipt| OutcomeJson::of(id, receipt, account).reach).unwrap_or_default();
         if let (Err(error @ ClientError::Conflict(_)), Some(reference), None) = (&result, &reference, change.id) {
             let message = format!(
@@ -167,7 +164,7 @@ impl StateArgs {
         }
         let present = result.as_ref().ok().and_then(|receipt| receipt.state).filter(|present| *present != state);
         let moved = successor.zip(result.as_ref().ok()).and_then(|(new, receipt)| successor_text(new, receipt));
-        let mut finished = finished(&what, id, account, None, wait, result, Typed::CommandLine)?;
+        let mut finished = finished(&what, id, account, None, order.wait, result, Typed::CommandLine)?;
         let remark = present.map(|present| format!("Nothing has changed now: the account is {}.", present.name()));
         let remark =
             reach_text(&reach, account, state).filter(|_| remark.is_none() || reach.is_incomplete()).or(remark);

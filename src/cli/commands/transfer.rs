@@ -1,14 +1,17 @@
 //! `paxbank transfer`: moves money, once.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
-use super::sending::{Sending, Typed, TypedAmount, look_up_command, nothing_sent, parse_amount, unit_of};
+use super::sending::{
+    IdPrinter, Typed, TypedAmount, interrupted_early, look_up_command, nothing_sent, parse_amount, unit_of,
+};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::payments::Payment;
 use crate::client::{
-    CheckedLeg, Client, ClientError, Delivery, HoldState, OneLeg, Outcome, Receipt, Refusal, Unknown, Why,
+    CheckedLeg, Client, ClientError, HoldState, OneLeg, Order, Outcome, PreparedLeg, Receipt, Refusal, Unknown, Why,
 };
 use crate::ledger::{Action, Cause, Details, Manner, Price, Wait};
 use crate::output::json;
@@ -67,7 +70,7 @@ waits up to 5 seconds longer for that answer.
 
 Exit status: 0 approved, 1 refused, 2 usage error, 3 no node reachable and nothing sent, 4 outcome unknown (also after
 Ctrl-C), or not settled in time with --wait settled. After status 4, retry with the same id, look it up with paxbank
-outcome, or prevent the payment with paxbank cancel.";
+outcome, or repeat the command with --give-up to prevent the payment.";
 
 /// Pays from one account to another.
 #[derive(Args)]
@@ -125,9 +128,26 @@ pub(in crate::cli) struct MakeTransfer {
     #[arg(long, value_enum, default_value_t)]
     wait: WaitArg,
     #[command(flatten)]
-    deadline: DeadlineArgs,
+    attempt: AttemptArgs,
     #[command(flatten)]
     nodes: NodesArgs,
+}
+
+/// The flags of one attempt at a payment, a hold or a refund.
+#[derive(Args)]
+pub(super) struct AttemptArgs {
+    /// Give up on this request, whose outcome is unknown, instead of repeating it. This never pays: it prints the
+    /// approval of an earlier attempt with the same reference or id, or else a final refusal.
+    #[arg(long)]
+    give_up: bool,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+}
+
+impl AttemptArgs {
+    pub(super) fn order(&self, leg: OneLeg) -> Order {
+        Order { gives_up: self.give_up, ..Order::of(leg).within(self.deadline.deadline) }
+    }
 }
 
 /// Accepts any text but a flag. A flag after `--note` means that the text was forgotten, or that a variable was empty.
@@ -156,7 +176,7 @@ impl MakeTransfer {
         let leg = OneLeg::new(self.from.0, self.to.0, Amount::new(u64::MAX));
         let mut leg = OneLeg { id, site, payee_site, price, manner, details, opens_payee: self.open, ..leg };
         leg.add_texts(Details::new(&self.reference, &self.note, None));
-        send_typed(&client, leg, self.amount.or(self.fill_to), Some(self.wait), self.deadline.deadline).await
+        send_typed(&client, self.attempt.order(leg), self.amount.or(self.fill_to), Some(self.wait)).await
     }
 }
 
@@ -168,62 +188,71 @@ pub(super) fn checked_reference(text: &str) -> Result<Option<Box<str>>, CommandF
 /// Gives a leg its long form and the amount that was typed, and sends it. By default, only a hold waits for its block.
 pub(super) async fn send_typed(
     client: &Client,
-    mut leg: OneLeg,
+    mut order: Order,
     amount: Option<TypedAmount>,
     wait: Option<WaitArg>,
-    within: Duration,
 ) -> Result<Finished, CommandFailure> {
     // The typed amount is read later, in the unit of the payer.
-    leg.lookup.iter_mut().for_each(|lookup| lookup.lacks_amount &= amount.is_none());
-    client.expand(&mut leg, within).await;
+    order.legs.lookup.iter_mut().for_each(|lookup| lookup.lacks_amount &= amount.is_none());
+    let mut prepared = order.prepare(client).await;
+    prepared.wait_for(wait.map(Wait::from));
     // Wrong use is reported also if no node can be reached.
-    leg.check(|_| 0.into())?;
+    prepared.leg.check(|_| 0.into())?;
+
+    // The unit is needed also without an amount, because the result is printed in it.
     let mut signals = Signals::new()?;
-    // Also without an amount, because the result is printed in the unit of the account.
-    let unit = unit_of(client, Some(leg.from.first()), within, signals.next()).await?;
+    let unit = unit_of(client, Some(prepared.leg.from.first()), order.deadline, signals.next()).await?;
     if let Some(typed) = amount {
-        leg.amount = typed.in_unit(unit)?;
+        prepared.leg.to_mut().amount = typed.in_unit(unit)?;
     }
-    if leg.kind.is_hold() && leg.amount == Amount::ZERO {
+    if prepared.leg.kind.is_hold() && prepared.leg.amount == Amount::ZERO {
         return Err(CommandFailure::usage(
             "The amount of a hold must be more than 0. To end a hold, use paxbank release.",
         ));
     }
-    let usual = if leg.kind.is_hold() && !leg.manner.is_alone { Wait::Settled } else { Wait::Local };
-    ask(client, leg, wait.map_or(usual, Wait::from), within, signals.next(), Typed::CommandLine).await
+
+    ask(client, &prepared, signals.next(), Typed::CommandLine).await
 }
 
 /// Sends an order with one leg to the site that decides it, and stops waiting after `stop`.
 pub(super) async fn ask<T>(
     client: &Client,
-    asked: OneLeg,
-    wait: Wait,
-    within: Duration,
+    prepared: &PreparedLeg<'_>,
     stop: impl Future<Output = T>,
     typed: Typed,
 ) -> Result<Finished, CommandFailure> {
+    let asked = &*prepared.leg;
     let given = asked.id;
-    let order = &client.check_leg(&asked, within).await?;
-    let Payment { to, amount, ref details, .. } = order.payment;
+    let wait = prepared.delivery.wait;
+
+    let printer = IdPrinter::new(typed);
+    let under_way = OnceLock::new();
+    let print = |leg: &CheckedLeg, event| {
+        under_way.get_or_init(|| leg.clone());
+        let from = leg.action().account();
+        // The first of several payers may have paid nothing, so an id is looked up without it.
+        printer.print(event, &describe(leg, leg.action()), from, asked.from.others().is_empty().then_some(from));
+    };
+    let (ref order, (id, result)) = tokio::select! {
+        biased;
+        sent = prepared.send(&print) => sent?,
+        _ = stop => (under_way.get().cloned().ok_or_else(interrupted_early)?, printer.after_interrupt(client)?),
+    };
+
     // Any site may make a payment with a reference, so the messages name the account.
-    let action = order.action();
+    let Payment { to, amount, ref details, .. } = order.payment;
+    let from = order.action().account();
     // An *order* has a reference and names a site. The account's home decides it, or another site stands in.
     let is_order = order.is_order_at_site();
-    let from = action.account();
-    // The first of several payers may have paid nothing, so an id is looked up without it.
-    let only_payer = asked.from.others().is_empty().then_some(from);
-    let replaced = order.kind.replaced_hold().map(|old| format!(" instead of {old}")).unwrap_or_default();
-    let describe = |action| request_text_of(order, &action) + &details_text(Some(details)) + &replaced;
-    let what = describe(action);
-    let sending = Sending { client, what: &what, action, id: given, within, typed };
-    let send = |id, within| async move { client.try_single_leg(&order.with_id(id), Delivery::new(wait, within)).await };
-    let (id, result) = sending.run_for(only_payer, send, stop).await?;
     let other_site = paying_part(&result).filter(|_| is_order);
     let what = match (other_site, paying_part(&result)) {
-        (Some(from), _) => describe(Action::Transfer { from, to, amount }),
-        (None, Some(from)) if order.kind.replaced_hold().is_some() => describe(Action::Hold { from, to, amount }),
-        _ => what,
+        (Some(from), _) => describe(order, Action::Transfer { from, to, amount }),
+        (None, Some(from)) if order.kind.replaced_hold().is_some() => {
+            describe(order, Action::Hold { from, to, amount })
+        }
+        _ => describe(order, order.action()),
     };
+
     // If another site stood in for the home, the advice names it. A retry that names that site is not paid elsewhere,
     // even while the site is silent (S10).
     let stand_in =
@@ -233,17 +262,18 @@ pub(super) async fn ask<T>(
         (Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Deadline { .. }, .. }), not_heard, .. }), _)
             if not_heard.is_empty() =>
         {
-            advice_on_cancelling(id, from, is_order)
+            advice_on_cancelling(id, from, details.reference.is_some(), is_order)
         }
         // Users cannot open a remote part: only its site can.
         (Ok(Receipt { obstacle: None, .. }), Some(Refusal::UnknownAccount { account }))
             if !account.is_remote_part() =>
         {
-            advice_on_missing(client, account, within, typed).await.unwrap_or_default()
+            advice_on_missing(client, account, prepared.delivery.left(), typed).await.unwrap_or_default()
         }
         (Ok(Receipt { cause: Some(Cause::PaidBefore(_)), .. }) | Err(_), _) => String::new(),
         (Ok(_), _) => other_site.map(stand_in_warning).unwrap_or_default(),
     };
+
     let mut finished = match (result, details.reference.as_deref()) {
         (Err(ClientError::Conflict(_)), Some(reference)) if given.is_none() && asked.kind.is_hold() => {
             let message = format!(
@@ -274,14 +304,26 @@ pub(super) async fn ask<T>(
     Ok(finished)
 }
 
+/// Describes a leg for people.
+fn describe(leg: &CheckedLeg, action: Action) -> String {
+    let replaced = leg.kind.replaced_hold().map(|old| format!(" instead of {old}")).unwrap_or_default();
+    request_text_of(leg, &action) + &details_text(Some(&leg.payment.details)) + &replaced
+}
+
 /// Returns a line of advice for a request whose deadline passed without an answer.
-fn advice_on_cancelling(id: TransferId, from: AccountId, is_order: bool) -> String {
+fn advice_on_cancelling(id: TransferId, from: AccountId, has_reference: bool, is_order: bool) -> String {
     let risk = if is_order {
         "\nDo not retry the reference without --id while that site is unreachable, or another site would pay it again."
     } else {
         ""
     };
-    format!("\nTo make sure that the payment is never made: {}{risk}", paxbank("cancel").arg(id).account(from))
+
+    // Cancelling covers only one id, and an earlier attempt with the same reference has another.
+    let remedy = match has_reference {
+        true => format!("repeat the command with --give-up --id {id}"),
+        false => paxbank("cancel").arg(id).account(from).to_string(),
+    };
+    format!("\nTo make sure that the payment is never made: {remedy}{risk}")
 }
 
 /// Returns the remote part that an approved request has used, if a site other than the account's home approved it.

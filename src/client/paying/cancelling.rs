@@ -306,7 +306,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Conflict`] if the id was used for something else than `asked`.
-    pub(crate) fn resolve_if_expired(
+    pub(super) fn resolve_if_expired(
         &self,
         receipt: Receipt,
         id: TransferId,
@@ -340,7 +340,7 @@ impl Client {
         part: AccountId,
         deadline: Duration,
     ) -> Result<Findings, ClientError> {
-        self.search_id(id, Payer::Part(part), deadline.max(SEARCH_MIN)).await
+        self.without_time_limit().search_id(id, Payer::Part(part), deadline.max(SEARCH_MIN)).await
     }
 
     /// Returns the earliest time that `home` accepts in new ids, if that is in the future. A home reports it for some

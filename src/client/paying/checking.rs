@@ -32,7 +32,7 @@ impl CheckedLegs {
 
 impl Client {
     /// Checks a leg that is an order of its own.
-    pub(crate) async fn check_leg(&self, leg: &OneLeg, within: Duration) -> Result<CheckedLeg, OrderError> {
+    pub(super) async fn check_leg(&self, leg: &OneLeg, within: Duration) -> Result<CheckedLeg, OrderError> {
         if !needs_bank(leg) {
             return leg.check(|payer| self.new_id_for(payer));
         }
@@ -51,7 +51,7 @@ impl Client {
     }
 
     /// Checks the legs of a batch or a group.
-    pub(crate) async fn check_legs(&self, legs: &[OneLeg], together: bool, within: Duration) -> CheckedLegs {
+    pub(super) async fn check_legs(&self, legs: &[OneLeg], together: bool, within: Duration) -> CheckedLegs {
         let funded = self.known_till().filter(|_| together).map(|till| till.fund_later_legs(legs));
         let legs = funded.as_deref().unwrap_or(legs);
         let is_group_alone = together && legs.iter().any(|leg| leg.manner.is_alone);
@@ -115,7 +115,7 @@ impl Client {
     }
 
     /// Checks that one node can make these legs together.
-    pub(crate) async fn check_group(&self, legs: &[CheckedLeg], within: Duration) -> Result<(), OrderError> {
+    pub(in crate::client) async fn check_group(&self, legs: &[CheckedLeg], within: Duration) -> Result<(), OrderError> {
         if legs.iter().map(|leg| leg.transfers().count()).sum::<usize>() > TOGETHER_MAX {
             return Err(OrderError::GroupTooLarge);
         }

@@ -17,6 +17,8 @@ pub(crate) struct Delivery {
     pub(crate) is_enforced: bool,
     /// True if all legs are made, or none.
     pub(crate) together: bool,
+    /// True if the legs must not be paid, because the caller only wants to end their earlier attempts.
+    pub(in crate::client) gives_up: bool,
     /// True if no site has seen the ids, although this client has not generated them.
     pub(crate) has_new_ids: bool,
     /// True if receipts have the balance of the payers.
@@ -28,14 +30,10 @@ pub(crate) struct Delivery {
 impl Delivery {
     /// Returns the terms of independent legs whose deadline begins now.
     pub(crate) fn new(wait: Wait, deadline: Duration) -> Self {
-        Self::ending_at(wait, moment_after(Instant::now(), deadline))
-    }
-
-    /// Returns the terms of independent legs whose deadline ends at `until`.
-    pub(crate) fn ending_at(wait: Wait, until: Instant) -> Self {
         Self {
             wait,
-            until,
+            until: moment_after(Instant::now(), deadline),
+            gives_up: false,
             is_enforced: true,
             together: false,
             has_new_ids: false,

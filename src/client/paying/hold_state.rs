@@ -80,16 +80,14 @@ impl Client {
         &'a self,
         leg: &'a CheckedLeg,
         receipt: &'a mut Receipt,
-        within: Duration,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             let may_have_ended = receipt.hold_state.map_or(receipt.was_paid_before(), |state| state != HoldState::Open);
             let Some(id) = receipt.id.filter(|_| may_have_ended) else { return };
             let part = receipt.payer.unwrap_or(leg.payment.from);
-            let within = within.min(WITHIN);
-            if let Ok(all) = self.search_hold(Some(part.home()), id, Payer::Part(part), within).await
+            if let Ok(all) = self.search_hold(Some(part.home()), id, Payer::Part(part), WITHIN).await
                 && let Some(hold) = all.of(part)
-                && let Some(state) = self.state_of_whole_hold(&all, hold, within).await
+                && let Some(state) = self.state_of_whole_hold(&all, hold, WITHIN).await
             {
                 receipt.hold_state = Some(state);
                 receipt.may_be_charged = false;

@@ -47,7 +47,7 @@ impl Client {
     /// Gives a single payment or hold its key. Returns false if one of its payers has used the key for another request,
     /// be it as the reference of that request, or beside it.
     #[cfg(feature = "http")]
-    pub(crate) async fn claim_key(&self, key: &str, leg: &mut OneLeg, within: Duration) -> bool {
+    pub(super) async fn claim_key(&self, key: &str, leg: &mut OneLeg, within: Duration) -> bool {
         if !leg.can_record_key() {
             return true;
         }

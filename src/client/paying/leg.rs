@@ -140,6 +140,9 @@ pub enum OrderError {
     /// These unreachable sites may have the payment or the hold, or an earlier attempt of the order.
     #[error("The search for earlier requests is incomplete.{} Nothing was sent. Try again.", not_heard_text(.0))]
     NotAllHeard(BTreeSet<NodeId>),
+    /// An order that is given up has neither a reference nor an id.
+    #[error("To give up on an order, send its reference or its id, which identifies the earlier attempts.")]
+    NothingToGiveUp,
 }
 
 impl OrderError {
@@ -147,7 +150,7 @@ impl OrderError {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Client(error) => error.code(),
-            Self::Name(_) | Self::NoReference => "usage",
+            Self::Name(_) | Self::NoReference | Self::NothingToGiveUp => "usage",
             Self::Site(SiteError::SameAccount) => "same_account",
             Self::Site(_) | Self::NoSite => "at",
             Self::Details(_) | Self::Excluded(_) | Self::Homes(..) | Self::GroupTooLarge => "details",

@@ -1,10 +1,10 @@
 //! Requests that change an account: payments, holds, refunds, openings and states.
 //!
-//! `order.rs` builds a request. `sending.rs` takes it through all steps, `transfers.rs` makes the calls and
-//! retries them, and `receipt.rs` has the result.
+//! `order.rs` builds a request, and `prepared.rs` has the two calls with which every front end sends it. `sending.rs`
+//! takes it through all steps, `transfers.rs` makes the calls and retries them, and `receipt.rs` has the result.
 
 // First, so that rustdoc lists `Client::send` first.
-pub(super) mod sending;
+pub(super) mod prepared;
 
 pub(super) mod cancelling;
 pub(super) mod checked_leg;
@@ -12,6 +12,7 @@ mod checking;
 pub(super) mod decision;
 pub(super) mod delivery;
 mod forgotten;
+mod giving_up;
 mod hold_ends;
 mod hold_state;
 pub(super) mod holds;
@@ -23,7 +24,10 @@ pub(crate) mod payments;
 pub(super) mod receipt;
 pub(super) mod refunds;
 mod replacing;
+#[cfg(feature = "cli")]
+mod rows;
 pub(super) mod schedules;
+pub(super) mod sending;
 mod states;
 mod successors;
 pub(super) mod transfers;

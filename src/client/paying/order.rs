@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use super::leg::{LegKind, OneLeg};
-use crate::ledger::{AccountState, Details, DetailsError, End, Price, Refill, Schedule, Wait};
+use super::schedules::change_of_schedule;
+use crate::ledger::{AccountState, Action, Details, DetailsError, End, Price, Refill, Schedule, Wait};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
 
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(10);
@@ -27,23 +28,26 @@ const DEFAULT_DEADLINE: Duration = Duration::from_secs(10);
 #[must_use]
 pub struct Order<L = OneLeg> {
     pub(crate) legs: L,
-    pub(in crate::client) wait: Wait,
-    pub(in crate::client) deadline: Duration,
+    pub(crate) wait: Wait,
+    pub(crate) deadline: Duration,
+    pub(crate) gives_up: bool,
+    /// The idempotency keys of an HTTP request, which are valid for no other legs (K4).
+    pub(crate) keys: Vec<String>,
 }
 
 /// The legs of a batch or a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManyLegs {
-    pub(in crate::client) legs: Vec<OneLeg>,
-    pub(in crate::client) together: bool,
+    pub(crate) legs: Vec<OneLeg>,
+    pub(crate) together: bool,
     /// The reference of the whole order.
-    pub(in crate::client) key: Option<String>,
+    pub(crate) key: Option<String>,
 }
 
 /// The content of an order that opens an account, or changes its state, expiry date or refill.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccountChange {
-    pub(in crate::client) id: Option<TransferId>,
+    pub(crate) id: Option<TransferId>,
     pub(crate) account: AccountId,
     pub(in crate::client) opens: bool,
     pub(in crate::client) state: Option<AccountState>,
@@ -54,8 +58,13 @@ pub struct AccountChange {
 }
 
 impl<L> Order<L> {
-    fn of(legs: L) -> Self {
-        Self { legs, wait: Wait::Local, deadline: DEFAULT_DEADLINE }
+    pub(crate) fn of(legs: L) -> Self {
+        Self { legs, wait: Wait::Local, deadline: DEFAULT_DEADLINE, gives_up: false, keys: Vec::new() }
+    }
+
+    #[cfg(feature = "cli")]
+    pub(crate) fn waiting(self, wait: Wait) -> Self {
+        Self { wait, ..self }
     }
 
     /// Waits until the order is settled, which means that a quorum has it and the loss of a disk cannot undo it.
@@ -201,6 +210,16 @@ impl Order {
         self.with(|leg| leg.kind = LegKind::ReplaceHold(hold))
     }
 
+    /// Gives up on an order whose result is unknown, instead of repeating it. This never pays, and opens no account.
+    ///
+    /// If an earlier attempt was approved, you get its receipt, and can refund the payment by [its
+    /// id](super::receipt::Receipt::id). A refusal means that no attempt that the site has received was paid, or will
+    /// be. If all attempts share an [id](Order::id), that also covers those still on their way. An error or an unknown
+    /// result proves nothing, so give up again.
+    pub fn give_up(self) -> Self {
+        Self { gives_up: true, ..self }
+    }
+
     fn with(mut self, change: impl FnOnce(&mut OneLeg)) -> Self {
         change(&mut self.legs);
         self
@@ -208,10 +227,20 @@ impl Order {
 }
 
 impl Order<ManyLegs> {
-    /// Creates an order whose legs are decided in turn, each with its own result. The deadline and [`Order::settled`]
-    /// apply to the whole batch.
+    /// Creates an order whose legs are decided in turn, each with its own result. The batch has one deadline. If any
+    /// leg is [`Order::settled`] or [given up](Order::give_up), that applies to all of them.
     pub fn batch(legs: impl IntoIterator<Item = Order>) -> Self {
-        Self::of(ManyLegs { legs: legs.into_iter().map(|order| order.legs).collect(), together: false, key: None })
+        let orders = legs.into_iter();
+        let mut batch =
+            Self::of(ManyLegs { legs: Vec::with_capacity(orders.size_hint().0), together: false, key: None });
+        for order in orders {
+            if order.wait == Wait::Settled {
+                batch.wait = Wait::Settled;
+            }
+            batch.gives_up |= order.gives_up;
+            batch.legs.legs.push(order.legs);
+        }
+        batch
     }
 
     /// Creates an atomic order, in which either all legs are approved or none. Each leg can spend what the earlier legs
@@ -294,6 +323,15 @@ impl Order<AccountChange> {
 
     fn schedule(account: AccountId, schedule: Schedule) -> Self {
         Self::of(AccountChange { opens: false, schedule: Some(schedule), ..Self::open(account).legs })
+    }
+
+    pub(crate) fn action(&self) -> Action {
+        let account = self.legs.account;
+        match self.legs.state {
+            Some(state) => Action::Set { account, state },
+            None if self.legs.opens => Action::Open { account },
+            None => change_of_schedule(account),
+        }
     }
 
     /// Gives a new account this expiry date instead of the one from its rule. It has no effect on other orders.

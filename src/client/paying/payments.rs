@@ -77,7 +77,7 @@ impl Client {
 
     /// Opens an empty account at the home in its name. That home can use the account at once, unless its name begins
     /// with a word and a hyphen that are new to the bank. Other nodes can once it is settled.
-    pub(crate) async fn open_account(
+    pub(in crate::client) async fn open_account(
         &self,
         opening: Opening,
         reference: Option<&str>,
@@ -88,7 +88,7 @@ impl Client {
     }
 
     /// Sends an opening or a change of state to the site of its account.
-    pub(crate) async fn send_account_request(
+    pub(in crate::client) async fn send_account_request(
         &self,
         request: AccountRequest<'_>,
         wait: Wait,

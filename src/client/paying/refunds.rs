@@ -13,12 +13,13 @@ use tokio::time::Instant;
 
 use super::checked_leg::CheckedLeg;
 use super::payments::Payment;
-use crate::client::{Client, ClientError, ListedPayment, Outcome, Payer, Receipt, Referred};
+use crate::client::order_scope::GRACE;
+use crate::client::{Client, ClientError, ListedPayment, Outcome, Payer, Receipt, Referred, Unknown, Why};
 use crate::ledger::{Cause, PaymentPart};
 use crate::types::{AccountId, Amount, TransferId, sum};
-use crate::wire::client::{CallBody, ReplyBody};
+use crate::wire::client::{CallBody, ReferOptions, ReplyBody};
 
-/// The time for finding the refunds of one payment. The payment itself is decided.
+/// Time limit for one search for refunds. All searches of an order also share the order's limit.
 const WITHIN: Duration = Duration::from_secs(2);
 
 /// The number of searches in progress at once.
@@ -63,33 +64,68 @@ impl Client {
         results: &mut [Result<Receipt, ClientError>],
         together: bool,
     ) {
-        let earlier = legs.iter().zip(results).filter(|(leg, result)| match result {
-            Ok(receipt) => receipt.was_paid_before(),
+        let earlier = legs.iter().zip(&mut *results).filter(|(leg, result)| match result {
+            Ok(receipt) => {
+                receipt.was_paid_before() || receipt.lacks_refunds && leg.payment.details.reference.is_some()
+            }
             Err(ClientError::Conflict(_)) => !together && leg.payment.details.is_invoice(),
             Err(_) => false,
         });
         let descriptions: Vec<_> = earlier.map(|(leg, result)| self.describe(leg, result, together)).collect();
-        if !descriptions.is_empty() {
-            iter(descriptions).buffer_unordered(SEARCHES_MAX).count().await;
+        if descriptions.is_empty() {
+            return;
+        }
+        let searches: Vec<_> = iter(descriptions).buffer_unordered(SEARCHES_MAX).collect().await;
+
+        // All legs of a group have one outcome.
+        if together && let Some(error) = searches.into_iter().find_map(Result::err) {
+            legs.iter().zip(results).for_each(|(leg, result)| *result = Ok(maybe_refunded(leg, &error)));
         }
     }
 
-    async fn describe(&self, leg: &CheckedLeg, result: &mut Result<Receipt, ClientError>, is_in_group: bool) {
-        let payment = &leg.payment;
-        // Complete the receipt. If two sites have paid the order, the result may be replaced altogether.
-        let corrected = match result {
-            Ok(receipt) if !payment.details.reference_kind.is_payment() => {
-                return self.describe_hold(leg, receipt).await;
+    /// Completes one receipt. If two sites have paid the order, the result may be replaced altogether.
+    ///
+    /// # Errors
+    /// The reason why the search for refunds was cut short, which has made the result unknown.
+    async fn describe(
+        &self,
+        leg: &CheckedLeg,
+        result: &mut Result<Receipt, ClientError>,
+        is_in_group: bool,
+    ) -> Result<(), ClientError> {
+        let Ok(receipt) = result else {
+            if leg.others.is_empty()
+                && let Some(earlier) = self.find_despite_conflict(leg).await
+            {
+                *result = Ok(earlier);
             }
-            _ if !leg.others.is_empty() => self.describe_earlier_parts(leg, result.as_mut().ok()).await.map(Ok),
-            Ok(receipt) => self.describe_paid_before(leg, receipt, is_in_group).await,
-            Err(_) => self.find_despite_conflict(leg).await.map(Ok),
+            return Ok(());
         };
-        match (corrected, result) {
-            (Some(corrected), result) => *result = corrected,
-            (None, Ok(receipt)) if receipt.lacks_refunds => self.add_refunds_by_id(leg, receipt).await,
-            (None, _) => {}
+        if !leg.payment.details.reference_kind.is_payment() {
+            self.describe_hold(leg, receipt).await;
+            return Ok(());
         }
+
+        let all = match self.find_earlier(leg, receipt.id).await {
+            Ok(all) => all,
+            // A refund cannot be undone, so its approval needs no search.
+            Err(_) if leg.is_refund() => return Ok(()),
+            Err(error) => {
+                *receipt = maybe_refunded(leg, &error);
+                return Err(error);
+            }
+        };
+
+        let corrected = match leg.others[..] {
+            [] => self.describe_paid_before(leg, receipt, &all, is_in_group).await,
+            _ => self.describe_earlier_parts(leg, receipt, &all).await.map(Ok),
+        };
+        match corrected {
+            Some(corrected) => *result = corrected,
+            None if receipt.lacks_refunds => self.add_refunds_by_id(leg, receipt).await,
+            None => {}
+        }
+        Ok(())
     }
 
     /// Looks up the refunds of an earlier payment that the search by reference has missed. A node up to release 0.8.0
@@ -97,7 +133,9 @@ impl Client {
     async fn add_refunds_by_id(&self, leg: &CheckedLeg, receipt: &mut Receipt) {
         let Some(id) = receipt.id else { return };
         let payer = Payer::Account(leg.payment.from.whole());
-        let findings = self.search_id_at(Some(leg.payment.to.home()), id, payer, WITHIN).await;
+        let payee_home = leg.payment.to.home();
+        let site = if self.is_unresponsive(payee_home) { leg.payment.from.home() } else { payee_home };
+        let findings = self.search_id_at(Some(site), id, payer, WITHIN).await;
         if let Some(found) =
             findings.ok().and_then(|findings| findings.approval_of(payer)).filter(|one| !one.lacks_refunds)
         {
@@ -121,11 +159,12 @@ impl Client {
 
     /// Adds the refunds of all parts to the receipt of an earlier payment with several payers. Returns another receipt
     /// if two sites have paid the order, and refunds have left more of the other payment.
-    async fn describe_earlier_parts(&self, leg: &CheckedLeg, receipt: Option<&mut Receipt>) -> Option<Receipt> {
-        let receipt = receipt?;
-        let Payment { to, details, .. } = &leg.payment;
-        let all =
-            self.referred_from(Some(to.home()), details.reference.as_deref()?, leg.payers(), WITHIN).await.ok()?.told;
+    async fn describe_earlier_parts(
+        &self,
+        leg: &CheckedLeg,
+        receipt: &mut Receipt,
+        all: &[Referred],
+    ) -> Option<Receipt> {
         let is_part =
             |paid: &&Referred| Some(paid.id) == receipt.id && receipt.parts.iter().any(|part| part.from == paid.from);
         let paid = all.iter().find(is_part)?;
@@ -137,7 +176,7 @@ impl Client {
         let refunded = |entry: &Referred| entry.refunded.unwrap_or_default();
         receipt.set_refunded(Some(total(paid, refunded)));
         // Look for a payment of the same order by another site, of which more is kept.
-        let fits = |other: &&Referred| paid.is_paid_again_by(other) && leg.is_paid_with(other, &all);
+        let fits = |other: &&Referred| paid.is_paid_again_by(other) && leg.is_paid_with(other, all);
         let other = all.iter().filter(fits).max_by_key(|other| total(other, Referred::kept))?;
         if receipt.refunded == Some(Amount::ZERO) || total(other, Referred::kept) <= total(paid, Referred::kept) {
             return None;
@@ -154,25 +193,33 @@ impl Client {
         &self,
         leg: &CheckedLeg,
         receipt: &mut Receipt,
+        all: &[Referred],
         is_in_group: bool,
     ) -> Option<Result<Receipt, ClientError>> {
         let payment = &leg.payment;
         let (Some(id), Outcome::Approved(approval)) = (receipt.id, &mut receipt.outcome) else { return None };
-        let (paid, all) = self.find_earlier(payment, id, approval.height.is_some()).await?;
+
+        // Only a settled payment can be another site's.
+        let is_settled = approval.height.is_some();
+        let is_same = |paid: &&Referred| {
+            paid.id == id && (paid.from == payment.from || is_settled && paid.from.whole() == payment.from.whole())
+        };
+        let paid = all.iter().filter(is_same).min_by_key(|paid| paid.from != payment.from)?;
         if paid.from != payment.from {
             approval.origin = self.directory.serving_node(paid.from.home());
             receipt.payer = Some(paid.from);
         }
         receipt.set_refunded(paid.refunded);
+
         // Among the payments of other sites, prefer one of which more is kept than of `paid`, and then one that fits
         // the request.
         let others = all.iter().filter(|other| paid.is_paid_again_by(other) && other.to == paid.to);
         let other =
-            others.max_by_key(|other| (other.kept() > paid.kept(), leg.is_paid_with(other, &all), other.kept()))?;
+            others.max_by_key(|other| (other.kept() > paid.kept(), leg.is_paid_with(other, all), other.kept()))?;
         if paid.kept() == paid.amount || other.kept() <= paid.kept() {
             return None;
         }
-        if leg.is_paid_with(other, &all) {
+        if leg.is_paid_with(other, all) {
             let remaining = self.receipt_of_earlier(other, leg).await?;
             return Some(Ok(Receipt { balance: receipt.balance, accounts: receipt.accounts.clone(), ..remaining }));
         }
@@ -198,33 +245,40 @@ impl Client {
         Some(receipt)
     }
 
-    /// Finds the payment `id`, which has the same account, payee and reference as `payment`. Also returns all payments
-    /// with that reference.
-    async fn find_earlier(
-        &self,
-        payment: &Payment,
-        id: TransferId,
-        is_settled: bool,
-    ) -> Option<(Referred, Vec<Referred>)> {
-        let reference = payment.details.reference.as_deref()?;
+    /// Returns the payments with the reference of a leg, from a node that knows the payment `id`. Returns none if the
+    /// nodes cannot tell this client, for example because they have no index.
+    ///
+    /// # Errors
+    /// The search was cut short.
+    async fn find_earlier(&self, leg: &CheckedLeg, id: Option<TransferId>) -> Result<Vec<Referred>, ClientError> {
+        let Payment { from, to, ref details, .. } = leg.payment;
+        let Some(reference) = details.reference.as_deref() else { return Ok(Vec::new()) };
+
         // The home of the payee decides about refunds, so it knows them first. If it does not know the payment yet, it
-        // has refunded nothing, and the site that has answered is asked. Only a settled payment can be another site's.
-        for node in [payment.to.home(), payment.from.home()] {
-            let found = match self.referred_from(Some(node), reference, [payment.from], WITHIN).await {
-                Ok(heard) => heard.told,
-                Err(_) if is_settled => continue,
-                Err(_) => return None,
-            };
-            let is_same = |paid: &Referred| {
-                paid.id == id && (paid.from == payment.from || is_settled && paid.from.whole() == payment.from.whole())
-            };
-            let paid = found.iter().filter(|paid| is_same(paid)).min_by_key(|paid| paid.from != payment.from).cloned();
-            if let Some(paid) = paid {
-                return Some((paid, found));
-            }
+        // has refunded nothing.
+        let payee_home = self.directory.serving_node(to.home());
+        if !self.is_unresponsive(payee_home)
+            && let Ok(heard) = self.referred_from(Some(payee_home), reference, leg.payers(), WITHIN).await
+            && heard.node == payee_home
+            && heard.told.iter().any(|paid| Some(paid.id) == id)
+        {
+            return Ok(heard.told);
         }
-        None
+
+        // The deciding site comes next, because it also knows the unsettled refunds of its own tills. It has just
+        // answered the order, so the client waits longer for it.
+        match self.search_reference(Some(from.home()), reference, &ReferOptions::of_payers(leg.payers()), GRACE).await {
+            Ok(findings) => Ok(findings.found),
+            Err(ClientError::Failed(_)) => Ok(Vec::new()),
+            Err(error) => Err(error),
+        }
     }
+}
+
+/// Returns the result of a leg that was paid earlier, and whose refunds could not be read in time. An approval would
+/// tell a shop to deliver an order that it may have voided.
+fn maybe_refunded(leg: &CheckedLeg, error: &ClientError) -> Receipt {
+    Outcome::Unknown(Unknown { id: leg.id(), why: Why::Deadline { within: WITHIN, last: error.node_error() } }).into()
 }
 
 /// A settled payment, with the refunds that a node has reported for its id.

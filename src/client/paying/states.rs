@@ -80,7 +80,7 @@ impl Client {
     }
 
     /// Changes the state of an account, at the site of `part` if the user has named one.
-    pub(crate) async fn set_state_of(
+    pub(super) async fn set_state_of(
         &self,
         id: TransferId,
         reference: Option<&str>,

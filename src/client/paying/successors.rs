@@ -22,7 +22,7 @@ const SETTLEMENTS_MAX: usize = 5;
 
 impl Client {
     /// Replaces `old` by `new`, at the site of `part` if the user has named one.
-    pub(crate) async fn replace_account(
+    pub(super) async fn replace_account(
         &self,
         id: TransferId,
         reference: Option<&str>,

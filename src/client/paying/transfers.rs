@@ -21,11 +21,13 @@ use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
+use tracing::debug;
 
 use super::receipt::Receipt;
 use crate::client::connections::calls::BatchResult;
 use crate::client::connections::connection::NodeConnection;
 use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
+use crate::client::order_scope::GRACE;
 use crate::client::{Client, Transfer, millis, moment_after};
 use crate::ledger::Wait;
 use crate::types::{Height, NodeId, TransferId};
@@ -51,9 +53,6 @@ struct RequestState {
 
 /// Message for a home that is not ready.
 const NOT_READY: &str = "it is not ready yet, so nothing was decided";
-
-/// Time after the deadline for which a home that enforces the deadline is asked for its decision.
-const PAST_DEADLINE: Duration = Duration::from_secs(5);
 
 /// Time after the deadline in which a home may answer that a request is approved, but not settled.
 const UNSETTLED_ANSWER_WITHIN: Duration = Duration::from_millis(50);
@@ -188,7 +187,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
 
     /// Returns the time at which the client stops asking.
     fn asking_ends_at(&self) -> Instant {
-        if self.is_enforced { self.until + PAST_DEADLINE } else { self.until }
+        if self.is_enforced { self.client.within_order(self.until + GRACE) } else { self.until }
     }
 
     /// Returns true if the deadline had passed before anything was sent. The home is then asked to refuse the requests,
@@ -308,6 +307,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         match self.client.directory.connection(Some(self.home), self.asking_ends_at()).await {
             Ok(connection) => Some(connection),
             Err(missing) => {
+                debug!(site = %self.home, error = %missing.error, "a site is unreachable");
                 if missing.is_permanent {
                     self.give_up(missing.error);
                 } else {
@@ -335,8 +335,16 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         let are_approved = chunk.iter().all(|index| self.states[*index].is_unsettled);
         let client = self.client;
         let version = connection.protocol_version();
+        let is_too_late = self.is_too_late();
+        debug!(site = %connection.node(), requests = chunk.len(), "sending to the deciding site");
+
         async move {
-            let until_ms = if is_enforced { Some(connection.deadline(until).await) } else { None };
+            let until_ms = match is_enforced {
+                // Giving up must never pay, so it does not rely on an estimate of the site's clock.
+                true if is_too_late => Some(0),
+                true => Some(connection.deadline(until).await),
+                false => None,
+            };
             let ask = |within: Duration| {
                 // If a request is approved, but not settled by the deadline, the home reports that soon afterwards.
                 let left = until.saturating_duration_since(Instant::now()) + UNSETTLED_ANSWER_WITHIN;

@@ -65,7 +65,7 @@ impl Client {
         ask: impl Fn(NodeId) -> F,
         mut take: impl FnMut(NodeId, T) -> Result<MoreAnswers, ClientError>,
     ) -> BTreeMap<NodeId, ClientError> {
-        let mut end = until;
+        let mut end = self.within_order(until);
         let ask_at = |node, resume, mut delays: Delays| {
             let ask = &ask;
             async move {
@@ -90,6 +90,7 @@ impl Client {
                     waited_for.remove(&node);
                     if more == MoreAnswers::Optional {
                         end = end.min(Instant::now() + REMAINING_NODES_WITHIN);
+                        waited_for.retain(|other| !self.is_unresponsive(*other));
                     }
                     continue;
                 }
@@ -108,6 +109,8 @@ impl Client {
             missing.insert(node, error);
             asking.push(ask_at(node, resume, delays));
         }
+
+        missing.iter().for_each(|(node, error)| self.record_response(*node, Some(error)));
         missing
     }
 
@@ -136,12 +139,29 @@ impl Client {
         until: Instant,
         ask: CallBody,
     ) -> Result<ReplyBody, Missed> {
-        let until = self.directory.reach_shops(&[node], until).await;
+        let until = self.directory.reach_shops(&[node], self.within_order(until)).await;
         self.try_for(node, until, Instant::now() + self.options.try_within, ask).await
     }
 
     /// Asks `node` once, with the time limit `end` for this attempt.
     pub(in crate::client) async fn try_for(
+        &self,
+        node: NodeId,
+        until: Instant,
+        end: Instant,
+        ask: CallBody,
+    ) -> Result<ReplyBody, Missed> {
+        // A call without time for its answer would close a sound connection.
+        if self.is_out_of_time() {
+            return Err((ClientError::Late(Arc::new(NodeError::Silent { node })), Retry::Never));
+        }
+
+        let result = self.connect_and_ask(node, self.within_order(until), end, ask).await;
+        self.record_response(node, result.as_ref().err().map(|(error, _)| error));
+        result
+    }
+
+    async fn connect_and_ask(
         &self,
         node: NodeId,
         until: Instant,
@@ -184,7 +204,7 @@ impl Client {
         try_within: Duration,
         ask: impl Fn(Duration) -> CallBody,
     ) -> Result<(NodeId, ReplyBody), ClientError> {
-        let until = moment_after(Instant::now(), deadline);
+        let until = self.within_order(moment_after(Instant::now(), deadline));
         let mut delays = self.delays();
         let mut wanted = node;
         let mut previous = None;

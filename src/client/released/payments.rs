@@ -46,7 +46,8 @@ impl Client {
         wait: Wait,
         deadline: Duration,
     ) -> Vec<Result<Receipt, ClientError>> {
-        self.send_legs(&legs_of(payments), Delivery::new(wait, deadline)).await
+        let delivery = Delivery::new(wait, deadline);
+        self.for_order(delivery.until).send_legs(&legs_of(payments), delivery).await
     }
 
     /// Sends a group to the site that it names, also if it has a reference.
@@ -62,7 +63,8 @@ impl Client {
             let why = "payments that are made together must come from accounts with the same home".to_owned();
             return Err(ClientError::of(NodeError::Garbled { node: other.home(), why }.into()));
         }
-        Ok(self.deliver(&legs, Delivery { together: true, ..Delivery::new(wait, deadline) }).await)
+        let delivery = Delivery { together: true, ..Delivery::new(wait, deadline) };
+        Ok(self.for_order(delivery.until).deliver(&legs, delivery).await)
     }
 
     /// Sends one leg up to a price.
@@ -133,7 +135,7 @@ impl Client {
 
 impl Client {
     async fn send_leg(&self, leg: &CheckedLeg, delivery: Delivery) -> Result<Receipt, ClientError> {
-        let result = self.send_legs(std::slice::from_ref(leg), delivery).await.pop();
+        let result = self.for_order(delivery.until).send_legs(std::slice::from_ref(leg), delivery).await.pop();
         result.unwrap_or_else(|| Ok(interrupted(leg.id())))
     }
 }

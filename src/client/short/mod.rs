@@ -141,21 +141,14 @@ impl Client {
     }
 
     /// Returns false if all these legs have their long forms.
-    pub(crate) fn may_expand(&self, legs: &[OneLeg]) -> bool {
+    pub(super) fn may_expand(&self, legs: &[OneLeg]) -> bool {
         let is_incomplete = |leg: &OneLeg| leg.from.iter().chain(leg.to.iter()).any(|account| account.lacks_home());
         self.may_be_till() || legs.iter().any(is_incomplete)
     }
 
-    /// Gives a leg its long form, or else a fault that its check reports. Call it once for a leg.
-    pub(crate) async fn expand(&self, leg: &mut OneLeg, within: Duration) {
-        let legs = std::slice::from_mut(leg);
-        if self.may_expand(legs) {
-            self.expand_batch(legs, &[], within).await;
-        }
-    }
-
-    /// Like [`Client::expand`], for the legs of a batch with these keys. Returns false if a key was used for other legs.
-    pub(crate) fn expand_batch<'a>(
+    /// Gives each leg its long form, or else a fault that its check reports. Call it once for a leg. Returns false if one
+    /// of the `keys` of a batch was used for other legs.
+    pub(super) fn expand<'a>(
         &'a self,
         legs: &'a mut [OneLeg],
         keys: &'a [String],

@@ -192,8 +192,7 @@ impl TableOpener {
         order: &Order<AccountChange>,
         wait: Wait,
     ) -> Result<Receipt, CommandFailure> {
-        let send = |id, left| self.client.try_change(order, id, wait, left);
-        let (id, receipt) = self.send(card, order.action(), send).await?;
+        let (id, receipt) = self.send_change(card, order.clone().waiting(wait)).await?;
         check_approved(id, card.account, &receipt, wait).map(|()| receipt)
     }
 }

@@ -5,6 +5,7 @@
 //!
 //! Earlier releases allowed no colon in a name, and made another account of such a row: its *former* account.
 
+use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -27,8 +28,7 @@ use crate::cli::commands::run::{DoubtfulPayment, opened, progress, shown};
 use crate::cli::genesis::report_reading;
 use crate::cli::moment::OtherZone;
 use crate::cli::{CommandFailure, Finished, remark};
-use crate::client::payments::Payment;
-use crate::client::{Client, ClientError, Delivery, Details, Order, Outcome, Receipt, Refusal};
+use crate::client::{AccountChange, Client, Details, OneLeg, Order, OrderError, Outcome, Receipt, Refusal, Sent};
 use crate::input::genesis_table::{GenesisTable, former_account};
 use crate::input::table::{DateOrder, TableOptions};
 use crate::ledger::{Action, Wait};
@@ -212,8 +212,7 @@ impl TableOpener {
         let end = self.schedules.get(&account).and_then(|schedule| schedule.end);
         let order = end.into_iter().fold(Order::open(account), Order::expires);
         // Only a settled account can receive money.
-        let send = |id, left| self.client.try_change(&order, id, Wait::Settled, left);
-        let (id, receipt) = self.send(card, Action::Open { account }, send).await?;
+        let (id, receipt) = self.send_change(card, order.settled()).await?;
         match receipt.refusal() {
             Some(Refusal::AccountExists { .. }) => Ok(Done::Before),
             _ => check_approved(id, account, &receipt, Wait::Settled).map(|()| Done::Now),
@@ -256,9 +255,15 @@ impl TableOpener {
             return Ok(None);
         }
         let details = Details { reference: Some(reference.into()), note: card.note.clone(), ..Details::default() };
-        let send = |id, left| {
-            let payment = Payment::new(id, from, to, amount).with(details.clone());
-            async move { self.client.send_legs(&[payment.into()], Delivery::new(self.wait, left)).await.swap_remove(0) }
+        let order = Order::of(OneLeg { details, ..OneLeg::new(from.into(), to.into(), amount) })
+            .waiting(self.wait)
+            .within(self.within);
+        let send = async |id| {
+            let mut prepared = order.prepare(&self.client).await;
+            prepared.first_id = Some(id);
+            // A later run searches for the load at the card's home, so the defaults of a till do not apply.
+            prepared.leg = Cow::Borrowed(&order.legs);
+            Ok(prepared.send(&|_, _| {}).await?.1)
         };
         let (id, receipt) = self.send(card, Action::Transfer { from, to, amount }, send).await?;
         let with_payer = |failure: CommandFailure| CommandFailure {
@@ -305,12 +310,26 @@ impl TableOpener {
         Err(CommandFailure { code: "not_sent", status: 3, message })
     }
 
+    pub(super) async fn send_change(
+        &self,
+        card: &Card<'_>,
+        order: Order<AccountChange>,
+    ) -> Result<(TransferId, Receipt), CommandFailure> {
+        let order = order.within(self.within);
+        let send = async |id| {
+            let mut prepared = order.prepare(&self.client).await?;
+            prepared.first_id = Some(id);
+            Ok(prepared.send(&drop).await)
+        };
+        self.send(card, order.action(), send).await
+    }
+
     /// Sends a request with a new id, unless its home has failed to answer another one.
-    pub(super) async fn send<F: Future<Output = Result<Receipt, ClientError>>>(
+    async fn send(
         &self,
         card: &Card<'_>,
         action: Action,
-        send: impl Fn(TransferId, Duration) -> F,
+        send: impl AsyncFnOnce(TransferId) -> Result<Sent, OrderError>,
     ) -> Result<(TransferId, Receipt), CommandFailure> {
         let home = action.account().home();
         if self.silent_homes.borrow().contains(&home) {
@@ -318,9 +337,7 @@ impl TableOpener {
             return Err(CommandFailure { code: "not_sent", status: 3, message });
         }
         let id = self.client.new_id_with(home, |random| card.spelling.id_bits(random));
-        let is_id_given = false;
-        let until = crate::client::moment_after(tokio::time::Instant::now(), self.within);
-        let (id, result) = self.client.with_valid_id((id, is_id_given), action, until, send, drop).await;
+        let (id, result) = send(id).await?;
         let result = result.map(|receipt| (id, receipt)).map_err(CommandFailure::from);
         // An opening that is not settled in time counts as no answer, and so does status 3: no node could answer.
         let is_silent = match &result {

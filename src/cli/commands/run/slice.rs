@@ -134,7 +134,7 @@ impl Homes {
     async fn send(&self, slice: &Slice, undecided: &[usize], has_new_ids: bool) -> Vec<Result<Receipt, ClientError>> {
         let legs: Vec<_> = undecided.iter().map(|index| slice.lines[*index].leg(slice.transfer(*index).0)).collect();
         let delivery = Delivery::new(Wait::Local, self.within).without_deadline(has_new_ids);
-        let mut results = self.client.send_legs(&legs, delivery).await;
+        let mut results = self.client.prepare_rows(&legs, delivery).send().await;
         for ((index, leg), result) in undecided.iter().zip(&legs).zip(&mut results) {
             if has_expired(result) && matches!(self.forgotten.next(&slice.lines[*index]), Ok(Next::Paid(..))) {
                 *result = self.client.find_made(leg, self.within).await;

@@ -41,7 +41,8 @@ pub(super) async fn all(
     }
     // The check ignores ids, so 0 serves as a placeholder.
     let legs: Vec<_> = lines.iter().map(|line| line.leg(0.into())).collect();
-    client.check_group(&legs, within).await.map_err(|error| match error {
+    let rows = client.prepare_rows(&legs, Delivery::new(Wait::Local, within));
+    rows.check_together().await.map_err(|error| match error {
         OrderError::Homes(first, other) => CommandFailure::usage(format!(
             "--together requires payers with the same home site, but {first} and {other} differ. Nothing was sent."
         )),
@@ -107,7 +108,7 @@ impl<'a> LineGroup<'a> {
             let legs: Vec<_> = lines.iter().zip(&self.ids).map(|(line, id)| line.leg(*id)).collect();
             let mut delivery = Delivery::new(Wait::Local, *within).together(true);
             delivery.has_new_ids = has_new_ids;
-            let replies = client.send_legs(&legs, delivery).await;
+            let replies = client.prepare_rows(&legs, delivery).send().await;
             // The usual case: no id has expired, so the replies are the results.
             if !replies.iter().any(has_expired) {
                 if replies.iter().any(|reply| matches!(reply, Err(ClientError::Conflict(_)))) {

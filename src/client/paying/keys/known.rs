@@ -18,7 +18,7 @@ impl Client {
     /// [`OrderError::NotAllHeard`] if none does, and the site that a leg names is silent.
     pub(crate) fn knows_any(&self, mut legs: Vec<OneLeg>, within: Duration) -> BoxFuture<'_, Result<bool, OrderError>> {
         Box::pin(async move {
-            self.expand_batch(&mut legs, &[], within).await;
+            self.expand(&mut legs, &[], within).await;
             let mut questions = Vec::new();
             for leg in legs.iter().filter(|leg| leg.can_record_key()) {
                 for part in leg.possible_parts().collect::<BTreeSet<_>>() {

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use tracing::debug;
+
 use super::{ClientOrder, NOT_READY, RequestQueue, RequestState, unknown};
 use crate::client::Refusal;
 use crate::client::connections::calls::{BatchResult, HomeAnswer};
@@ -54,6 +56,9 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         if to_retry.is_empty() {
             self.delays = None;
         } else {
+            let cause = self.last_error.as_ref().map(tracing::field::display);
+            debug!(site = %self.home, requests = to_retry.len(), cause, "retrying");
+
             if !must_split {
                 self.pause();
             }

@@ -122,17 +122,20 @@ impl RowSender {
         let id = row.approval.id;
         let account = row.approval.from();
         let reference = row.approval.details.reference.as_deref();
+        let set = |state| AccountRequest {
+            opens: false,
+            state: Some(state),
+            ..AccountRequest::opening(id, account, reference)
+        };
+
         let answer = match row.approval.kind {
             ApprovalKind::Open | ApprovalKind::Expire | ApprovalKind::Refill | ApprovalKind::StopRefill => {
                 self.change_account(row).await
             }
-            ApprovalKind::Set(state) => {
-                client.set_state_of(id, reference, (account, Some(account)), state, Wait::Local, within).await
-            }
+            ApprovalKind::Set(state) => client.repeat_change(set(state), self.delivery()).await,
             ApprovalKind::Replace => {
-                let old = (account, Some(account));
-                let new = row.approval.to();
-                client.replace_account(id, reference, old, new, Wait::Settled, within).await
+                let request = AccountRequest { successor: Some(row.approval.to()), ..set(AccountState::Frozen) };
+                client.repeat_change(request, Delivery::new(Wait::Settled, within)).await
             }
             ApprovalKind::Supply => {
                 let supplied = client.supply(account, row.approval.amount(), within).await;
@@ -161,7 +164,7 @@ impl RowSender {
         let send = async |schedule: Option<&Schedule>| {
             let request = AccountRequest::opening(lost.id, lost.from(), lost.details.reference.as_deref());
             let request = AccountRequest { opens: lost.kind == ApprovalKind::Open, schedule, ..request };
-            self.client.send_account_request(request, Wait::Local, self.within).await
+            self.client.repeat_change(request, self.delivery()).await
         };
         let schedule = lost.details.schedule.as_deref();
         match (send(schedule).await, schedule) {
@@ -180,18 +183,18 @@ impl RowSender {
         let legs: Vec<_> = payments.iter().cloned().map(leg_of).collect();
         let together = payments.len() > 1;
         let named: Vec<_> = legs.iter().cloned().map(CheckedLeg::with_reference_kind).collect();
-        let answers = self.client.deliver(&named, self.delivery().together(together)).await;
+        let answers = self.client.prepare_rows(&named, self.delivery().together(together)).send().await;
         match answers.first() {
             // Below format level 6, the reference of a hold is only a text (K2).
             Some(Err(error)) if error.code() == "version" && named != legs => {
-                self.client.deliver(&legs, self.delivery().together(together)).await
+                self.client.prepare_rows(&legs, self.delivery().together(together)).send().await
             }
             _ => answers,
         }
     }
 
     async fn balance(&self, row: &ReplayRow, price: Price) -> Answer {
-        self.client.deliver(&[row.balancing(price)], self.delivery()).await.swap_remove(0)
+        self.client.prepare_rows(&[row.balancing(price)], self.delivery()).send().await.swap_remove(0)
     }
 
     fn delivery(&self) -> Delivery {

@@ -1,0 +1,64 @@
+//! Gives up on an order whose result is unknown.
+//!
+//! The order is sent once more, with a deadline that has passed. A site recognizes a retry before it judges the
+//! deadline, so it returns the earlier approval or refuses, and never pays.
+
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+
+use super::cancelling::LOOKUP_WITHIN;
+use super::checked_leg::CheckedLeg;
+use super::delivery::Delivery;
+use super::sending::LegResult;
+use crate::client::{Client, Outcome, Receipt, Unknown, Why};
+use crate::wire::client::ReferOptions;
+
+impl Client {
+    /// Ends the earlier attempts of these legs, and returns their results.
+    pub(super) fn give_up<'a>(&'a self, legs: &'a [CheckedLeg], delivery: Delivery) -> BoxFuture<'a, Vec<LegResult>> {
+        Box::pin(async move {
+            let too_late = Delivery { until: Instant::now(), ..delivery };
+            let mut results = self.dispatch(legs, too_late).await;
+
+            // A refused id stays refused although another id has paid its reference since. Only a new id finds that out.
+            let has_both = |leg: &CheckedLeg| leg.is_id_given && leg.payment.details.reference.is_some();
+            let is_group_in_doubt = delivery.together && legs.iter().any(has_both);
+            let is_in_doubt = |at: &usize| is_refusal(&results[*at]) && (is_group_in_doubt || has_both(&legs[*at]));
+            let in_doubt: Vec<_> = (0..legs.len()).filter(is_in_doubt).collect();
+            let renewed: Vec<_> =
+                in_doubt.iter().map(|&at| legs[at].with_id(self.new_id_for(legs[at].payment.from))).collect();
+            for (at, mut result) in in_doubt.into_iter().zip(self.dispatch(&renewed, too_late).await) {
+                if let Ok(Receipt { outcome: Outcome::Unknown(unknown), .. }) = &mut result {
+                    unknown.id = legs[at].id();
+                }
+                if !is_refusal(&result) {
+                    results[at] = result;
+                }
+            }
+
+            for (leg, result) in legs.iter().zip(&mut results) {
+                if leg.is_order_at_site() && is_refusal(result) && self.may_be_paid_elsewhere(leg).await {
+                    let why = Why::Deadline { within: LOOKUP_WITHIN, last: None };
+                    *result = Ok(Outcome::Unknown(Unknown { id: leg.id(), why }).into());
+                }
+            }
+            results
+        })
+    }
+
+    /// Returns true if the home or a stand-in may have a payment of this leg that the refusing site lacks (S10).
+    async fn may_be_paid_elsewhere(&self, leg: &CheckedLeg) -> bool {
+        let reference = leg.payment.details.reference.as_deref().unwrap_or_default();
+        let options = ReferOptions::of_payers(leg.payers());
+        let Ok(findings) = self.search_reference(None, reference, &options, LOOKUP_WITHIN).await else { return true };
+
+        let named = leg.payers().flat_map(|payer| [payer.home(), payer.whole().home()]);
+        let mut deciders = named.chain(self.directory.central_nodes());
+        findings.found.iter().any(|paid| options.payers.contains(&paid.from.whole()))
+            || deciders.any(|site| findings.not_heard.contains_key(&site))
+    }
+}
+
+fn is_refusal(result: &LegResult) -> bool {
+    matches!(result, Ok(Receipt { outcome: Outcome::Refused(_), .. }))
+}
