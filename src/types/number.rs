@@ -89,8 +89,8 @@ pub(crate) fn number_in(amount: &str) -> &str {
 pub(crate) fn normalize(text: &str) -> Cow<'_, str> {
     let text = with_usual_signs(text);
     let before = text.find(|c: char| c.is_ascii_digit()).and_then(|at| text[..at].strip_suffix(['.', ',']));
-    // The point of `Rs.500` ends an abbreviation.
-    match before.filter(|before| !before.ends_with(char::is_alphabetic)) {
+    // The point of `Rs.500` or `S/.500` ends an abbreviation.
+    match before.filter(|before| !before.ends_with(|c: char| c.is_alphabetic() || c == '/')) {
         Some(before) => format!("{before}0{}", &text[before.len()..]).into(),
         None => text,
     }

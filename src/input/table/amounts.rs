@@ -72,7 +72,8 @@ impl Amounts {
         let text = cell.text.strip_prefix('\'').unwrap_or(&cell.text);
         let CellType::Number(number) = &cell.kind else { return Ok(self.read_text(line, unit, text)?) };
         let in_cents = self.denomination().is_some_and(|denomination| denomination.is_cents);
-        let counts_units = number.counts_units(unit, in_cents).map_err(CellAmountError::Format)?;
+        let counts_units =
+            number.counts_units(unit, in_cents, self.given.is_some()).map_err(CellAmountError::Format)?;
         let has_decimals = text.contains('.');
         if in_cents || !counts_units && !has_decimals {
             return Ok(self.read_cell(line, unit, text)?);

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::types::currency::is_currency;
+use crate::types::currency::{decimals_of, is_any_sign, is_currency};
 use crate::types::text::brief;
 use crate::types::{Unit, UnitTable};
 
@@ -107,16 +107,29 @@ pub(super) fn is_cents(word: &str) -> bool {
     CENTS.iter().any(|cents| cents.eq_ignore_ascii_case(word))
 }
 
-/// Returns true for a unit of the bank, and for any currency.
+/// Returns true if a label beside an amount in `unit` has a known meaning, which no flag can override.
+pub(super) fn is_known_label(unit: Unit, label: &str) -> bool {
+    let is_symbol = |c: char| matches!(c, '$' | '¢'..='¥' | '\u{20a0}'..='\u{20cf}' | '%' | '٪' | '‰');
+    let word = label.trim_matches(['(', ')', '[', ']', '-', ':']);
+    // Beside points, P is no pula.
+    let is_initial = word.len() == 1 && decimals_of(unit.name()).is_none();
+    word.contains(is_symbol) || is_cents(word) || is_unit_name(word) || is_any_sign(word) && !is_initial
+}
+
+/// Returns true if a word of a title stands for a unit of the bank, or for any currency.
 fn is_unit(word: &str) -> bool {
-    let is_spelled_currency = sign_of(word).is_some();
-    // `is_currency` takes any three capitals, such as NET or VAT. A unit parses only from the code of a real currency.
+    // `is_currency` takes any three capitals, such as NET or VAT.
     let has_form_of_code = word.len() == 3 && word.bytes().all(|byte| byte.is_ascii_uppercase());
-    let is_sign = is_currency(word) && !has_form_of_code;
-    let is_known_code = word.to_ascii_uppercase().parse::<Unit>().is_ok();
+    // In `Amount (K)`, the letter may mean thousands.
+    let is_own_sign = || word.len() > 1 && is_any_sign(word) && is_sign_of(Unit::spoken(), word);
+    is_currency(word) && !has_form_of_code || is_unit_name(word) || is_own_sign()
+}
+
+/// Returns true for the name of a unit of the bank, and for the name or the code of a currency.
+fn is_unit_name(word: &str) -> bool {
     // The command has read the bank's units before it reads a file.
     let is_unit_of_bank = UnitTable::spoken(|units| units.iter().any(|unit| unit.name().eq_ignore_ascii_case(word)));
-    is_spelled_currency || is_sign || is_known_code || is_unit_of_bank
+    is_unit_of_bank || sign_of(word).is_some() || decimals_of(&word.to_ascii_uppercase()).is_some()
 }
 
 #[cfg(test)]

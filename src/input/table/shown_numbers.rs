@@ -1,7 +1,7 @@
 //! Compares the value of a number cell with the text that its format shows.
 
-use super::denomination::{is_cents, is_name_of};
-use super::workbook::Position;
+use super::denomination::{is_cents, is_known_label, is_name_of};
+use super::workbook::{LOCAL_CURRENCY, Position};
 use crate::types::Unit;
 use crate::types::number::{DecimalMark, normalize, number_in, split_decimals};
 use crate::types::text::brief;
@@ -50,22 +50,35 @@ impl ShownNumber {
         Ok(number)
     }
 
-    /// Returns true if the format shows that the number counts whole units, by decimals or by a currency.
+    /// Returns true if the format shows that the number counts whole units, by decimals or by a currency. Unknown
+    /// labels are accepted if the unit `is_confirmed` by `--amounts-in`.
     ///
     /// # Errors
     /// The format contradicts the unit of the account, or a title or flag which says that the column is `in_cents`.
-    pub(super) fn counts_units(&self, unit: Unit, in_cents: bool) -> Result<bool, String> {
-        let fits = |label: &String| if in_cents { is_cents(label) } else { is_name_of(unit, label) };
+    pub(super) fn counts_units(&self, unit: Unit, in_cents: bool, is_confirmed: bool) -> Result<bool, String> {
         let counts_parts = in_cents || unit.is_none();
-        if self.labels.iter().all(fits) && !(self.has_decimals && counts_parts) {
+        let fits = |label: &str| match in_cents {
+            true => is_cents(label),
+            false => is_name_of(unit, label) || label == LOCAL_CURRENCY && !unit.is_none(),
+        };
+        let others: Vec<_> = self.labels.iter().filter(|label| !fits(label)).collect();
+        let contradicts = self.has_decimals && counts_parts || others.iter().any(|label| is_known_label(unit, label));
+        if !contradicts && (is_confirmed || others.is_empty()) {
             return Ok(!counts_parts && (self.has_decimals || !self.labels.is_empty()));
         }
+
+        let advice = match contradicts {
+            true => "correct its amount or its format".to_owned(),
+            false => {
+                format!("if that is the same, pass --amounts-in {}", if counts_parts { "cents" } else { unit.name() })
+            }
+        };
         let reason = match (in_cents, unit.is_none()) {
             (true, _) => "the column counts cents".to_owned(),
             (false, true) => "the bank has no unit, and counts whole numbers".to_owned(),
             (false, false) => format!("this account counts in {}", unit.name()),
         };
-        Err(format!("the cell {} shows {:?}, but {reason}; correct its amount or its format", self.at, self.text))
+        Err(format!("the cell {} shows {:?}, but {reason}; {advice}", self.at, self.text))
     }
 }
 

@@ -27,6 +27,7 @@ use calamine::{SheetType, SheetVisible};
 use self::file_format::{FileFormat, SNIFFED_BYTES};
 pub(super) use self::sheet::{Position, Runs, Sheet, column_name};
 use self::size::{BYTES_MAX, too_large};
+pub(super) use self::styles::LOCAL_CURRENCY;
 pub(super) use self::values::{CellValue, SheetCell, check_readable};
 use super::TableOptions;
 use super::columns::listed;

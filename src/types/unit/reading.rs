@@ -6,7 +6,7 @@
 
 use super::{DECIMALS_MAX, NAME_MAX, Unit};
 use crate::types::amount::{Amount, AmountError};
-use crate::types::currency::{decimals_of, has_sign, is_currency, usual_mark};
+use crate::types::currency::{decimals_of, has_sign, is_any_sign, is_currency, usual_mark};
 use crate::types::number::{DecimalMark, normalize, number_in, parts_in, split_decimals};
 
 /// Why a text is not an amount in a unit.
@@ -140,7 +140,8 @@ impl Unit {
     pub(crate) fn may_read(text: &str) -> bool {
         let text = normalize(text);
         let is_name = |name: &str| {
-            is_currency(name) || name.len() <= NAME_MAX && name.bytes().all(|byte| byte.is_ascii_alphabetic())
+            let is_word = name.len() <= NAME_MAX && name.bytes().all(|byte| byte.is_ascii_alphabetic());
+            is_word || is_currency(name) || is_any_sign(name)
         };
         // Of a sign and a name, only one is a word: `Flat 3 left` is no amount.
         let has_one_word = names_around(&text).filter(|name| !is_currency(name)).count() <= 1;
@@ -237,7 +238,12 @@ impl Unit {
         if is_letter(text.split(|c: char| c.is_ascii_digit()).next().unwrap_or_default().trim()) {
             return None;
         }
-        let is_own = |name: &str| name.eq_ignore_ascii_case(self.name()) || has_sign(self.name(), name);
+
+        // `25k` and `2M` may mean thousands and millions, even where that letter is the sign of the currency.
+        let may_be_scaled =
+            text.strip_suffix(['k', 'K', 'm', 'M']).is_some_and(|rest| rest.ends_with(|c: char| c.is_ascii_digit()));
+        let is_own =
+            |name: &str| name.eq_ignore_ascii_case(self.name()) || !may_be_scaled && has_sign(self.name(), name);
         names_around(text).all(is_own).then(|| (number_in(text), names_around(text).next().is_some()))
     }
 }

@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use super::number_format::NumberFormat;
 use super::values::Look;
 
+/// The sign in the built-in currency formats, which show the currency of the computer that opens the file.
+pub(crate) const LOCAL_CURRENCY: &str = "¤";
+
 /// The ids of the built-in formats end here.
 const BUILT_IN_END: u32 = 59;
 
@@ -54,8 +57,8 @@ fn built_in(id: u32) -> &'static str {
         2 => "0.00",
         3 | 37 | 38 | 41 => "#,##0",
         4 | 39 | 40 | 43 => "#,##0.00",
-        5 | 6 | 42 => "$#,##0",
-        7 | 8 | 44 => "$#,##0.00",
+        5 | 6 | 42 => "¤#,##0",
+        7 | 8 | 44 => "¤#,##0.00",
         9 => "0%",
         10 => "0.00%",
         11 | 48 => "0.00E+00",
