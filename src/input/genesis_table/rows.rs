@@ -84,7 +84,9 @@ pub(super) fn row<'a>(
         (Some(account), balance) if balance.is_some() == has_balances => {
             let [home, currency, note] =
                 [GenesisColumnKind::Home, GenesisColumnKind::Currency, GenesisColumnKind::Note].map(cell);
-            let first = cells.first().filter(|_| header.position(GenesisColumnKind::Account) != Some(0)).cloned();
+            let first = if header.index_of(&cells).is_some() { header.margin() } else { 0 };
+            let first =
+                cells.get(first).filter(|_| header.position(GenesisColumnKind::Account) != Some(first)).cloned();
             Ok(Some(AccountCells { account, home, balance, currency, note, first, cells, separator }))
         }
         (None, _) => Err("the account is missing; write its name, or delete the row if it has a sum".to_owned()),

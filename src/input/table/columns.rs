@@ -265,7 +265,7 @@ fn key(title: &str) -> String {
 }
 
 /// Returns true if a flag that names `given` means the column with this title. It may leave out the unit.
-fn is_title(given: &str, title: &str) -> bool {
+pub(super) fn is_title(given: &str, title: &str) -> bool {
     let name = key(given);
     given.trim() == title || !name.is_empty() && (name == key(title) || name == key(Denomination::split(title).0))
 }

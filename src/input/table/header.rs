@@ -16,6 +16,12 @@ use crate::types::currency::is_currency;
 /// Number of lines below a possible title in which a header is searched.
 const TITLE_LINES_MAX: usize = 5;
 
+/// The title that pandas gives to its index column when it reads its own file again.
+const INDEX_TITLE: &str = "Unnamed: 0";
+
+/// Maximum number of digits in an index column. A longer number may be that of a card.
+const INDEX_DIGITS_MAX: usize = 7;
+
 /// The header of a table, with its columns in their order.
 #[derive(Debug)]
 pub(crate) struct Header<K: 'static> {
@@ -60,12 +66,17 @@ impl<K: Copy + PartialEq> Header<K> {
         is_text: bool,
     ) -> Option<Result<Self, String>> {
         let separator = Separator::of(&row.replace('#', ""));
-        let titles: Vec<String> =
+        let mut titles: Vec<String> =
             cells(row, separator, |_| is_text).ok()?.into_iter().map(|cell| cell.text.into_owned()).collect();
+        if !layout.allows_others && !options.names_column(INDEX_TITLE) {
+            titles.iter_mut().filter(|title| *title == INDEX_TITLE).for_each(String::clear);
+        }
+
         // Between blanks, unknown words are a title of the sheet, or parts of other names.
         let allows_others = layout.allows_others && separator != Separator::Blanks;
         let matches = Matches::of(&titles, layout, options)?;
-        let rivals = matches.rivals_of_amount();
+        let mut rivals = matches.rivals_of_amount();
+        rivals.retain(|at| titles[*at] != INDEX_TITLE);
         let columns = matches.assign(allows_others);
         Some(columns.map(|columns| {
             let mut header = Self { separator, titles, columns, denomination: None, rivals };
@@ -199,13 +210,25 @@ impl<K: Copy + PartialEq> Header<K> {
         let is_read = |at: &usize| self.column(*at).is_some_and(|column| column.number != ColumnCount::Ignored);
         (0..cells.len()).filter(is_read).try_for_each(|at| check_readable(&cells[at]))?;
         self.check_amount(&cells, self.separator_of(row))?;
-        match (0..cells.len()).find(|at| !cells[*at].text.is_empty() && !self.has_title(*at)) {
+
+        let has_column = |at: usize| self.has_title(at) || at < self.margin() && index_in(&cells[at]).is_some();
+        match (0..cells.len()).find(|at| !cells[*at].text.is_empty() && !has_column(*at)) {
             None => Ok(cells),
             Some(at) => {
                 let text: String = cells[at].text.chars().take(40).collect();
                 Err(format!("the header names no column for cell {}, {text:?}", at + 1))
             }
         }
+    }
+
+    /// Returns the number of columns before the first title. They are empty, or number the rows as pandas does.
+    pub(crate) fn margin(&self) -> usize {
+        self.titles.iter().take_while(|title| title.is_empty()).count()
+    }
+
+    /// Returns the number of a row in the index column.
+    pub(crate) fn index_of(&self, cells: &[Cell<'_>]) -> Option<u32> {
+        index_in(cells.get(self.margin().checked_sub(1)?)?)
     }
 
     /// Returns an error if the amount may have been split into two cells, as 4,50 is between commas.
@@ -267,6 +290,11 @@ impl<K: Copy + PartialEq> Header<K> {
     pub(crate) fn position(&self, kind: K) -> Option<usize> {
         self.columns.iter().position(|column| column.is_some_and(|column| column.kind == kind))
     }
+}
+
+fn index_in(cell: &Cell<'_>) -> Option<u32> {
+    let is_padded = cell.text.len() > 1 && cell.text.starts_with('0');
+    cell.text.parse().ok().filter(|_| !is_padded && cell.text.len() <= INDEX_DIGITS_MAX)
 }
 
 /// Returns advice for the first row of a table that cannot be read, if the row may be a header in another

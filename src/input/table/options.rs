@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use clap::Args;
 
+use super::columns::is_title;
 use super::workbook::Sheet;
 use super::{Denomination, ProvenMark};
 use crate::types::NodeId;
@@ -75,6 +76,11 @@ impl TableOptions {
     /// Returns true if a flag is about the columns.
     pub(crate) fn names_columns(&self) -> bool {
         !self.chosen.is_empty() || !self.ignored.is_empty()
+    }
+
+    /// Returns true if a flag is about the column with this title.
+    pub(super) fn names_column(&self, title: &str) -> bool {
+        self.chosen.iter().map(|choice| &choice.title).chain(&self.ignored).any(|given| is_title(given, title))
     }
 
     /// Fails if the flags name columns. For a file that has turned out to have no header.

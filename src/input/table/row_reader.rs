@@ -45,9 +45,9 @@ impl<R: Read> RowReader<R> {
         Ok(Some(RowText { line: line.number(), text: line.notes().into_owned(), undecoded: line.text().err() }))
     }
 
-    /// Makes the reader return these lines again.
-    pub(super) fn put_back(&mut self, lines: impl Iterator<Item = Result<RowText, TextError>>) {
-        self.ahead.extend(lines);
+    /// Makes the reader return these lines next.
+    pub(super) fn put_back(&mut self, lines: impl DoubleEndedIterator<Item = Result<RowText, TextError>>) {
+        lines.rev().for_each(|line| self.ahead.push_front(line));
     }
 
     /// Returns the next line. Below a header, also the lines after it that continue a quoted text.

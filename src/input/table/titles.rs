@@ -19,6 +19,9 @@ use crate::types::text_file::TextError;
 /// Number of rows that may be data, after which the search for a header ends.
 const DATA_ROWS_MAX: usize = 5;
 
+/// Maximum number of line breaks in the cells of a header.
+const HEADER_BREAKS_MAX: usize = 30;
+
 /// The memory for the rows above a header, in bytes.
 const SEARCHED_BYTES_MAX: usize = 2 << 20;
 
@@ -73,10 +76,11 @@ impl<K: ColumnKind> Beginning<'_, K> {
     fn read(&mut self, reader: &mut RowReader<impl Read>) -> Result<(), TextError> {
         let mut bytes = 0;
         let mut data_rows = 0;
-        while let Some(row) = reader.next_line()? {
+        while let Some(mut row) = reader.next_line()? {
             if self.header.is_none() && is_empty(&row.text) {
                 continue;
             }
+            self.complete_header(&mut row, reader);
             let is_over = match self.header_in(&row) {
                 Some(header) => {
                     let has_all_columns =
@@ -98,6 +102,34 @@ impl<K: ColumnKind> Beginning<'_, K> {
             }
         }
         Ok(())
+    }
+
+    /// Appends the next lines to a row if it begins a header whose quoted cells have line breaks.
+    fn complete_header(&self, row: &mut RowText, reader: &mut RowReader<impl Read>) {
+        let has_open_quote = |text: &str| text.matches('"').count() % 2 == 1;
+        if !has_open_quote(&row.text) || Header::read(&row.text, self.layout, self.options).is_some() {
+            return;
+        }
+
+        let mut joined = row.text.clone();
+        let mut below = Vec::new();
+        while has_open_quote(&joined)
+            && below.len() < HEADER_BREAKS_MAX
+            && let Some(next) = reader.next_line().transpose()
+        {
+            below.push(next);
+            // A quote that was not closed must not swallow any data.
+            match below.last() {
+                Some(Ok(next)) if !self.may_be_data(next) => joined.extend([" ", &next.text]),
+                _ => break,
+            }
+        }
+
+        if !has_open_quote(&joined) && Header::read(&joined, self.layout, self.options).is_some() {
+            row.text = joined;
+        } else {
+            reader.put_back(below.into_iter());
+        }
     }
 
     /// Reads a row as a header, unless the header so far is the better one.

@@ -13,6 +13,9 @@ use crate::input::table::{
 use crate::ledger::Details;
 use crate::types::{AccountList, Amount, ListError, Unit};
 
+/// A column without a title may have invoice numbers if all its numbers are at least this large.
+const INVOICE_NUMBER_MIN: u32 = 1_000;
+
 /// The facts about a file that its earlier rows have shown.
 #[derive(Debug)]
 pub(super) struct EarlierRows {
@@ -24,6 +27,8 @@ pub(super) struct EarlierRows {
     pub(super) sheet: SheetReader,
     pub(super) skipped: SkippedRows,
     totals: Totals,
+    /// The smallest number in the index column of a table without references, and its line.
+    smallest_index: Option<(u32, u64)>,
 }
 
 impl EarlierRows {
@@ -36,6 +41,7 @@ impl EarlierRows {
             sheet: SheetReader::new(&options),
             skipped: SkippedRows::default(),
             totals: Totals::new(&LAYOUT, &options),
+            smallest_index: None,
             options,
         }
     }
@@ -97,6 +103,13 @@ impl EarlierRows {
             && let Err(what) = self.options.check_without_header()
         {
             return Some((1, what));
+        }
+        if let Some((index, line)) = self.smallest_index.filter(|(index, _)| *index >= INVOICE_NUMBER_MIN) {
+            let what = format!(
+                "the header names no column for {index}, which may be the number of a row or of an invoice. Give that \
+                 column the title reference, or comment to leave it out"
+            );
+            return Some((line, what));
         }
         self.amounts.end().or_else(|| self.references.changed())
     }
@@ -206,6 +219,12 @@ impl EarlierRows {
         if cells.iter().all(|cell| cell.text.is_empty()) {
             return Ok(None);
         }
+        if let Some(index) = header.index_of(&cells)
+            && header.position(TransferColumnKind::Reference).is_none()
+        {
+            self.smallest_index = self.smallest_index.into_iter().chain([(index, line)]).min();
+        }
+
         let stored = if self.sheet.has_columns(line) { cells.clone() } else { Vec::new() };
         self.sheet.read_below(header, line, &mut cells).map_err(form)?;
         let empty = Cell::default();
