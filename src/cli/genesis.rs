@@ -17,6 +17,7 @@ use crate::types::{FurtherUnit, NodeId, Unit, UnitTable, UnitWord};
 const EXAMPLES: &str = "Examples:
   paxbank genesis customers.csv --nodes A,B,C --unit EUR:2 > genesis.toml      balances such as 12.50
   paxbank genesis customers.csv --nodes A,B,C --home A     accounts without a home are at A
+  paxbank genesis customers.csv --nodes A,B,C --expect-total 9500 --expect-rows 120      fails unless both match
   paxbank node --genesis genesis.toml --id A ...           at every node, with the same file";
 
 const NOTES: &str = "\

@@ -44,7 +44,7 @@ pub struct Renamed {
     name: String,
 }
 
-/// A row whose account release 0.8.0 read otherwise, because it ignored the formats and the merged cells of a workbook.
+/// A row whose account an earlier release read otherwise, because of the formats and the merged cells of a workbook.
 #[derive(Debug)]
 pub(crate) struct RespelledRow {
     pub(crate) line: u64,
@@ -75,6 +75,7 @@ pub(crate) struct ScheduleCells {
 pub struct GenesisTable {
     /// The accounts with their balances, in the order of the table.
     accounts: Vec<(AccountId, Amount)>,
+    pub(crate) line_by_account: BTreeMap<AccountId, u64>,
     renamed: BTreeMap<AccountId, Renamed>,
     /// The texts in the column note, which may be too long for a payment.
     pub(crate) notes: BTreeMap<AccountId, String>,

@@ -261,3 +261,18 @@ fn a_quoted_text_may_have_lines_with_numbers() {
         assert!(rows_at_a(&format!("name,balance,note|{rows}")).unwrap_err().starts_with("line 2: a quoted cell"));
     }
 }
+
+#[test]
+fn a_header_may_have_an_index_column_and_line_breaks() {
+    for table in [
+        ",card,amount|0,a-1,25|5,a-2,30",
+        "Unnamed: 0,card,amount|2,a-1,25|3,a-2,30",
+        "Report|\"Card|number\",\"Current|balance\"|a-1,25|a-2,30",
+        "5\" cards|card,balance,\"Sold|by\"|a-1,25,Anna|a-2,30,Ben",
+    ] {
+        assert_eq!(rows_at_a(table), Ok("a-1,25|a-2,30".to_owned()), "{table}");
+    }
+    for table in [",name,balance|600012345678,Anna,25", "card,balance,\"note|a-1,25,x|a-2,30,5\"|a-3,1,"] {
+        assert!(rows_at_a(table).is_err(), "{table}");
+    }
+}

@@ -9,7 +9,8 @@
 //! - [`Dates`] reads a column of dates, and [`DateColumns`] notices unknown columns that have dates.
 //! - [`as_text`] turns the sheet of a workbook into such rows, and [`SheetReader`] applies the formats of its cells.
 //! - [`RowReader::skip_titles`] and [`Totals`] skip the rows that are not data, which [`SkippedRows`] lists.
-//! - [`Identifiers`] notices values that a spreadsheet has changed.
+//!   [`Totals`] also checks that the totals of the file and of the flags cover all other rows.
+//! - [`Identifiers`] notices values that a spreadsheet has changed, and [`number_spelled_by`] compares spellings.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -21,6 +22,7 @@ use crate::types::{NodeId, Unit};
 mod amounts;
 mod column_uses;
 mod columns;
+mod control;
 mod date_columns;
 mod dates;
 mod denomination;
@@ -36,6 +38,7 @@ mod sheet_reader;
 mod shown_dates;
 mod shown_numbers;
 mod skipped;
+mod spellings;
 mod sum_labels;
 mod titles;
 mod totals;
@@ -58,6 +61,7 @@ pub(crate) use row_reader::{RowReader, RowText};
 pub(crate) use sheet_reader::SheetReader;
 use shown_numbers::ShownNumber;
 pub(crate) use skipped::SkippedRows;
+pub(crate) use spellings::{number_spelled_by, usual_spellings};
 pub(crate) use sum_labels::SumLabel;
 pub(crate) use totals::{Totals, TotalsCandidate};
 pub(crate) use workbook::as_text;
@@ -91,12 +95,19 @@ pub(crate) enum CellType {
     TypedText,
     /// A number in a column of amounts. The text of the cell is its value, with a point before the decimals.
     Number(Box<ShownNumber>),
+    /// An identifier that has lost the grouping or the zero decimals of its format. Holds the text with them.
+    Ungrouped(Box<str>),
 }
 
 impl<'a> Cell<'a> {
     /// Returns a text that had no quotes around it.
     pub(crate) fn plain(text: &'a str) -> Self {
         Self { text: text.into(), ..Self::default() }
+    }
+
+    /// Returns the text as the sheet shows it, which is how release 0.9.0 read identifiers.
+    pub(crate) fn shown(&self) -> &str {
+        if let CellType::Ungrouped(shown) = &self.kind { shown } else { self.text.trim() }
     }
 }
 

@@ -94,8 +94,8 @@ pub struct TripletLine {
     pub details: Result<Details, DetailsError>,
     /// The lists of accounts, if the reader allows them and the line has one. `triplet` has the first of each.
     pub(crate) lists: Option<Box<[crate::types::AccountList; 2]>>,
-    /// The transfer and its details as release 0.8.0 read them, if the formats of a workbook change them.
-    pub(crate) former: Option<Box<(Triplet, Details)>>,
+    /// The transfer and its details as releases 0.8.0 and 0.9.0 read them, if the formats of a workbook change them.
+    pub(crate) former: Vec<(Triplet, Details)>,
 }
 
 #[doc(hidden)]
@@ -138,7 +138,7 @@ impl Triplet {
 impl TripletLine {
     /// Returns a line without details.
     fn new(number: u64, triplet: Triplet) -> Self {
-        Self { number, triplet, details: Ok(Details::default()), lists: None, former: None }
+        Self { number, triplet, details: Ok(Details::default()), lists: None, former: Vec::new() }
     }
 
     /// Returns the transfer if both of its accounts exist. `known` describes the existing accounts, for people.

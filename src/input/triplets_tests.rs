@@ -304,3 +304,11 @@ fn a_file_without_amounts_may_have_comments() {
     assert!(read("# to, from\nA,B").unwrap_err().contains("this header is a comment"));
     assert!(read("A,B\n#N/A,B").unwrap_err().starts_with("line 2: "));
 }
+
+#[test]
+fn an_index_column_is_left_out_unless_it_may_have_the_references() {
+    for text in [",from,to,amount\n0,A,B,4", ",Unnamed: 0,from,to,amount\n0,7,A,B,4"] {
+        assert_eq!(read(text), Ok(transfers(&[("A", "B", 4)])), "{text:?}");
+    }
+    assert!(error(",from,to,amount\n100123,A,B,4").contains("Give that column the title reference"));
+}

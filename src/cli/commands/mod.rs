@@ -40,6 +40,7 @@ mod payments;
 mod progress;
 mod ready;
 mod report;
+mod respelling;
 mod restore;
 mod run;
 mod schedule;

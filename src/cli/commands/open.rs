@@ -40,6 +40,7 @@ const EXAMPLES: &str = "Examples:
   paxbank open card@B --wait local     B can use it immediately, even while offline
   paxbank open promo-7@A --expires 2027-03-31      it can pay until the end of that day
   paxbank open cards.csv --from A      rows such as card-1@A,50: opens each card, and A loads it
+  paxbank open cards.csv --from A --expect-total 77.50 --expect-rows 3      sends nothing unless both match
   paxbank open cards.xlsx --from A --update        also updates expiry dates and refills of existing cards
   paxbank open export.csv --from A --home A --column account=Id --amounts-in EUR --dry-run
                                        shows how a shop's export is read, and sends nothing";
@@ -94,6 +95,9 @@ pub(in crate::cli) struct OpenAccount {
     /// spelled.
     #[arg(long)]
     same_customers: bool,
+    /// With a FILE: confirm that other spellings of a number, such as 571 and 000571, are other accounts.
+    #[arg(long)]
+    distinct_spellings: bool,
     /// With a FILE: update the expiry dates and refills of existing accounts from their rows.
     #[arg(long)]
     update: bool,
@@ -146,7 +150,11 @@ impl OpenAccount {
                 "--from and --home apply only to a FILE. To load one account, use paxbank transfer.",
             )),
             AccountOrTable::Account(_)
-                if dry_run || same_customers || self.update || table != TableOptions::default() =>
+                if dry_run
+                    || same_customers
+                    || self.update
+                    || self.distinct_spellings
+                    || table != TableOptions::default() =>
             {
                 Err(CommandFailure::usage(
                     "--dry-run, --update, --same-customers and the flags for columns and amounts are for a FILE; \
@@ -198,6 +206,7 @@ impl OpenAccount {
                     wait,
                     within,
                     are_same_customers,
+                    are_spellings_distinct: self.distinct_spellings,
                     updates: self.update,
                     loads_anyway: self.load_anyway,
                     has_unread_accounts: Cell::new(false),

@@ -162,6 +162,26 @@ impl Client {
         }
     }
 
+    /// Returns a page of the payments that `site` has approved, and that are not settled yet.
+    pub(crate) async fn unsettled_payments_at(
+        &self,
+        site: NodeId,
+        before: Option<PaymentCursor>,
+        deadline: Duration,
+    ) -> Result<PaymentsPage, ClientError> {
+        let query = PaymentsQuery { unsettled: true, before, count: LIST_PAGE_MAX as u64, ..PaymentsQuery::default() };
+        let site = self.directory.serving_node(site);
+        match self.ask(Some(site), false, deadline, |_| CallBody::Payments(Box::new(query.clone()))).await? {
+            (node, ReplyBody::Payments(mut page)) if makes_progress(before, page.next) => {
+                self.record_height_of(node, page.height);
+                page.payments.retain(|payment| payment.is_unsettled);
+                page.next = page.next.filter(|next| next.node().is_some());
+                Ok(page)
+            }
+            (node, _) => Err(self.unexpected_response(node, "the next payments")),
+        }
+    }
+
     /// Asks each node in turn, and begins with one whose address this client was given. The answer needs the block
     /// `needed`.
     async fn ask_for_list(

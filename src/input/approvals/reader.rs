@@ -143,10 +143,10 @@ fn read_rows(input: impl Read, options: &TableOptions, amounts: &mut Amounts) ->
         let row = ApprovalCells { line, header: &header, cells };
         references.add(line, &row.cell(Field::Reference)).map_err(at_line)?;
         let approval = row.approval(amounts).map_err(at_line)?;
-        totals.add(Unit::of(approval.from()), approval.amount());
+        totals.add(line, &text, Unit::of(approval.from()), approval.amount());
         approvals.push(approval);
     }
-    if let Some(mistake) = amounts.end().or(references.changed()) {
+    if let Some(mistake) = amounts.end().or(references.changed()).or(totals.end(amounts)) {
         return Err(mistake);
     }
     let warnings = skipped.sentences().into_iter().chain(sheet.warning()).chain(amounts.warning()).collect();

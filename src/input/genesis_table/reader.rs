@@ -90,7 +90,7 @@ impl<'a> TableReader<'a> {
                 Ok(None) => Ok(()),
                 Ok(Some(row)) => match undecoded {
                     Some(undecoded) if !row.account.text.is_ascii() => return Err(undecoded.into()),
-                    _ => self.add_row(line, &row).map(|account| self.add_former_account(line, &text, account)),
+                    _ => self.add_row(line, &row).map(|account| self.add_former_accounts(line, &text, &row, account)),
                 },
                 Err(what) => Err(what),
             };
@@ -171,7 +171,7 @@ impl<'a> TableReader<'a> {
             return Err(sum_message("above"));
         }
         self.add_name(line, &row.account, account)?;
-        self.totals.add(unit, balance);
+        self.totals.add(line, written, unit, balance);
         self.rivals.add(&row.cells, balance, |text| self.balances.readings(unit, text).next());
         let has_home = row.home.is_some() || written.contains('@');
         self.sums.add(line, written, label, balance, has_home);
@@ -200,14 +200,21 @@ impl<'a> TableReader<'a> {
         self.add_schedule(line, account, row).map(|()| Some(account))
     }
 
-    /// Notes if the values of a row name another account than the `shown` one.
-    fn add_former_account(&mut self, line: u64, text: &str, shown: Option<AccountId>) {
-        if let Some(shown) = shown.filter(|_| self.sheet.has_columns(line))
-            && let Ok(Some(stored)) = row(line, text, self.header.as_ref(), &mut SheetReader::default())
-            && let Ok((former, _)) = account(&stored, self.nodes, self.home)
-            && former != shown
-        {
-            self.table.respelled.push(RespelledRow { line, account: shown, former });
+    /// Notes the other accounts that earlier releases made of a row in a workbook.
+    fn add_former_accounts(&mut self, line: u64, text: &str, cells: &AccountCells<'_>, now: Option<AccountId>) {
+        let Some(now) = now.filter(|_| self.sheet.is_workbook()) else { return };
+
+        // Release 0.8.0 read the stored values, and release 0.9.0 the shown texts.
+        let stored = row(line, text, self.header.as_ref(), &mut SheetReader::default()).ok().flatten();
+        let mut shown = cells.clone();
+        shown.account = Cell::plain(cells.account.shown());
+
+        for reading in stored.iter().chain([&shown]) {
+            if let Ok((former, _)) = account(reading, self.nodes, self.home)
+                && former != now
+            {
+                self.table.respelled.push(RespelledRow { line, account: now, former });
+            }
         }
     }
 
@@ -221,6 +228,7 @@ impl<'a> TableReader<'a> {
         self.add_name(line, &row.account, account)?;
         let unit = Unit::of(account);
         self.table.totals.entry(unit.name().to_owned()).or_insert((unit, Amount::ZERO));
+        self.totals.add(line, written, unit, Amount::ZERO);
         self.table.lacks_balances = true;
         self.add_account(line, row, account, changed_name, Amount::ZERO)
     }
@@ -313,11 +321,12 @@ impl<'a> TableReader<'a> {
             .rivals
             .doubt("balance")
             .or(missing_header.map(|what| (1, what)))
-            .or(self.sums.mistake())
+            .or(self.sums.mistake(self.totals.has_total()))
             .or(self.balances.end())
             .or(self.names.changed())
             .or(self.sheet.mistake())
-            .or(self.table.accounts.is_empty().then(no_accounts));
+            .or(self.table.accounts.is_empty().then(no_accounts))
+            .or(self.totals.end(&self.balances));
         if let Some((line, what)) = mistake {
             return Err(TableError { line, what });
         }
@@ -326,6 +335,7 @@ impl<'a> TableReader<'a> {
             self.table.doubtful.clear();
         }
         let has_read_hidden = self.sheet.has_read_hidden();
-        Ok(GenesisTable { has_read_hidden, possible_sum: self.sums.possible_sum(), ..self.table })
+        let possible_sum = self.sums.possible_sum().filter(|_| !self.totals.has_total());
+        Ok(GenesisTable { has_read_hidden, possible_sum, line_by_account: self.line_by_account, ..self.table })
     }
 }

@@ -10,6 +10,7 @@ use crate::types::names::error::advice_if_domain;
 use crate::types::{AccountId, NodeId};
 
 /// The cells of a row that define an account.
+#[derive(Clone)]
 pub(super) struct AccountCells<'a> {
     pub(super) account: Cell<'a>,
     pub(super) home: Option<Cell<'a>>,

@@ -184,12 +184,16 @@ impl SumRows {
         }
     }
 
-    /// Returns the first row that is a sum, and a message that names all of them.
-    pub(super) fn mistake(&self) -> Option<(u64, String)> {
+    /// Returns the first row that is a sum, and a message that names all of them. In a file that `has_total`, only
+    /// clear labels count, because the total decides about the other rows.
+    pub(super) fn mistake(&self, has_total: bool) -> Option<(u64, String)> {
         // The plain rows below a labelled row are the group of the next one, or else the end of the table.
         let below = self.labelled.iter().skip(1).map(|next| next.group).chain([self.since_label]);
         let sums = self.labelled.iter().zip(below).filter(|(row, below)| self.is_sum(row, *below));
-        let mut lines: BTreeSet<u64> = sums.map(|(row, _)| row.line).chain(self.last_line(SumVerdict::Sum)).collect();
+        let sums = sums.filter(|(row, _)| !has_total || row.label != SumLabel::Possible);
+        let last = self.last_line(SumVerdict::Sum).filter(|_| !has_total);
+
+        let mut lines: BTreeSet<u64> = sums.map(|(row, _)| row.line).chain(last).collect();
         let first = lines.pop_first()?;
         let is_on_top = self.labelled.first().is_some_and(|row| row.line == first && row.above.rows == 0);
         let mut message = sum_message(if is_on_top { "below" } else { "above" });

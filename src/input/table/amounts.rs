@@ -111,7 +111,7 @@ impl Amounts {
         in_cents.into_iter().chain(in_units).flatten()
     }
 
-    fn denomination(&self) -> Option<&Denomination> {
+    pub(super) fn denomination(&self) -> Option<&Denomination> {
         self.given.as_ref().or(self.titled.as_ref())
     }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use clap::Args;
 
 use super::columns::is_title;
+use super::control::ControlTotals;
 use super::workbook::Sheet;
 use super::{Denomination, ProvenMark};
 use crate::types::NodeId;
@@ -28,6 +29,8 @@ pub(crate) struct TableOptions {
     /// The unit of the amounts in the file: with EUR, 25 is 25.00 EUR; with cents, it is 0.25 EUR.
     #[arg(long, value_name = "UNIT|cents")]
     pub amounts_in: Option<Denomination>,
+    #[command(flatten)]
+    pub control: ControlTotals,
     /// The cells of the sheet, if the file is a workbook.
     #[arg(skip)]
     pub cells: Option<Arc<Sheet>>,

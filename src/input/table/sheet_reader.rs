@@ -3,11 +3,13 @@
 //! The line of a row has only the values of its cells. Once the column of a cell is known, its [`CellRole`] decides
 //! what the format of the cell means, and whether the cell may be merged with others.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::shown_dates::{DateCells, ShownDate};
 use super::shown_numbers::{ShownNumber, shown_identifier};
-use super::workbook::{CellValue, Position, Runs, Sheet, SheetCell, column_name};
+use super::spellings::without_grouping;
+use super::workbook::{CellValue, Formula, LOCAL_CURRENCY, Position, Runs, Sheet, SheetCell, UNCOMPUTED, column_name};
 use super::{Cell, CellRole, CellType, ColumnKind, Header, TableOptions};
 
 /// Number of runs of rows or columns that a message names.
@@ -21,6 +23,9 @@ pub(crate) struct SheetReader {
     hidden_rows: Runs,
     hidden_columns: Runs,
     dates: DateCells,
+    first_data_row: Option<u32>,
+    /// The columns in which a formula's result of 0 has turned out to be trustworthy.
+    computed_columns: BTreeSet<u32>,
 }
 
 impl SheetReader {
@@ -33,10 +38,47 @@ impl SheetReader {
         self.sheet.as_ref().is_some_and(|sheet| sheet.has_columns(row_of(line)))
     }
 
-    /// Returns true if a cell has a formula that adds up the cells above it.
-    pub(super) fn is_column_sum(&self, line: u64, column: usize) -> bool {
-        let cell = self.sheet.as_ref().and_then(|sheet| sheet.cell(position(line, column)));
-        cell.is_some_and(|cell| cell.is_column_sum)
+    pub(crate) fn is_workbook(&self) -> bool {
+        self.sheet.is_some()
+    }
+
+    /// Returns the formula of a cell if it may add up the data rows above it.
+    pub(super) fn sum_formula(&self, line: u64, column: usize) -> Option<Formula> {
+        let sheet = self.sheet.as_ref()?;
+        let first = self.first_data_row?;
+        match sheet.cell(position(line, column))?.formula? {
+            // The amount cannot tell whether this is a total, because hidden rows may or may not count.
+            Formula::NamedSum if sheet.hidden_rows.iter().len() > 0 => Some(Formula::SumAbove { row: first }),
+            Formula::SumAbove { row } if row < first => None,
+            Formula::Other => None,
+            sum => Some(sum),
+        }
+    }
+
+    /// Fails if a cell has a formula with the result 0.
+    pub(super) fn check_no_placeholder(&self, line: u64, column: usize) -> Result<(), String> {
+        let at = position(line, column);
+        match self.sheet.as_ref().and_then(|sheet| sheet.cell(at)) {
+            Some(cell) if cell.may_be_placeholder => Err(format!("the cell {at} {UNCOMPUTED}")),
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails unless the formula of another data row shows that the column of a cell was computed.
+    fn check_computed(&mut self, sheet: &Sheet, at: Position) -> Result<(), String> {
+        let first = self.first_data_row.unwrap_or(at.row);
+        let is_data = |(other, cell): (&Position, &SheetCell)| {
+            let may_be_total = match cell.formula {
+                Some(Formula::SumAbove { row }) => row >= first,
+                formula => formula == Some(Formula::NamedSum),
+            };
+            other.column == at.column && other.row >= first && !may_be_total
+        };
+        if !self.computed_columns.contains(&at.column) && !sheet.computed_cells().any(is_data) {
+            return Err(format!("the cell {at} {UNCOMPUTED}"));
+        }
+        self.computed_columns.insert(at.column);
+        Ok(())
     }
 
     /// Replaces the values in the columns that are read by what the sheet shows there.
@@ -63,6 +105,7 @@ impl SheetReader {
     /// Notes that a row is read, whatever its form is.
     pub(crate) fn add_row(&mut self, line: u64) {
         let row = row_of(line);
+        self.first_data_row.get_or_insert(row);
         if self.sheet.as_ref().is_some_and(|sheet| sheet.hidden_rows.contains(row)) {
             self.hidden_rows.insert(row..row + 1);
         }
@@ -74,12 +117,23 @@ impl SheetReader {
         cells: &mut Vec<Cell<'_>>,
         roles: impl Iterator<Item = (usize, CellRole)>,
     ) -> Result<(), String> {
-        let Some(sheet) = self.sheet.clone().filter(|_| self.has_columns(line)) else { return Ok(()) };
+        let Some(sheet) = self.sheet.clone() else { return Ok(()) };
+
+        // A lone cell in the first column may hold a whole line of a CSV file, which has been split already.
+        let first = position(line, 0);
+        let is_unsplit = |cell: &SheetCell| matches!(&cells[..], [only] if only.text == cell.value_text(first));
+        if !self.has_columns(line) && !sheet.cell(first).is_some_and(is_unsplit) {
+            return Ok(());
+        }
+
         for (column, role) in roles {
             let at = position(line, column);
             let source = source_of(&sheet, at, role)?;
             let mut seen = Cell::default();
             if let Some(cell) = sheet.cell(source) {
+                if cell.may_be_placeholder {
+                    self.check_computed(&sheet, source)?;
+                }
                 seen = self.read_cell(cell, source, role).map_err(|fault| format!("the cell {source} {fault}"))?;
                 if sheet.hidden_columns.contains(at.column) {
                     self.hidden_columns.insert(at.column..at.column + 1);
@@ -107,10 +161,19 @@ impl SheetReader {
                 seen_text()
             }
             (CellValue::Number(digits), CellRole::Note) if shown.is_none() => digits.to_string(),
+            (CellValue::Number(_), CellRole::Note) => seen_text().replace(LOCAL_CURRENCY, ""),
             (CellValue::Text { .. }, _) | (_, CellRole::Note) => seen_text(),
             (CellValue::Number(digits), CellRole::Amount) => {
                 kind = CellType::Number(Box::new(ShownNumber::new(at, digits, shown)?));
                 digits.to_string()
+            }
+            (CellValue::Number(digits), CellRole::Identifier | CellRole::Setting) if !cell.is_pattern => {
+                let shown = shown_identifier(digits, shown)?;
+                let text = without_grouping(digits, &shown).replace(LOCAL_CURRENCY, "");
+                if text != shown {
+                    kind = CellType::Ungrouped(shown.replace(LOCAL_CURRENCY, "$").into());
+                }
+                text
             }
             (CellValue::Number(digits), _) => shown_identifier(digits, shown)?,
             (&CellValue::Date { time, is_utc, has_local_format }, CellRole::Date) => {

@@ -25,6 +25,7 @@ use std::sync::Arc;
 use calamine::{SheetType, SheetVisible};
 
 use self::file_format::{FileFormat, SNIFFED_BYTES};
+pub(super) use self::formulas::{Formula, UNCOMPUTED};
 pub(super) use self::sheet::{Position, Runs, Sheet, column_name};
 use self::size::{BYTES_MAX, too_large};
 pub(super) use self::styles::LOCAL_CURRENCY;
@@ -58,6 +59,7 @@ pub(crate) fn as_text(
         FileFormat::Ods => ods::read(&bytes, wanted),
     }?;
     sheet.leaves_out_hidden = options.visible_only;
+    sheet.discard_placeholders();
     let text = sheet.text()?;
     Ok((Box::new(Cursor::new(text)), TableOptions { cells: Some(Arc::new(sheet)), ..options.clone() }))
 }

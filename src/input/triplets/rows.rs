@@ -67,7 +67,7 @@ impl EarlierRows {
             None => self.read_in_sheet(line, row).unwrap_or_else(|| self.read_in_text(line, row)),
         };
         if let Ok(Some(TripletLine { triplet, .. })) = &read {
-            self.totals.add(Unit::of(triplet.from), triplet.amount);
+            self.totals.add(line, row, Unit::of(triplet.from), triplet.amount);
             self.sheet.add_row(line);
         }
         // A header cannot be a transfer, because it has no amount. A file that was joined from others has several.
@@ -87,9 +87,10 @@ impl EarlierRows {
 
     /// Returns true for a totals row.
     fn skip_total(&mut self, line: u64, text: &str) -> Result<bool, String> {
-        // The fast path: most rows begin with their payer.
+        // The fast path: most rows begin with their payer, and only a workbook has formulas.
         let first = text.split([',', ';', '\t', ' ']).next().unwrap_or_default();
-        if self.options.lacks_amounts || first.starts_with('(') || names_account(first, &self.options.nodes) {
+        let is_payment = first.starts_with('(') || names_account(first, &self.options.nodes);
+        if self.options.lacks_amounts || is_payment && !self.sheet.is_workbook() {
             return Ok(false);
         }
         let row =
@@ -111,7 +112,7 @@ impl EarlierRows {
             );
             return Some((line, what));
         }
-        self.amounts.end().or_else(|| self.references.changed())
+        self.amounts.end().or_else(|| self.references.changed()).or_else(|| self.totals.end(&self.amounts))
     }
 
     pub(super) fn layout(&self) -> &'static Layout<TransferColumnKind> {
@@ -142,7 +143,9 @@ impl EarlierRows {
             let [stored_names, names] = [&stored, &seen].map(|cells| [&*cells[first].text, &cells[first + 1].text, ""]);
             let amount = seen.get(first + 2).cloned().unwrap_or_default();
             let transfer = self.read_transfer(line, [names[0], names[1]], &amount, "")?;
-            Ok(Some(TripletLine { former: former_reading(transfer.triplet, stored_names, names), ..transfer }))
+            let shown_names = [seen[first].shown(), seen[first + 1].shown(), ""];
+            let former = former_readings(transfer.triplet, [stored_names, shown_names], names);
+            Ok(Some(TripletLine { former, ..transfer }))
         });
         Some(read)
     }
@@ -230,8 +233,12 @@ impl EarlierRows {
         let empty = Cell::default();
         let cell = |kind| header.position(kind).and_then(|at| cells.get(at)).unwrap_or(&empty);
         let text = |kind| cell(kind).text.trim();
-        let stored_names = [TransferColumnKind::From, TransferColumnKind::To, TransferColumnKind::Reference]
-            .map(|kind| header.position(kind).and_then(|at| stored.get(at)).map_or(text(kind), |cell| &cell.text));
+        let identifiers = [TransferColumnKind::From, TransferColumnKind::To, TransferColumnKind::Reference];
+        let former_names = self.sheet.is_workbook().then(|| {
+            let stored_names = identifiers
+                .map(|kind| header.position(kind).and_then(|at| stored.get(at)).map_or(text(kind), |cell| &cell.text));
+            [stored_names, identifiers.map(|kind| cell(kind).shown())]
+        });
         let needed = |kind, name: &str| match text(kind) {
             "" => {
                 let row = shown(row.trim());
@@ -270,21 +277,21 @@ impl EarlierRows {
             }
             triplet.from = part(triplet.from)?;
         }
-        let former = former_reading(triplet, stored_names, [from, to, reference]);
+        let former = former_names.map_or_else(Vec::new, |names| former_readings(triplet, names, [from, to, reference]));
         Ok(Some(TripletLine { number: line, triplet, details, lists, former }))
     }
 }
 
-/// Returns a transfer as release 0.8.0 read it, if that differs. Both arrays have the payer, the payee and the
-/// reference: as the values of their cells, and as the sheet shows them.
-fn former_reading(triplet: Triplet, stored: [&str; 3], seen: [&str; 3]) -> Option<Box<(Triplet, Details)>> {
-    if stored == seen {
-        return None;
-    }
-    let account =
-        |index: usize, same| if stored[index] == seen[index] { Some(same) } else { stored[index].parse().ok() };
-    let former = Triplet { from: account(0, triplet.from)?, to: account(1, triplet.to)?, ..triplet };
-    Some(Box::new((former, Details::new(without_mark(stored[2]), "", None).ok()?)))
+/// Returns the other transfers that earlier releases made of a row. Each array has the payer, the payee and the
+/// reference.
+fn former_readings(triplet: Triplet, former: [[&str; 3]; 2], now: [&str; 3]) -> Vec<(Triplet, Details)> {
+    let reading = |names: [&str; 3]| {
+        let account =
+            |index: usize, same| if names[index] == now[index] { Some(same) } else { names[index].parse().ok() };
+        let former = Triplet { from: account(0, triplet.from)?, to: account(1, triplet.to)?, ..triplet };
+        Some((former, Details::new(without_mark(names[2]), "", None).ok()?))
+    };
+    former.into_iter().filter(|names| *names != now).filter_map(reading).collect()
 }
 
 /// Returns the error for a row that is not just two accounts, in a file whose amounts a flag replaces.

@@ -56,6 +56,8 @@ pub(super) struct TableOpener {
     pub(super) within: Duration,
     /// True if the user has said that no account belongs to another customer with a similar name.
     pub(super) are_same_customers: bool,
+    /// True if the user has said that other spellings of a number are other accounts.
+    pub(super) are_spellings_distinct: bool,
     /// True if accounts that exist get the ends and refills of their rows.
     pub(super) updates: bool,
     /// True if an update also loads accounts that have had money.

@@ -123,7 +123,7 @@ impl Checked {
             let others = checked.flags.complete(&mut line, checked.count == 0);
             let others =
                 others.map_err(|why| CommandFailure::usage(format!("{shown}, line {}: {why}", line.number)))?;
-            checked.respelled.add(&mut line, &checked.flags);
+            checked.respelled.add(&mut line, &others, &checked.flags);
             let details = line.details.unwrap_or_else(|error| {
                 checked.invalid_details.get_or_insert((line.number, error));
                 Details::default()

@@ -3,8 +3,7 @@
 //! - [`RunFile::run`] is the command: `lines` checks the file, `sender` sends it, and `results` prints the outcomes
 //! - `preview` shows the checked lines instead, for `--dry-run`
 //! - `replay` runs the tables of `paxbank members lost` that have more than payments
-//! - [`opened`], [`shown`] and [`progress`] also serve other commands that read a file, and so do [`DoubtfulPayment`]
-//!   and [`RespelledPayment`]
+//! - [`opened`], [`shown`] and [`progress`] also serve other commands that read a file, and so does [`DoubtfulPayment`]
 
 mod balancing;
 mod book;
@@ -39,6 +38,7 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use tokio::time::Instant;
 
+use super::respelling::SpellingGuard;
 use super::{DeadlineArgs, NodesArgs, confirm_hidden_cells};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, count, remark};
@@ -56,7 +56,6 @@ use kept_id::KeptId;
 use lines::Checked;
 use preview::Preview;
 pub(in crate::cli) use replay::repeat_approvals;
-pub(super) use respelled::{PaymentReading, RESPELLING_ADVICE, RespelledPayment};
 use results::Results;
 pub(super) use rounded::DoubtfulPayment;
 use sender::Sender;
@@ -71,6 +70,7 @@ const EXAMPLES: &str = "Examples:
   paxbank run transfers.txt --run-id RUN_ID     resumes an interrupted run without paying twice
   paxbank run invoices.csv --column reference=Invoice --ignore-column Date --amounts-in EUR
   paxbank run invoices.csv --dry-run            shows how the file is read, and sends nothing
+  paxbank run wages.csv --expect-total 8250.00 --expect-rows 3      sends nothing unless both match
   paxbank run order.csv --together              an order that two cards pay: both, or none
   paxbank run plans.csv --fill-to --reference plan-2027-01      fills each payee up to its amount, once
   paxbank run sales.csv --at B --alone          B approves each line locally, even offline
@@ -115,6 +115,9 @@ pub(in crate::cli) struct RunFile {
     /// Validate the file and show how it is read, with its first lines and its total, but send nothing.
     #[arg(long)]
     pub(super) dry_run: bool,
+    /// Confirm that other spellings of a number, such as 571 and 000571, are the references of other payments.
+    #[arg(long)]
+    distinct_spellings: bool,
     /// The id of an earlier run to resume, a ULID [default: a new id].
     #[arg(long, value_name = "ULID", value_parser = run_id)]
     run_id: Option<TransferId>,
@@ -176,7 +179,10 @@ impl RunFile {
         checked.check_recordable(records_details, &shown)?;
         // A spreadsheet rounds long numbers. With a rounded reference, an earlier payment would be made again.
         checked.check_round_numbers(&client, within, &shown).await?;
-        checked.respelled.check(&client, within, &shown, self.run_id.is_some()).await?;
+        if !self.distinct_spellings {
+            let guard = SpellingGuard { client: &client, within, file: &shown };
+            std::mem::take(&mut checked.respelled).check(&guard, self.run_id.is_some()).await?;
+        }
         if checked.has_read_hidden && !self.dry_run {
             confirm_hidden_cells()?;
         }

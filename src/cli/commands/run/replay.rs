@@ -61,7 +61,19 @@ impl RunFile {
         output: Output,
     ) -> Result<Finished, CommandFailure> {
         // All flags are named, so that none is ignored by mistake. The order of the rows allows no window.
-        let Self { together, dry_run, history, flags, table, deadline, file: _, window: _, run_id: _, nodes: _ } = self;
+        let Self {
+            together,
+            dry_run,
+            history,
+            flags,
+            table,
+            deadline,
+            file: _,
+            window: _,
+            run_id: _,
+            distinct_spellings: _,
+            nodes: _,
+        } = self;
         if *together || history.is_some() || !flags.is_empty() || table.names_columns() {
             return Err(CommandFailure::usage(format!(
                 "{shown} lists lost approvals, which are repeated unchanged. Omit the flags for lines and columns."

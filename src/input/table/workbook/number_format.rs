@@ -80,6 +80,15 @@ impl NumberFormat {
         })
     }
 
+    /// Returns true if the format puts a literal blank or point after a padded digit, as `000 000` does. In `# ##0`,
+    /// the blank only groups thousands.
+    pub(super) fn is_pattern(&self) -> bool {
+        self.sections.first().is_some_and(|Section { tokens, .. }| {
+            !tokens.iter().any(|token| matches!(token, Token::Symbol('.' | ',' | '#')))
+                && tokens.windows(2).any(|pair| matches!(pair, [Token::Symbol('0'), Token::Literal(' ' | '.')]))
+        })
+    }
+
     fn section_for(&self, number: f64) -> Option<&Section> {
         if self.sections.iter().any(|section| section.condition.is_some()) {
             return self.sections.iter().find(|section| section.accepts(number));

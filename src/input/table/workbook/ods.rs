@@ -8,7 +8,7 @@ use calamine::{CellErrorType, Data, SheetType, SheetVisible};
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::{BytesStart, Event};
 
-use super::formulas::{is_column_sum, is_zero};
+use super::formulas::Formula;
 use super::size::{BYTES_MAX, too_large};
 use super::values::{Look, StoredCell};
 use super::xml::{Archive, attribute, for_each_event, is_set};
@@ -22,6 +22,11 @@ struct OdsContent {
     /// The name of the style that is being defined, and the styles that hide a sheet.
     style: String,
     hiding_styles: BTreeSet<String>,
+    /// The number of padded digits in the format that is being defined.
+    padded_digits: u32,
+    /// The characters that formats such as `000 000` put between padded digits.
+    pattern_separators: BTreeSet<char>,
+    is_in_pattern: bool,
     /// The rows and the columns that the current element stands for.
     rows: Range<u32>,
     columns: Range<u32>,
@@ -50,9 +55,11 @@ impl OdsContent {
             Event::Start(element) => self.begin(element)?,
             Event::End(element) => match element.name().0 {
                 "text:p" => self.is_in_paragraph = false,
+                "number:embedded-text" => self.is_in_pattern = false,
                 "table:table-cell" | "table:covered-table-cell" => self.end_cell()?,
                 _ => {}
             },
+            Event::Text(text) if self.is_in_pattern => self.pattern_separators.extend(text.xml10_content().chars()),
             Event::Text(text) => self.show(&text.xml10_content()),
             Event::CData(text) => self.show(&text.xml10_content()),
             Event::GeneralRef(entity) => match entity.resolve_char_ref().map_err(unreadable)? {
@@ -79,6 +86,8 @@ impl OdsContent {
             "style:table-properties" if attribute(&element, "table:display") == Some(false) => {
                 self.hiding_styles.insert(std::mem::take(&mut self.style));
             }
+            "number:number" => self.padded_digits = count("number:min-integer-digits"),
+            "number:embedded-text" => self.is_in_pattern = count("number:position") < self.padded_digits,
             "table:table" => self.begin_sheet(&element),
             "table:table-column" => {
                 self.columns = following(&self.columns, "table:number-columns-repeated");
@@ -142,16 +151,19 @@ impl OdsContent {
         let value = stored_value(&cell, shown.as_deref())?;
         let formula: Option<String> = attribute(&cell, "table:formula");
         // A formula that shows nothing has an empty paragraph. One that was never computed has none.
-        let is_uncomputed = formula.is_some() && shown.is_none() && (value == Data::Empty || is_zero(&value));
+        let is_uncomputed = formula.is_some() && shown.is_none() && value == Data::Empty;
         let shown = match &value {
             Data::Float(number) => shown_number(&cell, *number, shown),
             _ => shown.filter(|shown| !shown.is_empty()),
         };
+
+        let is_pattern = |text: &str| text.contains(|c| matches!(c, ' ' | '.') && self.pattern_separators.contains(&c));
+        let name = self.names.last().map_or("", |sheet| &sheet.name);
         let stored = StoredCell {
             value: (!is_uncomputed).then_some(&value),
-            look: shown.as_deref().map_or(Look::General, Look::Shown),
+            look: shown.as_deref().map_or(Look::General, |text| Look::Shown { text, is_pattern: is_pattern(text) }),
             is_typed: false,
-            is_column_sum: formula.is_some_and(|formula| !formula.contains("[$") && is_column_sum(&formula, first)),
+            formula: formula.map(|formula| Formula::parse(&formula, first, name)),
         };
         sheet.add_repeated(self.rows.clone(), self.columns.clone(), &stored)
     }

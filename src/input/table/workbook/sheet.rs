@@ -1,12 +1,13 @@
 //! The cells of a sheet, with its hidden rows and columns and its merged areas.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
+use super::formulas::UNCOMPUTED;
 use super::size::{BYTES_MAX, CELLS_MAX, too_large, too_many_cells};
 use super::unreadable;
-use super::values::{SheetCell, StoredCell};
+use super::values::{CellValue, SheetCell, StoredCell};
 
 /// The number of rows and of columns that any sheet has at most.
 const ROWS_MAX: u32 = 1 << 20;
@@ -99,6 +100,21 @@ impl Sheet {
             return Err(too_many_cells());
         }
         if self.size.bytes > BYTES_MAX { Err(too_large()) } else { Ok(()) }
+    }
+
+    /// Discards the results of 0 in the columns in which no formula has another result.
+    pub(super) fn discard_placeholders(&mut self) {
+        let computed: BTreeSet<_> = self.computed_cells().map(|(at, _)| at.column).collect();
+        for (at, cell) in &mut self.cells {
+            if cell.may_be_placeholder && !computed.contains(&at.column) {
+                cell.value = CellValue::Unusable(UNCOMPUTED.into());
+            }
+        }
+    }
+
+    /// Returns the formulas whose results show that they were computed.
+    pub(crate) fn computed_cells(&self) -> impl Iterator<Item = (&Position, &SheetCell)> {
+        self.cells.iter().filter(|(_, cell)| cell.is_computed())
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -206,13 +206,27 @@ fn a_file_in_another_format_is_named() {
 
 #[test]
 fn only_a_sum_of_the_cells_above_marks_a_totals_row() {
-    let is_total = |formula| formulas::is_column_sum(formula, Position::parse("B6").unwrap());
-    for formula in ["SUM(B2:B5)", "of:=SUM([.B2:.B5])", "ROUND(sum($B$2:$B$5),2)", "SUBTOTAL(109,Cards[Left])", "B2+B3"]
-    {
-        assert!(is_total(formula), "{formula}");
-    }
-    for formula in ["SUM(C6:E6)", "SUM(Sales!B2:B5)", "SUM(Cards[[#This Row],[May]:[June]])", "SUM(1,2)", "B5+5"] {
-        assert!(!is_total(formula), "{formula}");
+    let above = |row| Formula::SumAbove { row };
+    for (formula, expected) in [
+        ("SUM(B2:B5)", above(4)),
+        ("of:=SUM([.B2:.B5])", above(4)),
+        ("of:=SUM([$Cards.B2:.B5])", above(4)),
+        ("ROUND(sum($B$2:$B$5),2)", above(4)),
+        ("SUM(Cards!B2:B5)-D1", above(4)),
+        ("SUMIF(A2:A5,A1,B2:B5)", above(4)),
+        ("SUM(B2:OFFSET(B6,-1,0))", above(1)),
+        ("B2+B3", above(1)),
+        ("B5+$B$1", above(0)),
+        ("SUBTOTAL(109,Cards[Left])", Formula::NamedSum),
+        ("SUM(C6:E6)", Formula::Other),
+        ("SUM(OldCards!B2:B5)", Formula::Other),
+        ("SUM('Q1 sales'!B2:B5)", Formula::Other),
+        ("of:=SUM([$Sales.B2:.B5])", Formula::Other),
+        ("SUM(Cards[[#This Row],[May]:[June]])", Formula::Other),
+        ("SUM(1,2)", Formula::Other),
+        ("B5+5", Formula::Other),
+    ] {
+        assert_eq!(Formula::parse(formula, Position::parse("B6").unwrap(), "Cards"), expected, "{formula}");
     }
 }
 

@@ -7,6 +7,7 @@ use jiff::civil::{Date, DateTime, Time};
 use jiff::{SignedDuration, Unit};
 
 use super::Position;
+use super::formulas::{Formula, UNCOMPUTED, is_zero};
 use super::number_format::NumberFormat;
 use crate::input::table::{Cell, DIGITS_KEPT, may_be_rounded};
 use crate::types::number::DecimalMark;
@@ -26,8 +27,7 @@ pub(super) struct StoredCell<'a> {
     pub look: Look<'a>,
     /// True if the cell was typed with an apostrophe before it, which marks it as text.
     pub is_typed: bool,
-    /// True if the cell has a formula that adds up the cells above it.
-    pub is_column_sum: bool,
+    pub formula: Option<Formula>,
 }
 
 /// The source of the text that a cell shows.
@@ -36,7 +36,10 @@ pub(super) enum Look<'a> {
     General,
     Format(&'a NumberFormat),
     /// The file has the text itself.
-    Shown(&'a str),
+    Shown {
+        text: &'a str,
+        is_pattern: bool,
+    },
 }
 
 /// A cell that is not empty.
@@ -46,7 +49,11 @@ pub(crate) struct SheetCell {
     /// The text that the sheet shows, if the format of the cell changes its value. It is empty if the format shows
     /// nothing, or has a feature that is not supported.
     pub shown: Option<Box<str>>,
-    pub is_column_sum: bool,
+    /// True if the blanks and points among the shown digits are literal text, as in the format `000 000`.
+    pub is_pattern: bool,
+    pub formula: Option<Formula>,
+    /// True for a formula with the result 0, which may never have been computed.
+    pub may_be_placeholder: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,7 +76,7 @@ pub(crate) enum CellValue {
 
 /// Fails if a workbook has no usable value for a cell.
 pub(in crate::input::table) fn check_readable(cell: &Cell<'_>) -> Result<(), String> {
-    cell.text.strip_prefix(UNREADABLE).map_or(Ok(()), |message| Err(brief(message, 200)))
+    cell.text.strip_prefix(UNREADABLE).map_or(Ok(()), |message| Err(brief(message, 240)))
 }
 
 impl SheetCell {
@@ -77,19 +84,31 @@ impl SheetCell {
     pub(super) fn new(stored: &StoredCell<'_>) -> Option<Self> {
         let value = match stored.value {
             Some(value) => CellValue::new(value, stored),
-            None => Err("has a formula without a value; open the file in a spreadsheet, and save it".to_owned()),
+            None => Err(UNCOMPUTED.to_owned()),
         };
         let value = value.unwrap_or_else(|fault| CellValue::Unusable(fault.into()));
         let shown = match (&value, stored.look) {
             (CellValue::Text { text, .. }, _) if text.is_empty() => return None,
             (_, Look::General) | (CellValue::Unusable(_), _) => None,
-            (_, Look::Shown(shown)) => Some(shown.to_owned()),
+            (_, Look::Shown { text, .. }) => Some(text.to_owned()),
             (CellValue::Text { text, .. }, Look::Format(format)) => format.show_text(text),
             (CellValue::Number(digits), Look::Format(format)) => Some(format.show_number(digits).unwrap_or_default()),
             (CellValue::Date { time, .. }, Look::Format(format)) => format.show_date(*time),
         };
         let shown = shown.map(|shown| one_line(&shown)).filter(|shown| Some(&**shown) != value.text());
-        Some(Self { value, shown, is_column_sum: stored.is_column_sum })
+
+        let is_pattern = match stored.look {
+            Look::General => false,
+            Look::Format(format) => format.is_pattern(),
+            Look::Shown { is_pattern, .. } => is_pattern,
+        };
+        let may_be_placeholder = stored.formula.is_some() && stored.value.is_some_and(is_zero);
+        Some(Self { value, shown, is_pattern, formula: stored.formula, may_be_placeholder })
+    }
+
+    /// Returns true for a formula whose result shows that it was computed.
+    pub(crate) fn is_computed(&self) -> bool {
+        self.formula.is_some() && !self.may_be_placeholder && !matches!(self.value, CellValue::Unusable(_))
     }
 
     /// Returns the size of its texts.

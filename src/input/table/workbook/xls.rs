@@ -9,7 +9,7 @@ use std::io::{Cursor, Read as _};
 use calamine::{Data, Reader as _, Xls, XlsError, XlsOptions};
 
 use super::file_format::has_password;
-use super::formulas::{is_column_sum, is_zero};
+use super::formulas::{Formula, is_zero};
 use super::size::{BYTES_MAX, CELLS_MAX, too_large, too_many_cells};
 use super::styles::Styles;
 use super::values::StoredCell;
@@ -103,7 +103,8 @@ impl Globals {
         let values = file.worksheet_range(name).map_err(unreadable)?;
         let formulas = file.worksheet_formula(name).map_err(unreadable)?;
         let value = |at: Position| values.get_value((at.row, at.column)).unwrap_or(&Data::Empty);
-        let is_sum = |at: Position| formulas.get_value((at.row, at.column)).is_some_and(|text| is_column_sum(text, at));
+        let formula =
+            |at: Position| Formula::parse(formulas.get_value((at.row, at.column)).map_or("", String::as_str), at, name);
         // Apache POI stores 0 as the result of each formula, and xlwt stores an empty text.
         let is_placeholder = |at: &Position| is_zero(value(*at)) || *value(*at) == Data::String(String::new());
         let is_computed = self.is_computed || cells.iter().any(|(at, cell)| cell.has_formula && !is_placeholder(at));
@@ -111,7 +112,7 @@ impl Globals {
             let is_uncomputed = cell.has_formula && (!is_computed || *value(at) == Data::Empty);
             let (look, is_typed) = self.styles.get(cell.style);
             let value = (!is_uncomputed).then(|| value(at));
-            sheet.add(at, &StoredCell { value, look, is_typed, is_column_sum: is_sum(at) })?;
+            sheet.add(at, &StoredCell { value, look, is_typed, formula: cell.has_formula.then(|| formula(at)) })?;
         }
         Ok(sheet)
     }

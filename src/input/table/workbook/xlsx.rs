@@ -7,7 +7,7 @@ use std::io::Cursor;
 use calamine::{Data, Reader as _, Xlsx, XlsxFormulaMetadata};
 use quick_xml::events::{BytesStart, Event};
 
-use super::formulas::{is_column_sum, is_zero};
+use super::formulas::Formula;
 use super::size::{CELLS_MAX, too_many_cells};
 use super::styles::Styles;
 use super::values::StoredCell;
@@ -20,8 +20,6 @@ struct XlsxFile<'a> {
     /// The part of each sheet, by the name of the sheet.
     paths: BTreeMap<String, String>,
     styles: Styles,
-    /// True if the writer asks spreadsheets to compute all formulas, as writers do that compute none.
-    asks_to_compute: bool,
 }
 
 pub(super) fn read(bytes: &[u8], wanted: Option<&str>) -> Result<Sheet, String> {
@@ -46,43 +44,38 @@ impl<'a> XlsxFile<'a> {
             targets.extend(attribute(element, "Id").map(|id| (id, target(element, folder))));
         })?;
         let mut paths = BTreeMap::new();
-        let mut asks_to_compute = false;
-        for_each_element(&archive.part(&workbook)?, |name, element| match name {
-            "sheet" => {
+        for_each_element(&archive.part(&workbook)?, |name, element| {
+            if name == "sheet" {
                 let path = attribute::<String>(element, "id").and_then(|id| targets.remove(&id));
                 paths.extend(attribute(element, "name").zip(path));
             }
-            "calcPr" => asks_to_compute = is_set(element, "fullCalcOnLoad"),
-            _ => {}
         })?;
         let styles = read_styles(&archive.part(&format!("{folder}styles.xml"))?)?;
-        Ok(Self { values, archive, paths, styles, asks_to_compute })
+        Ok(Self { values, archive, paths, styles })
     }
 
     fn read_sheet(&mut self, name: &str) -> Result<Sheet, String> {
         let path = self.paths.get(name).ok_or_else(|| unreadable("a sheet is missing"))?;
         let mut sheet = Sheet::default();
         let cell_styles = read_layout(&self.archive.part(path)?, &mut sheet)?;
-        let mut shared_sums = BTreeMap::new();
+        let mut shared_formulas = BTreeMap::new();
         let mut cells = self.values.worksheet_cells_reader(name).map_err(unreadable)?;
         while let Some(cell) = cells.next_cell_with_formula_metadata().map_err(unreadable)? {
             let at = Position::from(cell.pos);
             let value = Data::from(cell.value);
-            let is_sum = match &cell.formula {
-                Some(XlsxFormulaMetadata::Normal { formula }) => is_column_sum(formula, at),
-                Some(XlsxFormulaMetadata::Shared { shared_index, formula, .. }) => {
-                    *shared_sums.entry(*shared_index).or_insert(is_column_sum(formula, at))
+            let formula = cell.formula.as_ref().map(|stored| match stored {
+                XlsxFormulaMetadata::Normal { formula } => Formula::parse(formula, at, name),
+                XlsxFormulaMetadata::Shared { shared_index, formula, .. } => {
+                    *shared_formulas.entry(*shared_index).or_insert(Formula::parse(formula, at, name))
                 }
-                Some(derived) => derived.shared_index().is_some_and(|index| shared_sums.get(&index) == Some(&true)),
-                None => false,
-            };
-            let is_uncomputed =
-                cell.formula.is_some() && (value == Data::Empty || self.asks_to_compute && is_zero(&value));
+                derived => {
+                    let shared = derived.shared_index().and_then(|index| shared_formulas.get(&index));
+                    shared.copied().unwrap_or(Formula::Other)
+                }
+            });
+            let is_uncomputed = formula.is_some() && value == Data::Empty;
             let (look, is_typed) = self.styles.get(cell_styles.get(&at).copied().unwrap_or(0));
-            sheet.add(
-                at,
-                &StoredCell { value: (!is_uncomputed).then_some(&value), look, is_typed, is_column_sum: is_sum },
-            )?;
+            sheet.add(at, &StoredCell { value: (!is_uncomputed).then_some(&value), look, is_typed, formula })?;
         }
         Ok(sheet)
     }

@@ -12,6 +12,8 @@
 //! ```
 
 mod random;
+mod spellings;
+mod totals;
 mod writer;
 
 use std::path::Path;
@@ -52,6 +54,35 @@ async fn bank() -> (Bank, Desk) {
 }
 
 impl Desk {
+    fn without_bank() -> Self {
+        Self { folder: tempfile::tempdir().unwrap(), nodes: String::new() }
+    }
+
+    /// Asserts that each format gives a genesis file with this text.
+    async fn assert_genesis(&self, flags: &str, sheet: &Sheet, expected: &str) {
+        for format in FORMATS {
+            let answer = self.read(&format!("genesis file --nodes A {flags}"), sheet.write(format)).await;
+            assert!(
+                answer.json["genesis"].as_str().is_some_and(|text| text.contains(expected)),
+                "{format:?}: {answer:?}"
+            );
+        }
+    }
+
+    async fn assert_accepts_text(&self, command: &str, file: &str) {
+        let answer = self.read(command, file).await;
+        assert_eq!(answer.status, 0, "{command}, {file:?}: {answer:?}");
+    }
+
+    async fn assert_refuses_text(&self, command: &str, file: &str, said: &str) {
+        let answer = self.read(command, file).await;
+        assert!(answer.status == 2 && answer.said.contains(said), "{command}, {file:?}: {answer:?}");
+    }
+
+    async fn balance(&self, account: &str) -> Value {
+        self.run(&format!("balance {account} --read fresh")).await.json["total"].take()
+    }
+
     async fn run(&self, command: &str) -> Answer {
         let mut paxbank = Command::new(env!("CARGO_BIN_EXE_paxbank"));
         paxbank.args(command.split(' ')).args(["--output", "json"]).env("PAXBANK_NODES", &self.nodes);
@@ -122,10 +153,44 @@ async fn the_format_of_an_amount_confirms_it_or_gets_it_refused() {
     ] {
         desk.assert_refuses(OPEN, &balance(cell), said).await;
     }
-    desk.assert_reads(OPEN, &balance(number(0.0).of(Formula::Other)), "balance", json!([0]), "").await;
     // The point of a number is no evidence that the point in a text stands before decimals.
     let mixed = cards(["Balance"], &[[number(12.5)], [text("1.250 €")]]);
     desk.assert_reads(OPEN, &mixed, "balance", json!([1_250, 125_000]), "read as thousands").await;
+}
+
+#[tokio::test]
+async fn a_result_of_zero_is_trusted_only_beside_a_computed_data_row() {
+    let desk = Desk::without_bank();
+    let zero = || [number(0.0).of(Formula::Other)];
+    let computed = cards(["Balance"], &[zero(), [number(2.5).of(Formula::Other)]]);
+    let typed = cards(["Balance"], &[zero(), [number(2.5)]]);
+    let mut with_total = typed.clone();
+    with_total.rows.push(vec![text("Total"), number(2.5).of(Formula::Sum)]);
+
+    desk.assert_genesis("--unit EUR", &computed, "\"gift-1@A\" = 0.00\n\"gift-2@A\" = 2.50").await;
+    for sheet in [typed, with_total] {
+        desk.assert_refuses("genesis file --nodes A --unit EUR", &sheet, "Recalculate the sheet").await;
+    }
+}
+
+#[tokio::test]
+async fn an_amount_may_have_the_sign_of_its_unit_or_a_confirmed_label() {
+    let desk = Desk::without_bank();
+    let labelled = |label| cards(["Balance"], &[[formatted(25.0, &format!("0\" {label}\""), &format!("25 {label}"))]]);
+    for (unit, label) in [("TWD", "NT$"), ("AED", "د.إ.\u{200f}"), ("XOF", "F CFA"), ("PTS:0 --amounts-in PTS", "★")]
+    {
+        desk.assert_genesis(&format!("--unit {unit}"), &labelled(label), "\"gift-1@A\" = 25").await;
+    }
+
+    let genesis = "genesis file --nodes A --unit EUR --further-unit pts-*=PTS:0";
+    desk.assert_refuses(genesis, &labelled("net"), "pass --amounts-in EUR").await;
+    for label in ["Ksh", "US$", "usd", "pts", "cents", "%"] {
+        desk.assert_refuses(&format!("{genesis} --amounts-in EUR"), &labelled(label), "or its format").await;
+    }
+
+    let soles = desk.read("genesis file --nodes A --unit PEN --expect-total 50.00", "gift-1,S/.50").await;
+    let thousands = desk.read("genesis file --nodes A --unit ZMW", "gift-1,25k").await;
+    assert_eq!((soles.status, thousands.status), (0, 2), "{soles:?} {thousands:?}");
 }
 
 #[tokio::test]
@@ -228,7 +293,7 @@ async fn rows_that_release_0_8_0_has_paid_under_another_spelling_are_not_paid_ag
     for (command, said) in [
         ("run invoices.xlsx", "line 2: this row was already paid to ann@A with the reference \"571\""),
         ("open cards.xlsx --from A", "line 2: this row was already paid to 571@A"),
-        ("open plans.xlsx --from A", "line 2: this row already refills 7@A"),
+        ("open plans.xlsx --from A", "line 2: this row names plan-7@A, but the ledger already has 7@A"),
     ] {
         let answer = desk.run(command).await;
         assert!(answer.status == 2 && answer.said.contains(said), "{answer:?}");

@@ -53,7 +53,6 @@ impl Author {
             formatted(value, "0%", &format!("{cents}%")),
             formatted(value, "0\\ €", &format!("{} €", (cents + 50) / 100)),
             formatted(cents as f64, "0\\.00", &digits),
-            formatted(0.0, "0.00", &digits).of(Formula::Uncomputed),
         ];
         self.pick(&sound, &misleading)
     }
@@ -68,7 +67,7 @@ impl Author {
             formatted(value, "00\\-0000", &format!("00-{id:04}")),
             text(&format!("gift-{id}")),
         ];
-        let misleading = [formatted(value + 0.25, "0", &id.to_string()), formatted(value, "0.00", &format!("{id}.00"))];
+        let misleading = [formatted(value + 0.25, "0", &id.to_string())];
         self.pick(&sound, &misleading)
     }
 

@@ -1,0 +1,84 @@
+//! Tests that a number has one spelling, and that the ledger's other spellings of it stop a file.
+
+use serde_json::json;
+
+use super::writer::{Sheet, formatted, text, texts};
+use super::{OPEN, RUN, bank, invoice};
+
+fn payment(to: &str, reference: &str) -> String {
+    format!("from;to;amount;reference\nA;{to};12.50;{reference}")
+}
+
+#[tokio::test]
+async fn a_number_keeps_its_padding_and_its_text_in_every_layout() {
+    let (_bank, desk) = bank().await;
+    for (format, shown, expected) in [
+        ("#,##0", "100.123", "100123"),
+        ("#,##0.00", "100\u{a0}123,00", "100123"),
+        ("\"gift-\"0,000,000", "gift-0’100’123", "gift-0100123"),
+    ] {
+        let cell = formatted(100_123.0, format, shown);
+        desk.assert_reads(RUN, &invoice(cell.clone()), "reference", json!([expected]), "").await;
+
+        for header in [&["Card"][..], &["Card", "Note"]] {
+            let sheet = Sheet::new([texts(header), vec![cell.clone()]]);
+            desk.assert_reads(OPEN, &sheet, "account", json!([format!("{expected}@A")]), "").await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_invoice_is_not_paid_again_under_another_spelling() {
+    let (mut bank, desk) = bank().await;
+    desk.assert_accepts_text("run file", &payment("B", "'100,123")).await;
+    desk.assert_accepts_text("run file", &payment("B", "R-1,001")).await;
+    bank.settled().await;
+
+    let said = "line 2: this row was already paid to B with the reference \"100,123\"";
+    for spelling in ["100123", "00100123", "100.123"] {
+        desk.assert_refuses_text("run file", &payment("B", spelling), said).await;
+    }
+    desk.assert_refuses("run file", &invoice(formatted(100_123.0, "#,##0", "100,123")), said).await;
+    desk.assert_refuses("run file", &invoice(formatted(1_001.0, "\"R-\"#,##0", "R-1,001")), "R-1,001").await;
+    desk.assert_accepts_text("run file", &payment("B", "'100,123")).await;
+    assert_eq!(desk.balance("A").await, 10_000_000 - 2_500);
+
+    desk.assert_accepts_text("run file", &payment("C", "0100123")).await;
+    desk.assert_accepts_text("run file --distinct-spellings", &payment("B", "100123")).await;
+    desk.assert_accepts_text("run file", &payment("B", "100123")).await;
+    assert_eq!(desk.balance("A").await, 10_000_000 - 5_000);
+
+    // Without a quorum, the first payment stays unsettled.
+    bank.kill("B").await;
+    bank.kill("C").await;
+    desk.assert_accepts_text("run file", &payment("B", "000571")).await;
+    desk.assert_refuses_text("run file", &payment("B", "571"), "with the reference \"000571\"").await;
+}
+
+#[tokio::test]
+async fn a_card_gets_no_twin_even_from_a_row_that_only_has_a_date() {
+    let (_bank, desk) = bank().await;
+    let open = "open file --home A --from A --update";
+    let loaded = "card;balance\n600012345678;1.50\n100,123;1.50\n200.123;1.50\ngift-1,001;1.50\n007;1.50\n7;1.50";
+    for _ in 0..2 {
+        desk.assert_accepts_text(open, loaded).await;
+    }
+
+    for (cell, twin) in [
+        (formatted(600_012_345_678.0, "0000 0000 0000", "6000 1234 5678"), "600012345678@A"),
+        (formatted(1_001.0, "\"gift-\"#,##0", "gift-1,001"), "gift-1-001@A"),
+        (text("100123"), "100-123@A"),
+        (text("200123"), "200.123@A"),
+        (text("7"), "007@A"),
+    ] {
+        let dates = Sheet::new([texts(&["Card", "Expires"]), vec![cell, text("2088-03-30")]]);
+        desk.assert_refuses(open, &dates, &format!("the ledger already has {twin}")).await;
+    }
+    let many: String = (100_000..100_200).map(|card| format!("{card};1.50\n")).collect();
+    desk.assert_refuses_text(open, &many, "line 124: this row names 100123@A").await;
+
+    // An empty twin does not block the real card.
+    desk.assert_accepts_text(&format!("{open} --distinct-spellings"), "100123;0").await;
+    desk.assert_accepts_text(open, "'100-123;1.50").await;
+    assert_eq!(desk.balance("A").await, 10_000_000 - 900);
+}

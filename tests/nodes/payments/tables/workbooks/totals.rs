@@ -1,0 +1,90 @@
+//! Tests that a file pays nothing beyond its own totals and the control totals.
+
+use serde_json::json;
+
+use super::writer::{Formula, Sheet, number, text, texts};
+use super::{Desk, OPEN, RUN, bank};
+
+const CARDS: &str = "Card,Balance\ngift-1,25.00\ngift-2,12.50\n";
+const PAYMENTS: &str = "From,To,Amount\nA,B,25.00\nA,C,12.50\n";
+const GENESIS: &str = "genesis file --nodes A --unit EUR";
+const LOAD: &str = "open file --home A --from A";
+
+#[tokio::test]
+async fn a_row_that_no_total_covers_is_paid_only_after_confirmation() {
+    let (_bank, desk) = bank().await;
+    for (rest, said) in [
+        ("Total,37.50\nAverage,18.75", "line 5: \"Average\" is not included"),
+        ("Total,37.50\nBerlin,30.00\nParis,7.50\nTotal,37.50", "line 5: \"Berlin\" is not included"),
+        ("Card,Balance\ngift-3,1.00\nTotal,1.00", "line 2: \"gift-1\" is not included"),
+    ] {
+        desk.assert_refuses_text(LOAD, &format!("{CARDS}{rest}"), said).await;
+    }
+    let appended = format!("{PAYMENTS}Total,,37.50\nA,B,1.00");
+    for command in ["run file", "run file --expect-rows 3", "run file --expect-total 37.50"] {
+        desk.assert_refuses_text(command, &appended, "line 5: \"A,B,1.00\" is not included").await;
+    }
+    assert_eq!(desk.balance("A").await, 10_000_000);
+
+    for rest in ["Subtotal,37.50\ngift-3,1.00\nTotal,38.50", "Total,37.50\n'Anna,1.00", "Soma,37.50\nTotal,75.00"] {
+        desk.assert_accepts_text(&format!("{OPEN} --expect-rows 3"), &format!("{CARDS}{rest}")).await;
+    }
+    desk.assert_accepts_text("run file --expect-total 38.50", &appended).await;
+    assert_eq!(desk.balance("A").await, 10_000_000 - 3_850);
+}
+
+#[tokio::test]
+async fn a_sum_formula_beside_the_name_of_an_account_needs_confirmation() {
+    let (_bank, desk) = bank().await;
+    let amounts = || [text("Amount"), number(1.5), number(2.0), number(3.5).of(Formula::Sum)];
+    let sheet = |names: [&str; 4]| {
+        let row = |(names, amount): (&str, _)| [texts(&names.split(' ').collect::<Vec<_>>()), vec![amount]].concat();
+        Sheet::new(names.into_iter().zip(amounts()).map(row))
+    };
+
+    for (command, field, names) in [
+        (OPEN, "balance", ["Card", "gift-1", "gift-2", "gift-3"]),
+        (OPEN, "balance", ["Name", "Anna", "Ben", "Carl"]),
+        (RUN, "amount", ["From To", "A B", "A C", "A B"]),
+    ] {
+        desk.assert_refuses(command, &sheet(names), "has a formula over the rows above it").await;
+        let confirmed = format!("{command} --expect-total 7.00");
+        desk.assert_reads(&confirmed, &sheet(names), field, json!([150, 200, 350]), "").await;
+    }
+
+    let labelled = sheet(["Card", "gift-1", "gift-2", "Outstanding"]);
+    desk.assert_reads(OPEN, &labelled, "balance", json!([150, 200]), "line 4 is skipped").await;
+}
+
+#[tokio::test]
+async fn a_file_that_misses_its_control_totals_sends_nothing() {
+    let (_bank, desk) = bank().await;
+    for (command, file) in [("run file", PAYMENTS), (LOAD, CARDS), (GENESIS, CARDS)] {
+        for (flags, said) in [
+            ("--expect-total 37.51 --expect-rows 2", "a total of 37.50 EUR, but --expect-total is 37.51 EUR"),
+            ("--expect-total 37.50 --expect-rows 3", "2 rows of data, but --expect-rows is 3"),
+            ("--expect-total 3750", "could mean"),
+        ] {
+            desk.assert_refuses_text(&format!("{command} {flags}"), file, said).await;
+        }
+    }
+    desk.assert_refuses_text("run file --expect-total 1.00", "", "a total of 0.00 EUR").await;
+    desk.assert_refuses_text("run file --all --expect-total 0", "A,B", "use --expect-rows").await;
+    desk.assert_refuses_text("open file --expect-rows 2", "card,expires\ngift-1@A,never", "1 row of data").await;
+    assert_eq!(desk.balance("A").await, 10_000_000);
+
+    for (command, file) in [("run file", PAYMENTS), (LOAD, CARDS), (GENESIS, CARDS)] {
+        desk.assert_accepts_text(&format!("{command} --expect-total 37,50 --expect-rows 2"), file).await;
+    }
+    assert_eq!(desk.balance("A").await, 10_000_000 - 7_500);
+}
+
+#[tokio::test]
+async fn each_unit_has_its_own_control_total() {
+    let desk = Desk::without_bank();
+    let command = format!("{GENESIS} --further-unit pts-*=PTS:0 --expect-total 37.50");
+    let file = format!("{CARDS}pts-1,20");
+    desk.assert_refuses_text(&command, &file, "20 PTS, but no --expect-total is in that unit").await;
+    desk.assert_accepts_text(&format!("{command} --expect-total 20PTS"), &file).await;
+    desk.assert_accepts_text(&format!("{GENESIS} --amounts-in cents --expect-total 250"), "gift-1,250").await;
+}
