@@ -41,6 +41,7 @@ pub mod reconcile;
 mod released;
 #[doc(hidden)]
 pub mod steady;
+pub(crate) mod store_health;
 pub(crate) mod task;
 mod time_left;
 

@@ -22,6 +22,7 @@ use tokio::time::Instant;
 use tracing::{debug, warn};
 
 use super::message::{BlocksReader, CloseStore, Durable, Halt, IsHindered, Persist, ROLE_MAILBOX, ReadBlocks, Stop};
+use super::store_health::StoreHealth;
 use super::task::next_turn;
 use crate::ledger::effect::{Record, Urgency};
 use crate::store::{DamagedBlocks, Head, Journal, Plan, StoreError, StoreFuture, StoreHost};
@@ -72,6 +73,7 @@ pub struct PersistenceActor {
     failures: u32,
     /// The message for the operator while the store accepts no writes.
     trouble: Option<String>,
+    health: StoreHealth,
     /// Notices if the store was deleted or moved.
     search: StoreSearch,
     /// Damaged blocks in the store, which the node can run without.
@@ -131,6 +133,7 @@ impl PersistenceActor {
             writes_before_read: 0,
             failures: 0,
             trouble: None,
+            health: StoreHealth::default(),
             search: StoreSearch::default(),
             halted: false,
         }
@@ -257,6 +260,7 @@ impl PersistenceActor {
                 let delay = delay.min(actor.timing.retry_max);
                 actor.failures += 1;
                 actor.trouble = Some(trouble(&error));
+                actor.publish_health();
                 // Log the first failures, and then fewer and fewer: a store may be unavailable for hours.
                 if actor.failures.is_power_of_two() {
                     let attempt = actor.failures;
@@ -325,6 +329,8 @@ impl Handler<IsHindered> for PersistenceActor {
     type Result = bool;
 
     fn handle(&mut self, _: IsHindered, _: &mut Context<Self>) -> bool {
+        // A write begins to hang without any event. Once a probe has reported that, no order may be accepted.
+        self.publish_health();
         self.write_trouble().is_some()
     }
 }

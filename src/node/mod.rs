@@ -56,6 +56,7 @@ use crate::actors::persistence::PersistenceTiming;
 use crate::actors::proposer::ProposerTiming;
 use crate::actors::reconcile::ReconcileTiming;
 use crate::actors::steady::SteadyClock;
+use crate::actors::store_health::StoreHealth;
 use crate::actors::{LedgerActor, PersistenceActor, ProposerActor};
 use crate::ledger::{
     Answer, Answers, Backlogs, Change, Deadline, Described, Float, Fork, Genesis, HomeLimits, Opening, Order, Request,
@@ -231,6 +232,7 @@ pub struct Node {
     proposer: Addr<ProposerActor>,
     root: Addr<Root>,
     steady: SteadyClock,
+    store_health: StoreHealth,
 }
 
 impl fmt::Debug for Node {
@@ -491,6 +493,8 @@ impl Node {
             trace_hold: self.ledger.clone().recipient(),
             conditions: self.ledger.clone().recipient(),
             replacements: self.ledger.clone().recipient(),
+            turns_away: self.ledger.clone().recipient(),
+            store_health: self.store_health.clone(),
             cannot_write: self.persistence.clone().recipient(),
             collect: self.ledger.clone().recipient(),
             change: self.ledger.clone().recipient(),

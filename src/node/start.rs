@@ -16,6 +16,7 @@ use crate::actors::board::BankSummary;
 use crate::actors::liaison::{LiaisonActor, ToShopNetwork};
 use crate::actors::message::{Halt, Outgoing, StoreMissing};
 use crate::actors::neighbours::Neighbours;
+use crate::actors::store_health::StoreHealth;
 use crate::actors::{
     AcceptorActor, LearnerActor, LedgerActor, PeerLinkActor, PersistenceActor, ProposerActor, ReconcileActor,
 };
@@ -53,6 +54,7 @@ pub(crate) struct Start {
     pub(super) strangers: BTreeSet<NodeId>,
     /// Set if the network supports shops.
     pub(super) shop_network: Option<Recipient<ToShopNetwork>>,
+    pub(super) store_health: StoreHealth,
 }
 
 /// The ledger's core, and the effects of its creation.
@@ -116,6 +118,7 @@ impl Start {
             summary,
             strangers,
             shop_network: None,
+            store_health: StoreHealth::default(),
         };
         if start.others.dials_out {
             // A node that has lost its vote is only a way to learn of the present voters.
@@ -196,7 +199,8 @@ impl Start {
     ) -> Addr<LedgerActor> {
         let home = (home.growing(self.grows()), effects);
         let own = context.address().recipient();
-        let actor = LedgerActor::new(self.me, home, neighbours, own, self.config.timing.settle_age);
+        let actor =
+            LedgerActor::new(self.me, home, neighbours, own, self.config.timing.settle_age, self.store_health.clone());
         // A single voter gets its first link without a restart.
         let has_links = self.linked_nodes().next().is_some() || self.grows();
         context.run(actor.with_links(has_links).delegating(self.is_shop(self.me)))
@@ -303,7 +307,8 @@ impl Start {
         store: Box<dyn StoreHost>,
         journal: Journal,
     ) -> Addr<PersistenceActor> {
-        let actor = PersistenceActor::new(store, journal, root, self.config.timing.persistence);
+        let actor = PersistenceActor::new(store, journal, root, self.config.timing.persistence)
+            .publishing(self.store_health.clone());
         context.run(actor.watching_for(ledger, self.bank.voters().is_alone(self.me)))
     }
 }

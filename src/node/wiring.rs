@@ -105,6 +105,7 @@ pub(super) fn wire(
         proposer: addresses.proposer,
         root: addresses.root,
         steady,
+        store_health: start.store_health,
     })
 }
 

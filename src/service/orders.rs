@@ -19,7 +19,8 @@ use super::{ClientConnection, WITHIN_MAX, bad_call, request_number, stopped, wit
 use crate::actors::ledger::SubmitChecked;
 use crate::actors::message::SubmitOrder;
 use crate::ledger::{
-    AccountOrder, Allowance, Deadline, Described, Details, Leg, Manner, Opening, Order, Past, Price, Request, Wait,
+    AccountOrder, Allowance, Answer, Answers, Deadline, Described, Details, Leg, Manner, Opening, Order, Past, Price,
+    Request, Ticket, Wait,
 };
 use crate::types::{AccountId, Amount, PAYERS_MAX};
 use crate::wire::client::{CallBody, CallLeg, DESCRIBED_MAX, Failure, Transfer};
@@ -226,6 +227,13 @@ impl ClientConnection {
                 let index = self.statements.clone();
                 let settled = async move { service.settle_for(&index, order, settlement).await };
                 ctx.spawn(settled.into_actor(self).map(move |order, actor, ctx| actor.submit_late(slot, order, ctx)));
+            }
+            Ok(Prepared::TurnedAway { requests }) => {
+                self.queued.remove(position);
+                let not_ready = (0..).map(|index| (Ticket { batch: 0, index }, Answer::NotReady)).take(requests);
+                for (_, answers) in Answers::by_batch(not_ready) {
+                    ctx.notify(answers.numbered_from(request_number(slot, 0)));
+                }
             }
             Err(failure) => {
                 self.queued.remove(position);

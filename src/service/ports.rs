@@ -9,7 +9,7 @@ use super::{ChainSearches, OwnClient};
 use crate::actors::board::{ReadPeerFloats, ReadSiteNews, ReadStatus};
 use crate::actors::ledger::{
     AddUnit, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, ReadSchedules, SetExpiryRule, SubmitChecked,
-    UseLevel,
+    TurnsAway, UseLevel,
 };
 use crate::actors::message::{
     AddConditions, ChangeBank, Collect, FindUse, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHoldTrace,
@@ -18,6 +18,7 @@ use crate::actors::message::{
 };
 use crate::actors::network::{CallShop, ReadNewcomer, ReadSent};
 use crate::actors::steady::SteadyClock;
+use crate::actors::store_health::StoreHealth;
 use crate::ledger::{Fork, Genesis};
 use crate::types::{Incarnation, NodeId};
 use crate::wire::access::BankFacts;
@@ -47,6 +48,8 @@ pub struct ClientPorts {
     pub(crate) replacements: Recipient<ReadReplacements>,
     /// Persistence, which knows whether the store accepts writes.
     pub(crate) cannot_write: Recipient<IsHindered>,
+    pub(crate) turns_away: Recipient<TurnsAway>,
+    pub(crate) store_health: StoreHealth,
     pub collect: Recipient<Collect>,
     pub change: Recipient<ChangeBank>,
     pub(crate) propose: Recipient<ProposeChange>,

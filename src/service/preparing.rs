@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use super::patience::await_reply;
 use super::{Service, bad_call, stopped};
 use crate::actors::index::{ReadPast, Statements};
+use crate::actors::ledger::TurnsAway;
 use crate::ledger::home::PATIENCE_MS;
 use crate::ledger::{
     AccountState, Deadline, Described, Details, LEVEL_FIRST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_EXTRAS,
@@ -39,6 +40,10 @@ const SEVERAL_PAYERS: &str = "payments with several payers";
 pub(super) enum Prepared {
     Ready(Order),
     AwaitsSettlement(Order, AwaitedSettlement),
+    /// The store is down, so each request of the order gets `NotReady`.
+    TurnedAway {
+        requests: usize,
+    },
 }
 
 /// A settlement that must end before the Ledger gets an order.
@@ -69,6 +74,11 @@ impl Service {
         version: u32,
     ) -> Result<Prepared, Failure> {
         order.check_times(wall_clock_ms()).map_err(|error| bad_call(error.to_string()))?;
+        // The steps below may wait for blocks to be written.
+        if self.ports.store_health.is_down() && Box::pin(self.would_be_turned_away(index, &order)).await? {
+            return Ok(Prepared::TurnedAway { requests: order.len() });
+        }
+
         if !self.has_room_for_names(&order) {
             self.allow_level(LEVEL_WITH_EXTENDED_NAMES, EXTENDED_NAMES).await?;
         }
@@ -129,6 +139,15 @@ impl Service {
             _ => {}
         }
         Ok(order)
+    }
+
+    /// Returns true if the Ledger would not accept an order, because the store is down and the order is new (R10).
+    async fn would_be_turned_away(&self, index: &Statements, order: &Order) -> Result<bool, Failure> {
+        let mut order = order.clone();
+        if let Order::Legs { legs, .. } = &mut order {
+            self.look_up_past(index, legs, None).await?;
+        }
+        self.ports.turns_away.send(TurnsAway(order)).await.map_err(|_| stopped())
     }
 
     /// Returns true if the names in an order need no higher format level (N2).
@@ -229,6 +248,11 @@ impl Service {
         if legs.iter().any(|leg| leg.payment.details.refund_of.is_some()) {
             Box::pin(self.find_sales(index, legs)).await?;
         }
+        self.look_up_past(index, legs, durable).await
+    }
+
+    /// Like [`Service::look_up_at`], but takes the accounts of refunds as they are.
+    async fn look_up_past(&self, index: &Statements, legs: &mut [Leg], durable: Option<Height>) -> Result<(), Failure> {
         let needs_index = |details: &Details| details.reference.is_some() || details.refund_of.is_some();
         let concerned = legs.iter_mut().filter(|leg| needs_index(&leg.payment.details));
         let mut asked: Vec<_> = concerned.flat_map(Leg::questions_mut).collect();

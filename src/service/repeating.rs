@@ -8,10 +8,10 @@ use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
 
 use super::caller::Reads;
 use super::preparing::Prepared;
-use super::{ClientConnection, Service, bad_call};
+use super::{ClientConnection, Service, bad_call, failure};
 use crate::ledger::{Order, RepetitionFacts};
 use crate::types::{Height, TransferId};
-use crate::wire::client::{CallBody, Failure};
+use crate::wire::client::{CallBody, Failure, FailureCode};
 use crate::wire::remarks::MAY_BE_LOST;
 
 /// A call that repeats lost approvals.
@@ -55,6 +55,9 @@ impl ClientConnection {
             let order = match service.prepare(&index, order, version).await? {
                 Prepared::Ready(order) => order,
                 Prepared::AwaitsSettlement(order, settlement) => service.settle_for(&index, order, settlement).await?,
+                Prepared::TurnedAway { .. } => {
+                    return Err(failure(FailureCode::Store, "This node cannot write to its store."));
+                }
             };
             Ok(order.repeated(repetition.time_ms, facts))
         };

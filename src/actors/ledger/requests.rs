@@ -96,15 +96,16 @@ impl LedgerActor {
             return;
         }
         let mut requests: Vec<_> = undecided.iter().flat_map(Undecided::requests).collect();
-        // A request that is rejected below may be a retry of one that is pending. Its deadline still applies to that
-        // one, which `bring_deadline` ensures.
         if self.is_stalled() {
-            let has_deadline = |(.., until): &mut (Ticket, &Request, Deadline)| *until != Deadline::NEVER;
-            let late: Vec<_> = requests.extract_if(.., has_deadline).collect();
-            late.iter().for_each(|(_, request, until)| self.core.bring_deadline(request, *until));
-            self.batches.reject(late.into_iter().map(|(ticket, ..)| ticket), &Answer::NotReady);
+            let is_new_with_deadline = |(_, request, until): &mut (Ticket, &Request, Deadline)| {
+                *until != Deadline::NEVER && self.core.recall(request.id, request.from).is_none()
+            };
+            let rejected = requests.extract_if(.., is_new_with_deadline).map(|(ticket, ..)| ticket);
+            self.batches.reject(rejected, &Answer::NotReady);
         }
+
         if self.outbox.held().answers >= HELD_MAX {
+            // A rejected request may be a retry of a pending one, to which its deadline still applies.
             requests.iter().for_each(|(_, request, until)| self.core.bring_deadline(request, *until));
             self.batches.reject(requests.into_iter().map(|(ticket, ..)| ticket), &Answer::Busy);
         } else {
@@ -117,11 +118,10 @@ impl LedgerActor {
 
     /// Decides a whole order at once, without waiting for a turn.
     fn decide_order(&mut self, batch: u64, order: &Order, ctx: &mut Context<Self>) {
-        let is_full = self.outbox.held().answers >= HELD_MAX;
-        if is_full || order.transfers().any(|(_, until)| until != Deadline::NEVER) && self.is_stalled() {
+        if let Some(answer) = self.rejection(order) {
             order.transfers().for_each(|(request, until)| self.core.bring_deadline(request, until));
             let tickets = (0..).map(|index| Ticket { batch, index }).take(order.len());
-            return self.batches.reject(tickets, if is_full { &Answer::Busy } else { &Answer::NotReady });
+            return self.batches.reject(tickets, &answer);
         }
         self.keep_time();
         let effects = self.core.execute(batch, order);
@@ -129,10 +129,26 @@ impl LedgerActor {
         self.run(effects, ctx);
     }
 
-    /// Returns true if the disk hangs. Then the node accepts no request with a deadline, because an approval might be
-    /// reported only after that.
+    /// Returns the answer to an order that must not be decided now, because the store does not keep up.
+    fn rejection(&mut self, order: &Order) -> Option<Answer> {
+        if self.outbox.held().answers >= HELD_MAX {
+            return Some(Answer::Busy);
+        }
+        if !self.is_stalled() {
+            return None;
+        }
+
+        if matches!(order, Order::Open(_) | Order::Set { .. } | Order::Account(_)) {
+            // An unwritten decision may be an earlier attempt of this change, or of the card sale that it begins.
+            return self.outbox.held().unwritten_for().is_none().then_some(Answer::NotReady);
+        }
+        if order.has_deadline() { self.core.reject_unless_known(order.legs()) } else { None }
+    }
+
+    /// Returns true if the store is down or hangs. Then the node accepts no new request with a deadline, because its
+    /// approval might become durable only after the customer has left (R10).
     fn is_stalled(&self) -> bool {
-        self.outbox.held().unwritten_for().is_some_and(|age| age >= STALLED)
+        self.store_health.is_down() || self.outbox.held().unwritten_for().is_some_and(|age| age >= STALLED)
     }
 }
 
@@ -185,6 +201,19 @@ impl Handler<Submit> for LedgerActor {
 
     fn handle(&mut self, Submit { tag, requests, reply_to }: Submit, ctx: &mut Context<Self>) {
         self.handle(SubmitOrder { tag, order: Order::Transfers(requests, Deadline::NEVER), reply_to }, ctx);
+    }
+}
+
+/// Asks whether an order would get `NotReady` because the store is down. The order is not submitted.
+#[derive(actix::Message)]
+#[rtype(result = "bool")]
+pub(crate) struct TurnsAway(pub(crate) Order);
+
+impl Handler<TurnsAway> for LedgerActor {
+    type Result = bool;
+
+    fn handle(&mut self, TurnsAway(order): TurnsAway, _: &mut Context<Self>) -> bool {
+        self.rejection(&order) == Some(Answer::NotReady)
     }
 }
 

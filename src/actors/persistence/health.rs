@@ -6,15 +6,25 @@ use tracing::{error, info, warn};
 use super::{PersistenceActor, SILENT_AFTER};
 use crate::actors::advice::store_error_text;
 use crate::actors::message::Halt;
+use crate::actors::store_health::StoreHealth;
 use crate::ledger::effect::HaltReason;
 use crate::store::StoreError;
 
 impl PersistenceActor {
+    /// Makes the actor keep `health` up to date.
+    pub(crate) fn publishing(self, health: StoreHealth) -> Self {
+        Self { health, ..self }
+    }
+
+    pub(super) fn publish_health(&self) {
+        self.health.set_down(self.trouble.is_some() || self.hang_warning().is_some());
+    }
+
     /// Checks that no other process has taken over the store. A process that writes nothing would not notice, and would
     /// continue to report an outdated state.
     pub(super) fn check_ownership(&mut self, ctx: &mut Context<Self>) {
         if self.under_way.is_some() || self.reading || self.halted {
-            return;
+            return self.publish_health();
         }
         self.reading = true;
         let checked = self.store.check_epoch(self.journal.epoch()).into_actor(self);
@@ -28,6 +38,7 @@ impl PersistenceActor {
                     if actor.trouble.replace(trouble(&error)).is_none() {
                         warn!(%error, "nothing can be written until the store answers");
                     }
+                    actor.publish_health();
                 }
                 // This check does not run during a write, so it cannot hide the failure of one.
                 Ok(()) => actor.recovered(),
@@ -48,6 +59,7 @@ impl PersistenceActor {
     }
 
     pub(super) fn recovered(&mut self) {
+        self.health.set_down(false);
         if self.trouble.take().is_some() {
             info!("the store answers again");
         }

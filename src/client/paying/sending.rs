@@ -24,6 +24,7 @@ use super::transfers::{AccountRequest, LegRequest};
 use crate::client::{Client, ClientError, ClockLead, Receipt};
 use crate::ledger::Action;
 use crate::types::{AccountId, NodeId, TransferId};
+use crate::wire::client::FailureCode;
 
 /// Maximum number of ids for one request. The clocks are known by then.
 const IDS_MAX: usize = 4;
@@ -217,7 +218,8 @@ impl Client {
 /// Returns true if a request is sent again under a new id, because its home has rejected the time in the last one. A home
 /// that is only not ready is asked until the deadline.
 fn needs_new_id(result: &LegResult, is_given: bool, ids_used: usize, left: Duration) -> bool {
-    matches!(result, Err(ClientError::NotReady(_))) && !left.is_zero() && !is_given && ids_used < IDS_MAX
+    let is_rejected = matches!(result, Err(ClientError::NotReady(error)) if error.code() != FailureCode::Store.name());
+    is_rejected && !left.is_zero() && !is_given && ids_used < IDS_MAX
 }
 
 #[cfg(test)]

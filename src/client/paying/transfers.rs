@@ -12,6 +12,7 @@
 mod answers;
 mod clock;
 mod orders;
+mod store_outage;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -52,7 +53,7 @@ struct RequestState {
 }
 
 /// Message for a home that is not ready.
-const NOT_READY: &str = "it is not ready yet, so nothing was decided";
+const NOT_READY: &str = "it is not ready yet, so it has not accepted this attempt";
 
 /// Time after the deadline in which a home may answer that a request is approved, but not settled.
 const UNSETTLED_ANSWER_WITHIN: Duration = Duration::from_millis(50);

@@ -298,6 +298,11 @@ impl Order {
         }
     }
 
+    /// Returns true if the home must refuse a request of the order unless it is decided in time.
+    pub(crate) fn has_deadline(&self) -> bool {
+        self.transfers().any(|(_, until)| until != Deadline::NEVER)
+    }
+
     /// Returns the ids of the requests, in their order.
     pub(crate) fn ids(&self) -> Vec<TransferId> {
         match self {

@@ -6,3 +6,4 @@ mod keys;
 mod monitored;
 mod payments;
 pub mod requests;
+mod store_down;

@@ -13,7 +13,7 @@ use crate::http::requests::{Http, bank, transfer};
 
 impl Http {
     /// Waits until a load balancer and Prometheus both see the node in this state. Returns all metrics.
-    async fn until_state(&self, state: &str) -> String {
+    pub(super) async fn until_state(&self, state: &str) -> String {
         let began = Instant::now();
         let expected = (if state == "ready" { 200 } else { 503 }, json!(format!("{state}\n")));
         loop {

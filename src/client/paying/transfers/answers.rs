@@ -97,7 +97,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 return self.keep_for_retry(
                     index,
                     FailureCode::Busy,
-                    "The node is overloaded, so nothing was decided.",
+                    "The node is overloaded, or is still deciding an earlier attempt.",
                 );
             }
             Answer::Pending => {

@@ -79,6 +79,20 @@ impl Home {
         true
     }
 
+    /// Returns the answer of a home that cannot write, or `None` if all legs are known and so need no new decision.
+    ///
+    /// Clients conclude from `NotReady` that nothing will be paid, so an order that an earlier attempt may still pay
+    /// gets `Busy` instead.
+    pub(crate) fn reject_unless_known(&mut self, legs: &[Leg]) -> Option<Answer> {
+        let known = legs.iter().filter(|leg| self.recognize(leg).is_some()).count();
+        if known == legs.len() {
+            return None;
+        }
+
+        let is_reserved = legs.iter().flat_map(Leg::parts).any(|part| self.pending.reserved().has_reference_of(part));
+        Some(if known > 0 || is_reserved { Answer::Busy } else { Answer::NotReady })
+    }
+
     /// Ends the pending orders with a reference that another site has paid. Their clients get the answer to a retry.
     pub(in crate::ledger::node::home) fn answer_paid_elsewhere(&mut self, step: &mut Step, paid: &PaidElsewhere) {
         if paid.is_empty() {
