@@ -8,6 +8,7 @@
 mod common;
 
 mod clients;
+mod cores;
 mod honest;
 mod node;
 mod peers;

@@ -1,4 +1,4 @@
-//! The invariants of an acceptor, which debug builds check after each message.
+//! The invariants of an acceptor, which all builds check after each message.
 
 use super::{Acceptor, AcceptorAction};
 use crate::ledger::effect::{Effect, Record};

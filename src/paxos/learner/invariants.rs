@@ -1,4 +1,4 @@
-//! The invariants of a learner, which debug builds check after each message.
+//! The invariants of a learner, which all builds check after each message.
 
 use super::{Learner, LearnerAction};
 use crate::types::Height;

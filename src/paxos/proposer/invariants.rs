@@ -1,4 +1,4 @@
-//! The invariants of a proposer, which debug builds check after each message.
+//! The invariants of a proposer, which all builds check after each message.
 
 use super::{Phase, Proposer};
 use crate::types::{Ballot, Height};

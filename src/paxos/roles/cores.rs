@@ -2,8 +2,11 @@
 //! action sends.
 //!
 //! A *core* has the rules of a role, without I/O: it takes a message, and returns actions for its actor to perform. The
-//! cores have no clocks, so their actors use the `Distance` (answer time) of peers for timers. In debug
-//! builds, each core of Paxos checks its invariants after each message.
+//! cores have no clocks, so their actors use the `Distance` (answer time) of peers for timers.
+//!
+//! Each core of Paxos checks its invariants after each message, in release builds too, because a node that stops does
+//! less harm than one that votes wrongly. No message of a peer may be able to break an invariant, which
+//! `tests/hostile/cores.rs` checks.
 
 use super::{Examined, HelloHeard, LinkChanged, RoleMessage, ToAcceptor, ToLearner, ToProposer, ToReconcile};
 use crate::ledger::Change;
@@ -33,9 +36,7 @@ impl Acceptor {
     pub fn handle(&mut self, message: ToAcceptor) -> Vec<Effect<AcceptorAction>> {
         let before = self.progress();
         let effects = self.dispatch(message);
-        if cfg!(debug_assertions) {
-            self.assert_invariants(before, &effects);
-        }
+        self.assert_invariants(before, &effects);
         effects
     }
 
@@ -78,9 +79,7 @@ impl Learner {
     pub fn handle(&mut self, message: ToLearner) -> Vec<LearnerAction> {
         let before = self.progress();
         let actions = self.dispatch(message);
-        if cfg!(debug_assertions) {
-            self.assert_invariants(before, &actions);
-        }
+        self.assert_invariants(before, &actions);
         actions
     }
 
@@ -121,9 +120,7 @@ impl Proposer {
     pub fn handle(&mut self, message: ToProposer) -> Vec<ProposerAction> {
         let before = self.progress();
         let actions = self.dispatch(message);
-        if cfg!(debug_assertions) {
-            self.assert_invariants(before);
-        }
+        self.assert_invariants(before);
         actions
     }
 
