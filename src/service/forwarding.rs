@@ -10,6 +10,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{sleep, timeout};
+use tracing::debug;
 
 use super::caller::Caller;
 use super::{ClientPorts, Pulse};
@@ -61,16 +62,27 @@ impl Forwarder {
             return None;
         };
         self.caller.set_token(token_in(frame).map(|token| Fingerprint::of(token.as_bytes())));
-        self.caller.admit(&hello).ok()?;
-        let place = self.places.clone().try_acquire_owned().ok()?;
-        let ((forwarded, peer), line) = match self.call(forward_to).await {
+
+        let forwarding = self.connect_to(forward_to, tag, &hello).await;
+        forwarding.inspect_err(|error| debug!(to = %forward_to, %error, "a client is not forwarded")).ok()
+    }
+
+    async fn connect_to(&self, wanted: NodeId, tag: u64, hello: &CallBody) -> io::Result<Forwarding> {
+        self.caller.admit(hello).map_err(|failure| io::Error::other(failure.message))?;
+        let place = self.places.clone().try_acquire_owned();
+        let place = place.map_err(|_| io::Error::other("too many connections are forwarded"))?;
+
+        let ((forwarded, peer), line) = match self.call(wanted).await {
             Some(PlacedCall { stream, line }) => {
-                ((forward_to, timeout(CALL_BACK_WITHIN, stream).await.ok()?.ok()?), Some(line))
+                let stream = timeout(CALL_BACK_WITHIN, stream).await;
+                let stream = stream.map_err(|_| io::Error::other("the shop did not call back in time"))?;
+                let stream = stream.map_err(|_| io::Error::other("the call to the shop was dropped"))?;
+                ((wanted, stream), Some(line))
             }
-            None => (self.dial(forward_to).await?, None),
+            None => (self.dial(wanted).await?, None),
         };
-        peer.set_nodelay(true).ok()?;
-        Some(Forwarding { peer, line, answer: Forwarded { tag, forwarded }, _place: place })
+        peer.set_nodelay(true)?;
+        Ok(Forwarding { peer, line, answer: Forwarded { tag, forwarded }, _place: place })
     }
 
     /// Asks a shop to dial this voter (D3).
@@ -80,12 +92,21 @@ impl Forwarder {
     }
 
     /// Dials the client port of a peer, or of the voter through which this shop reaches it.
-    async fn dial(&self, wanted: NodeId) -> Option<(NodeId, TcpStream)> {
-        let mut status = self.ports.status.send(ReadStatus).await.ok()?;
-        let next = status.peers.get(&wanted)?.through.unwrap_or(wanted);
+    async fn dial(&self, wanted: NodeId) -> io::Result<(NodeId, TcpStream)> {
+        let mut status = self.ports.status.send(ReadStatus).await.map_err(io::Error::other)?;
+        let peer = status.peers.get(&wanted).ok_or_else(|| io::Error::other("this node has no such peer"))?;
+        let next = peer.through.unwrap_or(wanted);
+
         // The client names a node, never an address. Only a peer with a link has told its address itself.
-        let address = status.homes.remove(&next).flatten().filter(|_| status.peers_up.contains(&next))?;
-        Some((next, timeout(CONNECT_WITHIN, connect(&address, CONNECT_WITHIN)).await.ok()?.ok()?))
+        if !status.peers_up.contains(&next) {
+            return Err(io::Error::other(format!("this node has no link to {next}")));
+        }
+        let address = status.homes.remove(&next).flatten();
+        let address = address.ok_or_else(|| io::Error::other(format!("{next} advertises no client address")))?;
+
+        let stream = timeout(CONNECT_WITHIN, connect(&address, CONNECT_WITHIN)).await;
+        let stream = stream.unwrap_or_else(|elapsed| Err(elapsed.into()));
+        Ok((next, stream.map_err(|error| io::Error::other(format!("cannot connect to {address}: {error}")))?))
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use actix::Recipient;
 use tracing::{debug, debug_span};
 
-use crate::ledger::{Answer, Answers, Ticket};
+use crate::ledger::{Answer, Answers, Cause, Ticket};
 use crate::types::TransferId;
 
 /// A batch of a client with missing answers.
@@ -58,9 +58,9 @@ impl Batches {
     pub(super) fn answer(&mut self, number: u64, answers: Answers) {
         let Some(batch) = self.by_number.get_mut(&number) else { return };
         if !batch.ids.is_empty() {
-            for (index, answer) in answers.iter() {
+            for (index, answer, cause) in answers.with_causes() {
                 let id = usize::try_from(index).ok().and_then(|index| batch.ids.get(index));
-                id.inspect(|id| debug_span!("request", %id).in_scope(|| debug!(?answer, "answered")));
+                id.inspect(|id| debug_span!("request", %id).in_scope(|| log_answer(&answer, cause)));
             }
         }
         batch.open -= answers.len();
@@ -93,6 +93,14 @@ impl Batches {
         let Some(batches) = self.by_client.get(reply_to) else { return BTreeSet::new() };
         let with_tag = |tag| batches.range(TaggedBatch { tag, number: 0 }..=TaggedBatch { tag, number: u64::MAX });
         tags.iter().copied().flat_map(with_tag).map(|batch| batch.number).collect()
+    }
+}
+
+/// Logs an answer. The `Reason` in a refusal is only a substitute for older clients if there is a cause.
+fn log_answer(answer: &Answer, cause: Option<&Cause>) {
+    match answer.refusal(cause) {
+        Some(refusal) => debug!(code = refusal.code(), ?refusal, "answered"),
+        None => debug!(?answer, cause = cause.map(Cause::code), "answered"),
     }
 }
 

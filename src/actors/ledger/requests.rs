@@ -4,7 +4,6 @@
 //! sales that wait in the mailbox together are decided in one step, which makes one record. Any other order is decided
 //! at once. If the store does not keep up, requests are rejected without a decision.
 
-use std::fmt::Debug;
 use std::time::Duration;
 
 use actix::{Context, Handler};
@@ -159,14 +158,23 @@ fn log_requests(order: &Order) -> Vec<TransferId> {
     }
     let ids = order.ids();
     for (index, id) in ids.iter().enumerate() {
-        let request: &dyn Debug = match order {
-            Order::Transfers(requests, _) => &requests[index],
-            Order::Legs { legs, .. } => &legs[index],
-            single => single,
-        };
-        debug_span!("request", %id).in_scope(|| debug!(?request, "asked"));
+        debug_span!("request", %id).in_scope(|| log_request(order, index));
     }
     ids
+}
+
+/// Logs one request of an order. Notes are left out, because they may contain personal data.
+fn log_request(order: &Order, index: usize) {
+    match order {
+        Order::Transfers(requests, _) => debug!(request = ?requests[index], "asked"),
+        Order::Legs { legs, .. } => {
+            let mut leg = legs[index].clone();
+            leg.questions_mut().for_each(|part| part.details.note = None);
+            debug!(request = ?leg, "asked");
+        }
+        Order::Repeated { order, .. } => log_request(order, index),
+        single => debug!(request = ?single, "asked"),
+    }
 }
 
 impl Handler<SubmitOrder> for LedgerActor {

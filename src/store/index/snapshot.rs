@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tracing::info;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::account::Account;
@@ -107,23 +108,37 @@ impl ChainIndex {
     /// Takes the state of the stored snapshot, and returns its seal. Changes nothing if there is none, or if it does not
     /// fit the rows and their keys.
     pub(super) fn restore_snapshot(&mut self) -> Option<SealMark> {
-        let file = File::open(path_of(self.rows.path())).ok()?;
-        let head: SnapshotHead = read_record(&file).ok()?;
-        if head.seal.end > self.keys.covered_rows() || !self.rows.has_seal(&head.seal) {
-            return None;
+        match self.try_restore_snapshot() {
+            Ok(seal) => Some(seal),
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            Err(error) => {
+                let file = path_of(self.rows.path());
+                info!(file = %file.display(), %error, "the snapshot of the index is not used, so all rows are read");
+                None
+            }
         }
-        let chunk_sums: Vec<u64> = read_record(&file).ok()?;
+    }
+
+    fn try_restore_snapshot(&mut self) -> io::Result<SealMark> {
+        let file = File::open(path_of(self.rows.path()))?;
+        let head: SnapshotHead = read_record(&file)?;
+        if head.seal.end > self.keys.covered_rows() || !self.rows.has_seal(&head.seal) {
+            return Err(io::Error::other("it does not fit the rows of the index"));
+        }
+
+        let chunk_sums: Vec<u64> = read_record(&file)?;
         let mut accounts = Accounts::with_room_for(head.accounts_len);
         while accounts.len() < head.accounts_len {
-            accounts.push_all(&read_record::<Vec<(AccountId, Account)>>(&file).ok()?);
+            accounts.push_all(&read_record::<Vec<(AccountId, Account)>>(&file)?);
         }
-        self.rows.check_when_read(head.seal.end, &chunk_sums).ok()?;
+        self.rows.check_when_read(head.seal.end, &chunk_sums)?;
+
         self.last_snapshot = LastSnapshot { rows: head.seal.end, chunk_sums: Mutex::new(chunk_sums).into() };
         self.accounts = accounts;
         self.zones = head.zones;
         self.replacements = head.replacements;
         self.has_references_of_remote_parts = head.has_references_of_remote_parts;
-        Some(head.seal)
+        Ok(head.seal)
     }
 }
 
@@ -160,7 +175,7 @@ fn read_record<T: DeserializeOwned>(mut file: &File) -> io::Result<T> {
     let [length, checksum] = numbers.map(u64::from_le_bytes);
     file.take(length).read_to_end(&mut bytes)?;
     if xxh3_64_with_seed(&bytes, FORMAT) != checksum {
-        return Err(ErrorKind::InvalidData.into());
+        return Err(io::Error::new(ErrorKind::InvalidData, "it is damaged, or has another version"));
     }
     rmp_serde::from_slice(&bytes).map_err(io::Error::other)
 }

@@ -211,6 +211,27 @@ async fn one_transfer_can_be_followed_through_the_logs_of_all_nodes() {
 }
 
 #[tokio::test]
+async fn the_debug_log_has_the_code_of_a_refusal_but_not_the_note() {
+    let mut bank = Bank::prepared(Stores::Redb, 100).await;
+    bank.level = "debug";
+    for name in NAMES {
+        bank.run(name).await;
+    }
+    bank.all_ready().await;
+    assert_eq!(bank.json(&["freeze", "A"]).await.0, 0);
+
+    let (_, refused) = bank.json(&["transfer", "A", "B", "5", "--note", "for-my-doctor"]).await;
+    let id = refused["id"].as_str().unwrap();
+    let answer =
+        || bank.nodes["A"].log().lines().find(|line| line.contains(id) && line.contains("answered")).map(str::to_owned);
+    bank.until("A", |_| answer().is_some()).await;
+
+    let answer = answer().unwrap();
+    assert!(answer.contains(r#""code":"frozen""#) && !answer.contains("Insufficient"), "{answer}");
+    assert!(!bank.nodes["A"].log().contains("for-my-doctor"));
+}
+
+#[tokio::test]
 async fn one_more_client_is_refused_as_busy_when_all_connections_wait_for_replies() {
     let mut bank = Bank::start(Stores::Redb, 10_000).await;
     let address = bank.nodes["A"].client_address.clone();
