@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
+use crate::client::sites::router::Router;
 use crate::client::{Client, ClientError, Findings, FromNode, OrderError, Payer};
 use crate::ledger::{Action, Found, Verdict};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
@@ -116,9 +117,10 @@ impl Client {
         let request = SiteRequest { kind, sent_id: charge, named: from, action, may_pay_less: false };
         let patience = self.patience(within);
         let survey = self.survey_for(&[request], patience).await;
-        let part = match self.site_with_id(request, &survey) {
+        let router = Router::new(self, &survey, patience);
+        let part = match router.site_with_id(request) {
             Some((_, part)) => part,
-            None => self.site_with_hold(hold, request, &survey, patience).await?,
+            None => router.site_with_hold(hold, request).await?,
         };
         Ok((part != from).then(|| part.home()))
     }

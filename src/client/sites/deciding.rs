@@ -1,31 +1,19 @@
-//! The rule for the site that decides a request (S10).
-//!
-//! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site. An id counts
-//! at one site (S2). But the client chooses the site of some requests, and might choose another one for a retry. So:
-//!
-//! 1. A request whose id may have been sent goes to the site that has the id. If that site is silent, a block may have
-//!    its approval. See [`Client::route`].
-//! 2. Any other request goes to the first choice for its kind, which `first_choice.rs` makes.
-//! 3. While a site that may have the id is silent, the refusal of another site leaves the outcome unknown. See
-//!    [`Client::conclude`].
-//!
-//! A *survey* has the answers of the sites: whether they can decide, and what they remember of the id. *Patience* is
-//! the time limit for one such question.
+//! The requests that more than one site could decide, and the calls that a client makes for their [`Router`].
 
-mod conclude;
-mod route;
-mod suspects;
-
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::survey::{Ability, Survey};
+use super::router::{Route, Router, Sites};
+use super::survey::{Ability, Questions, Survey};
 use crate::client::paying::cancelling::is_same_request;
+use crate::client::reading::asking::MoreAnswers;
 use crate::client::{Client, ClientError, Outcome, Receipt, moment_after};
 use crate::ledger::payment_parts::{LeastPaid, pays};
 use crate::ledger::{Action, Found, PaymentPart, Verdict};
-use crate::types::{AccountId, TransferId};
+use crate::types::{AccountId, NodeId, TransferId};
+use crate::wire::client::{CallBody, Hold, ReplyBody};
 
 /// The kinds of requests that more than one site could decide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,40 +58,44 @@ pub(super) fn has_mark(id: TransferId) -> bool {
     u128::from(id) & MARK_BITS == MARK
 }
 
-/// The way to the outcome of a request.
-pub(in crate::client) enum Route {
-    /// The site of this part decides.
-    To(AccountId),
-    /// Nothing must be sent.
-    Ended(Box<Result<Receipt, ClientError>>),
-}
-
-impl Route {
-    pub(super) fn ended(result: Result<Receipt, ClientError>) -> Self {
-        Self::Ended(Box::new(result))
-    }
-}
-
 impl SiteRequest {
     pub(in crate::client) fn account(&self) -> AccountId {
         self.named.whole()
     }
 
+    /// Returns true if the answers so far are enough to route this request, so that it need not wait for further sites.
+    fn can_route(&self, survey: &Survey) -> bool {
+        let home = self.account().home();
+        // If the home may be a limited site, these requests wait for the answer of a voter that can decide.
+        let prefers_voter =
+            matches!(self.kind, SiteRequestKind::Freeze | SiteRequestKind::End) && survey.may_be_limited(home);
+        if prefers_voter && survey.able_voter().is_none() {
+            return false;
+        }
+        match (self.sent_id, self.kind) {
+            // Any site may have the id of a retry, or the hold. Only an approval ends the search early.
+            (Some(id), _) | (None, SiteRequestKind::EndOfHold(id)) => {
+                survey.approvers(id, self.account()).any(|part| !self.avoids(part, survey))
+            }
+            (None, _) => survey.can_decide(home, Ability::Money),
+        }
+    }
+
     /// Returns true if a site that has the approval of another one in its chain would approve the request again. A
     /// reference or the end of a hold prevents that.
-    fn can_be_made_twice(&self) -> bool {
+    pub(super) fn can_be_made_twice(&self) -> bool {
         matches!(self.kind, SiteRequestKind::Hold | SiteRequestKind::Freeze | SiteRequestKind::End)
     }
 
     /// Returns true if this request leaves the site of `part`, although that has its id. A site that cannot write may
     /// have a freeze only in its memory, while the other sites go on paying. The log of a limited site may wait.
-    fn avoids(&self, part: AccountId, survey: &Survey) -> bool {
+    pub(super) fn avoids(&self, part: AccountId, survey: &Survey) -> bool {
         let yields_to_voter = || survey.may_be_limited(part.home()) && survey.able_voter().is_some();
         self.kind == SiteRequestKind::Freeze && (!survey.can_decide(part.home(), Ability::Log) || yields_to_voter())
     }
 
     /// Returns the outcome of this request if its id has this settled approval.
-    fn outcome_of(&self, found: &Found) -> Option<Result<Receipt, ClientError>> {
+    pub(super) fn outcome_of(&self, found: &Found) -> Option<Result<Receipt, ClientError>> {
         let Verdict::Approved(approval) = found.verdict else { return None };
         let receipt = Receipt::from(Outcome::Approved(approval)).for_request(found.id).by(found.from);
         let refunded = found.refunded.filter(|sum| sum.units() > 0);
@@ -138,12 +130,85 @@ impl Client {
         let until = moment_after(Instant::now(), deadline);
         let patience = self.patience(deadline);
         let survey = self.survey_for(&[request], patience).await;
-        match self.route(request, &survey, patience).await {
+        let router = Router::new(self, &survey, patience);
+
+        match router.route(request).await {
             Route::To(part) => {
                 let result = send(part, until.saturating_duration_since(Instant::now())).await;
-                self.conclude(request, &survey, part, result, patience).await
+                router.conclude(request, part, result).await
             }
             Route::Ended(result) => *result,
         }
+    }
+
+    /// Asks the sites for all that a [`Router`] must know about these requests.
+    pub(in crate::client) async fn survey_for(&self, requests: &[SiteRequest], patience: Duration) -> Survey {
+        let questions = self.questions_for(requests, patience);
+        let survey = self.survey(&questions, |survey| requests.iter().all(|request| request.can_route(survey))).await;
+        survey.among(self.directory.homes().into_keys().collect(), self.heirs())
+    }
+
+    fn questions_for(&self, requests: &[SiteRequest], patience: Duration) -> Questions {
+        let mut questions = Questions::new(BTreeSet::new(), patience);
+        // With `named`, the survey skips shops that are off, unless a request names them or they are its home (V8).
+        if requests.iter().all(|request| request.kind == SiteRequestKind::Order) {
+            let sites = requests.iter().flat_map(|request| [request.named.home(), request.account().home()]);
+            questions.named = Some(sites.map(|site| self.directory.serving_node(site)).collect());
+        }
+        for request in requests {
+            // A limited site is not believed about the ids of remote parts that no request names (T4).
+            questions.named_parts.insert(request.named);
+            let hold = if let SiteRequestKind::EndOfHold(hold) = request.kind { Some(hold) } else { None };
+            questions.ids.extend(request.sent_id.into_iter().chain(hold).map(|id| (id, request.account())));
+            if matches!(request.kind, SiteRequestKind::Order | SiteRequestKind::Freeze | SiteRequestKind::End) {
+                // The survey asks the home from the start, and waits for it while it is starting.
+                questions.preferred.insert(request.account().home());
+            }
+        }
+        // The `needed` sites get time to connect over a slow line (D8). A freeze does not wait for that: it is urgent,
+        // and any other site can make it.
+        let patient = requests.iter().filter(|request| request.kind != SiteRequestKind::Freeze);
+        let needed: BTreeSet<_> =
+            patient.flat_map(|request| [request.named.home(), request.account().home()]).collect();
+        questions.needed = Some(needed.into_iter().collect());
+        questions
+    }
+}
+
+impl Sites for Client {
+    async fn lacks_node(&self, node: NodeId, within: Duration) -> bool {
+        matches!(self.check_node(node, within).await, Err(ClientError::UnknownNode(_)))
+    }
+
+    async fn find_account(&self, site: NodeId, account: AccountId, until: Instant) -> Result<(), ClientError> {
+        self.settled_at(site, account, until).await.map(drop)
+    }
+
+    async fn is_namesake(&self, part: AccountId, until: Instant) -> bool {
+        self.is_other_account(part, until).await
+    }
+
+    async fn list_holds(&self, site: NodeId, account: AccountId, until: Instant) -> Option<Vec<Hold>> {
+        let reply = self.try_once(site, until, CallBody::Holds { account }).await;
+        if let Ok(ReplyBody::Holds(holds)) = reply { Some(holds) } else { None }
+    }
+
+    async fn find_settled(
+        &self,
+        at: Vec<NodeId>,
+        id: TransferId,
+        parts: &[AccountId],
+        until: Instant,
+    ) -> Option<Found> {
+        let mut approval = None;
+        let is_wanted = |found: &Found| parts.contains(&found.from) && matches!(found.verdict, Verdict::Approved(_));
+        let take = |_, reply| {
+            if let ReplyBody::Traces { traces, .. } = reply {
+                approval = approval.take().or(traces.into_iter().find(is_wanted));
+            }
+            Ok(if approval.is_some() { MoreAnswers::Optional } else { MoreAnswers::Needed })
+        };
+        self.ask_each(at.into_iter(), until, |site| self.try_once(site, until, CallBody::Trace { id }), take).await;
+        approval
     }
 }

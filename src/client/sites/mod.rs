@@ -1,11 +1,11 @@
 //! Chooses the site that decides a request or answers a read (S10, A7).
 //!
-//! `deciding.rs` has the rule. It needs a `survey.rs` of the sites, and leaves new requests to `first_choice.rs`.
-
-mod first_choice;
-pub(super) mod own_site;
-pub(super) mod payer;
-mod routing;
-pub(super) mod survey;
+//! `router.rs` has the rule, and starts from a `survey.rs` of the sites. `deciding.rs` connects it with the client, and
+//! `routing.rs` applies it to the legs of an order.
 
 pub(super) mod deciding;
+pub(super) mod own_site;
+pub(super) mod payer;
+pub(super) mod router;
+mod routing;
+pub(super) mod survey;

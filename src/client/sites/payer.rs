@@ -93,16 +93,6 @@ impl Client {
         }
     }
 
-    /// Returns the remote parts of an account at the other nodes of the bank, existing or not, in the order of the
-    /// nodes' names. Empty if the bank never had the home of the account.
-    pub(super) fn parts_elsewhere(&self, account: AccountId) -> Vec<AccountId> {
-        let nodes = self.directory.homes();
-        let home = self.directory.serving_node(account.home());
-        let is_other = |site: &&NodeId| **site != home && self.directory.serving_node(**site) == **site;
-        let others = nodes.keys().filter(is_other).filter(|_| nodes.contains_key(&home));
-        account.at_each(others.copied()).collect()
-    }
-
     /// Checks that the bank has a node, or had it.
     ///
     /// # Errors

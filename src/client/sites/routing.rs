@@ -1,12 +1,11 @@
 //! Sends legs that more than one site could decide: those with a reference that name a site, holds, and the ends of
-//! holds. `deciding.rs` has the rule for the site (S10). It is the same for a single leg, in a batch, and in a group.
+//! holds. `router.rs` has the rule for the site (S10). It is the same for a single leg, in a batch, and in a group.
 //! All tries of an order must reach the same site, because two sites could each pay it once.
 //!
 //! A *leg* is one payment, hold or refund. The legs of a *batch* are independent, and those of a *group* are all made
 //! or none. A *part* is the money of an account at one site. The *survey* has the answers of the sites, and *patience*
 //! is the time limit for one question.
 
-use std::cmp::Reverse;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -14,15 +13,14 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::iter;
 use tokio::time::Instant;
 
-use super::deciding::{Route, SiteRequest, SiteRequestKind, has_mark};
-use super::survey::Survey;
+use super::deciding::{SiteRequest, SiteRequestKind};
+use super::router::{Route, Router};
 use crate::client::paying::checked_leg::CheckedLeg;
 use crate::client::paying::checked_leg::SiteChoice;
 use crate::client::paying::delivery::Delivery;
 use crate::client::paying::payments::{Payment, interrupted};
 use crate::client::{Client, ClientError, Outcome, Receipt, Refusal};
 use crate::types::AccountId;
-use crate::wire::client::Known;
 
 /// Number of legs of a batch for which the sites are asked further questions at once.
 const INQUIRIES_MAX: usize = 16;
@@ -64,14 +62,15 @@ impl Client {
                 return self.deliver(legs, delivery).await;
             }
             let survey = &self.survey_for(&by_payer.concat(), patience).await;
-            let requests: &Vec<_> = &by_payer.iter().map(|requests| self.best_known(requests, survey)).collect();
+            let router = Router::new(self, survey, patience);
+            let requests: &Vec<_> = &by_payer.iter().map(|requests| router.best_known(requests)).collect();
             // 2. Choose the site of each leg. Thousands may need further questions. Legs whose turn comes after
             // `routed_by` are routed by the survey alone.
-            let patience_until = |end: Instant| patience.min(end.saturating_duration_since(Instant::now()));
+            let router_until = |end: Instant| Router::new(self, survey, patience.min(end - Instant::now()));
             let routed_by = Instant::now() + patience.max(delivery.left() / 2);
             let route = |index: usize| async move {
                 match requests[index] {
-                    Some(request) => self.route(request, survey, patience_until(routed_by)).await,
+                    Some(request) => router_until(routed_by).route(request).await,
                     None => Route::To(legs[index].payment.from),
                 }
             };
@@ -97,7 +96,7 @@ impl Client {
                     let mut result = result;
                     if let Some(part) = part {
                         result = self.or_as_named(leg, part, result, delivery).await;
-                        result = self.conclude(request, survey, part, result, patience_until(concluded_by)).await;
+                        result = router_until(concluded_by).conclude(request, part, result).await;
                     }
                     // The receipt of a hold names its payer only if that is not the part which the leg names.
                     let is_news =
@@ -125,13 +124,14 @@ impl Client {
             }
             let patience = self.patience(delivery.left());
             let survey = self.survey_for(&requests, patience).await;
-            let request = self.best_known(&requests, &survey).unwrap_or(requests[0]);
-            let of_lead = match self.route(request, &survey, patience).await {
+            let router = Router::new(self, &survey, patience);
+            let request = router.best_known(&requests).unwrap_or(requests[0]);
+            let of_lead = match router.route(request).await {
                 Route::To(part) => {
                     let routed: Vec<_> = legs.iter().map(|leg| leg.at_site_of(part)).collect();
                     let results = self.deliver(&routed, delivery).await.into_iter().zip(&routed);
                     let results: Vec<_> = results.map(|(result, leg)| Ok(result?.or_by(leg.payment.from))).collect();
-                    let checked = self.conclude(request, &survey, part, results[lead].clone(), patience).await;
+                    let checked = router.conclude(request, part, results[lead].clone()).await;
                     // If the check has changed the result of the leading leg, the other legs must follow it.
                     if checked == results[lead] {
                         return results;
@@ -178,32 +178,6 @@ impl Client {
         let action = leg.action();
         let may_pay_less = leg.may_pay_less() || !leg.others.is_empty();
         leg.payers().map(|named| SiteRequest { kind, sent_id, named, action, may_pay_less }).collect()
-    }
-
-    /// Returns the request of the payer about which the sites know most, or else of the first one. For an order, that
-    /// is the payer with the first home by name: all tries agree on it, whichever site they name.
-    fn best_known(&self, requests: &[SiteRequest], survey: &Survey) -> Option<SiteRequest> {
-        let has_hold = |request: &SiteRequest| match request.kind {
-            SiteRequestKind::EndOfHold(hold) => {
-                !self.parts_with(survey, hold, request.account(), Some(Known::Approved)).is_empty()
-            }
-            _ => false,
-        };
-        if let [only] = requests {
-            return Some(*only);
-        }
-        let known = |request: &SiteRequest| self.site_with_id(*request, survey).map(|(known, _)| known);
-        // A retry names the site that stood in, which may be the home of another payer.
-        let names_silent_home = |request: &SiteRequest| {
-            request.named == request.account()
-                && request.sent_id.is_some_and(|id| has_mark(id) && survey.known(id, request.named).is_none())
-        };
-        let precedence = |request: &SiteRequest| {
-            (request.kind == SiteRequestKind::Order)
-                .then(|| (names_silent_home(request), Reverse(request.account().home())))
-        };
-        // `max_by_key` returns the last of equal requests, so the order is reversed to get the first.
-        requests.iter().copied().rev().max_by_key(|request| (known(request), has_hold(request), precedence(request)))
     }
 
     /// Adds the payer to the result of a leg. If the account in the name of its remote part does not exist, sends the

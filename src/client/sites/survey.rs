@@ -13,9 +13,10 @@ use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
+use tracing::debug;
 
 use crate::client::connections::connection::NodeConnection;
-use crate::client::{Client, ClientError, NodeError};
+use crate::client::{Client, ClientError, NodeError, parts_at};
 use crate::ledger::voters::NODES_MAX;
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{
@@ -103,9 +104,50 @@ struct SiteReport {
 pub(in crate::client) struct Survey {
     reports: BTreeMap<NodeId, SiteReport>,
     errors: BTreeMap<NodeId, ClientError>,
+    /// The nodes of the bank, and the heirs of those that have left. Only [`Survey::among`] sets them.
+    nodes: BTreeSet<NodeId>,
+    heirs: BTreeMap<NodeId, NodeId>,
 }
 
 impl Survey {
+    /// Adds the sites of the bank, whether they have answered or not.
+    pub(super) fn among(self, nodes: BTreeSet<NodeId>, heirs: BTreeMap<NodeId, NodeId>) -> Self {
+        Self { nodes, heirs, ..self }
+    }
+
+    /// Returns the heir of a site, or else the site.
+    pub(super) fn serving_node(&self, site: NodeId) -> NodeId {
+        self.heirs.get(&site).copied().unwrap_or(site)
+    }
+
+    /// Returns the nodes that have not left the bank, by name.
+    pub(super) fn members(&self) -> impl Iterator<Item = NodeId> {
+        self.nodes.iter().copied().filter(|node| self.serving_node(*node) == *node)
+    }
+
+    /// Returns the parts of an account at all present and former sites, existing or not.
+    pub(super) fn parts_of(&self, account: AccountId) -> BTreeSet<AccountId> {
+        parts_at(account, self.nodes.iter().chain(self.heirs.keys()).copied())
+    }
+
+    /// Returns the remote parts of an account at the other members, by name. Empty if the bank never had its home.
+    pub(super) fn parts_elsewhere(&self, account: AccountId) -> Vec<AccountId> {
+        let home = self.serving_node(account.home());
+        account.at_each(self.members().filter(|site| *site != home && self.nodes.contains(&home))).collect()
+    }
+
+    /// Returns the parts of an account whose sites have this memory of an id. `None` stands for silent sites.
+    pub(super) fn parts_with(&self, id: TransferId, account: AccountId, known: Option<Known>) -> Vec<AccountId> {
+        let is_in_bank = |part: &AccountId| self.nodes.contains(&self.serving_node(part.home()));
+        self.parts_of(account).into_iter().filter(|part| self.known(id, *part) == known && is_in_bank(part)).collect()
+    }
+
+    /// Returns the parts of an account whose sites have reported an approval of an id so far.
+    pub(super) fn approvers(&self, id: TransferId, account: AccountId) -> impl Iterator<Item = AccountId> {
+        let parts = self.reports.keys().filter_map(move |site| account.at(*site).ok());
+        parts.filter(move |part| self.known(id, *part) == Some(Known::Approved))
+    }
+
     /// Returns true if a site can decide a new request now: it responds, has caught up, and can write.
     pub(in crate::client) fn can_decide(&self, site: NodeId, need: Ability) -> bool {
         match self.reports.get(&site).map(|report| report.condition) {
@@ -182,7 +224,10 @@ impl Survey {
     fn record(&mut self, site: NodeId, answer: Result<SiteReport, ClientError>) {
         match answer {
             Ok(report) => drop(self.reports.insert(site, report)),
-            Err(error) => drop(self.errors.insert(site, error)),
+            Err(error) => {
+                debug!(%site, %error, "a site is unreachable");
+                self.errors.insert(site, error);
+            }
         }
     }
 
@@ -265,7 +310,10 @@ impl Client {
                 }
                 Err(_) if head_start.take().is_some() => {}
                 Ok(None) | Err(_) => {
-                    awaited.into_iter().for_each(|site| self.directory.record_silence(site));
+                    for site in awaited {
+                        debug!(%site, error = "no answer in time", "a site is unreachable");
+                        self.directory.record_silence(site);
+                    }
                     return survey;
                 }
             }
@@ -388,5 +436,23 @@ impl Client {
             }
             rest = later;
         }
+    }
+}
+
+#[cfg(test)]
+impl Survey {
+    /// Adds the answer of a site that runs this program, and has no limits.
+    pub(super) fn add_answer(
+        &mut self,
+        site: NodeId,
+        condition: Condition,
+        peers_up: BTreeSet<NodeId>,
+        by_id: BTreeMap<(TransferId, AccountId), Known>,
+    ) {
+        let version = crate::wire::client::CLIENT_PROTOCOL_NEWEST;
+        let voters = BTreeSet::new();
+        let report =
+            SiteReport { is_believed: true, may_be_limited: false, condition, version, peers_up, voters, by_id };
+        self.record(site, Ok(report));
     }
 }

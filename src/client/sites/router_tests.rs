@@ -1,0 +1,215 @@
+//! Sends one order three times through a [`Router`], under all conditions of three fake sites.
+
+use std::sync::LazyLock;
+
+use futures_util::FutureExt as _;
+
+use super::*;
+use crate::client::sites::deciding::with_mark;
+use crate::ledger::{Action, Approval, Grounds, Verdict};
+use crate::types::{Amount, Height, Seq};
+use crate::wire::client::Condition;
+
+const SITES: [&str; 3] = ["A", "B", "C"];
+const HOME: usize = 0;
+
+/// The conditions of a site during one attempt. With `None`, it does not respond.
+const CONDITIONS: [Option<Condition>; 6] = [
+    Some(Condition::Ready),
+    Some(Condition::Drained),
+    Some(Condition::Starting),
+    Some(Condition::CannotWrite),
+    Some(Condition::Stopped),
+    None,
+];
+
+fn node(site: usize) -> NodeId {
+    part(site).home()
+}
+
+fn part(site: usize) -> AccountId {
+    static PARTS: LazyLock<[AccountId; 3]> =
+        LazyLock::new(|| SITES.map(|site| "card@A".parse::<AccountId>().unwrap().at(site.parse().unwrap()).unwrap()));
+    PARTS[site]
+}
+
+fn payment_from(from: AccountId) -> Action {
+    Action::Transfer { from, to: "shop@A".parse().unwrap(), amount: Amount::new(5) }
+}
+
+/// Returns refusals that depend on the site and the moment, so that another attempt may have been approved.
+fn refusals() -> [Refusal; 7] {
+    let account = "shop@A".parse().unwrap();
+    [
+        Refusal::InsufficientFunds { spendable: Amount::ZERO, not_heard: BTreeSet::new() },
+        Refusal::TooLate,
+        Refusal::Frozen,
+        Refusal::AccountExpired { account: None },
+        Refusal::AccountExpired { account: Some(account) },
+        Refusal::Closed { account: Some(account) },
+        Refusal::Replaced { successor: account },
+    ]
+}
+
+/// The history of the order at three sites, which all have money of the card.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct FakeSites {
+    known: [Known; 3],
+    /// The site whose approval is in a block.
+    settled: Option<usize>,
+}
+
+impl FakeSites {
+    fn approvers(self) -> impl Iterator<Item = usize> {
+        (0..3).filter(move |site| self.known[*site] == Known::Approved)
+    }
+
+    fn with(mut self, site: usize, known: Known) -> Self {
+        self.known[site] = known;
+        self
+    }
+}
+
+impl Sites for FakeSites {
+    async fn lacks_node(&self, _: NodeId, _: Duration) -> bool {
+        false
+    }
+
+    async fn find_account(&self, _: NodeId, _: AccountId, _: Instant) -> Result<(), ClientError> {
+        Ok(())
+    }
+
+    async fn is_namesake(&self, _: AccountId, _: Instant) -> bool {
+        false
+    }
+
+    async fn list_holds(&self, _: NodeId, _: AccountId, _: Instant) -> Option<Vec<Hold>> {
+        Some(Vec::new())
+    }
+
+    async fn find_settled(&self, at: Vec<NodeId>, id: TransferId, parts: &[AccountId], _: Instant) -> Option<Found> {
+        let site = self.settled.filter(|site| !at.is_empty() && parts.contains(&part(*site)))?;
+        let approval = Approval { origin: node(site), seq: Seq(1), height: Some(Height(1)) };
+        Some(Found::new(id, &payment_from(part(site)), Verdict::Approved(approval)))
+    }
+}
+
+#[derive(Debug)]
+struct Attempt {
+    before: FakeSites,
+    conditions: [Option<Condition>; 3],
+    /// The site that the order names.
+    named: usize,
+    id: TransferId,
+    /// True if the client knows that the id was never sent.
+    is_new: bool,
+}
+
+impl Attempt {
+    fn is_silent(&self, site: usize) -> bool {
+        matches!(self.conditions[site], None | Some(Condition::Starting | Condition::Stopped))
+    }
+
+    fn survey(&self) -> Survey {
+        let mut survey = Survey::default();
+        for (site, condition) in self.conditions.iter().enumerate() {
+            let Some(condition) = condition else { continue };
+            let peers_up = (0..3).filter(|peer| *peer != site && self.conditions[*peer].is_some()).map(node);
+            let known = (!self.is_silent(site)).then(|| ((self.id, part(site)), self.before.known[site]));
+            survey.add_answer(node(site), *condition, peers_up.collect(), known.into_iter().collect());
+        }
+        survey.among((0..3).map(node).collect(), [].into())
+    }
+
+    /// Checks each answer that the chosen site can give, and returns the new histories.
+    fn explore(&self) -> Vec<FakeSites> {
+        let survey = self.survey();
+        let router = Router::new(&self.before, &survey, Duration::from_secs(1));
+        let request = SiteRequest {
+            kind: SiteRequestKind::Order,
+            sent_id: (!self.is_new).then_some(self.id),
+            named: part(self.named),
+            action: payment_from(part(HOME)),
+            may_pay_less: false,
+        };
+
+        let site = match router.route(request).now_or_never().unwrap() {
+            Route::To(chosen) => (0..3).find(|site| part(*site) == chosen).unwrap(),
+            Route::Ended(result) => {
+                result.iter().for_each(|receipt| self.check_is_true(receipt));
+                return Vec::new();
+            }
+        };
+
+        // Even a silent site may be back in time to decide. It repeats an approval that it has made, or that a block has.
+        let known = self.before.known[site];
+        if known == Known::Approved || known != Known::Refused && self.before.settled.is_some() {
+            return Vec::new();
+        }
+
+        for refusal in refusals() {
+            let Grounds { reason, cause } = Grounds::new(refusal, Height(1), Amount::ZERO, []);
+            let answer = Ok(Receipt::new(Outcome::Refused(reason), cause));
+            let receipt = router.conclude(request, part(site), answer).now_or_never().unwrap().unwrap();
+            self.check_is_true(&receipt);
+            let is_certain = self.is_new || !(0..3).any(|site| self.is_silent(site));
+            assert!(!is_certain || receipt.refusal().is_some(), "a refusal is doubted without a reason: {self:?}");
+        }
+        if known == Known::Refused {
+            return Vec::new();
+        }
+
+        self.before.approvers().for_each(|first| self.check_second_approval(first, site));
+        [Known::Refused, Known::Pending, Known::Approved].map(|known| self.before.with(site, known)).into()
+    }
+
+    fn check_is_true(&self, receipt: &Receipt) {
+        let is_paid = self.before.approvers().next().is_some();
+        match receipt.outcome {
+            Outcome::Approved(_) => assert!(is_paid, "approved, although no site has paid: {self:?}"),
+            Outcome::Refused(_) => assert!(!is_paid, "{:?}, although a site has paid: {self:?}", receipt.refusal()),
+            Outcome::Unknown(_) => {}
+        }
+    }
+
+    /// Checks the one case that S10 allows: the first site is silent, and the order goes to a site at which it is
+    /// pending or to the home. A home that has answered gets no generated id that names the silent site.
+    fn check_second_approval(&self, first: usize, second: usize) {
+        let is_kept_from_home = has_mark(self.id) && self.named == first && !self.is_silent(HOME);
+        let may_get_order = self.before.known[second] == Known::Pending || second == HOME && !is_kept_from_home;
+        assert!(self.is_silent(first) && may_get_order, "{} pays again: {self:?}", SITES[second]);
+    }
+}
+
+/// Returns all histories that three attempts can leave. An attempt may also be lost, and a block may follow it.
+fn histories_after_three_attempts(id: TransferId, starts_as_new: bool) -> BTreeSet<FakeSites> {
+    let mut histories = BTreeSet::from([FakeSites { known: [Known::New; 3], settled: None }]);
+    let mut explored = BTreeSet::new();
+    for is_new in [starts_as_new, false, false] {
+        for before in histories.clone().into_iter().filter(|before| explored.insert((*before, is_new))) {
+            let conditions = CONDITIONS.map(|a| CONDITIONS.map(|b| CONDITIONS.map(|c| [a, b, c])));
+            for conditions in conditions.into_iter().flatten().flatten() {
+                histories.extend((1..3).flat_map(|named| Attempt { before, conditions, named, id, is_new }.explore()));
+            }
+        }
+        for history in histories.clone() {
+            histories.extend(history.approvers().map(|site| FakeSites { settled: Some(site), ..history }));
+        }
+    }
+    histories
+}
+
+#[test]
+fn s10_no_refusal_is_final_after_an_approval_and_only_a_silent_site_allows_a_second_one() {
+    for id in [with_mark(7).into(), 7.into()] {
+        let histories = histories_after_three_attempts(id, true);
+        let approvers: BTreeSet<Vec<_>> = histories.iter().map(|history| history.approvers().collect()).collect();
+        assert_eq!(approvers, [vec![], vec![HOME], vec![1], vec![2], vec![HOME, 1], vec![HOME, 2]].into());
+    }
+}
+
+#[test]
+fn s10_the_same_holds_for_an_id_that_the_caller_has_chosen() {
+    let histories = histories_after_three_attempts(7.into(), false);
+    assert!(histories.iter().any(|history| history.known[1] == Known::Approved), "a site stands in for a drained home");
+}
