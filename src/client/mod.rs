@@ -159,6 +159,8 @@ pub struct Client {
     /// The number of further units with which the amounts of the next calls were parsed (U5).
     parsed_with: Arc<Mutex<Option<u8>>>,
     own_node: Option<OwnNode>,
+    /// True if sites defer the payments of this client instead of keeping them pending.
+    is_at_once: bool,
     /// The time of the lost approvals that the orders of this client repeat (R19).
     repeated_ms: Option<u64>,
     /// True if those approvals were refills.
@@ -220,6 +222,7 @@ impl Client {
             seen: Arc::default(),
             parsed_with: Arc::default(),
             own_node: None,
+            is_at_once: false,
             repeated_ms: None,
             repeats_refill: false,
             till_site: None,
@@ -247,6 +250,21 @@ impl Client {
     #[must_use]
     pub fn repeating_refill(&self, time_ms: u64) -> Self {
         Self { repeats_refill: true, ..self.repeating(time_ms) }
+    }
+
+    /// Returns a client whose batches each site decides in order, until a payment would have to wait. That payment and
+    /// the site's later ones are *deferred*: they end with the error `busy`. It needs `calls_in_flight` of 1.
+    #[cfg(feature = "cli")]
+    pub(crate) fn at_once(&self) -> Self {
+        Self { is_at_once: true, ..self.clone() }
+    }
+
+    /// Returns the protocol version of each site with which the client is connected.
+    #[cfg(feature = "cli")]
+    pub(crate) fn connected_versions(&self) -> BTreeMap<NodeId, u32> {
+        let sites = self.directory.homes().into_keys().chain(self.heirs().into_keys());
+        let connection = |site| self.directory.live(Some(self.directory.serving_node(site)));
+        sites.filter_map(|site| Some((site, connection(site)?.protocol_version()))).collect()
     }
 
     /// Generates an id for [`Order::id`], using the clocks of the nodes if they are known, and otherwise the local

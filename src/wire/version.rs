@@ -28,7 +28,7 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 /// - 9: the calls of release 0.7.0.
 /// - 10: the accounts of a receipt, the state of a hold, and the other optional fields of release 0.8.0.
 /// - 11: the call `journal`.
-pub const CLIENT_PROTOCOL_NEWEST: u32 = 11;
+pub const CLIENT_PROTOCOL_NEWEST: u32 = 12;
 
 /// Lowest version with which a node refuses payments after their deadline.
 pub const KEEPS_DEADLINES: u32 = 3;
@@ -87,6 +87,12 @@ pub(crate) const SEES_SHOPS: u32 = 9;
 
 /// Lowest version with which a site adds the accounts to a receipt, and a node tells how a hold has ended.
 pub(crate) const RECEIPTS: u32 = 10;
+
+/// Lowest version with which a site decides the payments of a call at once and in order, or not at all.
+pub(crate) const DECIDES_AT_ONCE: u32 = 12;
+
+/// Lowest version with which a node checks many payments for refunds in one call.
+pub(crate) const FINDS_UNREFUNDED: u32 = 12;
 
 /// Lowest version with which a node lists the movements of a period for a journal.
 pub(crate) const JOURNALS: u32 = 11;

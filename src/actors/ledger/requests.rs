@@ -189,14 +189,15 @@ impl Handler<SubmitOrder> for LedgerActor {
         let ids = log_requests(&order);
         let batch = self.batches.open(UnansweredBatch { tag, ids, open: order.len(), reply_to: reply_to.clone() });
         match order {
-            // Clients send thousands of these, so they take turns.
-            Order::Transfers(requests, until) => {
+            // Clients send thousands of these, so they take turns. A batch that keeps its order needs one step.
+            Order::Transfers(requests, until) if until != Deadline::AT_ONCE => {
                 self.turns.push(batch, requests, until, reply_to);
                 self.decide_with_others(ctx);
             }
             order => {
                 // The earlier transfers of the client come first, even if it is not their turn.
-                let earlier = self.turns.take_all_of(&reply_to, |_| matches!(order, Order::Legs { .. }));
+                let earlier =
+                    self.turns.take_all_of(&reply_to, |_| matches!(order, Order::Legs { .. } | Order::Transfers(..)));
                 self.decide_transfers(&Vec::from(earlier), ctx);
                 self.decide_order(batch, &order, ctx);
             }

@@ -30,9 +30,10 @@ use crate::client::connections::connection::NodeConnection;
 use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use crate::client::order_scope::GRACE;
 use crate::client::{Client, Transfer, millis, moment_after};
-use crate::ledger::Wait;
+use crate::ledger::{Deadline, Wait};
 use crate::types::{Height, NodeId, TransferId};
 use crate::wire::client::{CLIENT_PROTOCOL_NEWEST, FailureCode, KEEPS_DEADLINES};
+use crate::wire::version::DECIDES_AT_ONCE;
 pub(crate) use orders::AccountRequest;
 pub(in crate::client) use orders::{Cancelling, ClientOrder, LegRequest, Terms};
 
@@ -344,7 +345,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 // Giving up must never pay, so it does not rely on an estimate of the site's clock.
                 true if is_too_late => Some(0),
                 true => Some(connection.deadline(until).await),
-                false => None,
+                false => (client.is_at_once && version >= DECIDES_AT_ONCE).then_some(Deadline::AT_ONCE.0),
             };
             let ask = |within: Duration| {
                 // If a request is approved, but not settled by the deadline, the home reports that soon afterwards.

@@ -152,6 +152,12 @@ impl Answers {
         self.split_of(self.runs.first()?.number)
     }
 
+    /// Returns true if the last answer is final, and is for the request with this number.
+    pub(in crate::ledger) fn ends_with_decision_of(&self, number: u64) -> bool {
+        let last = self.runs.last().filter(|run| run.number + run.count == number + 1);
+        last.is_some_and(|run| matches!(run.answer, Answer::Approved(_) | Answer::Refused(_) | Answer::Conflict))
+    }
+
     /// Returns the number of answers.
     pub fn len(&self) -> usize {
         self.len

@@ -22,6 +22,10 @@ pub struct Deadline(pub u64);
 impl Deadline {
     /// No deadline.
     pub const NEVER: Self = Self(u64::MAX);
+
+    /// No deadline, and no waiting either. If a new request cannot be decided at once, the home answers `Busy` to it and
+    /// to the later new requests of its batch, so that none overtakes it.
+    pub(crate) const AT_ONCE: Self = Self(u64::MAX - 1);
 }
 
 /// The code of [`Cause::CutOff`]. In stores and messages, a colon and the amount follow it.

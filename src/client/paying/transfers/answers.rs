@@ -28,6 +28,8 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             && chunk.len() > 1
             && final_failure.is_some_and(|error| error.code() == FailureCode::BadCall.name());
         self.per_call = if must_split { chunk.len() / 2 } else { self.per_call.saturating_mul(2) };
+        let stops_batch = |one: &HomeAnswer| matches!(one.answer, Answer::Busy | Answer::Expired);
+        let defers_rest = self.client.is_at_once && answers.iter().flatten().any(stops_batch);
         let mut to_retry = Vec::new();
         let mut retry_reason = None;
         for (index, answer) in chunk.into_iter().zip(&mut answers) {
@@ -64,6 +66,21 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             }
             // Keep the original order.
             to_retry.into_iter().rev().for_each(|index| self.waiting.push_front(index));
+        }
+        if defers_rest {
+            self.defer_waiting();
+        }
+    }
+
+    /// Ends the requests that are still to be sent, because they would overtake one that is not decided.
+    fn defer_waiting(&mut self) {
+        let error = NodeError::undecided(self.home, FailureCode::Busy, "The payment could not be decided at once.");
+        for index in std::mem::take(&mut self.waiting) {
+            self.states[index].is_done = true;
+            self.results[index] = match self.states[index].undecided {
+                true => Ok(unknown(self.orders[index].id(), self.deadline, Some(error.clone())).into()),
+                false => Err(ClientError::NotReady(error.clone())),
+            };
         }
     }
 

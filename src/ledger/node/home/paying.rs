@@ -167,6 +167,7 @@ impl Home {
             && form_fault(request, None).is_none()
             && self.is_new_transfer(request, accounts)
             && !self.is_paused()
+            && step.deferred_batch.is_none()
             && deadline > self.clock.now()
             && self.judge().passes_at_once(request, accounts)
         {
@@ -199,8 +200,19 @@ impl Home {
         self.memory.prefetch(transfers.iter().filter_map(|[from, _]| self.local.book.shelf((*from)?)));
     }
 
-    /// Decides an order, which has one waiter for each leg. The first check that fails determines the answer.
+    /// Decides an order, which has one waiter for each leg.
     fn decide(&mut self, step: &mut Step, legs: &[Leg], waiters: &[Waiter]) {
+        self.check_and_attempt(step, legs, waiters);
+
+        if legs[0].payment.until == Deadline::AT_ONCE
+            && let Some(undecided) = waiters.last().filter(|waiter| !step.actions.has_decided(waiter.ticket))
+        {
+            step.deferred_batch = Some(undecided.ticket.batch);
+        }
+    }
+
+    /// Takes an order through its steps. The first check that fails determines the answer.
+    fn check_and_attempt(&mut self, step: &mut Step, legs: &[Leg], waiters: &[Waiter]) {
         if let Err(answer) = self.check_order(legs) {
             return step.actions.reply_all(waiters, &answer);
         }
@@ -212,6 +224,9 @@ impl Home {
         }
         if self.is_paused() {
             return waiters.iter().for_each(|waiter| self.reply_paused(step, waiter.ticket));
+        }
+        if waiters.iter().any(|waiter| step.deferred_batch == Some(waiter.ticket.batch)) {
+            return step.actions.reply_all(waiters, &Answer::Busy);
         }
         match self.admit_order(legs) {
             Ok(order) => self.attempt_new(step, order, waiters),

@@ -21,6 +21,8 @@ pub(super) struct Step {
     pub(super) repeated_ms: Option<u64>,
     pub(super) refused: Vec<RefusedRequest>,
     pub(super) actions: Actions,
+    /// The batch whose new requests are deferred, because an earlier one was not decided at once.
+    pub(super) deferred_batch: Option<u64>,
     /// Requests for money to other sites.
     pub(super) funds_requests: FundsRequests,
     /// True if the step asks for a settlement. None starts while another is in progress.
@@ -70,6 +72,12 @@ impl Actions {
         if let Some(facts) = facts {
             self.answers_to(ticket.batch).describe(ticket.index.into(), facts);
         }
+    }
+
+    /// Returns true if this ticket has just got a final answer.
+    pub(super) fn has_decided(&self, ticket: Ticket) -> bool {
+        let Some(HomeAction::Reply(batch, answers)) = self.0.last() else { return false };
+        *batch == ticket.batch && answers.ends_with_decision_of(ticket.index.into())
     }
 
     #[inline]

@@ -40,8 +40,9 @@ impl Home {
         order.parts().for_each(|(_, part)| self.open_payee(step, &part.request));
         let waited =
             Waited { is_impatient: order.is_alone() && self.links.is_cut_off(&self.local), ..Waited::default() };
+        let may_wait = order.legs[0].payment.until != Deadline::AT_ONCE;
         match self.judge().attempt(&order, waited) {
-            Attempt::Waits(_) if self.pending.undecided_len() >= self.limits.waiting_max => {
+            Attempt::Waits(_) if !may_wait || self.pending.undecided_len() >= self.limits.waiting_max => {
                 step.actions.reply_all(waiters, &Answer::Busy);
             }
             Attempt::Waits(needs) => {

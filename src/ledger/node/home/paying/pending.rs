@@ -110,7 +110,9 @@ impl PendingOrders {
     ///
     /// The earliest deadline wins because its client may already have reported that the payment failed.
     pub(super) fn tighten_deadline(&mut self, number: ArrivalNumber, deadline: Deadline) {
-        let Some(pending) = self.orders.get_mut(&number).filter(|pending| deadline < pending.deadline) else {
+        let Some(pending) =
+            self.orders.get_mut(&number).filter(|pending| deadline < pending.deadline.min(Deadline::AT_ONCE))
+        else {
             return;
         };
         self.by_deadline.remove(&(pending.deadline, number));

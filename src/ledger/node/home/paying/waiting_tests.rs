@@ -33,6 +33,25 @@ fn a_client_that_stops_waiting_gets_the_current_state_of_its_request() {
 }
 
 #[test]
+fn a_batch_that_is_decided_at_once_stops_at_a_request_that_would_wait_or_is_pending() {
+    for is_pending in [false, true] {
+        let mut home = home();
+        if is_pending {
+            let _ = home.submit([(Ticket { batch: 9, index: 0 }, request(2, "B", 150))]);
+        }
+
+        let requests = [request(1, "B", 10), request(2, "B", 150), request(3, "B", 10), request(1, "B", 10)];
+        let effects = home.submit_until((0..).zip(requests).map(|(at, one)| (ticket(at), one, Deadline::AT_ONCE)));
+
+        let answers = [(0, approved(1, None)), (1, Answer::Busy), (2, Answer::Busy), (3, approved(1, None))];
+        let answers = answers.into_iter().filter(|(index, _)| *index != 1 || !is_pending).collect();
+        assert_eq!(effects.last(), Some(&Effect::Act(HomeAction::Reply(1, answers))));
+        assert_eq!((home.parked_len(), home.next_deadline()), (usize::from(is_pending), None));
+        assert_eq!(answer(&submit(&mut home, request(3, "B", 10))), Some(approved(2, None)), "the id is still new");
+    }
+}
+
+#[test]
 fn requests_that_clients_left_behind_still_count_against_the_bound() {
     let mut home = home_with(HomeLimits { waiting_max: 3, ..HomeLimits::default() });
     for batch in 1..=3 {
