@@ -93,6 +93,7 @@ impl Answerer {
                 }
                 CallBody::Refer { reference } => self.referred(&reference, &reads, client_version).await,
                 CallBody::ReferPage { reference, options } => self.referred_page(&reference, options, &reads).await,
+                CallBody::Unrefunded { payments } => self.unrefunded(&payments, &reads).await,
                 CallBody::Accounts(query) => self.accounts(query, reads.clone()).await,
                 CallBody::Payments(query) => self.payments(query, reads.clone()).await,
                 CallBody::Report(call) => self.report(call, &reads).await,
@@ -254,6 +255,7 @@ impl Service {
             CallBody::Statement(_)
             | CallBody::Refer { .. }
             | CallBody::ReferPage { .. }
+            | CallBody::Unrefunded { .. }
             | CallBody::Used { .. }
             | CallBody::Accounts(_)
             | CallBody::Report(_)

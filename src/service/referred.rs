@@ -4,6 +4,7 @@
 //! read first, so an entry that is settled between the two reads is found twice, and never missed. Entries are merged by
 //! their ids, so none counts twice.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tokio::sync::oneshot;
@@ -17,7 +18,8 @@ use crate::ledger::{Action, Entry, Found, Verdict};
 use crate::store::index::{Question, ReferenceSearch, RefundedPayment, RefundsByPayment, SearchPage};
 use crate::types::{Amount, Height, Seq, sum};
 use crate::wire::client::{
-    Failure, FailureCode, ORDERS, PaymentCursor, REFERRED_MAX, REFERS_TO_LOGS, ReferOptions, Referred, ReplyBody,
+    DESCRIBED_MAX, Failure, FailureCode, ORDERS, PaymentCursor, REFERRED_MAX, REFERS_TO_LOGS, ReferOptions, Referred,
+    ReplyBody, Transfer,
 };
 use crate::wire::lists::{CursorPoint, QUERY_ACCOUNTS_MAX};
 
@@ -120,6 +122,26 @@ impl Answerer {
             found.refunded = total(if is_settled(found) { &all } else { &log.refunds }, payment_of(found));
         }
         Ok(())
+    }
+
+    /// Finds out which payments have no refund in the log or the chain, at whichever sites they were made and received.
+    pub(super) async fn unrefunded(&self, payments: &[Transfer], reads: &Reads) -> Result<ReplyBody, Failure> {
+        if payments.len() > DESCRIBED_MAX {
+            return Err(failure(FailureCode::BadCall, format!("a call names at most {DESCRIBED_MAX} payments")));
+        }
+        let payment_of = |&Transfer(id, from, to, _): &Transfer| RefundedPayment::new(id, from, to.whole());
+
+        let log = self.service.scan_log(None).await?;
+        let in_log: BTreeSet<_> = log.refunds.into_keys().map(RefundedPayment::at_any_site).collect();
+        let (reply_to, in_chain) = oneshot::channel();
+        self.ask_index(Question::HaveRefunds(payments.iter().map(payment_of).collect(), reply_to)).await?;
+        let in_chain = await_reply(in_chain, PATIENCE).await??;
+
+        let is_unrefunded = |(payment @ Transfer(_, from, to, _), is_in_chain): (&Transfer, bool)| {
+            let may_read = reads.has_right_to(*from) || reads.has_right_to(*to);
+            may_read && !is_in_chain && !in_log.contains(&payment_of(payment))
+        };
+        Ok(ReplyBody::Unrefunded(payments.iter().zip(in_chain).map(is_unrefunded).collect()))
     }
 
     /// Returns the refunds of settled payments: those in the log, and those in the index.

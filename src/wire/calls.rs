@@ -9,7 +9,7 @@ use std::fmt::Display;
 use super::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, KNOWS_ALL_SITES, ORDERS, READS_EXTENDED, RECALLS, Sellers, Transfer,
 };
-use super::version::{JOURNALS, LISTS_UNSETTLED, RECEIPTS, SCHEDULES, SUMS_UP, TRACES_HOLDS};
+use super::version::{FINDS_UNREFUNDED, JOURNALS, LISTS_UNSETTLED, RECEIPTS, SCHEDULES, SUMS_UP, TRACES_HOLDS};
 use crate::ledger::{Details, LEVEL_WITH_KEYS, ReferenceKind};
 use crate::types::{AccountId, FurtherUnit, TransferId};
 
@@ -155,6 +155,7 @@ impl CallBody {
             Self::Refer { reference } | Self::ReferPage { reference, .. } => {
                 ("find", 4, Right::Known, About(reference), Lookup)
             }
+            Self::Unrefunded { .. } => ("unrefunded", FINDS_UNREFUNDED, Right::Known, Name, Lookup),
             Self::Accounts(query) => ("accounts", 6, Right::Known, About(&query.prefix), Lookup),
             Self::Payments(query) if !query.accounts.is_empty() => ("payments", SUMS_UP, Right::Known, Name, Lookup),
             Self::Payments(query) if query.reads_log() => ("payments", LISTS_UNSETTLED, Right::Known, Name, Lookup),

@@ -31,3 +31,4 @@ pub(super) mod sending;
 mod states;
 mod successors;
 pub(super) mod transfers;
+mod unrefunded;

@@ -64,9 +64,13 @@ impl Client {
         results: &mut [Result<Receipt, ClientError>],
         together: bool,
     ) {
+        if legs.len() > SEARCHES_MAX {
+            Box::pin(self.mark_unrefunded(legs, results, WITHIN)).await;
+        }
+
         let earlier = legs.iter().zip(&mut *results).filter(|(leg, result)| match result {
             Ok(receipt) => {
-                receipt.was_paid_before() || receipt.lacks_refunds && leg.payment.details.reference.is_some()
+                receipt.lacks_refunds && (receipt.was_paid_before() || leg.payment.details.reference.is_some())
             }
             Err(ClientError::Conflict(_)) => !together && leg.payment.details.is_invoice(),
             Err(_) => false,

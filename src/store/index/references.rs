@@ -35,6 +35,11 @@ impl RefundedPayment {
     pub(crate) fn new(id: TransferId, payer: AccountId, payee: AccountId) -> Self {
         Self { id, payer: payer.whole(), payee }
     }
+
+    /// Returns the same payment without the site at which the payee received it.
+    pub(crate) fn at_any_site(self) -> Self {
+        Self { payee: self.payee.whole(), ..self }
+    }
 }
 
 /// A key by which payments are found.
@@ -270,11 +275,16 @@ impl ChainIndex {
 
     /// Returns the refunds of an account to `payer` for the payments with this id.
     fn refunds(&self, account: u32, payer: AccountId, payment: TransferId) -> io::Result<Vec<DetailedPayment>> {
+        let to_all = self.refunds_to_all(account, payment)?;
+        if to_all.is_empty() {
+            return Ok(to_all);
+        }
+
         let mut refunds = Vec::new();
         // The refund may go to another of the payer's accounts (the main account or a remote part) than the one that
         // paid.
         let payers: Vec<_> = self.parts_of(payer).into_iter().filter_map(|part| self.accounts.number(part)).collect();
-        for entry in self.refunds_to_all(account, payment)? {
+        for entry in to_all {
             let to = entry.sides[1].account;
             let refunded = match entry.row.sale.payer {
                 None if entry.row.replaces => self.first_replaced_payer(to, account, payment)?,
@@ -338,6 +348,11 @@ impl ChainIndex {
         }
         let (refunded, by_this) = self.refunded(number, payer, payment, refund)?;
         Ok(Some(Paid { by: payer, amount, refunded, by_this }))
+    }
+
+    /// Returns for each payment whether any part of its payee has refunded some of it.
+    pub(super) fn have_refunds(&self, payments: &[RefundedPayment]) -> io::Result<Vec<bool>> {
+        payments.iter().map(|one| Ok(self.refunded_by(one.payee, one.payer, one.id)? > Amount::ZERO)).collect()
     }
 
     /// Adds the settled refunds to those of each payment.

@@ -18,7 +18,8 @@ use super::references::PaidTwice;
 use super::rows::check_room_for;
 use super::sums::{Scan, ScanTurn};
 use super::{
-    EndedHold, HoldRows, PossiblePayer, ReferenceSearch, RefundsByPayment, Replacements, SaleQuery, SearchPage,
+    EndedHold, HoldRows, PossiblePayer, ReferenceSearch, RefundedPayment, RefundsByPayment, Replacements, SaleQuery,
+    SearchPage,
 };
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::{Block, Details, Genesis, Past};
@@ -59,6 +60,7 @@ pub(crate) enum Question {
     Referred(Arc<ReferenceSearch>, usize, MayRead, oneshot::Sender<Result<SearchPage, Failure>>),
     /// The same payments, with their settled refunds added.
     Refunds(RefundsByPayment, oneshot::Sender<Result<RefundsByPayment, Failure>>),
+    HaveRefunds(Vec<RefundedPayment>, oneshot::Sender<Result<Vec<bool>, Failure>>),
     Accounts(AccountsQuery, Box<dyn ReadAccess>, oneshot::Sender<Result<SortedNames, Failure>>),
     Payments(Box<PaymentsQuery>, Box<dyn ReadAccess>, oneshot::Sender<Result<PaymentsPage, Failure>>),
     /// The next turn of a report, a journal, or a question about turnover.
@@ -202,6 +204,9 @@ impl Worker {
                 }
                 Ok(Job::Answer(Question::Refunds(payments, reply_to))) => {
                     drop(reply_to.send(self.look_up(|index| index.add_settled_refunds(payments))));
+                }
+                Ok(Job::Answer(Question::HaveRefunds(payments, reply_to))) => {
+                    drop(reply_to.send(self.look_up(|index| index.have_refunds(&payments))));
                 }
                 Ok(Job::Answer(Question::Accounts(query, access, reply_to))) => {
                     drop(reply_to.send(self.look_up(|index| Ok(index.names(&query, &*access)))));
@@ -369,6 +374,7 @@ impl Question {
             Self::Refunded(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Referred(.., reply_to) => drop(reply_to.send(Err(failure))),
             Self::Refunds(_, reply_to) => drop(reply_to.send(Err(failure))),
+            Self::HaveRefunds(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Accounts(.., reply_to) => drop(reply_to.send(Err(failure))),
             Self::Payments(.., reply_to) => drop(reply_to.send(Err(failure))),
             Self::Scan(_, reply_to) => drop(reply_to.send(Err(failure))),
@@ -385,6 +391,7 @@ impl Question {
             Self::Refunded(_, reply_to) => reply_to.is_closed(),
             Self::Referred(.., reply_to) => reply_to.is_closed(),
             Self::Refunds(_, reply_to) => reply_to.is_closed(),
+            Self::HaveRefunds(_, reply_to) => reply_to.is_closed(),
             Self::Accounts(.., reply_to) => reply_to.is_closed(),
             Self::Payments(.., reply_to) => reply_to.is_closed(),
             Self::Scan(_, reply_to) => reply_to.is_closed(),
@@ -400,7 +407,12 @@ impl Question {
             Self::Payments(query, ..) => query.before.map_or(query.seen, |before| before.height.max(query.seen)),
             Self::Charge(hold, _) => hold.from_height,
             Self::Referred(search, ..) => search.options.before.map_or(Height(0), |before| before.height),
-            Self::Past(..) | Self::Payers(..) | Self::Refunded(..) | Self::Refunds(..) | Self::Scan(..) => Height(0),
+            Self::Past(..)
+            | Self::Payers(..)
+            | Self::Refunded(..)
+            | Self::Refunds(..)
+            | Self::HaveRefunds(..)
+            | Self::Scan(..) => Height(0),
         }
     }
 }

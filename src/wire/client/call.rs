@@ -223,6 +223,11 @@ pub enum CallBody {
         /// The options.
         options: ReferOptions,
     },
+    /// Asks which payments have no refunds. Answered by [`ReplyBody::Unrefunded`](super::ReplyBody::Unrefunded). Version 12.
+    Unrefunded {
+        /// At most [`DESCRIBED_MAX`](super::DESCRIBED_MAX) payments. Their amounts are ignored.
+        payments: Vec<Transfer>,
+    },
     /// Lists the settled accounts that the client may read. Answered by [`ReplyBody::Accounts`](super::ReplyBody::Accounts). Version 6.
     Accounts(AccountsQuery),
     /// Lists the settled payments that the client may read. Answered by [`ReplyBody::Payments`](super::ReplyBody::Payments). Version 6.

@@ -54,6 +54,9 @@ pub enum ReplyBody {
     /// Answer to [`CallBody::Used`](super::CallBody::Used): the id and the amount of the entry. For the key of an order, the hash of its legs
     /// replaces the amount.
     Used(Option<(TransferId, Amount)>),
+    /// Answer to [`CallBody::Unrefunded`](super::CallBody::Unrefunded): true for each payment that the client may read, and
+    /// of which the node knows no refund.
+    Unrefunded(Vec<bool>),
     /// Answer to [`CallBody::Lenders`](super::CallBody::Lenders): each peer with a float, and its limit.
     Lenders(Vec<(NodeId, Amount)>),
     /// Answer to [`CallBody::Balance`](super::CallBody::Balance).

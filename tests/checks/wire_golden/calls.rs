@@ -109,6 +109,9 @@ fn asks() -> Vec<Example> {
             id: id('V'), account: account("x@A"), state: Some(AccountState::Frozen), reference: "lost-1".into(),
             successor: None, wait: Wait::Settled, within_ms: 5_000,
         },
+        Unrefunded: "call.unrefunded" => CallBody::Unrefunded {
+            payments: vec![Transfer(id('V'), account("A"), account("B"), Amount::new(60))],
+        },
         Used: "call.used" => CallBody::Used { account: account("A"), key: keyed() },
         Lenders: "call.lenders" => CallBody::Lenders { account: account("x@A") },
         Cancel: "call.cancel" => CallBody::Cancel { id: id('V'), account: account("A") },
@@ -409,6 +412,7 @@ fn replies() -> Vec<Example> {
         Recalled: "reply.recalled" => ReplyBody::Recalled {
             condition: Condition::Ready, peers_up: [node("B")].into(), voters: [].into(), known: vec![Known::Approved],
         },
+        Unrefunded: "reply.unrefunded" => ReplyBody::Unrefunded(vec![true]),
         Used: "reply.used" => ReplyBody::Used(Some((id('V'), Amount::new(40)))),
         Lenders: "reply.lenders" => ReplyBody::Lenders(vec![(node("B"), Amount::new(20))]),
         Balance: "reply.balance" => ReplyBody::Balance(balance),
