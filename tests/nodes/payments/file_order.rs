@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::common::bank::{Bank, NAMES, Stores};
 use crate::common::commands::succeeds;
+use crate::common::proxy::Way;
 
 const ROWS: usize = 150;
 /// The accounts at each site. The first is frozen, so its credits are refused, and the last does not exist.
@@ -71,9 +72,7 @@ async fn a_file_gets_the_results_of_sending_its_rows_one_by_one() {
         let line = |Row { from, to, amount }| format!("{from},{to},{amount}\n");
         std::fs::write(&file, rows(seed, &filed).into_iter().map(line).collect::<String>()).unwrap();
         let run = succeeds(&bank, &format!("run {} --history {}", file.display(), history.display())).await;
-        let outcomes: Vec<_> =
-            run["transfers"].as_array().unwrap().iter().map(|row| row["outcome"].as_str().unwrap()).collect();
-        assert_eq!(outcomes, expected, "seed {seed}");
+        assert_eq!(outcomes(&run), expected, "seed {seed}");
 
         let called = |line| serde_json::from_str::<Value>(line).unwrap()["call"].as_u64().unwrap();
         let history = std::fs::read_to_string(history).unwrap();
@@ -84,4 +83,91 @@ async fn a_file_gets_the_results_of_sending_its_rows_one_by_one() {
             calls.len()
         );
     }
+}
+
+fn write_file(bank: &Bank, name: &str, rows: impl IntoIterator<Item = String>) -> String {
+    let file = bank.store_directory(name);
+    std::fs::write(&file, rows.into_iter().map(|row| row + "\n").collect::<String>()).unwrap();
+    file.display().to_string()
+}
+
+fn outcomes(run: &Value) -> Vec<&str> {
+    run["transfers"].as_array().unwrap().iter().map(|row| row["outcome"].as_str().unwrap()).collect()
+}
+
+#[tokio::test]
+async fn purchases_during_a_run_get_no_row_refused_that_the_row_before_it_has_funded() {
+    let bank = Bank::start(Stores::Redb, 1_000_000).await;
+    let customers = || (0..60).map(|number| format!("customer-{number}@A"));
+    let accounts = write_file(&bank, "accounts.csv", customers().map(|customer| format!("{customer},100")));
+    succeeds(&bank, &format!("open {accounts} --from A")).await;
+    let rows = customers().flat_map(|customer| [format!("B,{customer},100"), format!("{customer},A,100")]);
+    let command = format!("run {}", write_file(&bank, "month.csv", rows));
+
+    let client = bank.client();
+    let purchases = async {
+        for customer in customers().rev() {
+            bank.transfer(&client, &customer, "A", 5, Wait::Local).await;
+        }
+    };
+    let (run, ()) = futures_util::future::join(succeeds(&bank, &command), purchases).await;
+    assert_eq!(outcomes(&run), ["approved"; 120]);
+}
+
+#[tokio::test]
+async fn a_credit_does_not_overtake_a_debit_that_is_left_to_the_resumed_run() {
+    let mut bank = Bank::start(Stores::Redb, 100).await;
+    succeeds(&bank, "open ann@A --wait settled").await;
+    let file = write_file(&bank, "day.csv", ["ann@A,C,50", "B,ann@A,60", "ann@A,C,40"].map(String::from));
+
+    bank.kill("A").await;
+    let (_, first) = bank.json(&["run", &file, "--deadline", "2s"]).await;
+    assert_eq!(outcomes(&first), ["not_sent"; 3]);
+
+    bank.run("A").await;
+    bank.all_ready().await;
+    let resumed = succeeds(&bank, &format!("run {file} --run-id {}", first["run_id"].as_str().unwrap())).await;
+    assert_eq!(outcomes(&resumed), ["refused", "approved", "approved"]);
+}
+
+#[tokio::test]
+async fn rows_that_name_a_site_share_their_writes_and_keep_their_order() {
+    let mut bank = Bank::prepared(Stores::Redb, 100_000).await;
+    bank.level = "debug";
+    for name in NAMES {
+        bank.run(name).await;
+    }
+    bank.all_ready().await;
+    let writes = || bank.nodes["B"].log().matches(r#""writing""#).count();
+
+    for (flags, card) in [("--till B", "one@B"), ("--at B --alone", "two@B"), ("--at B", "three@A")] {
+        succeeds(&bank, &format!("open {card} --wait settled")).await;
+        succeeds(&bank, &format!("transfer B {card} 203 --to-at B --wait settled")).await;
+        let sales = [1; 200].into_iter().chain([4, 3, 1]).map(|amount| format!("{card},B,{amount}"));
+        let file = write_file(&bank, card, sales);
+
+        let before = writes();
+        let run = succeeds(&bank, &format!("run {file} {flags}")).await;
+        assert_eq!(outcomes(&run)[199..], ["approved", "refused", "approved", "refused"], "{flags}");
+        assert!((1..60).contains(&(writes() - before)), "{flags}: {} writes", writes() - before);
+    }
+}
+
+#[tokio::test]
+async fn a_repeated_file_reports_settled_and_unsettled_refunds() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let rows = (0..40).map(|number| format!("A,B,10,invoice-{number}"));
+    let file = write_file(&bank, "invoices.csv", ["from,to,amount,reference".to_owned()].into_iter().chain(rows));
+    let first = succeeds(&bank, &format!("run {file}")).await;
+    let id = |row: usize| first["transfers"][row]["id"].as_str().unwrap();
+    succeeds(&bank, &format!("transfer B A 10 --for {} --wait settled", id(20))).await;
+    bank.set_around("B", Way::Cut);
+    succeeds(&bank, &format!("transfer B A 3 --for {}", id(30))).await;
+
+    let again = succeeds(&bank, &format!("run {file}")).await;
+    let kept: Vec<_> = again["transfers"].as_array().unwrap().iter().map(|row| row["kept"].as_u64()).collect();
+    let mut expected = [Some(10); 40];
+    expected[20] = Some(0);
+    expected[30] = Some(7);
+    assert_eq!(kept, expected, "{again}");
 }

@@ -42,7 +42,7 @@ pub(super) struct UndecidedReason {
     /// Explanation for people.
     why: String,
     /// True if the home decides nothing at all at the moment. Otherwise only this line waits there, for money.
-    pub(super) is_home_down: bool,
+    is_home_down: bool,
 }
 
 /// Reason why a line was not sent.
@@ -50,9 +50,10 @@ pub(super) struct UndecidedReason {
 pub(super) enum HeldBackReason {
     /// The home decided nothing in time for an earlier line.
     Home(NodeId),
-    /// An earlier line debits or credits this account, and is not decided. Without that money, the home could refuse
-    /// this line for good.
+    /// An earlier line debits or credits this account, and is not decided. Sending this line first could change
+    /// the result of either.
     Account(AccountId),
+    /// The run ended before the turn of the line.
     Interrupt,
 }
 
@@ -172,6 +173,11 @@ impl End {
         }
     }
 
+    /// Returns true if the line is undecided because its home decides nothing at the moment.
+    pub(super) fn is_home_down(&self) -> bool {
+        matches!(self, Self::Unknown(reason) | Self::NotSent(reason) if reason.is_home_down)
+    }
+
     /// Formats the result for people.
     pub(super) fn text(&self, transfer: Transfer, order: Option<&CheckedLeg>) -> String {
         let Transfer(id, from, to, amount) = transfer;
@@ -233,6 +239,16 @@ pub(super) fn request_text(Triplet { from, to, amount }: Triplet, order: Option<
 
 pub(super) fn has_expired(reply: &Result<Receipt, ClientError>) -> bool {
     matches!(reply, Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Expired, .. }), .. }))
+}
+
+/// Returns true if a site has not accepted a line that it was to decide at once.
+pub(super) fn is_deferred(reply: &Result<Receipt, ClientError>) -> bool {
+    let error = match reply {
+        Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Deadline { last, .. }, .. }), .. }) => last.as_ref(),
+        Err(ClientError::NotReady(error)) => Some(error),
+        _ => None,
+    };
+    error.is_some_and(|error| error.code() == FailureCode::Busy.name())
 }
 
 /// Returns true if the home answers, but needs a settlement to decide.

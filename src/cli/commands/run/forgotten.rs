@@ -88,10 +88,6 @@ impl ForgottenPayments {
         }
     }
 
-    pub(super) fn has_expired_ids(&self) -> bool {
-        !self.expired.borrow().is_empty()
-    }
-
     /// Returns the id with which a line is sent first.
     pub(super) fn first_id(&self, line: &TransferLine) -> TransferId {
         self.ids.id(line.key, 0)

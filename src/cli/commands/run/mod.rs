@@ -23,6 +23,7 @@ mod replay;
 mod respelled;
 mod results;
 mod rounded;
+mod rounds;
 mod sender;
 mod slice;
 mod stretches;
@@ -93,7 +94,8 @@ bank that was created by an older release may need paxbank upgrade before it acc
 A cell may list several payers, as in paxbank transfer: \"promo-ann@A,ann@A\" in quotes, or separated by spaces.
 
 If a site decides nothing within --deadline, its remaining lines are not sent. Neither are lines that debit an account
-which an undecided line would credit or debit. All other lines are sent.
+which an undecided line would credit or debit, or that credit an account which it would debit. All other lines
+are sent.
 
 Exit status: 0 all lines were decided (approved or refused), 2 usage error, 3 no node reachable or some lines not
 sent, 4 the outcome of a line is unknown, and its site may still approve it.";

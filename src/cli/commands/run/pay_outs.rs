@@ -18,17 +18,17 @@ const READS_IN_FLIGHT: usize = 8;
 
 impl Homes {
     /// Adds the payers' present balance to the receipt of each line of `--all` that an earlier run may have paid.
-    pub(super) async fn add_balances_left(&self, slice: &Slice) {
+    pub(super) async fn add_balances_left(&self, slice: &Slice, lines: &[usize]) {
         let empties = |index: &usize| slice.lines[*index].balancing.as_ref().is_some_and(|leg| leg.price == Price::All);
         let add_balance = async |index: usize| {
-            let End::Decided(receipt) = slice.result(index) else { return };
+            let End::Decided(receipt) = slice.result(index).clone() else { return };
             let may_be_repeated = !self.is_new_run || receipt.was_paid_before();
             if receipt.is_approved() && may_be_repeated {
                 let balance = self.balance_of_payers(&slice.lines[index]).await;
                 slice.end(index, End::Decided(Box::new(Receipt { balance: Some(balance), ..*receipt })));
             }
         };
-        iter((0..slice.lines.len()).filter(empties)).for_each_concurrent(READS_IN_FLIGHT, add_balance).await;
+        iter(lines.iter().copied().filter(empties)).for_each_concurrent(READS_IN_FLIGHT, add_balance).await;
     }
 
     async fn balance_of_payers(&self, line: &TransferLine) -> PayerBalance {

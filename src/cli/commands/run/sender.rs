@@ -1,10 +1,11 @@
 //! Sends the lines of a file in their order, with a limited number in progress (the *window*).
 //!
 //! A *slice* is a group of consecutive lines that are sent and reported together. With a window of 1, which keeps
-//! the order of the file, one slice is in progress at a time, and is as long as `stretches` allows.
+//! the order of the file, one slice is in progress at a time, is as long as `stretches` allows, and is sent in `rounds`.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
+use std::ops::Range;
 use std::rc::Rc;
 
 use futures_util::stream::FuturesOrdered;
@@ -15,6 +16,7 @@ use super::book::CallTimes;
 use super::end::{End, HeldBackReason};
 use super::ids::Ids;
 use super::lines::{TransferLine, TransferLines};
+use super::rounds::Rounds;
 use super::slice::{Homes, Slice};
 use super::stretches::{STRETCH_MAX, Stretches};
 use super::unsent::Unsent;
@@ -40,9 +42,6 @@ pub(super) struct Sender<'a> {
     lines: TransferLines,
     /// Lines that were read from the file, and not sent yet.
     ahead: VecDeque<TransferLine>,
-    stretches: Stretches,
-    /// Number of lines at the front of `ahead` that belong to the current stretch.
-    stretch_left: usize,
     window: usize,
     /// Homes that have decided something in this run.
     responsive_homes: BTreeSet<NodeId>,
@@ -59,11 +58,9 @@ impl<'a> Sender<'a> {
             ids,
             lines,
             ahead: VecDeque::new(),
-            stretches: Stretches::default(),
-            stretch_left: 0,
             window,
             responsive_homes: BTreeSet::new(),
-            unsent: Unsent::default(),
+            unsent: if window == 1 { Unsent::in_order() } else { Unsent::default() },
             began: Instant::now(),
         }
     }
@@ -73,21 +70,59 @@ impl<'a> Sender<'a> {
     /// # Errors
     /// The temporary file with the rest of the lines cannot be read.
     pub(super) async fn send(mut self, mut signals: Signals, sink: &mut impl ResultSink) -> io::Result<()> {
+        match self.window {
+            1 => self.send_in_order(&mut signals, sink).await?,
+            _ => self.send_unordered(&mut signals, sink).await?,
+        }
+
+        let rest = self.ahead.into_iter().map(Ok).chain(self.lines);
+        for line in rest {
+            let line = line?;
+            let end = End::HeldBack(HeldBackReason::Interrupt);
+            sink.record(transfer(self.ids, &line), line.balancing.as_deref(), &end, CallTimes::default());
+        }
+        Ok(())
+    }
+
+    async fn send_in_order(&mut self, signals: &mut Signals, sink: &mut impl ResultSink) -> io::Result<()> {
+        let mut stretches = Stretches::default();
+        loop {
+            let length = tokio::select! {
+                biased;
+                _ = signals.next() => return Ok(()),
+                length = self.plan_stretch(&mut stretches) => length?,
+            };
+            let Some(slice) = self.take(length, true)? else { return Ok(()) };
+
+            let mut rounds = Rounds::new(&slice);
+            let mut reported = 0;
+            let mut is_interrupted = false;
+            while let Some(first_open) = rounds.first_open().filter(|_| !is_interrupted) {
+                self.report(&slice, reported..first_open, sink);
+                reported = first_open;
+                tokio::select! {
+                    biased;
+                    _ = signals.next() => is_interrupted = true,
+                    () = rounds.send_next(self.homes) => {}
+                }
+            }
+
+            self.report(&slice, reported..slice.lines.len(), sink);
+            if is_interrupted {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn send_unordered(&mut self, signals: &mut Signals, sink: &mut impl ResultSink) -> io::Result<()> {
         let slice_max = (self.window / 4).clamp(1, SLICE_MAX);
         let homes = self.homes;
         let mut under_way: VecDeque<Rc<Slice>> = VecDeque::new();
         let mut in_flight = FuturesOrdered::new();
         let mut read_result = Ok(());
         loop {
-            if self.window == 1 && self.stretch_left == 0 {
-                tokio::select! {
-                    biased;
-                    _ = signals.next() => break,
-                    planned = self.plan_stretch() => planned?,
-                }
-            }
             while read_result.is_ok() && in_flight.len() < self.window.div_ceil(slice_max) {
-                let slice = match self.take(slice_max.max(self.stretch_left), in_flight.is_empty()) {
+                let slice = match self.take(slice_max, in_flight.is_empty()) {
                     Ok(Some(slice)) => Rc::new(slice),
                     Ok(None) => break,
                     // Lines in progress still get their results.
@@ -97,7 +132,7 @@ impl<'a> Sender<'a> {
                     }
                 };
                 under_way.push_back(slice.clone());
-                in_flight.push_back(async move { homes.decide(&slice).await });
+                in_flight.push_back(async move { homes.decide(&slice, slice.sendable()).await });
             }
             let ended_slice = tokio::select! {
                 biased;
@@ -108,30 +143,28 @@ impl<'a> Sender<'a> {
             if ended_slice.is_none() {
                 return read_result;
             }
-            under_way.pop_front().iter().for_each(|slice| self.report(slice, sink));
+            under_way.pop_front().iter().for_each(|slice| self.report(slice, 0..slice.lines.len(), sink));
         }
         // Results that arrived together with the signal still count. The other lines may be decided now or later.
         while let Some(Some(())) = in_flight.next().now_or_never() {}
         drop(in_flight);
-        under_way.iter().for_each(|slice| self.report(slice, sink));
-        let rest = self.ahead.into_iter().map(Ok).chain(self.lines);
-        for line in rest {
-            let line = line?;
-            let end = End::HeldBack(HeldBackReason::Interrupt);
-            sink.record(transfer(self.ids, &line), line.balancing.as_deref(), &end, CallTimes::default());
-        }
+        under_way.iter().for_each(|slice| self.report(slice, 0..slice.lines.len(), sink));
         Ok(())
     }
 
-    /// Finds the next lines that can be sent together without changing their results.
-    async fn plan_stretch(&mut self) -> io::Result<()> {
+    /// Returns the number of lines that can be sent together next, without changing their results.
+    async fn plan_stretch(&mut self, stretches: &mut Stretches) -> io::Result<usize> {
         for line in self.lines.by_ref().take(STRETCH_MAX.saturating_sub(self.ahead.len())) {
             self.ahead.push_back(line?);
         }
-        let is_up = |home| self.responsive_homes.contains(&home) && !self.unsent.is_home_down(home);
-        self.stretches.read_balances(&self.homes.client, &self.ahead, is_up).await;
-        self.stretch_left = self.stretches.plan(&self.ahead, self.homes.forgotten.has_expired_ids());
-        Ok(())
+
+        let lines = self.ahead.iter().map(|line| self.unsent.reason_to_wait(line).is_none().then_some(line));
+        let lines = lines.take_while(|line| line.is_none_or(|line| !self.is_first_for_home(line)));
+        Ok(stretches.plan(&self.homes.client, lines).await)
+    }
+
+    fn is_first_for_home(&self, line: &TransferLine) -> bool {
+        !self.responsive_homes.contains(&line.triplet.from.home())
     }
 
     /// Returns the next lines to send together. `None` at the end of the file, or if the next line must wait.
@@ -142,14 +175,14 @@ impl<'a> Sender<'a> {
         let mut lines = Vec::new();
         while lines.len() < slice_max {
             let Some(line) = self.ahead.pop_front().map(Ok).or_else(|| self.lines.next()).transpose()? else { break };
-            let held_back = line.triplets().find_map(|triplet| self.unsent.reason_to_wait(&triplet));
-            let is_first = held_back.is_none() && !self.responsive_homes.contains(&line.triplet.from.home());
+            let held_back = self.unsent.reason_to_wait(&line);
+            let is_first = held_back.is_none() && self.is_first_for_home(&line);
             if is_first && !(nothing_is_under_way && lines.is_empty()) {
                 self.ahead.push_front(line);
                 break;
             }
             if held_back.is_some() {
-                line.triplets().for_each(|triplet| self.unsent.add(&triplet));
+                self.unsent.add(&line);
             }
             let id = self.ids.id(line.key, 0);
             lines.push((line, id, held_back));
@@ -157,32 +190,20 @@ impl<'a> Sender<'a> {
                 break;
             }
         }
-        self.stretch_left = self.stretch_left.saturating_sub(lines.len());
         Ok((!lines.is_empty()).then(|| Slice::new(lines, self.now())))
     }
 
-    /// Passes the results of a slice to `sink`, and records which homes respond and which lines stay undecided.
-    fn report(&mut self, slice: &Slice, sink: &mut impl ResultSink) {
+    /// Passes the results of some lines to `sink`, and records which homes respond and which lines stay undecided.
+    fn report(&mut self, slice: &Slice, lines: Range<usize>, sink: &mut impl ResultSink) {
         let times = CallTimes { called_ns: slice.call, returned_ns: self.now() };
-        for ((transfer, end), line) in slice.results().into_iter().zip(&slice.lines) {
-            let from = line.triplet.from;
-            match &end {
-                End::Approved(_) | End::PaidBefore(..) | End::Refused(_) | End::Decided(_) => {
-                    self.responsive_homes.insert(from.home());
-                }
-                // The line is not paid, and changes no balance.
-                End::NotSent(reason) if reason.is_final() => drop(self.responsive_homes.insert(from.home())),
-                End::HeldBack(_) | End::UnderWay => {}
-                End::Unknown(reason) | End::NotSent(reason) => {
-                    line.triplets().for_each(|triplet| self.unsent.add(&triplet));
-                    if reason.is_home_down {
-                        self.unsent.mark_home_down(from.home());
-                    } else {
-                        self.responsive_homes.insert(from.home());
-                    }
-                }
+        for index in lines {
+            let line = &slice.lines[index];
+            let end = slice.result(index);
+            self.unsent.record(line, &end);
+            if !end.is_home_down() && !matches!(*end, End::HeldBack(_)) {
+                self.responsive_homes.insert(slice.home(index));
             }
-            sink.record(transfer, line.balancing.as_deref(), &end, times);
+            sink.record(slice.transfer(index), line.balancing.as_deref(), &end, times);
         }
     }
 

@@ -2,17 +2,20 @@
 //!
 //! Such a batch of consecutive lines is called a slice.
 
-use std::cell::RefCell;
+use std::cell::{Ref, RefCell};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::end::{End, HeldBackReason, has_expired};
+use super::end::{End, HeldBackReason, has_expired, is_deferred};
 use super::forgotten::{ForgottenPayments, Next};
 use super::lines::TransferLine;
 use crate::client::{Client, ClientError, Delivery, Receipt, Transfer};
 use crate::input::triplets::Triplet;
 use crate::ledger::Wait;
 use crate::types::{NodeId, TransferId};
+
+/// The result of a line that no site has, and that is still to be sent.
+const UNSENT: End = End::HeldBack(HeldBackReason::Interrupt);
 
 /// Consecutive lines of a file, and their current results.
 pub(super) struct Slice {
@@ -35,19 +38,23 @@ pub(super) struct Homes {
 impl Slice {
     /// Returns a slice of lines, each with its first id. Lines with a `HeldBackReason` are not sent.
     pub(super) fn new(lines: Vec<(TransferLine, TransferId, Option<HeldBackReason>)>, call: u64) -> Self {
-        let end = |held: Option<HeldBackReason>| held.map_or(End::UnderWay, End::HeldBack);
+        let end = |held: Option<HeldBackReason>| held.map_or(UNSENT, End::HeldBack);
         let (lines, ends) = lines.into_iter().map(|(line, id, held)| (line, (id, end(held)))).unzip();
         Self { lines, ends: RefCell::new(ends), call }
     }
 
-    /// Returns the current result of each line.
-    pub(super) fn results(&self) -> Vec<(Transfer, End)> {
-        let result = |(line, (id, end)): (&TransferLine, &(TransferId, End))| (transfer(line, *id), end.clone());
-        self.lines.iter().zip(&*self.ends.borrow()).map(result).collect()
+    /// Returns the positions of the lines of a new slice that are not held back.
+    pub(super) fn sendable(&self) -> Vec<usize> {
+        (0..self.lines.len()).filter(|index| *self.result(*index) == UNSENT).collect()
     }
 
-    pub(super) fn result(&self, index: usize) -> End {
-        self.ends.borrow()[index].1.clone()
+    pub(super) fn result(&self, index: usize) -> Ref<'_, End> {
+        Ref::map(self.ends.borrow(), |ends| &ends[index].1)
+    }
+
+    /// Returns true if the home of an undecided line may have received it under its current id.
+    pub(super) fn may_have_arrived(&self, index: usize) -> bool {
+        matches!(*self.result(index), End::Unknown(_))
     }
 
     pub(super) fn home(&self, index: usize) -> NodeId {
@@ -69,72 +76,86 @@ fn transfer(line: &TransferLine, id: TransferId) -> Transfer {
 }
 
 impl Homes {
-    /// Sends the lines, and retries until each is decided or its home decides nothing any more.
-    pub(super) async fn decide(&self, slice: &Slice) {
-        let is_sent = |index: &usize| !matches!(slice.ends.borrow()[*index].1, End::HeldBack(_));
-        let mut undecided: Vec<usize> = (0..slice.lines.len()).filter(is_sent).collect();
-        self.find_ids(slice, &mut undecided);
-        // `sent` has the lines that their homes may have received in an earlier call with the same id.
-        let mut sent = BTreeSet::new();
-        // Lines that are looked at again at the end: their reference was used for another payment, or for this one.
-        let mut conflicts = Vec::new();
-        let mut repeated = Vec::new();
-        let mut has_new_ids = self.is_new_run;
-        while !undecided.is_empty() {
-            undecided.iter().for_each(|index| slice.end(*index, End::UnderWay));
-            let replies = self.send(slice, &undecided, std::mem::take(&mut has_new_ids)).await;
-            // `expired` and `late` are lines that need a new id, or are undecided. `deciding` are the homes that made
-            // progress in this round.
-            let mut expired = Vec::new();
-            let mut late = Vec::new();
-            let mut deciding = BTreeSet::new();
-            for (index, result) in undecided.drain(..).zip(replies) {
-                if has_expired(&result) {
-                    deciding.insert(slice.home(index));
-                    sent.remove(&index);
-                    expired.push(index);
-                    continue;
-                }
-                let mut end = End::of_line(&slice.lines[index], result);
-                if sent.contains(&index) {
-                    end = end.after_another_call();
-                }
-                if matches!(end, End::Unknown(_)) {
-                    sent.insert(index);
-                }
-                match end {
-                    End::Approved(approval) => self.forgotten.record_approval(approval),
-                    _ if end.is_conflict() => conflicts.push(index),
-                    End::Decided(ref receipt) if receipt.was_paid_before() => repeated.push(index),
-                    _ => {}
-                }
-                if end.is_decided() {
-                    deciding.insert(slice.home(index));
-                } else {
-                    late.push(index);
-                }
-                slice.end(index, end);
-            }
-            // A home that decided other lines meanwhile is slow, but not down.
-            undecided.extend(late.into_iter().filter(|index| deciding.contains(&slice.home(*index))));
-            if !expired.is_empty() {
-                self.renew_expired_ids(slice, &mut expired).await;
-                undecided.append(&mut expired);
-                undecided.sort_unstable();
-            }
+    /// Sends these lines, and retries until each is decided or its home decides nothing any more.
+    pub(super) async fn decide(&self, slice: &Slice, mut lines: Vec<usize>) {
+        while !lines.is_empty() {
+            lines = self.attempt(slice, lines, false).await;
         }
-        if !conflicts.is_empty() {
-            self.explain(slice, conflicts).await;
+    }
+
+    /// Has each site decide its lines in order, until one would have to wait. Returns the lines to send again.
+    pub(super) async fn decide_at_once(&self, slice: &Slice, lines: Vec<usize>) -> Vec<usize> {
+        self.attempt(slice, lines, true).await
+    }
+
+    /// Sends these lines once, and records their results. Returns the lines to send again, in order.
+    async fn attempt(&self, slice: &Slice, mut lines: Vec<usize>, at_once: bool) -> Vec<usize> {
+        let sent_before: BTreeSet<_> = lines.iter().copied().filter(|index| slice.may_have_arrived(*index)).collect();
+        self.find_ids(slice, &mut lines);
+        let client = if at_once { &self.client.at_once() } else { &self.client };
+        let replies = self.send(client, slice, &lines, self.is_new_run && sent_before.is_empty()).await;
+
+        let mut again = Vec::new();
+        let mut expired = Vec::new();
+        let mut late = Vec::new();
+        let mut deciding_homes = BTreeSet::new();
+        for (&index, reply) in lines.iter().zip(replies) {
+            if has_expired(&reply) {
+                deciding_homes.insert(slice.home(index));
+                expired.push(index);
+                continue;
+            }
+
+            let is_deferred = at_once && is_deferred(&reply);
+            let mut end = End::of_line(&slice.lines[index], reply);
+            if sent_before.contains(&index) {
+                end = end.after_another_call();
+            }
+            if let End::Approved(approval) = end {
+                self.forgotten.record_approval(approval);
+            }
+
+            if is_deferred {
+                again.push(index);
+            } else if end.is_decided() {
+                deciding_homes.insert(slice.home(index));
+            } else {
+                late.push(index);
+            }
+            slice.end(index, if is_deferred && matches!(end, End::NotSent(_)) { UNSENT } else { end });
         }
-        self.check_totals(slice, repeated).await;
-        self.add_balances_left(slice).await;
+
+        // A home that decided other lines meanwhile is slow, but not down.
+        again.extend(late.into_iter().filter(|index| deciding_homes.contains(&slice.home(*index))));
+        if !expired.is_empty() {
+            self.renew_expired_ids(slice, &mut expired).await;
+            again.append(&mut expired);
+        }
+        again.sort_unstable();
+
+        self.describe_earlier(slice, &lines).await;
+        again
+    }
+
+    /// Completes the results of the lines whose references were used before, for the same payment or for another.
+    async fn describe_earlier(&self, slice: &Slice, lines: &[usize]) {
+        let ended = |how: fn(&End) -> bool| lines.iter().copied().filter(|index| how(&slice.result(*index))).collect();
+        self.explain(slice, ended(End::is_conflict)).await;
+        self.check_totals(slice, ended(|end| matches!(end, End::Decided(receipt) if receipt.was_paid_before()))).await;
+        self.add_balances_left(slice, lines).await;
     }
 
     /// Sends these lines once, as a batch.
-    async fn send(&self, slice: &Slice, undecided: &[usize], has_new_ids: bool) -> Vec<Result<Receipt, ClientError>> {
+    async fn send(
+        &self,
+        client: &Client,
+        slice: &Slice,
+        undecided: &[usize],
+        has_new_ids: bool,
+    ) -> Vec<Result<Receipt, ClientError>> {
         let legs: Vec<_> = undecided.iter().map(|index| slice.lines[*index].leg(slice.transfer(*index).0)).collect();
         let delivery = Delivery::new(Wait::Local, self.within).without_deadline(has_new_ids);
-        let mut results = self.client.prepare_rows(&legs, delivery).send().await;
+        let mut results = client.prepare_rows(&legs, delivery).send().await;
         for ((index, leg), result) in undecided.iter().zip(&legs).zip(&mut results) {
             if has_expired(result) && matches!(self.forgotten.next(&slice.lines[*index]), Ok(Next::Paid(..))) {
                 *result = self.client.find_made(leg, self.within).await;

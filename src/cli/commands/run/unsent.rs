@@ -3,40 +3,69 @@
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, RandomState};
 
-use super::end::HeldBackReason;
-use crate::input::triplets::Triplet;
+use super::end::{End, HeldBackReason};
+use super::lines::TransferLine;
+use crate::ledger::Price;
 use crate::types::{AccountId, NodeId};
 
-/// Homes that are down, and accounts whose balance an undecided line may still change.
+/// Homes that are down, and the accounts of undecided lines. All parts of an account count as one.
 #[derive(Default)]
 pub(super) struct Unsent {
     homes: BTreeSet<NodeId>,
-    accounts: AccountBloomFilter,
+    /// Accounts whose balance an undecided line may still change.
+    changed: AccountBloomFilter,
+    /// Accounts whose balance decides such a line. `None` if later credits may overtake it.
+    deciding: Option<AccountBloomFilter>,
 }
 
 impl Unsent {
-    pub(super) fn mark_home_down(&mut self, home: NodeId) {
-        self.homes.insert(home);
+    /// Returns the state for a run that keeps the order of its file.
+    pub(super) fn in_order() -> Self {
+        Self { deciding: Some(AccountBloomFilter::default()), ..Self::default() }
     }
 
-    pub(super) fn is_home_down(&self, home: NodeId) -> bool {
-        self.homes.contains(&home)
+    /// Records the last result that a line gets in this run.
+    pub(super) fn record(&mut self, line: &TransferLine, end: &End) {
+        if !end.is_decided() {
+            self.add(line);
+        }
+        if end.is_home_down() {
+            self.homes.insert(line.triplet.from.home());
+        }
     }
 
-    /// Records an undecided line. Later lines that debit one of its accounts must wait.
-    pub(super) fn add(&mut self, Triplet { from, to, .. }: &Triplet) {
-        self.accounts.insert(*from);
-        self.accounts.insert(*to);
+    /// Records an undecided line.
+    pub(super) fn add(&mut self, line: &TransferLine) {
+        let accounts = line.triplets().flat_map(|triplet| [triplet.from, triplet.to]);
+        accounts.for_each(|account| self.changed.insert(account));
+        if let Some(deciding) = &mut self.deciding {
+            deciding_accounts(line).for_each(|account| deciding.insert(account));
+        }
     }
 
-    /// Returns the reason if a line must wait.
-    pub(super) fn reason_to_wait(&self, Triplet { from, .. }: &Triplet) -> Option<HeldBackReason> {
-        let home = from.home();
-        if self.is_home_down(home) {
+    /// Returns the reason if a line must wait: an undecided line could change its result, or the other way round.
+    pub(super) fn reason_to_wait(&self, line: &TransferLine) -> Option<HeldBackReason> {
+        // The fast path: all lines so far are decided.
+        if self.changed.bits.is_empty() {
+            return None;
+        }
+
+        let home = line.triplet.from.home();
+        if self.homes.contains(&home) {
             return Some(HeldBackReason::Home(home));
         }
-        self.accounts.contains(*from).then_some(HeldBackReason::Account(*from))
+
+        let decides_earlier = |payee: &AccountId| self.deciding.as_ref().is_some_and(|all| all.contains(*payee));
+        let account = deciding_accounts(line).find(|account| self.changed.contains(*account));
+        let account = account.or_else(|| line.triplets().map(|triplet| triplet.to).find(decides_earlier))?;
+        Some(HeldBackReason::Account(account.whole()))
     }
+}
+
+/// Returns the accounts whose balances decide a line: its payers, and a payee that is filled up.
+fn deciding_accounts(line: &TransferLine) -> impl Iterator<Item = AccountId> {
+    let fills_payee = line.balancing.as_ref().is_some_and(|leg| leg.price == Price::FillTo);
+    line.triplets().map(|triplet| triplet.from).chain(fills_payee.then_some(line.triplet.to))
 }
 
 /// A set of accounts in 8 MB, however many there are: a Bloom filter.
@@ -56,7 +85,7 @@ const HASH_COUNT: u64 = 4;
 impl AccountBloomFilter {
     /// Returns the index of the word and the mask for each bit of an account.
     fn bit_positions(&self, account: AccountId) -> impl Iterator<Item = (usize, u64)> + use<> {
-        let [first, step] = self.hashers.each_ref().map(|hasher| hasher.hash_one(account));
+        let [first, step] = self.hashers.each_ref().map(|hasher| hasher.hash_one(account.whole()));
         (0..HASH_COUNT).map(move |index| {
             let bit = first.wrapping_add(index.wrapping_mul(step | 1)) % BITS;
             ((bit / 64) as usize, 1 << (bit % 64))

@@ -1,0 +1,68 @@
+//! Sends a stretch of lines so that none overtakes a line that waits for money.
+//!
+//! The sites decide the lines of a *round* at once or not at all. A site *defers* the first line that would have to wait,
+//! and all that follow it. The first deferred line of the file is then sent alone, and may wait, because all lines before
+//! it are decided. Most stretches need one round.
+
+use super::end::End;
+use super::slice::{Homes, Slice};
+use super::unsent::Unsent;
+
+/// Least number of lines in a round, except for a line that is sent alone.
+const ROUND_MIN: usize = 8;
+
+pub(super) struct Rounds<'a> {
+    slice: &'a Slice,
+    /// The positions of the lines that are still to be sent, in order.
+    open: Vec<usize>,
+    /// Maximum number of lines in a round. It follows the progress, so that few lines are sent in vain.
+    limit: usize,
+    is_first_deferred: bool,
+}
+
+impl<'a> Rounds<'a> {
+    pub(super) fn new(slice: &'a Slice) -> Self {
+        Self { slice, open: slice.sendable(), limit: usize::MAX, is_first_deferred: false }
+    }
+
+    /// Returns the position of the first line whose result can still change.
+    pub(super) fn first_open(&self) -> Option<usize> {
+        self.open.first().copied()
+    }
+
+    pub(super) async fn send_next(&mut self, homes: &Homes) {
+        let count = if self.is_first_deferred { 1 } else { self.open.len().min(self.limit) };
+        let lines: Vec<_> = self.open.drain(..count).collect();
+
+        if count == 1 {
+            homes.decide(self.slice, lines).await;
+            self.is_first_deferred = false;
+        } else {
+            let deferred = homes.decide_at_once(self.slice, lines).await;
+            self.limit = ROUND_MIN.max(4 * (count - deferred.len()));
+            self.is_first_deferred = !deferred.is_empty();
+            self.open.splice(..0, deferred);
+        }
+
+        self.hold_back_dependents();
+    }
+
+    /// Leaves the open lines that depend on an undecided line to the next run.
+    fn hold_back_dependents(&mut self) {
+        let Some(&last) = self.open.last() else { return };
+        let mut unsent = Unsent::in_order();
+        let mut open = std::mem::take(&mut self.open).into_iter().peekable();
+        for (index, line) in self.slice.lines[..=last].iter().enumerate() {
+            if open.next_if_eq(&index).is_none() {
+                unsent.record(line, &self.slice.result(index));
+            } else if let Some(reason) = unsent.reason_to_wait(line) {
+                unsent.add(line);
+                if !self.slice.may_have_arrived(index) {
+                    self.slice.end(index, End::HeldBack(reason));
+                }
+            } else {
+                self.open.push(index);
+            }
+        }
+    }
+}
