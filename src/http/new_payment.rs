@@ -86,7 +86,7 @@ pub(super) struct NewPayment {
     #[schema(nullable = false)]
     pub(super) alone: Option<bool>,
     /// Open the payee first, under the same reference. If it exists, the reason is `account_exists`, unless this is a
-    /// retry. A refused payment leaves the empty account.
+    /// retry, or the account is an unused card whose sale was refused or voided.
     #[serde(default)]
     pub(super) open: bool,
 }
@@ -213,6 +213,7 @@ pub(super) fn unsendable(leg: &OneLeg, error: OrderError, client: &Client) -> Re
         OrderError::UnknownPayment(_)
         | OrderError::NotRefundable { .. }
         | OrderError::RefundedElsewhere(..)
+        | OrderError::SoldElsewhere(..)
         | OrderError::UnknownHold
         | OrderError::Site(_)
         | OrderError::Details(_) => OutcomeCode::Refused,
@@ -222,6 +223,7 @@ pub(super) fn unsendable(leg: &OneLeg, error: OrderError, client: &Client) -> Re
     let mut outcome = unsent(leg, client, (kind, error.code()), error.to_string());
     match (error, &mut outcome.reason) {
         (OrderError::SeveralPayments(ids) | OrderError::WholeBatch(ids), Some(reason)) => reason.ids = Some(ids),
+        (OrderError::SoldElsewhere(site, _), Some(reason)) => reason.not_heard = Some([site].into()),
         (OrderError::UnknownPayment(sites) | OrderError::NotRefundable { not_heard: sites, .. }, Some(reason)) => {
             reason.not_heard = Some(sites)
         }

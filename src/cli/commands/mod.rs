@@ -261,7 +261,10 @@ impl From<OrderError> for CommandFailure {
     fn from(error: OrderError) -> Self {
         let status = match error {
             OrderError::Client(error) => return sending::nothing_sent(error),
-            OrderError::UnknownPayment(_) | OrderError::NotRefundable { .. } | OrderError::UnknownHold => 1,
+            OrderError::UnknownPayment(_)
+            | OrderError::NotRefundable { .. }
+            | OrderError::SoldElsewhere(..)
+            | OrderError::UnknownHold => 1,
             OrderError::RefundedElsewhere(..) | OrderError::HiddenPayers => 2,
             OrderError::SeveralPayments(_) | OrderError::WholeBatch(_) | OrderError::SeveralHolds => 2,
             OrderError::NotAllHeard(_) => 3,

@@ -125,6 +125,9 @@ pub enum OrderError {
     /// This site, at which the client may only read, has made the refund under this id.
     #[error("{0} has already made this refund, with the id {1}. Nothing was paid now.")]
     RefundedElsewhere(NodeId, TransferId),
+    /// A till cannot refund the sale or the top-up of this card, because this other site has taken the customer's money.
+    #[error("{1} was sold or topped up at {0}, so only {0} can give that money back. Nothing was refunded.")]
+    SoldElsewhere(NodeId, AccountId),
     /// The order is for a whole payment or hold, and the client may read only some of its payers.
     #[error(
         "This client may read only some of the payers, so nothing was sent. Name the amount of the refund or the \
@@ -158,6 +161,7 @@ impl OrderError {
             Self::UnknownHold => "not_held",
             Self::SeveralPayments(_) | Self::WholeBatch(_) | Self::SeveralHolds => "several",
             Self::RefundedElsewhere(..) => "conflict",
+            Self::SoldElsewhere(..) => "refund_elsewhere",
             Self::HiddenPayers => "hidden_payers",
             Self::NotAllHeard(_) => "not_all_heard",
         }

@@ -107,6 +107,9 @@ impl<'a> Planner<'a> {
         }
         // This comes after the search for the sale, so it finds a first try that `sale.refunded` includes.
         let first_try = self.find_first_try(&sale, site.unwrap_or(from.home()))?;
+        if first_try.is_empty() {
+            self.check_drawer(&sale)?;
+        }
 
         let to = AccountList::new(sale.payers.iter().map(|payer| payer.whole()))?;
         let mut leg = OneLeg { from: from.into(), to, ..self.leg.clone() };
@@ -228,6 +231,21 @@ impl<'a> Planner<'a> {
         // Two cards with one name belong to different people. The site judges the right to the one that was paid.
         let is_card = [payee, namesake].map(is_customer).contains(&Some(true)) || self.has_opened(sale)?;
         Ok(if is_card { payee } else { namesake })
+    }
+
+    /// Fails if a till would take back money that another site has loaded onto a card. The cashier would pay out of her
+    /// own drawer, while the ledger credits that of the other site.
+    fn check_drawer(&self, sale: &Sale) -> Result<(), Stop> {
+        let Some(till) = self.till.filter(|till| self.leg.site == Some(till.site)) else { return Ok(()) };
+        let drawer = sale.payers[0];
+        let seller = (self.serving_node)(drawer.home());
+        if seller == till.site || drawer.whole().home() == till.site || till.matches_parts(drawer.whole()) == Some(true)
+        {
+            return Ok(());
+        }
+
+        let is_card = till.matches_parts(sale.payee.whole()).map_or_else(|| self.has_opened(sale), Ok)?;
+        if is_card { Err(OrderError::SoldElsewhere(seller, sale.payee.whole()).into()) } else { Ok(()) }
     }
 
     /// Returns the entries of a first try. Prefers one of `site`, which must answer.

@@ -181,15 +181,25 @@ fn q3_a_void_chooses_only_among_the_payments_of_one_visit() {
 }
 
 #[test]
+fn q3_a_till_does_not_take_back_what_another_site_has_loaded_onto_a_card() {
+    let table: [(Bank, &[&str]); 3] = [
+        (with_sale("cash@A", "card-7@A", 0), &["card-*@*"]),
+        (with_sale("cash@A", "card-7..B@A", 0), &["card-*@*"]),
+        (Bank { has_opened: true, ..with_sale("cash@A", "card-7@A", 0) }, &[]),
+    ];
+    for (bank, parts) in table {
+        assert_eq!(plan(&bank, Some(parts), Manner::default()), "SoldElsewhere");
+    }
+}
+
+#[test]
 fn c6_only_an_account_of_the_shop_pays_for_its_namesake() {
     let bank = |payer, payee| Bank { debits_at: Some("B"), ..with_sale(payer, payee, 0) };
-    let table: [(Bank, &[&str], &str); 6] = [
+    let table: [(Bank, &[&str], &str); 4] = [
         (bank("card-7@A", "sales@A"), &["card-*@*"], "sales@B to card-7..A@B"),
         (bank("card-7@A", "sales@A"), &[], "sales@B to card-7..A@B"),
         (with_sale("card-7@A", "sales@A", 0), &[], "sales@A to card-7..A@B"),
-        (bank("cash@A", "card-7@A"), &["card-*@*"], "card-7@A to cash@A"),
         (bank("cash@A", "card-7@A"), &["card-*@B"], "card-7@A to cash@A"),
-        (Bank { has_opened: true, ..bank("cash@A", "card-7@A") }, &[], "card-7@A to cash..A@B"),
     ];
     for (bank, parts, expected) in table {
         assert_eq!(plan(&bank, Some(parts), Manner::default()), format!("{expected}: 300, may change"));
