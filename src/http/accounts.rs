@@ -144,8 +144,7 @@ pub(super) async fn get_balance(
         Read::Fresh => ReadLevel::Fresh,
     };
     let client = caller.client().await?;
-    let heard = client.whole_balance(*account, read, params.within_ms.0).await?;
-    let gaps = if read == ReadLevel::Settled { client.settled_gaps(heard.node).await } else { None };
+    let (heard, gaps) = client.balance_with_gaps(*account, read, params.within_ms.0).await?;
     let incomplete = gaps.and_then(|gaps| GapsJson::of(gaps.node, Some(&gaps.told)));
     Ok(web::Json(BalanceJson { incomplete, ..BalanceJson::whole(&heard, read) }))
 }

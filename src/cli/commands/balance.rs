@@ -1,5 +1,6 @@
 //! `paxbank balance`: shows the balance of an account.
 
+use std::io::{IsTerminal as _, stdout};
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
@@ -84,18 +85,25 @@ pub(super) async fn ask(
     zone: &Zone,
     within: Duration,
 ) -> Result<Finished, CommandFailure> {
-    let heard = client.whole_balance(account, read, within).await?;
+    let (heard, gaps) = client.balance_with_gaps(account, read, within).await?;
     let form = json::BalanceJson::whole(&heard, read);
     let told = &heard.told;
     let schedule = schedule_text(told.expires_ms, told.is_expired, told.refill.as_ref(), zone);
-    let human = text(&heard, read) + &total_text(told, read, &form) + &schedule;
-    let gaps = match read {
-        ReadLevel::Settled => client.settled_gaps(heard.node).await,
-        // An offline node cannot know whether other sites have changed the account.
-        ReadLevel::Local => client.chain_gaps(Some(heard.node)).await.filter(|gaps| gaps.told.is_cut_off),
-        ReadLevel::Fresh => None,
-    };
+    let mut human = text(&heard, read) + &total_text(told, read, &form) + &schedule;
+
+    // Scripts read the line of details, so only a terminal gets the headline.
+    if stdout().is_terminal() && read != ReadLevel::Settled {
+        human = format!("{}\n{human}", headline(told, gaps.is_some()));
+    }
     Ok(Report { human, json: json::value(&form) }.with_gaps(gaps).into())
+}
+
+/// Returns the figure to tell a customer, in the words of a receipt: `card-7@A has 45 available`.
+fn headline(balance: &WholeBalance, has_gaps: bool) -> String {
+    let is_incomplete =
+        has_gaps || !balance.not_heard.is_empty() || balance.current_parts().count() < balance.parts.len();
+    let caveat = if is_incomplete { ", as far as the reachable sites know" } else { "" };
+    format!("{} has {} available{caveat}", balance.account, Unit::of(balance.account).show(balance.available()))
 }
 
 /// Returns the end and the refill of an account, each after a semicolon.

@@ -88,6 +88,16 @@ impl Client {
         read: ReadLevel,
         deadline: Duration,
     ) -> Result<FromNode<WholeBalance>, ClientError> {
+        Ok(self.read_whole_balance(account, read, deadline).await?.0)
+    }
+
+    /// Like [`Client::whole_balance`]. Also returns true if the answering node may not reach all sites.
+    pub(super) async fn read_whole_balance(
+        &self,
+        account: AccountId,
+        read: ReadLevel,
+        deadline: Duration,
+    ) -> Result<(FromNode<WholeBalance>, bool), ClientError> {
         let ask = |read, within| CallBody::WholeBalance { account, read, seen: self.seen(), within_ms: millis(within) };
         // A fresh read waits for a settlement, which may take longer.
         let head_start = if read == ReadLevel::Fresh { deadline } else { head_start_within(deadline) };
@@ -95,13 +105,17 @@ impl Client {
             match self.ask_first_or_own_site(account.home(), head_start, deadline, |within| ask(read, within)).await {
                 Ok((node, ReplyBody::WholeBalance { balance, peers_up })) => (node, balance, peers_up),
                 Ok((node, _)) => return Err(self.unexpected_response(node, "a balance")),
-                Err(error) if is_too_old(&error) => return self.balance_at_older_nodes(account, read, deadline).await,
+                Err(error) if is_too_old(&error) => {
+                    return Ok((self.balance_at_older_nodes(account, read, deadline).await?, true));
+                }
                 Err(error) if read == ReadLevel::Local => self.balance_of_new_account(account, error, deadline).await?,
                 Err(error) => return Err(error),
             };
         self.record_height_of(node, first.height);
         let sites = first.parts.iter().map(|part| part.site).chain(self.sites_with_new_parts(node, &peers_up));
-        let sites = sites.filter(|site| peers_up.contains(site)).collect();
+        // A till reaches its own site even if the other nodes do not.
+        let till_site = self.known_till().map(|till| till.site).filter(|site| *site != node);
+        let sites = sites.filter(|site| peers_up.contains(site)).chain(till_site).collect();
         let ask = |within| ask(ReadLevel::Local, within);
         let home = self.directory.serving_node(account.home());
         let mut answers = SiteBalances { first: FromNode { node, told: first }, others: BTreeMap::new(), home };
@@ -121,7 +135,7 @@ impl Client {
             }
         }
         self.record_height_of(answers.first.node, balance.height);
-        Ok(FromNode { node: answers.first.node, told: balance })
+        Ok((FromNode { node: answers.first.node, told: balance }, self.misses_a_site(node, &peers_up)))
     }
 
     /// Asks the home again, if it is one of the given nodes and another node does not know the account. Otherwise
@@ -153,12 +167,17 @@ impl Client {
     /// Returns the sites to ask for remote parts that no block has yet (A3): the client's own site, whose last sale
     /// must count, and all its given nodes if `node` misses a peer, without which no block may be made.
     fn sites_with_new_parts(&self, node: NodeId, peers_up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
-        let is_missed =
-            |site: &NodeId| *site != node && self.directory.serving_node(*site) == *site && !peers_up.contains(site);
-        match self.directory.homes().keys().any(is_missed) {
+        match self.misses_a_site(node, peers_up) {
             true => self.given_nodes(),
             false => self.directory.first_given_node().into_iter().collect(),
         }
+    }
+
+    /// Returns true if the bank has a site besides `node` and its connected peers.
+    pub(in crate::client) fn misses_a_site(&self, node: NodeId, peers_up: &BTreeSet<NodeId>) -> bool {
+        let is_missed =
+            |site: &NodeId| *site != node && self.directory.serving_node(*site) == *site && !peers_up.contains(site);
+        self.directory.homes().keys().any(is_missed)
     }
 
     /// Lists up to `count` open holds in which an account is the payer or the payee, from all sites. `after` is

@@ -1,9 +1,13 @@
 //! Finds out whether the chain of a node may lack blocks, for answers that do not say so themselves.
 
+use std::time::Duration;
+
 use tokio::time::Instant;
 
-use crate::client::{Client, FromNode, Gaps, STATUS_WITHIN, Status, StatusReport};
-use crate::types::NodeId;
+use crate::client::{
+    Client, ClientError, FromNode, Gaps, ReadLevel, STATUS_WITHIN, Status, StatusReport, WholeBalance,
+};
+use crate::types::{AccountId, NodeId};
 use crate::wire::client::{CallBody, ReplyBody};
 
 impl Client {
@@ -20,6 +24,21 @@ impl Client {
     /// Returns why the settled balances of a node that has just answered may lack payments that any site has approved.
     pub(crate) async fn settled_gaps(&self, node: NodeId) -> Option<FromNode<Gaps>> {
         self.gaps_at(node, Gaps::of).await
+    }
+
+    /// Returns the balance of an account, and why it may lack payments. Any unreachable site counts, because it may have
+    /// lent money to an account that has never paid there before.
+    pub(crate) async fn balance_with_gaps(
+        &self,
+        account: AccountId,
+        read: ReadLevel,
+        within: Duration,
+    ) -> Result<(FromNode<WholeBalance>, Option<FromNode<Gaps>>), ClientError> {
+        let (balance, misses_a_site) = self.read_whole_balance(account, read, within).await?;
+        // A fresh read lists the unreachable sites itself.
+        let may_have_gaps = read == ReadLevel::Settled || read == ReadLevel::Local && misses_a_site;
+        let gaps = if may_have_gaps { self.settled_gaps(balance.node).await } else { None };
+        Ok((balance, gaps))
     }
 
     /// Returns the gaps in the status of a node. A node that does not report its status counts as behind.

@@ -126,7 +126,7 @@ pub(crate) struct BalanceJson {
     /// Nodes that did not respond to a fresh read. Payments that they have approved may be missing in the balance.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) not_heard: Option<BTreeSet<NodeId>>,
-    /// Present if a settled balance may lack payments, because a site is unreachable or the node is behind.
+    /// Present if the balance may lack payments, because a site is unreachable or the node is behind.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) incomplete: Option<GapsJson>,
     /// Amounts of the same account that other sites can spend, by site.
