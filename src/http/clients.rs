@@ -117,6 +117,13 @@ impl HttpCaller {
         self.with_grants(|name, grants| (name, grants.clone()))
     }
 
+    /// Returns the patterns of the accounts that pay at tills, by the access file.
+    pub(super) fn card_patterns(&self) -> Vec<String> {
+        let Some(access) = &self.clients.access else { return Vec::new() };
+        let credentials = access.now();
+        credentials.rights().into_iter().flat_map(|rights| credentials.restrictions().card_patterns(rights)).collect()
+    }
+
     /// Passes the caller's present name and rights to `read`. Returns `None` without an access file, and an error if
     /// the token has been withdrawn since the caller was admitted.
     fn with_grants<T>(&self, read: impl FnOnce(ClientName, &Grants) -> T) -> Result<Option<T>, Problem> {

@@ -139,6 +139,14 @@ pub(super) struct CallerRights {
     freeze_accounts: Vec<String>,
     /// Accounts whose expiry dates and refills the caller may set.
     schedule: Vec<String>,
+    /// Present if the caller is a till.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    till: bool,
+    /// For a caller that may read all accounts: the accounts that pay at tills, such as `card-*@*`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    cards: Vec<String>,
     /// The bank's own unit; `null` if it has none, or if no node is ready to report it.
     #[schema(required)]
     unit: Option<UnitJson>,
@@ -180,6 +188,8 @@ pub(super) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRig
         freeze: *freeze,
         freeze_accounts: names(&grants.may_freeze()),
         schedule: names(&grants.may_schedule()),
+        till: client_of_bank.till(UNIT_WITHIN).await.is_ok_and(|till| till.is_some()),
+        cards: if grants.may_read_all() { caller.card_patterns() } else { Vec::new() },
         unit: UnitJson::new(units.own()),
         further_units: FurtherUnitJson::all(&units),
         most_in_further_units: units.iter().skip(1).filter_map(limit).collect(),

@@ -3,10 +3,11 @@
 import { ask, Failed, failure, newId } from './ask.js';
 import { payOutForm, replaceForm, topUpForm } from './counter.js';
 import { accountLink, count, digitsOf, el, lineUp, list, moment, put, sleep, sum } from './dom.js';
-import { drawer, resultArea, taskForm } from './forms.js';
+import { drawer, taskForm } from './forms.js';
 import { holdsOf } from './holds.js';
 import { badge, downloadButton } from './list.js';
 import { addressOf, paymentsCsv, purposeOf } from './payments.js';
+import { resultArea } from './result.js';
 import { mayDebit, mayFreeze, maySchedule } from './rights.js';
 import { endForm, refillForm, scheduleText } from './schedule.js';
 import { till } from './till.js';
@@ -123,17 +124,16 @@ export function account(root, visit) {
     return () => { open = false; };
 }
 
-/** The total of an account, what of it is held, owed and free to spend, and the money at each site. */
-function summary({ account: name, total_text: total, held_text: held, owed_text: owed = '0', can_spend_text: free, state, sites, replaced_by: successor, is_outdated: isOutdated, ...schedule }) {
+/** The available funds of an account, followed by its total, holds and debts, and the money at each site. */
+function summary({ account: name, total_text: total, held_text: held, owed_text: owed = '0', available_text: available, incomplete, state, sites, replaced_by: successor, is_outdated: isOutdated, ...schedule }) {
     const site = (one) => `${sum(one.amount_text, name)} at ${one.site}`;
     const isPartial = sites.some((one) => 'as_of' in one);
-    return el('p', { class: 'balance' }, (isPartial || isOutdated) && 'About ', el('strong', {}, sum(total, name)), ' in total.',
+    return el('p', { class: 'balance' }, (isPartial || isOutdated || Boolean(incomplete)) && 'About ', el('strong', {}, sum(available, name)), ' available.',
         state && [' ', badge(state, 'bad')],
         successor && [' Its replacement is ', accountLink(successor), '.'],
+        total !== available && ` It has ${sum(total, name)} in total.`,
         held !== '0' && ` ${sum(held, name)} of it is held.`,
         owed !== '0' && [' ', badge(`owes ${sum(owed, name)}`, 'waits'), ' for an advance, which is collected automatically.'],
-        // While a site is unreachable, the amount that can be spent says nothing about what the customer has.
-        !state && !isPartial && ` ${sum(free, name)} can be spent now.`,
         (sites.length > 1 || isPartial) && ` It has ${list(sites.map(site))}.`,
         scheduleText(name, schedule));
 }

@@ -14,12 +14,22 @@ import { isUuid } from './uuid.js';
 /** @param {string} text */
 const searchFor = (text) => `#/search/${encodeURIComponent(text)}`;
 
+/**
+ * Returns `available` as a balance has it: the funds less holds and debts, or 0 if the account cannot pay.
+ * @param {ListedAccount} account
+ */
+export function availableOf({ state, expired, total_text: total, held_text: held, owed_text: owed }) {
+    const free = BigInt(total) - BigInt(held) - BigInt(owed);
+    return state === 'open' && !expired && free > 0n ? free : 0n;
+}
+
 /** @type {Column<ListedAccount>[]} */
 const COLUMNS = [
     { head: 'Account', role: 'title', cell: ({ account, state, expired }) => [accountLink(account), state !== 'open' && badge(state, 'bad'), expired && badge('expired', 'bad')] },
     { head: 'Held', role: 'figure', cell: ({ account, held_text: held }) => held !== '0' && sum(held, account) },
     { head: 'Owes', role: 'figure', cell: ({ account, owed_text: owed }) => owed !== '0' && sum(owed, account) },
-    { head: 'Balance', role: 'sum', cell: ({ account, total_text: total }) => sum(total, account) },
+    { head: 'In total', role: 'figure', cell: (row) => BigInt(row.total_text) !== availableOf(row) && sum(row.total_text, row.account) },
+    { head: 'Available', role: 'sum', cell: (row) => sum(availableOf(row), row.account) },
 ];
 
 /** @type {Column<ListedAccount>} */

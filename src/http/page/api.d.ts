@@ -12,6 +12,8 @@ interface Rights {
     freeze_accounts: string[];
     schedule: string[];
     members: boolean;
+    till?: boolean;
+    cards?: string[];
     further_units?: { accounts: string }[];
 }
 
@@ -51,6 +53,7 @@ interface Reason {
     code?: string;
     message?: string;
     spendable_text?: string;
+    payable_text?: string;
     total_text?: string;
     enough?: boolean;
     obstacle?: string;
@@ -80,6 +83,20 @@ interface ReceiptAccount extends AccountCondition {
     valid_through?: string;
 }
 
+/** The fields of a request for a payment, a refund or a hold that the console reads again. */
+interface OrderBody {
+    id: string;
+    from?: string | string[];
+    to?: string;
+    amount?: string;
+    at?: string;
+    open?: boolean;
+    of?: string;
+    refund_of?: string;
+    until_ms?: number;
+    [other: string]: unknown;
+}
+
 interface Outcome {
     id: string;
     outcome: string;
@@ -89,7 +106,7 @@ interface Outcome {
     to?: string;
     parts?: { from: string; to: string; amount_text: string; balance_text?: string }[];
     amount_text?: string;
-    rest_text?: string;
+    kept_text?: string;
     accounts?: ReceiptAccount[];
     other_payments?: string[];
     paid_before?: string;
@@ -172,6 +189,7 @@ interface ReportLine {
     advances_text?: string;
     refills_text?: string;
     breakage_text?: string;
+    new_money_text?: string;
     after_text: string;
 }
 

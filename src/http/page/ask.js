@@ -24,20 +24,47 @@ export class Failed extends Error {
     }
 }
 
+/** A typed `text` has several meanings. Each of the `answers` is a label, and a text for the first of `fields` that has it. */
+export class Question extends Failed {
+    /**
+     * @param {string} message
+     * @param {string} text
+     * @param {string[][]} answers
+     */
+    constructor(message, text, answers, fields = 'input[list]') {
+        super(400, message);
+        this.text = text;
+        this.answers = answers;
+        this.fields = fields;
+    }
+}
+
+/** The fields of a node's status that may advise an operator to run a command. */
+const STATUS_TEXTS = ['reason', 'text', 'trouble'];
+
+/** Removes the advice for the command line from the messages in an answer, and for a cashier also from the status. */
+function withoutCommands(key, value) {
+    const applies = key === 'message' || (STATUS_TEXTS.includes(key) && 'cashier' in document.body.dataset);
+    if (!applies || typeof value !== 'string') return value;
+    const clauses = value.replace(/ \(--[a-z-]+\)/g, '').split(/(?<=[.;]) /);
+    const kept = clauses.filter((clause) => !/\bpaxbank [a-z]|(^|[ `(])--[a-z]/.test(clause));
+    return kept.join(' ').replace(/;$/, '') || 'Ask your manager for help';
+}
+
 /** The longest that an answer may take: more than any question here gives the bank. */
 const PATIENCE_MS = 15_000;
 
 const authorization = () => (token.get() ? { Authorization: `Bearer ${token.get()}` } : {});
 
 /** Asks, or sends `body`. A payment that is refused is an answer too. */
-export async function ask(path, body, patience_ms = PATIENCE_MS) {
-    const headers = authorization();
+export async function ask(path, body, patience_ms = PATIENCE_MS, moreHeaders = {}) {
+    const headers = { ...authorization(), ...moreHeaders };
     if (body !== undefined) headers['Content-Type'] = 'application/json';
     let response, told;
     try {
         const method = body === undefined ? 'GET' : 'POST';
         response = await fetch(path, { method, headers, body: JSON.stringify(body), signal: AbortSignal.timeout(patience_ms) });
-        told = await response.json();
+        told = JSON.parse(await response.text(), withoutCommands);
     } catch {
         throw new Failed(0, 'The node is not responding.');
     }
@@ -79,7 +106,7 @@ export async function download(path, name) {
     } catch {
         throw new Failed(0, 'The download was interrupted, so nothing was saved. Try again.');
     }
-    if (!response.ok) throw new Failed(response.status, sentence(content.error.message));
+    if (!response.ok) throw new Failed(response.status, sentence(withoutCommands('message', content.error.message)));
     const href = URL.createObjectURL(content);
     Object.assign(document.createElement('a'), { href, download: name }).click();
     setTimeout(() => URL.revokeObjectURL(href), 60_000);

@@ -1,16 +1,16 @@
 // @ts-check
 // The work at a shop's counter: a sale, its refund, a new card, a top-up, a pay-out, and a card that was lost.
 
-import { Failed, newId } from './ask.js';
+import { Failed, newId, Question } from './ask.js';
 import { startOf } from './days.js';
-import { accountLink, el, list, put, smallest, sum, typed, unitName, wholeOf } from './dom.js';
-import { accountField, amountField, field, namesIn, reasonField, taskForm } from './forms.js';
+import { accountLink, el, list, moment, put, smallest, sum, typed, unitName, wholeOf } from './dom.js';
+import { accountField, amountField, drawer, field, namesIn, reasonField, taskForm } from './forms.js';
 import { accountOf } from './lookup.js';
+import { isId, readPayments } from './payments.js';
 import { nameAndHome } from './rights.js';
+import { REFUND, refundResult, standing } from './task.js';
 import { till } from './till.js';
 import { fundsAfter } from './warnings.js';
-
-/** @typedef {import('./forms.js').Step} Step */
 
 const PAY = '/v1/transfers?within_ms=6000';
 
@@ -49,60 +49,78 @@ function moneyFields(label, role, isRequired = true) {
  */
 const money = (text, account) => ({ amount: smallest(text, account), unit: unitName(account) });
 
-/**
- * Returns a sentence with the funds of a card after an order, or '' if the answer lacks the card.
- * @type {(outcome: Outcome, card: string) => string}
- */
-const standing = (outcome, card) => fundsAfter(outcome, card) && ` ${card} has ${fundsAfter(outcome, card)}.`;
+/** @type {(text: string, site: string, shop: string) => Promise<string[]>} */
+const cardsIn = (text, site, shop) => Promise.all(namesIn(text).map((name) => accountOf(name, site, { prefixes: till.prefixes(), unit: unitName(shop) })));
+
+const orderField = () => field('Order number (optional)', 'order', { maxlength: 64 });
 
 /** @param {Visit} visit */
-export const saleForm = ({ site }) => taskForm('Charge the card',
-    [accountField('Card', 'card', { placeholder: '1004, 1005' }), moneyFields('Paid to', 'sales'), field('Order number (optional)', 'order', { maxlength: 64 }),
-        el('label', { class: 'check' }, el('input', { name: 'available', type: 'checkbox', 'data-keep': true }), 'Take what is available')],
-    async ({ card, amount, shop: payee, order, available }, step) => {
+const saleForm = ({ site }) => taskForm('Charge the card',
+    [accountField('Card', 'card', { placeholder: '1004, 1005' }), moneyFields('Paid to', 'sales'), orderField(),
+        el('label', { class: 'check' }, el('input', { name: 'available', type: 'checkbox' }), 'Take what is available')],
+    async ({ card, amount, shop: payee, order: reference, available }, _, task) => {
         const to = await accountOf(payee, site);
-        const from = await Promise.all(namesIn(card).map((name) => accountOf(name, site, { prefixes: till.prefixes(), unit: unitName(to) })));
-        const paid = await step(PAY, { from, to, ...money(amount, payee), at: site, alone: true, reference: order, up_to: Boolean(available) });
+        const from = await cardsIn(card, site, to);
+        const order = { path: PAY, body: { id: newId(), from, to, ...money(amount, payee), at: site, alone: true, reference, up_to: Boolean(available) } };
+        const paid = await task.sendOrder(order);
         till.remember('sales', to);
-        if (paid.paid_before) return `This order was paid earlier, so nothing was charged now.${from.map((one) => standing(paid, one)).join('')}`;
-        return (paid.parts ?? [{ ...paid, from: from[0] }]).flatMap((part) => {
+
+        return task.saleResult(order, paid, (paid.parts ?? [{ ...paid, from: from[0] }]).flatMap((part) => {
             const funds = fundsAfter(paid, wholeOf(part.from));
             return [accountLink(wholeOf(part.from)), ` has paid ${sum(part.amount_text, to)}${funds && `, and has ${funds}`}. `];
-        });
+        }));
     });
+
+/**
+ * Returns the fields with which a refund names its payment. An order number alone is not enough, because it may also be
+ * on another customer's receipt.
+ * @type {(of: string, cards: string[]) => Promise<{ of: string, from?: string[] }>}
+ */
+async function paymentToRefund(of, cards) {
+    const { rows } = await readPayments({ reference: of, unsettled: 'true' }, {});
+    const payments = rows.filter((row) => !row.refund_of);
+    /** @param {WholePayment} payment */
+    const payersOf = ({ parts }) => parts.map((part) => wholeOf(part.from));
+
+    if (cards.length) {
+        // In the order that has sold or topped up a card, the card is the payee.
+        const own = payments.filter((payment) => [wholeOf(payment.to), ...payersOf(payment)].some((account) => cards.includes(account)));
+        return own.length === 1 ? { of: own[0].id, from: payersOf(own[0]) } : { of, from: cards };
+    }
+    if (isId(of) && payments.every(({ id }) => id === of)) return { of };
+    if (!payments.length) throw new Failed(404, `This site knows no order ${of}. Check the number, or enter the card that paid.`);
+
+    const answers = payments.map((one) => [`${sum(one.amount_text, one.to)} from ${list(payersOf(one))} to ${wholeOf(one.to)}, ${moment(one.time_ms)}`, one.id]);
+    throw new Question('Choose the payment that is on the customer’s receipt.', of, answers, '[name=of]');
+}
 
 /**
  * Returns the form that refunds a sale by its order number. This site decides, and the card can pay here again at once.
  * @param {Visit} visit
  */
-export function orderRefundForm({ site }) {
-    /** The references of refunds that may have been made, by order. A second click repeats such a refund. */
-    const references = new Map();
+function orderRefundForm({ site }) {
     const account = till.account('sales');
     const amount = amountField('', account);
     Object.assign(amount.control ?? {}, { required: false, placeholder: 'all that is left' });
-    return taskForm('Refund', [field('Order number or id', 'of', { required: true, maxlength: 64 }), amount, reasonField()],
-        async ({ of, amount: text, reason }, step) => {
-            if (!references.has(of)) references.set(of, `refund ${newId()}`);
-            const refund = { of, reference: references.get(of), note: reason, at: site, to_at: site, ...(text && money(text, account)) };
-            const made = await step('/v1/refunds?within_ms=8000', refund);
-            references.delete(of);
-            const cards = (made.parts ?? [made]).map((part) => wholeOf(part.to ?? ''));
-            return `${sum(made.amount_text, made.to ?? made.from)} was refunded to ${list(cards)}.${cards.map((card) => standing(made, card)).join('')}`;
-        });
+    const fields = [field('Order number or id', 'of', { required: true, maxlength: 64 }), accountField('Card (optional)', 'card', { required: false }), amount, reasonField()];
+    return taskForm('Refund', fields, async ({ of, card, amount: text, reason }, step) => {
+        const payment = await paymentToRefund(of, await cardsIn(card, site, account));
+        const refund = { ...payment, reference: `refund ${newId()}`, note: reason, at: site, to_at: site, ...(text && money(text, account)) };
+        return refundResult(text ? 'Refunded' : 'Voided', await step(REFUND, refund));
+    });
 }
 
 /**
- * Loads a card. Out of an account of this site, that works while the site is offline, and the card can pay here at once.
- * Returns the amount in words, and the answer.
- * @type {(card: string, values: Record<string, string>, site: string, step: Step) => Promise<[string, Outcome]>}
+ * Returns the payment that loads a card. Out of an account of this site, that works while the site is offline, and the
+ * card can pay here at once.
+ * @param {string} card
+ * @param {Record<string, string>} values
+ * @param {string} site
  */
-async function load(card, { amount, shop: payer, reason }, site, step) {
+async function topUp(card, { amount, shop: payer, reason }, site) {
     const from = await accountOf(payer, site);
-    const topUp = { from, to: card, ...money(amount, payer), note: reason || 'top-up', ...(nameAndHome(from)[1] === site && { at: site, to_at: site, alone: true }) };
-    const made = await step(PAY, topUp);
-    till.remember('cash', from);
-    return [sum(topUp.amount, card), made];
+    const locally = nameAndHome(from)[1] === site && { at: site, to_at: site, alone: true };
+    return { id: newId(), from, to: card, ...money(amount, payer), note: reason || 'top-up', ...locally };
 }
 
 /** Waits for no block, because an offline site gets none. */
@@ -118,21 +136,30 @@ const after = (done) => (/** @type {Failed} */ error) => {
 
 /** @param {Visit} visit */
 export const newCardForm = ({ site, rights }) => taskForm('Open the card',
-    [field('Number or name', 'card', { required: true, placeholder: till.newAccount('1001').startsWith('1001') ? 'card-1001' : '1001' }), till.mayPayFrom('cash') && moneyFields('Paid from', 'cash', false),
+    [field('Number or name', 'card', { required: true, placeholder: '1001' }), till.mayPayFrom('cash') && [...moneyFields('Paid from', 'cash', false), orderField()],
         rights.schedule.length > 0 && field('Valid through (optional)', 'day', { type: 'date' })],
-    async (values, step) => {
+    async (values, step, task) => {
         if (values.amount && !values.shop) throw new Failed(400, 'Enter the account that the money is paid from.');
-        const card = till.newAccount(values.card);
-        await step(OPEN, { account: card, ...(values.day && { expires_ms: startOf(values.day, 1) }) });
-        const loaded = values.amount && await load(card, values, site, step).catch(after(`${card} is open.`));
-        return [accountLink(card), loaded ? ` is open, and has ${fundsAfter(loaded[1], card) || loaded[0]}.` : ' is open.'];
+        const card = await till.newAccount(values.card);
+        const payment = values.amount && await topUp(card, values, site);
+
+        // A payment that opens its card cannot set an expiry date.
+        if (!payment || values.day) await step(OPEN, { account: card, ...(values.day && { expires_ms: startOf(values.day, 1) }) });
+        if (!payment) return [accountLink(card), ' is open.'];
+
+        const order = { path: PAY, body: { ...payment, open: !values.day, reference: values.order || `card ${payment.id}` } };
+        const paid = await task.sendOrder(order);
+        till.remember('cash', payment.from);
+        return task.saleResult(order, paid, [accountLink(card), ` is open, and has ${fundsAfter(paid, card) || sum(payment.amount, card)}.`]);
     });
 
 /** @type {(card: string, visit: Visit) => HTMLElement} */
 export const topUpForm = (card, { site }) => taskForm('Load the card', [moneyFields('Paid from', 'cash'), reasonField()],
-    async (values, step) => {
-        const [amount, made] = await load(card, values, site, step);
-        return `${amount} was loaded.${standing(made, card)}`;
+    async (values, _, task) => {
+        const order = { path: PAY, body: await topUp(card, values, site) };
+        const paid = await task.sendOrder(order);
+        till.remember('cash', order.body.from);
+        return task.saleResult(order, paid, `${sum(order.body.amount, card)} was loaded.${standing(paid, card)}`);
     });
 
 /** @type {(card: string, visit: Visit) => HTMLElement} */
@@ -155,7 +182,7 @@ export function payOutForm(card, { site }) {
 export const replaceForm = (card, { site }) => el('div', {},
     el('p', { class: 'hint' }, 'This freezes the card, opens a new one, repays any debts, and moves the remaining funds to the new card. Later top-ups and refunds go there too.'),
     taskForm('Freeze and replace', [field('Number or name of the new card', 'card', { required: true })], async ({ card: name }, step) => {
-        const to = till.newAccount(name);
+        const to = await till.newAccount(name);
         await step(`/v1/accounts/${encodeURIComponent(card)}/state?within_ms=3000`, { state: 'frozen' });
         await step(OPEN, { account: to }).catch((error) => {
             // A typing error must not give the money to another customer.
@@ -165,3 +192,23 @@ export const replaceForm = (card, { site }) => el('div', {},
             .catch(after(`${card} is frozen, and ${to} is open.`));
         return [accountLink(to), ` replaces this card${moved.balance_text ? `, and has ${moved.balance_incomplete ? 'about ' : ''}${sum(moved.balance_text, card)}` : ''}.`];
     }));
+
+/**
+ * Returns the forms of the counter that the user may use, by their titles.
+ * @param {Visit} visit
+ */
+export const counterForms = (visit) => ({
+    'Take a payment': visit.rights.debit.length > 0 && (() => saleForm(visit)),
+    'Refund an order': till.mayPayFrom('sales') && (() => orderRefundForm(visit)),
+    'New card': visit.rights.open.length > 0 && (() => newCardForm(visit)),
+});
+
+/**
+ * Shows a cashier's first view, which has nothing but the forms and their results.
+ * @type {(root: HTMLElement, visit: Visit) => void}
+ */
+export function counter(root, visit) {
+    root.classList.add('counter');
+    root.append(el('h1', {}, 'Counter ', el('small', {}, `site ${visit.site}`)), drawer(counterForms(visit), true));
+    root.querySelector('input')?.focus({ preventScroll: true });
+}

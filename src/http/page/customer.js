@@ -1,12 +1,13 @@
 // @ts-check
 // The page of a customer: all accounts whose names contain one UUID, their totals, and their payments.
 
-import { accountTable } from './accounts.js';
+import { accountTable, availableOf } from './accounts.js';
 import { Failed, keepTrying, newId } from './ask.js';
 import { count, el, list, put, sum, unitName } from './dom.js';
-import { resultArea, taskForm } from './forms.js';
+import { taskForm } from './forms.js';
 import { pagedList, tile } from './list.js';
 import { paymentsCsv, paymentTable, readPayments } from './payments.js';
+import { resultArea } from './result.js';
 import { mayFreeze } from './rights.js';
 import { accountsOfCustomer } from './uuid.js';
 
@@ -16,17 +17,17 @@ import { accountsOfCustomer } from './uuid.js';
  */
 const totals = (accounts) => [...new Set(accounts.map(({ account }) => unitName(account)))].map((unit) => {
     const some = accounts.filter(({ account }) => unitName(account) === unit);
-    /** @param {'total_text' | 'held_text' | 'owed_text'} name */
+    /** @param {'held_text' | 'owed_text'} name */
     const all = (name) => some.reduce((total, one) => total + BigInt(one[name]), 0n);
     const [{ account }] = some;
     const details = [count(some.length, 'account'), all('held_text') && `${sum(all('held_text'), account)} held`, all('owed_text') && `owes ${sum(all('owed_text'), account)}`];
-    return tile('Total', sum(all('total_text'), account), details.filter(Boolean).join(', '));
+    return tile('Available', sum(some.reduce((total, one) => total + availableOf(one), 0n), account), details.filter(Boolean).join(', '));
 });
 
 /**
  * Changes the state of all accounts at once, so that a slow home leaves no other account paying. Throws unless all have
  * changed. Returns a sentence.
- * @type {(accounts: ListedAccount[], state: string, step: import('./forms.js').Step) => Promise<string>}
+ * @type {(accounts: ListedAccount[], state: string, step: import('./task.js').Step) => Promise<string>}
  */
 async function setAll(accounts, state, step) {
     // Unfreezing asks too, because one of the accounts may be a card that was lost.
@@ -45,11 +46,13 @@ async function setAll(accounts, state, step) {
 /** @type {(accounts: ListedAccount[], visit: Visit) => unknown[]} */
 function overview(accounts, { rights, query }) {
     const [rows, said] = [el('div'), resultArea()];
+    const tiles = el('div', { class: 'tiles' });
     const changes = [['Freeze all accounts', 'open', 'frozen'], ['Unfreeze all', 'frozen', 'open']].map(([text, from, to]) => ({
         from,
         form: taskForm(text, [], (_, step) => setAll(accounts.filter(({ state }) => state === from), to, step).finally(draw), said),
     }));
     const draw = () => {
+        put(tiles, totals(accounts));
         put(rows, accountTable(accounts));
         // Each button keeps its place, so that a second click cannot undo the first.
         for (const { from, form } of changes) form.querySelector('button').disabled = !accounts.some(({ state }) => state === from);
@@ -65,7 +68,7 @@ function overview(accounts, { rights, query }) {
         csv: paymentsCsv(async () => parameters),
     });
     // The totals lack the same sites as the payments, so the notice of that list goes to the top.
-    return [element.querySelector('.notice'), el('div', { class: 'tiles' }, totals(accounts)),
+    return [element.querySelector('.notice'), tiles,
         accounts.some(({ account }) => mayFreeze(rights, account)) && el('div', { class: 'actions' }, changes.map(({ form }) => form)),
         said, rows, el('h2', {}, 'Payments'), element];
 }

@@ -1,10 +1,10 @@
 // @ts-check
 // Fields, and forms that change the bank.
 
-import { ask, Failed, newId } from './ask.js';
-import { el, put, sentence, typed, unitName } from './dom.js';
-import { refusal } from './refusal.js';
-import { notice } from './warnings.js';
+import { ask, newId, Question } from './ask.js';
+import { el, put, typed, unitName } from './dom.js';
+import { markAsPast, Result, resultArea } from './result.js';
+import { Task } from './task.js';
 
 /** @type {(label: string, name: string, attributes?: object) => HTMLLabelElement} */
 export const field = (label, name, attributes = {}) => el('label', {}, label,
@@ -46,94 +46,63 @@ export function accountField(label, name, attributes = {}) {
     return [field(label, name, { list: suggestions.id, required: true, input, ...attributes }), suggestions];
 }
 
-/** @typedef {(path: string, body: Record<string, unknown>) => Promise<Outcome>} Step */
-
-/**
- * The requests of one task, such as opening a card and loading it. If the task fails midway and is repeated, each
- * request keeps its id unless it was refused, so nothing is done twice.
- */
-class Task {
-    /** @type {Map<string, string>} */
-    #ids = new Map();
-
-    /** @type {Outcome[]} The answers of the current attempt, whose warnings the form shows. */
-    answers = [];
-
-    /**
-     * Sends a request, and throws unless it is approved.
-     * @type {Step}
-     */
-    step = async (path, body) => {
-        const key = JSON.stringify([path, body]);
-        const id = this.#ids.get(key) ?? newId();
-        this.#ids.set(key, id);
-        const unsure = 'The request may have succeeded. Press the button again, which is safe because nothing is done twice.';
-        /** @type {Outcome} */
-        const told = await ask(path, { id, ...body }).catch((error) => {
-            throw error.isTemporary ? new Failed(error.status, `${error.message} ${unsure}`) : error;
-        });
-        this.answers.push(told);
-        if (told.outcome === 'approved') return told;
-        if (told.outcome === 'unknown') throw new Failed(504, `The outcome is not known yet. ${unsure}`);
-        this.#ids.delete(key);
-        const isPayment = body.from && (body.amount || body.all);
-        const message = isPayment ? refusal(/** @type {{ from: string }} */ (body), told.reason) : `Not done. ${sentence(told.reason?.message)}`;
-        throw new Failed(409, message, told.reason?.code);
-    };
-}
-
-/**
- * Returns a button for each account that a text can mean, which writes that account into the form and submits it.
- * @type {(form: HTMLFormElement, choices: { text: string, accounts: string[] }) => HTMLElement}
- */
-const choiceButtons = (form, { text, accounts }) => el('p', { class: 'actions' }, accounts.map((account) => el('button', { click: () => {
-    for (const input of /** @type {NodeListOf<HTMLInputElement>} */ (form.querySelectorAll('input[list]'))) {
-        const names = namesIn(input.value);
-        if (!names.includes(text)) continue;
-        input.value = names.map((name, index) => (index === names.indexOf(text) ? account : name)).join(', ');
-        form.requestSubmit();
-        return;
-    }
-} }, account)));
-
 /** @param {string} text */
 export const namesIn = (text) => text.split(/[\s,]+/).filter(Boolean);
 
-/** Returns the element that shows the result of a form. */
-export const resultArea = () => el('div', { class: 'said', role: 'status' });
+/**
+ * Returns a question with a button for each answer, which replaces the ambiguous text in the form and submits it.
+ * @type {(form: HTMLFormElement, question: Question) => Result}
+ */
+function questionResult(form, { message, text, answers, fields }) {
+    /** @param {string} answer */
+    const choose = (answer) => {
+        for (const input of /** @type {NodeListOf<HTMLInputElement>} */ (form.querySelectorAll(fields))) {
+            const names = input.value.trim() === text ? [text] : namesIn(input.value);
+            if (!names.includes(text)) continue;
+            names[names.indexOf(text)] = answer;
+            input.value = names.join(', ');
+            form.requestSubmit();
+            return;
+        }
+    };
+    return new Result('question', '', message, Object.fromEntries(answers.map(([label, answer]) => [label, () => choose(answer)])));
+}
 
 /**
- * Returns a form that runs a task, one at a time, and shows its result or its failure with the warnings of all its
- * answers. Amounts, cards and order numbers are cleared after a success, so that a second click does nothing.
+ * Prepares a form for the next customer. After a failure, the typed values stay, so that they can be corrected.
+ * @type {(form: HTMLFormElement, result: Result) => void}
+ */
+function reset(form, { kind }) {
+    if (kind === 'question') return;
+    const isOver = kind !== 'no' && kind !== 'unknown';
+    for (const input of form.querySelectorAll('input')) {
+        if (input.type === 'checkbox') input.checked = input.defaultChecked;
+        else if (isOver && !('keep' in input.dataset)) input.value = '';
+    }
+
+    // A barcode scanner types into the field that has the focus.
+    if (isOver && form.contains(document.activeElement)) form.querySelector('input')?.focus({ preventScroll: true });
+}
+
+/**
+ * Returns a form that runs a task, one at a time, and shows its result.
  * @param {string} button
  * @param {unknown[]} fields
- * @param {(values: Record<string, string>, step: Step) => Promise<unknown>} run
+ * @param {(values: Record<string, string>, step: import('./task.js').Step, task: Task) => Promise<unknown>} run
  * @param {HTMLElement} [shared] A result area that the caller places, so that it can outlive the form.
  */
 export function taskForm(button, fields, run, shared) {
     const said = shared ?? resultArea();
-    let [task, isBusy] = [new Task(), false];
-    const form = el('form', { class: 'task', submit: async (/** @type {Event} */ event) => {
+    const submit = async (/** @type {Event} */ event) => {
         event.preventDefault();
-        if (isBusy) return;
-        isBusy = true;
-        said.className = 'said';
-        put(said, 'One moment…');
-        task.answers = [];
-        try {
-            put(said, el('p', {}, await run(valuesOf(form), task.step)), notice(...task.answers));
-            said.className = 'said yes';
-            task = new Task();
-            for (const input of form.querySelectorAll('input:not([data-keep])')) input.value = '';
-        } catch (error) {
-            if (!(error instanceof Failed)) throw error;
-            const { choices } = /** @type {{ choices?: Parameters<typeof choiceButtons>[1] }} */ (error);
-            put(said, el('p', {}, error.message), notice(...task.answers), choices && choiceButtons(form, choices));
-            said.className = 'said no';
-        } finally {
-            isBusy = false;
-        }
-    } }, fields.flat(), el('button', { class: 'main' }, button));
+        if (form.inert) return;
+        const work = () => run(valuesOf(form), task.step, task).catch((error) => (error instanceof Question ? questionResult(form, error) : Promise.reject(error)));
+        reset(form, await task.run(work));
+    };
+
+    /** @type {HTMLFormElement} */
+    const form = el('form', { class: 'task', submit, input: () => markAsPast(said) }, fields.flat(), el('button', { class: 'main' }, button));
+    const task = new Task(said, form);
     return el('div', {}, form, !shared && said);
 }
 
@@ -143,18 +112,21 @@ export const valuesOf = (form) => Object.fromEntries([...new FormData(form)].map
 /**
  * Returns a row of buttons, each of which shows its form below. A form keeps its state while another one is shown.
  * @param {Record<string, false | (() => HTMLElement)>} forms
+ * @param {boolean} [staysOpen] If true, the first form is shown at once, and a second click does not close a form.
  */
-export function drawer(forms) {
+export function drawer(forms, staysOpen = false) {
     const panel = el('div', { class: 'panel', hidden: true });
     const buttons = Object.entries(forms).flatMap(([text, make]) => {
         /** @type {HTMLElement | undefined} */
         let form;
         return !make ? [] : el('button', { 'aria-expanded': 'false', click: (/** @type {{ target: HTMLElement }} */ { target }) => {
-            panel.hidden = target.ariaExpanded === 'true';
+            panel.hidden = !staysOpen && target.ariaExpanded === 'true';
             for (const button of buttons) button.ariaExpanded = String(button === target && !panel.hidden);
+            panel.querySelectorAll('.said').forEach(markAsPast);
             panel.replaceChildren(form ??= make());
             panel.querySelector('input')?.focus();
         } }, text);
     });
+    if (staysOpen) buttons[0]?.click();
     return el('div', { class: 'drawer', hidden: !buttons.length }, el('p', { class: 'actions' }, buttons), panel);
 }

@@ -3,8 +3,9 @@
 import { ask } from './ask.js';
 import { dayOf, startOf } from './days.js';
 import { accountLink, certain, digitsOf, el, isolated, moment, released, smallest, sum, unitName } from './dom.js';
-import { accountField, amountField, field, resultArea, taskForm } from './forms.js';
+import { accountField, amountField, field, taskForm } from './forms.js';
 import { accountOf } from './lookup.js';
+import { resultArea } from './result.js';
 import { mayDebit } from './rights.js';
 import { till } from './till.js';
 

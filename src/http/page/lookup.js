@@ -1,7 +1,7 @@
 // @ts-check
 // Finds the accounts that a typed name or card number can mean. It never chooses between two customers.
 
-import { ask, Failed } from './ask.js';
+import { ask, Failed, Question } from './ask.js';
 import { list, unitName } from './dom.js';
 import { readPage } from './list.js';
 import { nameAndHome } from './rights.js';
@@ -31,7 +31,7 @@ const unlessTemporary = (absent) => (/** @type {Failed} */ error) => ([400, 403,
  * Asks for one account directly, which also finds a card that is not settled yet.
  * @type {(account: string) => Promise<string[]>}
  */
-const ifOpen = (account) => ask(`/v1/accounts/${encodeURIComponent(account)}?within_ms=2000`).then((found) => [found.account], unlessTemporary([]));
+export const ifOpen = (account) => ask(`/v1/accounts/${encodeURIComponent(account)}?within_ms=2000`).then((found) => [found.account], unlessTemporary([]));
 
 /**
  * Returns all accounts that a text can mean, those of this site first. With the prefix `card-`, 1004 can mean `card-1004`.
@@ -50,7 +50,7 @@ export async function findAccounts(text, site, prefixes = []) {
 }
 
 /**
- * Returns the one account that a text means. If that is in doubt, throws an error with the `choices`.
+ * Returns the one account that a text means. If that is in doubt, throws a `Question`.
  * @param {string} text
  * @param {string} site
  * @param {{ prefixes?: string[], unit?: string }} [cards] With `unit`, matches in that unit are preferred.
@@ -62,9 +62,9 @@ export async function accountOf(text, site, { prefixes = [], unit } = {}) {
     const inUnit = all.filter((account) => unitName(account) === unit);
     const accounts = inUnit.length ? inUnit : all;
     // A site's own account is listed without its home, and would raise the same question again.
-    const choices = { text, accounts: accounts.map((account) => nameAndHome(account).join('@')) };
+    const choices = accounts.map((account) => nameAndHome(account).join('@'));
     /** @param {string} message */
-    const question = (message) => Object.assign(new Failed(400, message), { choices });
+    const question = (message) => new Question(message, text, choices.map((account) => [account, account]));
     if (!accounts.length) {
         // The user may be allowed to pay into an account without being allowed to read it.
         if (text.includes('@')) return text;

@@ -5,46 +5,52 @@ import { account } from './account.js';
 import { accounts } from './accounts.js';
 import { advances } from './advances.js';
 import { ask, keepTrying, learnClock, token } from './ask.js';
+import { counter } from './counter.js';
 import { customer } from './customer.js';
 import { countIn, el, put } from './dom.js';
+import { unresolvedOrders } from './orders.js';
 import { payment } from './payment.js';
 import { payments } from './payments.js';
 import { report } from './report.js';
+import { isCashier } from './rights.js';
 import { search } from './search.js';
 import { shops } from './shops.js';
+import { resumeOrders } from './task.js';
 import { configureTill } from './till.js';
 import { today } from './today.js';
 import { tour } from './tour.js';
 import { isUuid } from './uuid.js';
 import { watch } from './watch.js';
 
-const PAGES = new Map(Object.entries({ today, accounts, payments, shops, report, advances, watch, tour, search }));
+const PAGES = new Map(Object.entries({ counter, today, accounts, payments, shops, report, advances, watch, tour, search }));
 
 /** The pages of one row of a list. */
 const DETAILS = new Map(Object.entries({ accounts: account, payments: payment }));
 
 const [demo, { site }] = ['demo' in document.body.dataset, document.body.dataset];
 const searchForm = document.getElementById('search');
+const menu = document.getElementById('menu');
 let close = () => {};
 
 async function show() {
     close();
     close = () => {};
     const [, wanted, rest, query] = /^#?\/?([^/?]*)\/?([^?]*)(.*)$/.exec(location.hash);
-    const name = PAGES.has(wanted) && (wanted !== 'search' || rest) ? wanted : demo ? 'watch' : 'today';
-    for (const link of document.querySelectorAll('nav a')) {
-        const isThis = link.getAttribute('href').replace(/^#\/?/, '') === name;
-        if (isThis) link.setAttribute('aria-current', 'page');
-        else link.removeAttribute('aria-current');
-    }
+    const named = PAGES.has(wanted) && (wanted !== 'search' || rest) ? wanted : demo && 'watch';
     const root = el('div');
     put(document.getElementById('main'), root);
+    put(document.getElementById('unresolved'));
     document.getElementById('trouble').hidden = true;
-    const page = (name === 'accounts' && isUuid(rest) && customer) || (rest && DETAILS.get(name)) || PAGES.get(name);
+
     // The tour needs no rights, and its own bank counts in whole numbers.
-    if (page === tour) countIn(null);
-    const rights = page === tour ? null : await keepTrying(root, () => signedIn(root, page));
-    if (!root.isConnected || (page !== tour && !rights)) return;
+    if (named === 'tour') countIn(null);
+    const rights = named === 'tour' ? null : await keepTrying(root, () => signedIn(root, PAGES.get(named)));
+    if (!root.isConnected || (named !== 'tour' && !rights)) return;
+    if (rights) put(document.getElementById('unresolved'), resumeOrders());
+
+    const name = named || (isCashier(rights) ? 'counter' : 'today');
+    for (const link of document.querySelectorAll('nav a')) link.ariaCurrent = link.hash === `#/${name}` ? 'page' : null;
+    const page = (name === 'accounts' && isUuid(rest) && customer) || (rest && DETAILS.get(name)) || PAGES.get(name);
     document.title = `${document.querySelector('nav [aria-current]')?.textContent ?? 'Search'} · PAXOS-Banking`;
     close = page(root, { rights, demo, site, rest: decoded(rest), query: new URLSearchParams(query) }) ?? close;
 }
@@ -65,8 +71,9 @@ async function signedIn(root, page) {
         put(root, signIn(token.get() && error.message));
         return null;
     });
-    put(document.getElementById('who'), rights?.client && [`${rights.client} `, el('button', { click: () => { sessionStorage.clear(); show(); } }, 'Sign out')]);
+    put(document.getElementById('who'), rights?.client && [`${rights.client} `, el('button', { click: signOut }, 'Sign out')]);
     for (const control of [searchForm, document.querySelector('nav')]) control.hidden = !rights;
+    document.body.toggleAttribute('data-cashier', Boolean(rights && isCashier(rights)));
     if (!rights) return null;
     countIn(rights);
     ask('/page/now.json').then(({ nodes }) => learnClock(nodes), () => {});
@@ -74,6 +81,12 @@ async function signedIn(root, page) {
     if (page !== watch) await configureTill(rights, site);
     put(root);
     return rights;
+}
+
+function signOut() {
+    if (unresolvedOrders().length && !confirm('The result of an order is still unknown. Sign out anyway?')) return;
+    sessionStorage.clear();
+    show();
 }
 
 function signIn(wrong) {
@@ -89,6 +102,13 @@ function signIn(wrong) {
     return el('section', {}, el('h1', {}, 'Sign in'), form, wrong && el('p', { role: 'alert' }, wrong),
         el('p', { class: 'hint' }, 'Ask your operator for a token. The browser keeps it until you close this tab.'));
 }
+
+// The result of an earlier order must not pass for that of the next one.
+addEventListener('input', () => document.querySelectorAll('#unresolved :is(.yes, .partial, .no, .voided)').forEach((result) => result.remove()));
+
+addEventListener('click', ({ target }) => {
+    menu.ariaExpanded = String(target === menu && menu.ariaExpanded === 'false');
+});
 
 searchForm.addEventListener('submit', (event) => {
     event.preventDefault();

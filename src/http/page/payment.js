@@ -2,9 +2,9 @@
 
 import { ask, Failed, keepTrying, timeOf } from './ask.js';
 import { accountLink, accountText, count, el, isolated, lineUp, moment, put, sentence, sum } from './dom.js';
-import { resultArea } from './forms.js';
 import { isId, refundedOrder, wholePayments } from './payments.js';
 import { refundForm, refundList, refundsOf } from './refund.js';
+import { resultArea } from './result.js';
 import { notice } from './warnings.js';
 
 export function payment(root, { rest: name, query, rights, site }) {

@@ -101,8 +101,8 @@ export function refundedOrder({ refund_of: id = '', to }) {
  */
 export function purposeOf(payment) {
     const { at, reference, note, refund_of: refunded } = payment;
-    // The console makes up such a reference for each of its refunds.
-    const isGenerated = refunded && isId(reference?.replace(/^refund /, '') ?? '');
+    // The console makes up such a reference for each refund, and for a card that it sells without an order number.
+    const isGenerated = isId(/^(?:refund|card) (.+)/.exec(reference ?? '')?.[1] ?? '');
     const parts = [at && `at ${at}`, refunded && el('span', {}, 'refund of ', refundedOrder(payment)), !isGenerated && isolated(reference), isolated(note)];
     return parts.filter(Boolean).flatMap((part) => [' · ', part]).slice(1);
 }

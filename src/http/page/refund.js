@@ -6,7 +6,9 @@ import { certain, digitsOf, el, isolated, smallest, sum, unitName, wholeOf } fro
 import { amountField, field, reasonField, taskForm } from './forms.js';
 import { table } from './list.js';
 import { addressOf, wholePayments } from './payments.js';
+import { Result } from './result.js';
 import { mayDebit, nameAndHome } from './rights.js';
+import { till } from './till.js';
 
 /** What is left to give back of a payment; 0 for anything else, such as a hold, a refusal or a refund. */
 function refundable({ outcome = 'approved', amount_text: amount, refunded_text: back = '0', refund_of: refunds }) {
@@ -39,6 +41,7 @@ export function refundForm(payment, { rights, site: here }, said, done) {
     const left = refundable(payment);
     const from = left > 0n && [payment.to, `${nameAndHome(payment.to)[0]}@${here}`].find((account) => mayDebit(rights, account));
     if (!from) return null;
+    if (till.isLoadedElsewhere(payment)) return el('p', { class: 'hint' }, `Only ${nameAndHome(payment.from)[1]} can refund this, because that site took the money.`);
     // A search by reference does not report the order of the payers. The payment's own page does.
     if (!payment.outcome) return el('p', {}, el('a', { class: 'button', href: `#/payments/${payment.id}` }, 'Refund…'));
     // The site of that account decides, also while it is offline. The money returns to the site that paid it.
@@ -50,6 +53,6 @@ export function refundForm(payment, { rights, site: here }, said, done) {
         const refund = { from, to: card || payers, amount: smallest(amount, payment.to), unit: unitName(payment.to), refund_of: payment.id, note: reason, ...site };
         const { id } = await step('/v1/transfers?within_ms=8000', refund);
         done({ ...refund, id, amount_text: refund.amount, time_ms: Date.now() });
-        return `${sum(refund.amount, payment.to)} was refunded.`;
+        return new Result('voided', 'Refunded', `${sum(refund.amount, payment.to)} was refunded.`);
     }, said));
 }

@@ -16,7 +16,7 @@ const NO_ADVANCE = {
  * @param {{ from: string | string[], amount?: string, at?: string }} payment
  * @param {Reason} reason
  */
-export function refusal({ from, amount = '0', at }, { code, enough, message, obstacle = '', spendable_text: here, total_text: total, not_heard: absent = [], waiting = [] } = {}) {
+export function refusal({ from, amount = '0', at }, { code, enough, message, obstacle = '', spendable_text: spendable, payable_text: here = spendable, total_text: total, not_heard: absent = [], waiting = [] } = {}) {
     const payers = [from].flat().map(wholeOf);
     const [unit] = payers;
     const has = `${list(payers)} ${payers.length > 1 ? 'have' : 'has'}`;
@@ -24,7 +24,8 @@ export function refusal({ from, amount = '0', at }, { code, enough, message, obs
     const why = waiting.length > 0 ? `payments at ${list(waiting)} are waiting for a daily limit` : `${site} cannot reach ${list(absent) || 'the other sites'}`;
     const onlyHere = () => `Only ${sum(here, unit)} is available here, because ${why}.`;
     if (code === 'cut_off') {
-        if (!enough) return `Insufficient funds: ${has} about ${sum(total, unit)}. Recent top-ups may be missing, because ${why}.`;
+        const limit = here === total ? '' : ` Only ${sum(here, unit)} of that can be paid here.`;
+        if (!enough) return `Insufficient funds: ${has} about ${sum(total, unit)} available.${limit} Recent top-ups may be missing, because ${why}.`;
         return `${onlyHere()} ${has} about ${sum(total, unit)} in total.${NO_ADVANCE[obstacle] ?? ''}`;
     }
     if (code === 'insufficient_funds' && !absent.length) return `Insufficient funds: ${has} ${sum(here, unit)} available.`;

@@ -17,11 +17,11 @@ const parameters = ({ first, last, by, site, search }) => ({
 });
 
 /** @param {ReportLine} line */
-const hasMoved = (line) => [line.credits_text, line.debits_text, line.advances_text, line.refills_text, line.breakage_text].some((figure = '0') => figure !== '0');
+const hasMoved = (line) => [line.credits_text, line.debits_text, line.advances_text, line.refills_text, line.breakage_text, line.new_money_text].some((figure = '0') => figure !== '0');
 
 /** @param {ReportLine[]} lines */
 function lineTable(lines) {
-    /** @type {(head: string, name: 'before' | 'credits' | 'debits' | 'advances' | 'refills' | 'breakage') => Column<ReportLine>} */
+    /** @type {(head: string, name: 'before' | 'credits' | 'debits' | 'advances' | 'refills' | 'breakage' | 'new_money') => Column<ReportLine>} */
     const figure = (head, name) => ({ head, role: 'figure', cell: (line) => {
         const digits = line[`${name}_text`] ?? '0';
         return (digits !== '0' || name === 'before') && digitsOf(digits, line);
@@ -33,6 +33,7 @@ function lineTable(lines) {
         ...(lines.some((line) => line.advances_text) ? [figure('Advances', 'advances')] : []),
         ...(lines[0].refills_text ? [figure('Refills', 'refills')] : []),
         ...(lines[0].breakage_text ? [figure('Breakage', 'breakage')] : []),
+        ...(lines[0].new_money_text ? [figure('New money', 'new_money')] : []),
         { head: 'After', role: 'sum', cell: (line) => sum(line.after_text, line) },
     ], lines);
 }

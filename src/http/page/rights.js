@@ -32,3 +32,9 @@ export const maySchedule = (rights, account) => covers(rights.schedule, account)
 
 /** @param {Rights} rights */
 export const readsAll = (rights) => rights.read.includes('*@*') && !rights.except.length;
+
+/**
+ * Returns true for the token of a till, and for any other that takes payments but sees only a part of the ledger.
+ * @param {Rights} rights
+ */
+export const isCashier = (rights) => Boolean(rights.till) || (rights.debit.some((pattern) => /^[^@]+\*@/.test(pattern)) && !readsAll(rights));

@@ -1,9 +1,10 @@
 // @ts-check
 // The accounts that the counter uses. They follow from the permissions of the till's token, so that nobody types them.
 
-import { el, put } from './dom.js';
+import { Question } from './ask.js';
+import { el, put, unitName } from './dom.js';
 import { accountField, valuesOf } from './forms.js';
-import { accountsNamed } from './lookup.js';
+import { accountsNamed, ifOpen } from './lookup.js';
 import { mayDebit, mayOpen, nameAndHome, readsAll } from './rights.js';
 
 /** @typedef {'sales' | 'cash'} Role `sales` receives payments, and `cash` loads and pays out cards. */
@@ -46,23 +47,39 @@ export const till = {
     mayPayFrom: (role) => Boolean(known.rights && (mayDebit(known.rights, till.account(role))
         || known.rights.debit.some((pattern) => !prefixesIn([pattern]).length))),
 
-    /** Returns the beginnings of card names. Without any in the token, that is the default of `paxbank invite`. */
+    /** Returns the beginnings of card names, by the access file. Without any, that is the default of `paxbank invite`. */
     prefixes() {
-        const { read = [], debit = [], open = [] } = known.rights ?? {};
-        const named = prefixesIn([...debit, ...open, ...read]);
+        const { cards = [], read = [], debit = [], open = [] } = known.rights ?? {};
+        const named = prefixesIn([...cards, ...debit, ...open, ...read]);
         return named.length ? named : ['card-'];
     },
 
     /**
-     * Returns the account for a new card: 1004 becomes `card-1004@north` if the token may open only such names.
+     * Returns the account for a new card. A number gets the prefix that tills accept, so 1004 becomes `card-1004@north`
+     * whoever types it. A name gets that prefix only if the user may not open it as it is.
      * @param {string} text
      */
-    newAccount(text) {
+    async newAccount(text) {
         const { rights, site } = known;
         const account = text.includes('@') ? text : `${text}@${site}`;
-        if (!rights || mayOpen(rights, account)) return account;
-        const sameUnit = prefixesIn(rights.open).filter((prefix) => !rights.further_units?.some(({ accounts }) => accounts === `${prefix}*`));
-        return sameUnit.length === 1 && !text.startsWith(sameUnit[0]) ? sameUnit[0] + account : account;
+        if (!rights || till.prefixes().some((prefix) => text.startsWith(prefix))) return account;
+        if (mayOpen(rights, account) && (!/^\d/.test(text) || (text === account && (await ifOpen(account)).length))) return account;
+
+        /** @param {string} prefix */
+        const fits = (prefix) => mayOpen(rights, prefix + account) && unitName(prefix) === unitName('');
+        const ofTills = prefixesIn(rights.cards ?? []).filter(fits);
+        const cards = (ofTills.length ? ofTills : till.prefixes().filter(fits)).map((prefix) => prefix + account);
+        if (cards.length > 1) throw new Question(`Which kind of card is ${text}?`, text, cards.map((card) => [card, card]), '[name=card]');
+        return cards[0] ?? account;
+    },
+
+    /**
+     * Returns true if another site has taken cash for this payment to a card, which this site's drawer must not pay back.
+     * @param {{ from: string, to: string }} payment
+     */
+    isLoadedElsewhere({ from, to }) {
+        const isCard = (/** @type {string} */ account) => till.prefixes().some((prefix) => account.startsWith(prefix));
+        return known.existing.cash.includes(`cash@${known.site}`) && isCard(to) && !isCard(from) && nameAndHome(from)[1] !== known.site;
     },
 };
 

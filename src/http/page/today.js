@@ -3,7 +3,7 @@
 
 import { findFloats, openAdvances } from './advances.js';
 import { ask, Failed, learnClock } from './ask.js';
-import { newCardForm, orderRefundForm, saleForm } from './counter.js';
+import { counterForms } from './counter.js';
 import { dayOf, monthOf, monthsUpTo, period } from './days.js';
 import { el, put, released, sleep } from './dom.js';
 import { drawer } from './forms.js';
@@ -11,7 +11,7 @@ import { tile } from './list.js';
 import { accountsMeant, paymentTable, readPayments } from './payments.js';
 import { readsAll } from './rights.js';
 import { isCutOff, sites, sitesTile } from './sites.js';
-import { salesForm, salesShown, till } from './till.js';
+import { salesForm, salesShown } from './till.js';
 import { charts, daysOf, hoursOf, readTurnover, turnoverTiles } from './turnover.js';
 import { ACCOUNTS_MAX } from './uuid.js';
 import { notice, warn } from './warnings.js';
@@ -70,8 +70,7 @@ export function today(root, visit) {
     }));
 
     root.append(el('div', { class: 'heading' }, el('h1', {}, 'Today ', date), whose), warning, tiles,
-        drawer({ 'Take a payment': rights.debit.length > 0 && (() => saleForm(visit)), 'Refund an order': till.mayPayFrom('sales') && (() => orderRefundForm(visit)),
-            'New card': rights.open.length > 0 && (() => newCardForm(visit)) }),
+        drawer(counterForms(visit)),
         pictures, months, el('div', { class: 'columns' }, el('section', {}, el('h2', {}, 'Latest payments'), latest, el('p', {}, all)), nodes));
     (async () => {
         while (root.isConnected) {

@@ -58,17 +58,16 @@ function aboutReach({ account, from, state, successor, replaces, reason, still_f
 
 /** @type {(outcome: Outcome) => unknown[]} */
 function aboutOutcome(outcome) {
-    const { accounts = [], rest_text: rest = '0', held_text: held, owed_text: owed, refunded_text: refunded, reason } = outcome;
+    const { accounts = [], held_text: held, owed_text: owed, refunded_text: refunded, reason } = outcome;
     const unit = wholeOf(outcome.from ?? outcome.account ?? '');
     // The shop's own accounts also have funds at other sites, which is of no interest at the counter.
     const approximate = accounts.filter((row) => row.incomplete && row.customer !== false).map((row) => row.account);
     return [
-        rest !== '0' && `${sum(rest, unit)} is left to pay.`,
         outcome.paid_before && refunded && `${sum(refunded, unit)} of this order has been refunded.`,
         outcome.other_payments?.length && `Other payments with this order number were not refunded: ${list(outcome.other_payments)}.`,
         ...accounts.flatMap(aboutAccount),
         ...aboutReach(outcome),
-        outcome.outcome !== 'approved' && reason?.not_heard?.length && reason.code !== 'cut_off' && `${unreachable(reason.not_heard)}.`,
+        outcome.outcome !== 'approved' && reason?.not_heard?.length && !['cut_off', 'refund_elsewhere', 'account_exists'].includes(reason.code ?? '') && `${unreachable(reason.not_heard)}.`,
         approximate.length ? `The balance of ${list(approximate)} may be outdated, because another site is unreachable.`
             : !accounts.length && outcome.balance_incomplete && 'The balance may be outdated, because another site is unreachable.',
         owed && `${sum(owed, unit)} is owed for advances, which are repaid first.`,

@@ -31,6 +31,20 @@ impl Restrictions {
         Some(self.sites.get(site).map_or(&[], |limits| &limits.parts))
     }
 
+    /// Returns the patterns of the accounts that pay at tills: the `parts` of all sites, and the groups of accounts that
+    /// tills may debit. Without either, any client that may read only some accounts counts as a till.
+    #[cfg(feature = "http")]
+    pub(crate) fn card_patterns(&self, rights: &Rights) -> BTreeSet<String> {
+        let has_tills = !self.tills.is_empty() || !self.sites.is_empty();
+        let tills = rights
+            .clients
+            .iter()
+            .filter(|(name, grants)| if has_tills { self.tills.contains(*name) } else { !grants.may_read_all() });
+        let debited = tills.flat_map(|(_, grants)| &grants.debit).map(|granted| &granted.pattern);
+        let parts = self.sites.values().flat_map(|limits| limits.parts.iter());
+        parts.chain(debited).filter(|pattern| !pattern.is_one()).map(ToString::to_string).collect()
+    }
+
     /// Returns the sites without `parts` that have a till which reads the sales of other sites, and may debit its own by a
     /// wildcard. Its refund of a top-up would come out of the card with the same name at its site (C6).
     pub(crate) fn sites_that_lack_parts(&self, rights: &Rights) -> BTreeSet<NodeId> {

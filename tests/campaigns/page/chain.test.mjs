@@ -51,8 +51,8 @@ test('head office of a chain', async (test) => {
         await post(at, '/v1/settlements', {});
         await visit(page, 'Accounts');
         await fill(page, { Search: ANN.toUpperCase() });
-        await says(tile(page, 'Total'), /151\.50\sEUR3 accounts/);
-        await says(tile(page, 'Total'), /1\s200\sPTS1 account/);
+        await says(tile(page, 'Available'), /151\.50\sEUR3 accounts/);
+        await says(tile(page, 'Available'), /1\s200\sPTS1 account/);
         await hasRows(page, 3);
         await says(rows(page), 'goodwill');
         const points = await page.locator('.list').first().locator('.sum .decimals').evaluateAll((all) => all.map((one) => one.getBoundingClientRect().left));
@@ -134,6 +134,8 @@ test('a till sees its own sales and report, and is told what it could not freeze
     const page = await open(test, at, { timezoneId });
     await fill(page, { 'Your token': token });
     await press(page, 'Sign in');
+    await page.getByRole('heading', { name: 'Counter' }).waitFor();
+    await visit(page, 'Today');
     await says(tile(page, 'Sales'), '0 payments');
     await press(page, 'Take a payment');
     await fill(page.locator('.panel'), { Card: CARD, Amount: '3' });

@@ -17,10 +17,15 @@ export async function until(holds) {
 }
 
 export const press = (page, name) => page.getByRole('button', { name, exact: true }).click();
-export const visit = (page, name) => page.getByRole('navigation').getByRole('link', { name }).click();
 export const tile = (page, title) => page.locator('.tile', { has: page.getByRole('heading', { name: title }) });
 export const rows = (page) => page.locator('.list tbody tr');
 export const hasRows = (page, count) => page.waitForFunction((wanted) => document.querySelectorAll('.rows[aria-busy=false] tbody tr').length === wanted, count);
+
+export async function visit(page, name) {
+    const menu = page.getByRole('button', { name: 'Menu', expanded: false });
+    if (await menu.isVisible()) await menu.click();
+    await page.getByRole('navigation').getByRole('link', { name }).click();
+}
 
 export async function fill(page, values) {
     for (const [label, value] of Object.entries(values)) await page.getByLabel(label).fill(value);

@@ -83,7 +83,7 @@ test('the lists and the report of a bank with 3,000 cards', async (test) => {
         await says(rows(page), `${card(1234)}frozen`);
         await page.getByLabel('Search').fill('card-0005');
         await page.keyboard.press('Enter');
-        await says(page.locator('.balance'), /46\.79\sEUR in total/);
+        await says(page.locator('.balance'), /46\.79\sEUR available/);
     });
 
     await test.test('payments are paged, searched, filtered and downloaded', async () => {
@@ -151,14 +151,12 @@ test('a clerk with a phone serves customers', async (test) => {
         await press(page, 'New card');
         await fill(page, { 'Number or name': 'gift-1', Amount: '30' });
         await page.route('**/v1/transfers?*', (route) => route.fetch().then(() => route.abort()), { times: 1 });
-        await press(page, 'Open the card');
-        await says(said, 'gift-1@C is open. The node is not responding.');
         await page.getByRole('button', { name: 'Open the card' }).dblclick();
         await says(said, /gift-1@C is open, and has 30\.00/);
         await look(page, 'new-card');
         await fill(page, { 'Number or name': 'gift-1', Amount: '30' });
         await press(page, 'Open the card');
-        await says(said, /Not done\./);
+        await says(said, 'RefusedNot paid. The account gift-1@C already exists.');
         assert.equal(await total('gift-1@C'), 3000);
     });
 
@@ -169,7 +167,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await fill(page, { 'new card': card(2) });
         await press(page, 'Freeze and replace');
         // The browser answers the question about another customer's card with no.
-        await says(said, /gift-1@C is frozen\. Not done\./);
+        await says(said, /gift-1@C is frozen\. The account .* already exists/);
         await fill(page, { 'new card': 'gift-2' });
         await press(page, 'Freeze and replace');
         await says(said, /gift-2@C replaces this card, and has 25\.00\sEUR\.$/);
@@ -204,7 +202,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await sell(card(0), '12', 'order 1');
         await says(said, 'This order was paid earlier');
         await sell(card(1), '21', 'order 2');
-        await says(said, /site C cannot reach A and B.*has about 50\.00/);
+        await says(said, /Only 20\.00\sEUR is available here, because site C cannot reach A and B.*has about 50\.00/);
         await look(page, 'cut-off');
         await visit(page, 'Advances');
         await says(rows(page), /card-0000@A12\.00/);
@@ -214,7 +212,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await rows(page).getByRole('link', { name: '12.00' }).click();
         await says(rows(page), 'card-0000@A');
         await rows(page).getByRole('link').click();
-        await says(page.locator('.balance'), /About 50\.00\sEUR in total\. owes 12\.00/);
+        await says(page.locator('.balance'), /About 38\.00\sEUR available\. It has 50\.00\sEUR in total\. owes 12\.00/);
         await says(page.locator('.notice'), 'The balance uses the last known funds at A');
         await page.getByText('unsettled', { exact: true }).first().waitFor();
         await look(page, 'owes');
@@ -260,10 +258,10 @@ test('a clerk with a phone serves customers', async (test) => {
         await press(page, 'Take a payment');
         await page.getByLabel('Take what is available').check();
         await sell('gift-3, card-0001', '500', 'order 4');
-        await says(said, /gift-3@C has paid 6\.00.*card-0001@B has paid.*is left to pay/);
+        await says(said, /444\.00\sEUR left to pay.*gift-3@C has paid 6\.00.*card-0001@B has paid/);
         await look(page, 'several-cards');
         await press(page, 'Refund an order');
-        await fill(page, { 'Order number or id': 'order 4' });
+        await fill(page, { 'Order number or id': 'order 4', 'Card (optional)': 'gift-3' });
         await press(page, 'Refund');
         await says(said, /was refunded to card-0001@B and gift-3@C/);
         assert.equal(await total('gift-3@C'), 600);

@@ -259,13 +259,11 @@ test('a payment is refunded in parts, once for each click, and not beyond its am
     assert.equal(await amount.inputValue(), '30');
     await amount.fill('10');
     await shoot(page, 'refund');
-    // The first answer is lost, and the reader clicks again.
+    // The first answer is lost, so the console sends the refund again.
     await page.route('**/v1/transfers?within*', async (route) => {
         await route.fetch();
         await route.abort();
     }, { times: 1 });
-    await refund.click();
-    await page.getByText('The node is not responding.').waitFor();
     await refund.dblclick({ delay: 20 });
     await page.getByText('10 of it was refunded.').waitFor();
     await page.getByText('Refund this payment').click();

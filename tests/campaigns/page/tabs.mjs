@@ -6,6 +6,7 @@ const [at, tabs] = process.argv.slice(2);
 const { fetch } = globalThis;
 Object.assign(globalThis, {
     addEventListener: () => {},
+    document: { body: { dataset: {} } },
     sessionStorage: { getItem: () => null },
     fetch: (path, options) => fetch(at + path, options),
 });

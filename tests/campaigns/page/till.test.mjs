@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
-import { close, directory, line, node, open, paxbank, says } from './bank.mjs';
-import { fill, hasRows, look, press, rows, tile, timezoneId, visit } from './clerk.mjs';
+import { close, directory, line, node, open, paxbank, says, shoot } from './bank.mjs';
+import { fill, hasRows, look, PHONE, press, rows, tile, timezoneId, visit } from './clerk.mjs';
 
 after(close);
 
@@ -42,7 +42,7 @@ async function signIn(test, { at, token }) {
     assert.ok(await page.getByRole('navigation').isHidden() && await page.getByRole('searchbox').isHidden());
     await fill(page, { 'Your token': token });
     await press(page, 'Sign in');
-    await page.getByRole('heading', { name: 'Today' }).waitFor();
+    await page.getByRole('heading', { name: /Today|Counter/ }).waitFor();
     return page;
 }
 
@@ -78,15 +78,16 @@ test('the console of invited shops', async (test) => {
     };
 
     await test.test('a cashier types only numbers, and sees only controls that the till may use', async () => {
+        await visit(page, 'Today');
         await newCard('1004');
         assert.equal(await page.getByLabel(/Valid through|Sales of|Paid from/).filter({ visible: true }).count(), 0);
         await press(page, 'Take a payment');
         await charge('1004', '4', 'N-1');
-        await says(said, /^card-1004@north has paid 4\.00\sEUR, and has 26\.00\sEUR available\.\s*$/);
+        await says(said, /^Paid 4\.00\sEURcard-1004@north has paid 4\.00\sEUR, and has 26\.00\sEUR available\. Void this sale$/);
         await says(tile(page, 'Sales'), /4\.00\sEUR1 payment/);
         await look(page, 'till-sale');
         await charge('1004', '27', 'N-2');
-        await says(said, /^Insufficient funds: card-1004@north has 26\.00\sEUR available\.$/);
+        await says(said, /^RefusedInsufficient funds: card-1004@north has 26\.00\sEUR available\.$/);
         await charge('9999', '1', 'N-2');
         await says(said, 'Unknown account: 9999.');
     });
@@ -103,7 +104,7 @@ test('the console of invited shops', async (test) => {
 
     await test.test('a refund shows its order number, and the search box finds cards, orders and ids', async () => {
         await press(page, 'Refund an order');
-        await fill(page, { 'Order number or id': 'N-1', Amount: '1' });
+        await fill(page, { 'Order number or id': 'N-1', 'Card (optional)': '1004', Amount: '1' });
         await press(page, 'Refund');
         await says(said, /1\.00\sEUR was refunded to card-1004@north/);
         await says(rows(page).first(), /card-1004@northrefund of N-1/);
@@ -217,7 +218,7 @@ test('the console of invited shops', async (test) => {
         await press(office, 'Charge the card');
         await press(office, 'hq@hq');
         await press(office, '3001@hq');
-        await says(office.locator('.said'), /^3001@hq has paid 2\.00/);
+        await says(office.locator('.said'), /EUR3001@hq has paid 2\.00/);
     });
 
     await test.test('an offline shop never takes the card of another site for its own', async () => {
@@ -252,5 +253,136 @@ test('the console of invited shops', async (test) => {
         await press(page, 'Take a payment');
         await charge('card-1001@north', '1', 'N-5');
         await says(page.locator('.said.no'), 'card-1001@north was replaced by card-1005@north.');
+    });
+});
+
+test('the counter on a phone', async (test) => {
+    const { hq, north, south, admin } = await invitedShops(test);
+    const page = await signIn(test, north);
+    await page.setViewportSize({ ...PHONE, height: 600 });
+    const available = async (account) => JSON.parse(await admin(`balance ${account} --read fresh --output json`)).available;
+    const submit = async (form, values, at = page) => {
+        await press(at, form);
+        await fill(at.locator('.panel'), values);
+        await at.locator('.panel button.main').click();
+    };
+    const charge = (card, amount, order) => submit('Take a payment', { 'Card': card, 'Amount': amount, 'Order number': order });
+    const sell = (card, amount, order, at) => submit('New card', { 'Number or name': card, 'Amount': amount, 'Order number': order }, at);
+    const colours = new Map();
+
+    /** Waits for a result, and checks that all of it is on the screen. */
+    const shows = async (kind, text) => {
+        const result = page.locator(`.said.${kind}:not(.past)`);
+        await says(result, text).catch(async () => assert.fail(`${text} is not in: ${await page.locator('.said').allTextContents()}`));
+        const { y, height } = await result.boundingBox();
+        assert.ok(y >= 0 && y + height <= page.viewportSize().height, `${text} is at ${y} to ${y + height}`);
+        assert.doesNotMatch(await result.textContent(), /paxbank|--/);
+        if (colours.has(kind)) return;
+        colours.set(kind, await result.evaluate((element) => getComputedStyle(element).borderColor));
+        await shoot(page, `counter-${kind}`, false);
+        await look(page, `counter-${kind}`);
+    };
+    const TRANSFERS = '**/v1/transfers?*';
+    const loseAnswer = (route) => route.fetch().then(() => route.abort());
+
+    await test.test('it opens on the sale, and the other views are in a menu', async () => {
+        assert.ok(await page.getByRole('button', { name: 'Charge the card' }).isVisible() && await page.getByRole('navigation').isHidden());
+        await press(page, 'Menu');
+        await look(page, 'counter-menu');
+        await visit(page, 'Shops');
+        await says(rows(page), 'north');
+        assert.doesNotMatch(await page.locator('main').textContent(), /paxbank [a-z]/);
+        await visit(page, 'Counter');
+    });
+
+    await test.test('a card is sold again after a refusal and after a void', async () => {
+        await sell('7', '5001', 'N-1');
+        await shows('no', 'Insufficient funds');
+        await sell('7', '500', 'N-2');
+        await shows('yes', /Card sold for 500\.00/);
+        page.once('dialog', (dialog) => dialog.accept());
+        await press(page, 'Void this sale');
+        await shows('voided', /500\.00\sEUR was refunded to cash@north/);
+        await sell('7', '50', 'N-3');
+        await shows('yes', /card-7@north is open, and has 50\.00/);
+    });
+
+    await test.test('a partial payment says what is left to pay, and its option is reset', async () => {
+        await sell('8', '5', '');
+        await shows('yes', 'card-8@north');
+        await press(page, 'Take a payment');
+        await page.getByLabel('Take what is available').check();
+        await charge('8', '12', '17');
+        await shows('partial', /Partly paid: 7\.00\sEUR left to pay/);
+        assert.equal(await page.getByLabel('Take what is available').isChecked(), false);
+    });
+
+    await test.test('a void reaches the customer who paid, and the voided order is no success', async () => {
+        await charge('7', '10', '17');
+        await shows('yes', /^Paid 10\.00/);
+        await submit('Refund an order', { 'Order number': '17' });
+        await shows('question', 'Choose the payment');
+        await page.getByRole('button', { name: /from card-8@north/ }).click();
+        await shows('voided', /5\.00\sEUR was refunded to card-8@north/);
+        await submit('Refund an order', { 'Order number': '17', 'Card': '7' });
+        await shows('voided', /10\.00\sEUR was refunded to card-7@north/);
+        await charge('7', '10', '17');
+        await shows('voided', 'Voided earlier');
+        assert.deepEqual([await available('card-7@north'), await available('card-8@north')], [5000, 500]);
+    });
+
+    await test.test('an unknown order survives a denial and a reload, and is paid once', async () => {
+        await page.route(TRANSFERS, (route) => route.fulfill({ status: 403, json: { error: { code: 'denied', message: 'Denied' } } }));
+        await page.route(TRANSFERS, loseAnswer, { times: 1 });
+        await charge('7', '3', '');
+        await shows('unknown', /3\.00\sEUR from card-7@north .* may have been made/);
+        await page.unroute(TRANSFERS);
+        await page.reload();
+        await press(page, 'Check again');
+        await shows('yes', /^Paid 3\.00/);
+        assert.equal(await available('card-7@north'), 4700);
+        assert.equal(new Set(colours.values()).size, 6, 'the five results and a question differ');
+    });
+
+    await test.test('cancelling an unknown order voids its payment, or bars its late arrival', async () => {
+        const before = await available('card-7@north');
+        await page.route(TRANSFERS, loseAnswer);
+        await charge('7', '4', 'N-4');
+        await shows('unknown', '4.00');
+        await page.unroute(TRANSFERS);
+        await press(page, 'Cancel the order');
+        await shows('voided', /4\.00\sEUR was refunded to card-7@north/);
+
+        let delayed;
+        await page.route(TRANSFERS, (route) => {
+            delayed = route.request();
+            return route.abort();
+        });
+        await charge('7', '6', '');
+        await shows('unknown', '6.00');
+        await page.unroute(TRANSFERS);
+        await press(page, 'Cancel the order');
+        await shows('no', /^Cancelled/);
+        assert.equal((await (await page.request.fetch(delayed)).json()).outcome, 'refused');
+        assert.equal(await available('card-7@north'), before);
+    });
+
+    await test.test('a card that a manager sells by its number pays at a till', async () => {
+        const office = await signIn(test, hq);
+        await submit('New card', { 'Number or name': '3001', 'Amount': '25', 'Paid from': 'hq' }, office);
+        await says(office.locator('.said.yes'), 'card-3001@hq is open');
+        await admin('settle');
+        await charge('3001', '2', 'N-5');
+        await shows('yes', 'card-3001@hq has paid');
+    });
+
+    await test.test('another shop does not take a card back, and a refusal advises no command', async () => {
+        const other = await signIn(test, south);
+        await submit('Refund an order', { 'Order number': 'N-3', 'Card': '7' }, other);
+        await says(other.locator('.said.no'), 'only north can give that money back');
+        const headers = { Authorization: `Bearer ${north.token}` };
+        await page.request.post(`${north.at}/v1/accounts/card-7/state`, { headers, data: { state: 'frozen' } });
+        await charge('7', '1', 'N-6');
+        await shows('no', 'card-7@north is frozen.');
     });
 });

@@ -1,0 +1,53 @@
+// @ts-check
+// Shows the result of a form, where the cashier cannot miss it.
+
+import { el, put } from './dom.js';
+
+/**
+ * Each kind has its own colour and symbol. `yes` is paid or done, `no` is refused or failed, and `question` needs an answer.
+ * @typedef {'yes' | 'partial' | 'no' | 'voided' | 'unknown' | 'question'} Kind
+ */
+
+export class Result {
+    /**
+     * @param {Kind} kind
+     * @param {string} title A few words that can be read from a distance, or ''.
+     * @param {unknown} text
+     * @param {Record<string, () => void>} [actions] The buttons below the text, by their labels.
+     */
+    constructor(kind, title, text, actions = {}) {
+        this.kind = kind;
+        this.title = title;
+        this.text = text;
+        this.actions = actions;
+    }
+}
+
+/** Returns the element that shows the results of a form. */
+export const resultArea = () => el('div', { class: 'said', role: 'status' });
+
+/**
+ * Greys out a final result, so that it cannot pass for that of the next customer.
+ * @param {Element} area
+ */
+export function markAsPast(area) {
+    if (area.matches('.yes, .partial, .no, .voided')) area.classList.add('past');
+}
+
+/** @param {HTMLElement} area */
+export function showProgress(area) {
+    area.className = 'said';
+    put(area, 'One moment…');
+    area.scrollIntoView({ block: 'nearest' });
+}
+
+/** @type {(area: HTMLElement, result: Result, warnings?: HTMLElement) => void} */
+export function showResult(area, { kind, title, text, actions }, warnings) {
+    const buttons = Object.entries(actions).map(([label, click]) => el('button', { click }, label));
+    area.className = `said ${kind}`;
+    put(area, title && el('h2', {}, title), el('p', {}, text), warnings, buttons.length > 0 && el('p', { class: 'actions' }, buttons));
+
+    // An on-screen keyboard would cover the result.
+    if (matchMedia('(pointer: coarse)').matches && document.activeElement instanceof HTMLElement) document.activeElement.blur();
+    area.scrollIntoView({ block: area.offsetHeight > innerHeight ? 'start' : 'nearest' });
+}
