@@ -57,6 +57,7 @@ mod accounts;
 pub(crate) mod audit;
 mod caller;
 mod calls;
+mod card_sales;
 mod floats;
 mod forwarding;
 mod hold_states;

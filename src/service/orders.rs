@@ -18,6 +18,7 @@ use super::preparing::Prepared;
 use super::{ClientConnection, WITHIN_MAX, bad_call, request_number, stopped, within};
 use crate::actors::ledger::SubmitChecked;
 use crate::actors::message::SubmitOrder;
+use crate::ledger::card_sale::CardSale;
 use crate::ledger::{
     AccountOrder, Allowance, Answer, Answers, Deadline, Described, Details, Leg, Manner, Opening, Order, Past, Price,
     Request, Ticket, Wait,
@@ -104,7 +105,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
     check_count(legs.iter().map(|leg| leg.transfers.len()).sum())?;
     let read_leg = |leg: CallLeg| {
         let is_record = leg.record && leg.has_form_of_record();
-        let CallLeg { transfers, details, price, up_to, alone, payee_balance, accounts, .. } = leg;
+        let CallLeg { transfers, details, price, up_to, alone, payee_balance, accounts, sale, .. } = leg;
         let mut parts = transfers.iter().map(|transfer| {
             let amount = if price == Price::All { Amount::new(u64::MAX) } else { transfer.3 };
             let request = Request { amount, ..transfer.request(wait) };
@@ -124,6 +125,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
             tells_accounts: accounts,
             is_record,
             key_questions: Vec::new(),
+            sale: sale.map(|kind| CardSale::new(kind).into()),
         })
     };
     // `collect` would make room for four of these large values.

@@ -60,7 +60,9 @@ impl Service {
     /// the Ledger.
     pub(super) fn needs_preparation(&self, order: &Order) -> bool {
         let is_plain = match order {
-            Order::Legs { legs, together } => !together && legs.iter().all(|leg| leg.level() == LEVEL_FIRST),
+            Order::Legs { legs, together } => {
+                !together && legs.iter().all(|leg| leg.level() == LEVEL_FIRST && !leg.needs_card_history())
+            }
             order => !matches!(order, Order::Set { .. } | Order::Account(_)),
         };
         !is_plain || !self.has_room_for_names(order)
@@ -98,10 +100,11 @@ impl Service {
                 self.allow_keys(legs).await?;
                 self.allow_levels_for(legs, *together, version).await?;
                 self.look_up(index, legs).await?;
-                match self.settlement_for_refunds(legs).await? {
-                    None => self.settlement_for_holds(legs).await?,
-                    settlement => settlement,
+                let settlement = self.settlement_for_legs(legs).await?;
+                if settlement.is_none() {
+                    self.read_card_histories(index, legs).await?;
                 }
+                settlement
             }
             // The logs of other sites may have debts, and the opening of the successor (C1).
             (_, Order::Account(order)) if order.successor().is_some() => self.short_settlement().await?,
@@ -120,6 +123,17 @@ impl Service {
         })
     }
 
+    /// Returns the settlement that any of these legs needs. One settlement serves them all.
+    async fn settlement_for_legs(&self, legs: &[Leg]) -> Result<Option<AwaitedSettlement>, Failure> {
+        if let Some(settlement) = self.settlement_for_refunds(legs).await? {
+            return Ok(Some(settlement));
+        }
+        if let Some(settlement) = self.settlement_for_holds(legs).await? {
+            return Ok(Some(settlement));
+        }
+        self.settlement_for_resales(legs).await
+    }
+
     /// Returns a settlement that an order can do without, unless this node is cut off.
     pub(super) async fn short_settlement(&self) -> Result<Option<AwaitedSettlement>, Failure> {
         let within = Duration::from_millis(PATIENCE_MS);
@@ -134,9 +148,17 @@ impl Service {
         settlement: AwaitedSettlement,
     ) -> Result<Order, Failure> {
         match (self.collect(settlement.within).await, &mut order) {
-            (Ok(collected), Order::Legs { legs, .. }) => self.look_up_at(index, legs, Some(collected.height)).await?,
+            (Ok(collected), Order::Legs { legs, .. }) => {
+                for sale in legs.iter_mut().filter_map(|leg| leg.sale.as_mut()) {
+                    sale.not_heard = Some(collected.not_heard.clone());
+                }
+                self.look_up_at(index, legs, Some(collected.height)).await?;
+            }
             (Err(failure), _) if self.ports.steady.now() < settlement.optional_from => return Err(failure),
             _ => {}
+        }
+        if let Order::Legs { legs, .. } = &mut order {
+            self.read_card_histories(index, legs).await?;
         }
         Ok(order)
     }

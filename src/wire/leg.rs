@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::client::{CallBody, Transfer};
+use crate::ledger::card_sale::SaleKind;
 use crate::ledger::{Details, Price, Wait};
 use crate::types::Amount;
 
@@ -34,6 +35,9 @@ pub struct CallLeg {
     /// True if the answer is to have the accounts of the leg, also after a refusal. Version 10.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accounts: bool,
+    /// Present if the payment sells its payee, and is to be refused if somebody owns that card. Version 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) sale: Option<SaleKind>,
 }
 
 impl CallLeg {

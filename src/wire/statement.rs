@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::gaps::Gaps;
 use super::lists::PaymentCursor;
+use crate::ledger::card_sale::CardHistory;
 use crate::ledger::{Details, ReferenceKind};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 
@@ -108,6 +109,23 @@ pub struct StatementEntry {
     /// True for a settled refund of a sweep. Reports count it as negative breakage.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub returns_sweep: bool,
+}
+
+impl<'a> FromIterator<&'a StatementEntry> for CardHistory {
+    /// Sums up the entries of a card, which come oldest first.
+    fn from_iter<T: IntoIterator<Item = &'a StatementEntry>>(entries: T) -> Self {
+        let mut history = Self::default();
+        for entry in entries {
+            let details = entry.details.as_ref();
+            match (entry.id, entry.other) {
+                _ if entry.debit > Amount::ZERO => history.add_debit(entry.debit, details),
+                (Some(id), Some(payer)) => history.add_credit(id, payer, entry.credit, details),
+                (Some(id), None) => history.add_opening(id),
+                (None, _) => {}
+            }
+        }
+        history
+    }
 }
 
 /// The options of a search by reference. Nodes up to release 0.8.0 ignore them.

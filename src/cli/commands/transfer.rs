@@ -104,7 +104,7 @@ pub(in crate::cli) struct MakeTransfer {
     /// Approve locally at the site in --at, even with a reference, and do not wait for unreachable sites.
     #[arg(long, requires = "at")]
     alone: bool,
-    /// Open the payee's account first, under the same reference. It must not exist yet, unless this is a retry.
+    /// Open the payee first, under the same reference. It must be new, or a card whose sale was refused or voided.
     #[arg(long)]
     open: bool,
     /// The id of the payment, a ULID. To retry an earlier request safely, pass its id [default: a new id].

@@ -3,6 +3,7 @@
 use super::leg::LegKind;
 use super::payments::Payment;
 use crate::client::short::Planned;
+use crate::ledger::card_sale::SaleKind;
 use crate::ledger::payment_parts::{LeastPaid, pays};
 use crate::ledger::{Action, Manner, PaymentPart, Price};
 use crate::types::{AccountId, AccountList, TransferId};
@@ -25,6 +26,8 @@ pub(crate) enum TopUp {
     ExistingAccount,
     /// The payee is opened before the leg is sent.
     NewAccount,
+    /// The payee is open, and is paid only if nobody owns it.
+    Sale(SaleKind),
 }
 
 /// A leg that can be sent.
@@ -98,6 +101,10 @@ impl CheckedLeg {
         self.top_up == Some(TopUp::NewAccount)
     }
 
+    pub(in crate::client) fn sale(&self) -> Option<SaleKind> {
+        if let Some(TopUp::Sale(kind)) = self.top_up { Some(kind) } else { None }
+    }
+
     pub(crate) fn is_refund(&self) -> bool {
         self.payment.details.refund_of.is_some()
     }
@@ -166,6 +173,7 @@ impl CheckedLeg {
             record: self.kind == LegKind::Record,
             payee_balance: self.top_up.is_some(),
             accounts: false,
+            sale: None,
         }
     }
 }

@@ -151,7 +151,8 @@ impl Order {
     }
 
     /// Opens the payee's account before paying, for example to sell a gift card. The order is refused if the account
-    /// exists, unless it is a retry. If the payment is refused, the empty account remains.
+    /// exists, unless it is a retry. A card whose sale was refused or voided can be sold again at its home site, if
+    /// nothing else has used it.
     pub fn open_payee(self) -> Self {
         self.with(|leg| leg.opens_payee = true)
     }

@@ -45,7 +45,7 @@ pub enum OrderResult {
 /// | Retry of an approved order | `refunded`, `kept`, `hold_state`, `may_be_charged`, `until_ms`, `state` |
 /// | Top-up or refund | `payee_balance`, `other_payments` |
 /// | Change of an account | `not_heard`, `can_still_pay`, `left_behind`, `swept` |
-/// | Refusal | `obstacle`, `would_suffice`, `waiting`, `ids_from_ms`, `site_clock_ms` |
+/// | Refusal | `obstacle`, `would_suffice`, `payable`, `waiting`, `ids_from_ms`, `site_clock_ms` |
 /// | Unknown result | `not_heard`, `payer` |
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -89,6 +89,8 @@ pub struct Receipt {
     pub may_be_charged: bool,
     /// With [`Refusal::CutOff`], true if the payer's total at all sites would cover the order.
     pub would_suffice: Option<bool>,
+    /// With [`Refusal::CutOff`], the most that the payers can pay in a sale at this site now, including advances.
+    pub payable: Option<Amount>,
     /// The sum of the refunds of a payment that an earlier attempt made, as far as its site knows them.
     pub refunded: Option<Amount>,
     /// Equals `amount`, and is set only if the site chose the amount, as with [`Order::up_to`](crate::client::Order::up_to).
@@ -185,6 +187,7 @@ impl Receipt {
             hold_state: None,
             may_be_charged: false,
             would_suffice: None,
+            payable: None,
             refunded: None,
             paid: None,
             rest: None,
@@ -217,6 +220,7 @@ impl Receipt {
     pub(super) fn add_facts(&mut self, facts: Split) {
         self.accounts = facts.accounts;
         self.refund_left = facts.refund_left;
+        self.payable = facts.payable;
         self.may_be_charged = facts.is_held == Some(false);
         self.lacks_refunds |= facts.lacks_refunds;
         self.payer = facts.used_by;

@@ -1,8 +1,11 @@
 //! Payments that open their payees first (Q5).
 
+use std::ops::ControlFlow::{self, Break, Continue};
+
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::iter;
+use tokio::time::Instant;
 
 use super::sale::Sale;
 use super::{LEGS_AT_ONCE, search_time};
@@ -14,12 +17,17 @@ use crate::client::paying::sending::LegResult;
 use crate::client::{
     CheckedLeg, Client, ClientError, Delivery, Details, OrderError, Outcome, ReadLevel, Receipt, Refusal,
 };
+use crate::ledger::card_sale::{CARD_ENTRIES_MAX, CardHistory, SaleKind, mark_for_sale, opening_id, payer_hash};
 use crate::ledger::{Cause, Opening, ReceiptAccount, ReferenceKind, Wait};
-use crate::types::{AccountId, Hasher, Height, NodeId, TransferId};
+use crate::types::{AccountId, Height, NodeId, TransferId};
 use crate::wire::client::{CallBody, FailureCode, ReplyBody, StatementQuery};
+use crate::wire::version::CARD_SALES;
 
 /// Number of digits of the hash that stands for the payer in the reference of an opening.
 const PAYER_DIGITS: usize = 16;
+
+/// The way in which a leg pays its payee after the opening, or the result of a leg that must not be sent.
+type AfterOpening = ControlFlow<LegResult, Option<TopUp>>;
 
 impl Client {
     /// Opens the payees, and sends the legs. A leg whose payee is not opened has the result of the opening.
@@ -30,58 +38,91 @@ impl Client {
     ) -> BoxFuture<'a, Vec<LegResult>> {
         Box::pin(async move {
             let open = |index: usize| self.open_payee(&legs[index], delivery);
-            let failures: Vec<_> = iter(0..legs.len()).map(open).buffered(LEGS_AT_ONCE).collect().await;
+            let openings: Vec<_> = iter(0..legs.len()).map(open).buffered(LEGS_AT_ONCE).collect().await;
+            let failure_of_group =
+                openings.iter().filter(|_| delivery.together).find_map(|opening| opening.clone().break_value());
+
             let mut results = Vec::new();
-            let failure_of_group = failures.iter().flatten().next().filter(|_| delivery.together).cloned();
             if failure_of_group.is_none() {
-                let opened = legs.iter().zip(&failures).filter(|(_, failure)| failure.is_none());
-                let opened: Vec<_> = opened
-                    .map(|(leg, _)| CheckedLeg { top_up: leg.top_up.and(Some(TopUp::ExistingAccount)), ..leg.clone() })
-                    .collect();
+                let to_send = |(leg, opening): (&CheckedLeg, &AfterOpening)| {
+                    Some(CheckedLeg { top_up: opening.clone().continue_value()?, ..leg.clone() })
+                };
+                let opened: Vec<_> = legs.iter().zip(&openings).filter_map(to_send).collect();
                 results = self.send_legs(&opened, delivery).await;
             }
+
             let mut results = results.into_iter();
-            let result_of = |(leg, failure): (&CheckedLeg, Option<LegResult>)| match (failure, &failure_of_group) {
-                (Some(failure), _) => for_leg(leg, failure, None),
-                (None, Some(failure)) => for_leg(leg, failure.clone(), Some(Cause::Together)),
-                (None, None) => results.next().unwrap_or_else(|| Ok(interrupted(leg.id()))),
+            let result_of = |(leg, opening): (&CheckedLeg, AfterOpening)| match (opening, &failure_of_group) {
+                (Break(failure), _) => for_leg(leg, failure, None),
+                (Continue(_), Some(failure)) => for_leg(leg, failure.clone(), Some(Cause::Together)),
+                (Continue(_), None) => results.next().unwrap_or_else(|| Ok(interrupted(leg.id()))),
             };
-            legs.iter().zip(failures).map(result_of).collect()
+            legs.iter().zip(openings).map(result_of).collect()
         })
     }
 
-    /// Opens the payee of a leg that asks for it. Returns the result if the leg must not be sent.
-    async fn open_payee(&self, leg: &CheckedLeg, delivery: Delivery) -> Option<LegResult> {
+    /// Opens the payee of a leg that asks for it.
+    async fn open_payee(&self, leg: &CheckedLeg, delivery: Delivery) -> AfterOpening {
         if !leg.opens_payee() {
-            return None;
+            return Continue(leg.top_up);
         }
         let Payment { id, from, to, ref details, .. } = leg.payment;
-        let (id, reference) = opening_for(id, from, details.reference.as_deref());
+        let (mut id, reference) = opening_for(id, from, details.reference.as_deref());
         let account = to.whole();
+
+        // Only the card's home can keep two sales apart. Without a reference, older programs recognize a retry by the
+        // unmarked id of its opening.
+        let is_at_home = to == account && account.home() == from.home();
+        if is_at_home
+            && (reference.is_some() || !leg.is_id_given && self.can_resell(account, delivery).await == Some(true))
+        {
+            id = mark_for_sale(id);
+        }
+
         // Other sites know an account only with its block (A3).
         let wait = if account.home() == from.home() { Wait::Local } else { Wait::Settled };
         let opening = Opening { id, account, wait };
-        let mut receipt = match self.open_account(opening, reference.as_deref(), delivery.left() / 2).await {
-            Ok(receipt) if receipt.is_approved() || has_expired(&receipt) => return None,
-            Ok(receipt) if matches!(receipt.refusal(), Some(Refusal::AccountExists { .. })) => receipt,
-            result => return Some(result),
+        let kind = match self.open_account(opening, reference.as_deref(), delivery.left() / 2).await {
+            Ok(receipt) if receipt.was_paid_before() => SaleKind::Retry,
+            Ok(receipt) if receipt.is_approved() || has_expired(&receipt) => SaleKind::First,
+            Ok(receipt) if matches!(receipt.refusal(), Some(Refusal::AccountExists { .. })) => {
+                // A lost connection is no reason to refuse, because an earlier attempt may have resold the card.
+                if !is_at_home || self.can_resell(account, delivery).await == Some(false) {
+                    return self.refuse_unless_paid(leg, receipt, delivery).await;
+                }
+                SaleKind::Resale
+            }
+            result => return Break(result),
         };
-        // Below format level 6, an opening has no reference by which a retry is known (K5).
+        Continue(Some(TopUp::Sale(kind)))
+    }
+
+    /// Returns true if the home of a card is new enough to judge a resale, and `None` if it is unreachable.
+    async fn can_resell(&self, card: AccountId, delivery: Delivery) -> Option<bool> {
+        let connection = self.directory.connection(Some(card.home()), Instant::now() + delivery.left() / 4).await;
+        connection.ok().map(|connection| connection.protocol_version() >= CARD_SALES)
+    }
+
+    /// Gives a leg the refusal of its opening, unless its payer has used the reference. That happens after a resale, and
+    /// below format level 6, where an opening has no reference by which a retry is known (K5).
+    async fn refuse_unless_paid(&self, leg: &CheckedLeg, mut refusal: Receipt, delivery: Delivery) -> AfterOpening {
+        let Payment { id, from, ref details, .. } = leg.payment;
         if details.reference.is_some() {
             let key = Details { reference: details.reference.clone(), ..Details::default() };
             match self.find_use(from, &key, delivery.left()).await {
-                Ok(Some(_)) => return None,
+                Ok(Some(_)) => return Continue(Some(TopUp::ExistingAccount)),
                 Ok(None) => {}
                 Err(_) => {
                     let not_heard = [self.directory.serving_node(from.home())].into();
-                    return Some(Ok(Receipt { not_heard, ..interrupted(id) }));
+                    return Break(Ok(Receipt { not_heard, ..interrupted(id) }));
                 }
             }
         }
+
         if delivery.tells_accounts {
-            receipt.accounts = self.read_accounts(leg, delivery).await;
+            refusal.accounts = self.read_accounts(leg, delivery).await;
         }
-        Some(Ok(receipt))
+        Break(Ok(refusal))
     }
 
     /// Returns the accounts for the receipt of a leg that is not sent, as far as its site tells them (Q6).
@@ -95,15 +136,14 @@ impl Client {
             if let Ok(ReplyBody::WholeBalance { balance, peers_up }) =
                 self.ask_one(site, question, delivery.left() / 2).await
             {
-                let is_incomplete =
-                    balance.parts.iter().any(|part| part.spendable.is_none() && !peers_up.contains(&part.site));
+                let is_incomplete = self.misses_a_site(site, &peers_up);
                 accounts.push(ReceiptAccount::new(&balance, is_payer, is_incomplete));
             }
         }
         accounts
     }
 
-    /// Returns true if the order of a sale has opened its payee, as far as the client may read that account.
+    /// Returns true if the order of a sale has opened or resold its payee, as far as the client may read that account.
     pub(super) async fn has_opened_payee(
         &self,
         sale: &Sale,
@@ -111,15 +151,20 @@ impl Client {
         delivery: Delivery,
     ) -> Result<bool, OrderError> {
         let account = sale.payee.whole();
-        let first_entry = StatementQuery { before: Some(2), ..StatementQuery::new(account) };
-        let opened_by =
-            match self.ask_one(site, CallBody::Statement(first_entry), search_time(Some(site), delivery)).await {
-                Ok(ReplyBody::Statement(page)) => page.entries.first().and_then(|entry| entry.id),
-                Ok(_) => None,
-                // The account is so new that the chain of the site lacks it.
-                Err(ClientError::Failed(error)) => return Ok(error.code() == FailureCode::UnknownAccount.name()),
-                Err(error) => return Err(error.into()),
-            };
+        let oldest = StatementQuery { before: Some(CARD_ENTRIES_MAX), ..StatementQuery::new(account) };
+        let entries = match self.ask_one(site, CallBody::Statement(oldest), search_time(Some(site), delivery)).await {
+            Ok(ReplyBody::Statement(page)) => page.entries,
+            Ok(_) => Vec::new(),
+            // The account is so new that the chain of the site lacks it.
+            Err(ClientError::Failed(error)) => return Ok(error.code() == FailureCode::UnknownAccount.name()),
+            Err(error) => return Err(error.into()),
+        };
+        let before_sale: CardHistory = entries.iter().rev().take_while(|entry| entry.id != Some(sale.id)).collect();
+        if before_sale.can_be_resold() {
+            return Ok(true);
+        }
+
+        let opened_by = entries.last().and_then(|entry| entry.id);
         for payer in &sale.named {
             let (id, reference) = opening_for(sale.id, *payer, sale.reference.as_deref());
             if opened_by == Some(id) {
@@ -141,11 +186,8 @@ impl Client {
 /// Returns the id and the reference with which a payment opens its payee. Those of the payment belong to its first payer,
 /// so with another one, the opening is no retry.
 fn opening_for(id: TransferId, payer: AccountId, reference: Option<&str>) -> (TransferId, Option<String>) {
-    let mut hasher = Hasher::new("paxbank opening payer 1");
-    payer.whole().hash_into(&mut hasher);
-    let payer = hasher.finish().to_string();
-    let reference = reference.map(|reference| reference_for(reference, &payer[..PAYER_DIGITS]));
-    (id.derive(Hasher::new("paxbank opening 1").text(&payer).bytes(&id.to_bytes())), reference)
+    let reference = reference.map(|reference| reference_for(reference, &payer_hash(payer)[..PAYER_DIGITS]));
+    (opening_id(id, payer), reference)
 }
 
 /// Turns the result of an opening into that of a leg. `cause` replaces that of a refusal.

@@ -429,7 +429,9 @@ fn may_be_contradicted(receipt: &Receipt, kind: SiteRequestKind, part: AccountId
         // All sites refuse a malformed request alike, and also one for an account that does not exist.
         Refusal::AmountZero | Refusal::SameAccount | Refusal::NotHome { .. } | Refusal::UnknownAccount { .. } => false,
         #[cfg(test)]
-        Refusal::Closed { account: Some(_) } | Refusal::AccountExpired { account: Some(_) } | Refusal::Replaced { .. }
+        Refusal::Closed { account: Some(_) }
+        | Refusal::AccountExpired { account: Some(_) }
+        | Refusal::Replaced { .. }
             if std::env::var_os("ROUTER_TRUSTS_NAMED_ACCOUNT").is_some() =>
         {
             false

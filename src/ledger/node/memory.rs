@@ -142,6 +142,11 @@ impl Memory {
         self.shelf(owner).and_then(Shelf::horizon)
     }
 
+    /// Returns the number of the last remembered entry that opens, changes or debits an existing account.
+    pub(in crate::ledger) fn last_approval(&self, account: AccountId) -> Option<Seq> {
+        self.shelf(Some(account))?.last_approval()
+    }
+
     /// Returns the last id of `owner` that is expired unless the memory has it.
     pub(in crate::ledger) fn expired_up_to(&self, owner: Owner) -> Option<TransferId> {
         self.horizon(owner).max(self.floor)

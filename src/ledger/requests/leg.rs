@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::card_sale::{CardSale, SaleKind};
 use super::cause::Deadline;
 use super::past::{Described, Past};
 use super::request::Request;
@@ -84,6 +85,8 @@ pub struct Leg {
     pub is_record: bool,
     /// If the reference is the key of the request: a question about that key for each payer (K4).
     pub key_questions: Vec<Described>,
+    /// Present if the payment sells its payee as a new card (Q5).
+    pub sale: Option<Box<CardSale>>,
 }
 
 impl From<Described> for Leg {
@@ -101,6 +104,7 @@ impl From<Described> for Leg {
             tells_accounts: false,
             is_record: false,
             key_questions: Vec::new(),
+            sale: None,
         }
     }
 }
@@ -129,6 +133,11 @@ impl Leg {
     #[cfg(feature = "node")]
     pub(crate) fn questions_mut(&mut self) -> impl Iterator<Item = &mut Described> {
         std::iter::once(&mut self.payment).chain(&mut self.others).chain(&mut self.key_questions)
+    }
+
+    /// Returns true if the leg sells a card that existed before, unless the index shows that the order is paid.
+    pub(crate) fn needs_card_history(&self) -> bool {
+        self.sale.as_ref().is_some_and(|sale| sale.kind != SaleKind::First) && self.payment.past.used.is_none()
     }
 
     /// Returns true if the request has the amount of the leg's only entry.

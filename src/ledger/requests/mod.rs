@@ -2,6 +2,7 @@
 
 #[doc(hidden)]
 pub mod answers;
+pub(crate) mod card_sale;
 #[doc(hidden)]
 pub mod cause;
 pub(super) mod due_work;

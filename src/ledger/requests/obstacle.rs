@@ -25,6 +25,8 @@ pub enum Obstacle {
     MayBeElsewhere,
     /// The payee has no part at the named site, which did not open one.
     PayeeSite,
+    /// The card seems unsold, but an unreachable site may have used it.
+    MayBeInUse,
     /// An obstacle of a later version.
     #[serde(other)]
     Other,

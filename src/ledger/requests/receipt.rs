@@ -25,7 +25,7 @@ pub struct ReceiptAccount {
     pub amount: Amount,
     /// See [`WholeBalance::available`].
     pub available: Amount,
-    /// True if the deciding site has no link with another site of the account, which may have paid since.
+    /// True if the deciding site has no link with another site, at which the account may have paid since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_incomplete: bool,
     /// State of the account.

@@ -120,6 +120,9 @@ pub struct Split {
     /// The amount that the named payers can still get back, if a refund is refused as too large.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refund_left: Option<Amount>,
+    /// The most that the payers can pay at an offline site that has refused them, including advances.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub payable: Option<Amount>,
     /// True if `refunded` may be too small, because the index could not be read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_refunds: bool,

@@ -40,6 +40,12 @@ pub(crate) struct ReasonJson {
     /// was topped up at an unreachable site.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) enough: Option<bool>,
+    /// With `cut_off`: the most that the payers can pay in a sale at this site now, including advances.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) payable: Option<Amount>,
+    /// `payable` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) payable_text: Option<Digits>,
     /// With `refund_too_large`: what the named payers can still get back.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) left: Option<Amount>,
@@ -64,7 +70,7 @@ pub(crate) struct ReasonJson {
     pub(crate) ids_from_ms: Option<u64>,
     /// With `cut_off`, why no advance was made: `advance_right`, `advance_limit`, `float_empty`, `float_unusable`,
     /// `no_float` or `not_a_sale`. With `unknown_account`: `may_be_new` or `payee_site`. With `unknown_payment`:
-    /// `may_be_elsewhere`.
+    /// `may_be_elsewhere`. With `account_exists`: `may_be_in_use`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "http", schema(value_type = Option<String>))]
     pub(crate) obstacle: Option<Obstacle>,
@@ -85,6 +91,8 @@ impl ReasonJson {
             total: None,
             total_text: None,
             enough: None,
+            payable: None,
+            payable_text: None,
             left: None,
             left_text: None,
             ids: None,
@@ -128,6 +136,8 @@ impl ReasonJson {
         Self {
             message: Some(explain_refusal(reason, receipt, unit)),
             enough: receipt.would_suffice,
+            payable: receipt.payable,
+            payable_text: receipt.payable.map(Digits),
             left: receipt.refund_left,
             left_text: receipt.refund_left.map(Digits),
             not_heard: sites_of_obstacle.or(general.not_heard),

@@ -124,7 +124,7 @@ pub(crate) struct ReceiptAccountJson {
     pub(crate) available: Amount,
     /// `available` as a text.
     available_text: Digits,
-    /// Present if a site of the account is unreachable, and may have paid since.
+    /// Present if a site is unreachable, at which the account may have paid since.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) incomplete: bool,
     /// `frozen` or `closed`. Absent for open accounts.

@@ -145,12 +145,19 @@ impl Explanation<'_> {
     /// Explains the refusal by a site that could not reach the rest of the payer's `total`.
     fn offline(&self, total: Amount) -> String {
         let unreachable = self.unreachable();
+        let payable = self.receipt.payable;
         if self.could_not_pay_anyway() {
+            let here = payable.filter(|payable| *payable < total).map(|payable| self.unit.show(payable));
+            let here = here.map(|here| format!(" Only {here} of that can be paid here.")).unwrap_or_default();
             let because = unreachable.map(|sites| format!(", because {sites}")).unwrap_or_default();
-            return format!("{} Recent top-ups at other sites may be missing{because}.", self.insufficient(total));
+            return format!(
+                "{}{here} Recent top-ups at other sites may be missing{because}.",
+                self.insufficient(total)
+            );
         }
+
         let because = unreachable.unwrap_or_else(|| "the rest could not be fetched from other sites".to_owned());
-        let here = self.unit.show(self.spendable.unwrap_or_default());
+        let here = self.unit.show(payable.or(self.spendable).unwrap_or_default());
         let total = self.unit.show(total);
         format!("Only {here} is available here, because {because}. The account has about {total} in total.")
     }
@@ -232,6 +239,7 @@ pub(crate) fn obstacle_text(obstacle: Obstacle) -> &'static str {
             "The payee has no balance at that site yet, and only that site can open one. Try again later, or omit \
              to_at (--to-at)."
         }
+        Obstacle::MayBeInUse => "The card seems unsold, but may have been used there. Sell another card for now.",
         Obstacle::Other => "Upgrade paxbank for more details.",
     }
 }

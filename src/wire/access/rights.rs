@@ -221,6 +221,11 @@ impl Grants {
     fn allow_leg(&self, facts: &BankFacts, leg: &CallLeg) -> Result<(), Denial> {
         let CallLeg { transfers, details, price, .. } = leg;
         transfers.iter().try_for_each(|transfer| self.allow_transfer(facts, transfer, details.from_hold.is_some()))?;
+        for &Transfer(_, _, card, _) in transfers.iter().filter(|_| leg.sale.is_some()) {
+            if !any_covers(&self.may_open(), card.whole(), facts) {
+                return Err(Denial::Open(card.whole()));
+            }
+        }
         // Only the home can compare an amount that it chooses with the limit.
         match price {
             Price::Fixed => self.allow_amounts(facts, transfers),

@@ -63,6 +63,14 @@ async fn a5_strangers_pay_at_a_site_that_is_cut_off_and_it_collects_by_itself() 
     assert_eq!(till.post("/v1/transfers", &sale("ann@A", 12, "R-1")).await.1["id"], paid["id"]);
     let (status, refused) = till.post("/v1/transfers", &sale("ann@A", 9, "R-2")).await;
     assert_eq!((status, &refused["reason"]["code"], &refused["reason"]["total"]), (409, &json!("cut_off"), &json!(38)));
+    assert_eq!(refused["reason"]["payable"], 8, "the rest of the advance");
+    assert!(refused["reason"]["message"].as_str().unwrap().starts_with("Only 8 is available here"), "{refused}");
+
+    // The till's balance includes the sale. Any other reader learns that it may be missing.
+    bank.until("A", |status| status.peers_up.len() == 1).await;
+    assert_eq!(ends(&bank, 0, "balance ann@A --till C").await["available"], 38);
+    assert_eq!(ends(&bank, 0, "balance ann@A").await["incomplete"]["not_heard"], json!(["C"]));
+
     ends(&bank, 0, "transfer bob@B C 7 --at C --alone").await;
     let (_, debts) = till.get("/v1/accounts/float@C/debts?count=1").await;
     let sums = ["balance", "limit", "owed", "debtors", "next"].map(|field| debts[field].clone());

@@ -14,4 +14,5 @@ mod needs;
 mod paid_twice;
 pub mod parts;
 mod receipts;
+mod resales;
 pub mod tills;

@@ -12,19 +12,21 @@
 //! | 7 | `DECIDES_ALONE`, `BALANCES`, `READS_EXTENDED` | a payment that it decides alone; several payers; long names |
 //! | 8 | `ORDERS` | legs with any options in one call; a reference with any request |
 //! | 9 | `SCHEDULES` | ends and refills |
+//! | 12 | `CARD_SALES` | the resale of a card |
 //!
 //! A leg is *simple* if it has one payer and a fixed price, and *ordinary* if it has no other option either.
 
 use std::borrow::Cow;
 
 use crate::client::paying::checked_leg::CheckedLeg;
+use crate::ledger::card_sale::SaleKind;
 use crate::ledger::{AccountState, Details, LEVEL_WITH_KEYS, Manner, ReferenceKind, Schedule, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{
     BALANCES, CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, DECIDES_ALONE, DESCRIBED_MAX, ORDERS, READS_EXTENDED,
     TRANSFERS_MAX, Transfer,
 };
-use crate::wire::version::{RECEIPTS, SCHEDULES, SETS_NEXT_REFILL};
+use crate::wire::version::{CARD_SALES, RECEIPTS, SCHEDULES, SETS_NEXT_REFILL};
 
 /// Lowest version with which a home takes references, notes and refunds.
 const TAKES_DETAILS: u32 = 4;
@@ -165,6 +167,9 @@ impl ClientOrder for LegRequest<'_> {
 
     fn version_of_call(&self) -> (u32, &'static str) {
         let leg = self.leg;
+        if leg.sale() == Some(SaleKind::Resale) {
+            return (CARD_SALES, "it cannot sell a card again. Upgrade paxbank on that node");
+        }
         if leg.payment.details.reference_kind == ReferenceKind::Hold {
             return (ORDERS, "it does not support references of holds. Upgrade paxbank on that node");
         }
@@ -194,7 +199,7 @@ impl ClientOrder for LegRequest<'_> {
         let mut are_bare = true;
         let fits = |Self { leg, .. }: &Self| {
             transfers += 1 + leg.others.len();
-            are_bare &= leg.is_ordinary() && leg.payment.details.is_empty();
+            are_bare &= leg.is_ordinary() && leg.sale().is_none() && leg.payment.details.is_empty();
             let transfers_max = if are_bare { TRANSFERS_MAX } else { DESCRIBED_MAX };
             transfers <= transfers_max && (version >= ORDERS || leg.is_ordinary())
         };
@@ -208,7 +213,9 @@ impl ClientOrder for LegRequest<'_> {
         let together = orders[0].is_together() && orders.len() > 1;
         let balance = orders[0].tells_balance && version >= ORDERS;
         let accounts = orders[0].tells_accounts && version >= RECEIPTS;
-        if !balance && !accounts && orders.iter().all(|order| order.leg.is_ordinary()) {
+        // An older home sells no card again, so the order that has opened a card needs no condition there.
+        let sale = |order: &Self| order.leg.sale().filter(|_| version >= CARD_SALES);
+        if !balance && !accounts && orders.iter().all(|order| order.leg.is_ordinary() && sale(order).is_none()) {
             return call_of_ordinary_legs(orders, together, terms);
         }
         if version < ORDERS {
@@ -216,7 +223,7 @@ impl ClientOrder for LegRequest<'_> {
             return call_of_older_home(orders[0].leg, terms);
         }
         let until_ms = terms.until_ms.unwrap_or(u64::MAX);
-        let legs = orders.iter().map(|order| CallLeg { accounts, ..order.leg.for_call() }).collect();
+        let legs = orders.iter().map(|order| CallLeg { accounts, sale: sale(order), ..order.leg.for_call() }).collect();
         CallBody::Order { wait, within_ms, until_ms, legs, together, balance }
     }
 }

@@ -143,6 +143,18 @@ impl Floats {
         (local.spendable(float) < Some(missing)).then_some(Obstacle::FloatEmpty)
     }
 
+    /// Returns the most that the payers of a leg can pay without other sites: their money here, and what they may still
+    /// borrow.
+    pub(super) fn payable_alone(&self, local: &LocalBank, leg: &Leg) -> Amount {
+        let can_pay = |payer: &AccountId| local.state_of(*payer).is_open() && !local.has_expired(*payer);
+        let payers = || leg.payers().map(|part| part.request.from).filter(can_pay);
+        let here = sum(payers().filter_map(|payer| local.spendable(payer)));
+        let Ok((float, limit)) = self.lender_for(local, leg, payers()) else { return here };
+
+        let credit = sum(payers().map(|payer| credit_of(local, payer, float, limit)));
+        sum([here, credit.min(local.spendable(float).unwrap_or_default())])
+    }
+
     /// Returns the float for the unit of an account.
     fn float_of(&self, local: &LocalBank, account: AccountId) -> Option<&Float> {
         self.configured.iter().find(|float| local.bank.units().is_one_unit(float.account(), account))

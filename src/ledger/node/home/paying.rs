@@ -14,6 +14,7 @@
 pub(super) mod attempt;
 pub(super) mod bill;
 mod cancel;
+mod card_sales;
 pub(super) mod conclude;
 pub(super) mod earlier;
 pub(super) mod known_ids;
@@ -307,6 +308,7 @@ impl Home {
             let refunds = self.admit_leg(leg, &mut own_refunds).map_err(|objection| objection.against(position))?;
             order.refunds.extend(refunds.map(|refunds| (position, refunds)));
         }
+        self.admit_card_sales(legs)?;
         Ok(order)
     }
 

@@ -165,6 +165,12 @@ impl Shelf {
         known
     }
 
+    /// Returns the number of the last approval that the shelf remembers.
+    pub(super) fn last_approval(&self) -> Option<Seq> {
+        let others = self.others(Bound::Unbounded).filter_map(|(_, (_, outcome))| outcome.seq());
+        others.chain(self.recent.back().map(|approved| approved.seq)).max()
+    }
+
     /// Returns the largest id that the shelf ever had.
     pub(super) fn greatest(&self) -> TransferId {
         self.greatest.0

@@ -96,6 +96,10 @@ impl Divided<'_> {
 impl Judge<'_> {
     /// Tries to decide an order.
     pub(super) fn attempt(&self, order: &AdmittedOrder<'_>, waited: Waited<'_>) -> Attempt {
+        if let Err(refusal) = self.check_cards_are_empty(&order.legs) {
+            return refusal;
+        }
+
         // A refund may have to wait for a *claim*, which keeps other sites from refunding the same payment.
         let is_clear = match self.claims.check(self.local, self.links, &self.refunds, order, waited) {
             ClaimVerdict::Clear => true,

@@ -7,7 +7,7 @@ use super::{Waiter, pay_out};
 use crate::ledger::node::home::Home;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::answers::Facts;
-use crate::ledger::{Grounds, Leg, PayerBalance, PaymentPart, ReceiptAccount, Request, Split, WholeBalance};
+use crate::ledger::{Grounds, Leg, Obstacle, PayerBalance, PaymentPart, ReceiptAccount, Request, Split, WholeBalance};
 use crate::types::{AccountId, Amount, Seq, sum};
 
 impl Home {
@@ -82,7 +82,11 @@ impl Home {
         let refund_left =
             matches!(grounds.refusal(), Refusal::RefundTooLarge { .. }).then(|| self.refunds().left_for(leg)).flatten();
         let accounts = if waiter.gets_accounts { self.accounts_of(leg, &[]) } else { Vec::new() };
-        self.judge().facts_of_refusal(grounds, Split { accounts, refund_left, ..facts })
+        let is_offline_sale = matches!(grounds.refusal(), Refusal::CutOff { .. })
+            && facts.obstacle != Some(Obstacle::NotASale)
+            && leg.payment.details.from_hold.is_none();
+        let payable = is_offline_sale.then(|| self.floats.payable_alone(&self.local, leg));
+        self.judge().facts_of_refusal(grounds, Split { accounts, refund_left, payable, ..facts })
     }
 
     /// Returns the payers of a leg that exist, and then its payees. `unsettled` has its payments that no block has yet.
@@ -98,7 +102,10 @@ impl Home {
             };
             balance.total =
                 sum(unsettled.iter().filter(is_on_its_way).map(|entry| entry.amount).chain([balance.total]));
-            Some(ReceiptAccount::new(&balance, is_payer, self.misses_site_of(&balance)))
+            // An offline site can lend to any customer in its chain, even to one who has never paid there.
+            let may_borrow = || !account.is_short() && self.local.bank.balance(account).is_some();
+            let is_incomplete = !self.links.unheard().is_empty() && (may_borrow() || self.misses_site_of(&balance));
+            Some(ReceiptAccount::new(&balance, is_payer, is_incomplete))
         };
         let mut listed = BTreeSet::new();
         payers.chain(payees).filter(|named| listed.insert(*named)).filter_map(row).collect()

@@ -1,0 +1,103 @@
+//! Tests of cards that are sold again after a refusal or a void (Q5).
+
+use futures_util::future::join_all;
+use serde_json::json;
+
+use super::tills::{assert_has, payment, with_header};
+use crate::common::bank::Bank;
+use crate::common::commands::ends;
+use crate::common::proxy::Way;
+use crate::http::requests::{Http, Response, bank};
+
+/// Returns a bank that knows the prefix of the cards, and a till at C.
+async fn shop() -> (Bank, Http) {
+    let bank = bank(1_000, &["C"]).await;
+    ends(&bank, 0, "transfer C card-0@C 1 --open --reference first --wait settled").await;
+    let till = with_header(&bank, "C", "Paxbank-Till: C").await;
+    (bank, till)
+}
+
+async fn sell(till: &Http, card: &str, amount: u64, reference: &str) -> Response {
+    let sale = json!({ "from": "C", "to": card, "amount": amount, "reference": reference, "open": true });
+    till.post("/v1/transfers", &sale).await
+}
+
+async fn void(till: &Http, sale: &str) {
+    let void = json!({ "of": sale, "reference": format!("void of {sale}") });
+    assert_has(&till.post("/v1/refunds", &void).await, 200, &json!({ "outcome": "approved" }));
+}
+
+#[track_caller]
+fn assert_not_for_sale(answer: &Response) {
+    assert_has(answer, 409, &json!({ "reason/code": "account_exists", "reason/obstacle": null }));
+}
+
+#[tokio::test]
+async fn q5_a_card_is_sold_again_and_its_earlier_orders_move_nothing() {
+    let (mut bank, till) = shop().await;
+    assert_has(&sell(&till, "card-1", 5_000, "refused").await, 409, &json!({ "reason/code": "insufficient_funds" }));
+    assert_has(&sell(&till, "card-1", 500, "voided").await, 200, &json!({ "to_balance": 500 }));
+    void(&till, "voided").await;
+    assert_has(&sell(&till, "card-1", 50, "kept").await, 200, &json!({ "to_balance": 50 }));
+
+    void(&till, "voided").await;
+    assert_has(&sell(&till, "card-1", 500, "voided").await, 200, &json!({ "kept": 0, "to_balance": 50 }));
+    assert_has(&sell(&till, "card-1", 50, "kept").await, 200, &json!({ "kept": 50, "to_balance": 50 }));
+    assert_not_for_sale(&sell(&till, "card-1", 5, "refused").await);
+
+    // A card that is used up still belongs to its customer, also after a restart.
+    assert_eq!(till.post("/v1/transfers", &payment("card-1", "C", 50, "spent")).await.0, 200);
+    assert_not_for_sale(&sell(&till, "card-1", 5, "refused").await);
+    bank.kill("C").await;
+    bank.run("C").await;
+    bank.all_ready().await;
+    let refused = ends(&bank, 1, "transfer C card-1@C 5 --open").await;
+    assert_eq!(refused["reason"]["code"], "account_exists");
+
+    ends(&bank, 0, "open card-2@C").await;
+    assert_eq!(ends(&bank, 1, "transfer C card-2@C 5 --open").await["reason"]["code"], "account_exists");
+}
+
+#[tokio::test]
+async fn q5_one_of_several_concurrent_sales_gets_the_card() {
+    let (_bank, till) = shop().await;
+    for round in 0..4 {
+        let orders: Vec<_> = (0..6).map(|number| format!("C-{round}-{number}")).collect();
+        let answers = join_all(orders.iter().map(|order| sell(&till, "card-1", 10, order))).await;
+        let sold: Vec<_> = orders.iter().zip(&answers).filter(|(_, answer)| answer.0 == 200).collect();
+        assert_eq!(sold.len(), 1, "{answers:?}");
+        assert_has(&till.get("/v1/accounts/card-1").await, 200, &json!({ "available": 10 }));
+        void(&till, sold[0].0).await;
+    }
+}
+
+#[tokio::test]
+async fn q5_an_offline_site_resells_only_cards_that_no_other_site_knows() {
+    let (bank, till) = shop().await;
+    assert_eq!(sell(&till, "card-1", 10, "known").await.0, 200);
+    void(&till, "known").await;
+    ends(&bank, 0, "settle").await;
+    bank.settled().await;
+    bank.set_around("C", Way::Cut);
+    bank.until("C", |status| status.peers_up.is_empty()).await;
+
+    let in_doubt = json!({ "reason/obstacle": "may_be_in_use", "reason/not_heard": ["A", "B"] });
+    assert_has(&sell(&till, "card-1", 20, "C-1").await, 409, &in_doubt);
+
+    assert_eq!(sell(&till, "card-2", 10, "new").await.0, 200);
+    void(&till, "new").await;
+    assert_has(&sell(&till, "card-2", 20, "C-2").await, 200, &json!({ "to_balance": 20 }));
+}
+
+#[tokio::test]
+async fn q3_only_the_site_that_sold_a_card_takes_it_back() {
+    let (bank, till) = shop().await;
+    for order in ["sale", "resale"] {
+        assert_eq!(sell(&till, "card-1", 10, order).await.0, 200);
+        ends(&bank, 0, "settle").await;
+        bank.settled().await;
+        let elsewhere = ends(&bank, 1, &format!("refund {order} --reference B-1 --till B")).await;
+        assert_eq!(elsewhere["error"]["code"], "refund_elsewhere");
+        void(&till, order).await;
+    }
+}
