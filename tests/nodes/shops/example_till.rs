@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use tokio::io::{AsyncReadExt as _, copy};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -38,10 +38,23 @@ async fn crash_during(bank: &Bank, directory: &Path, order: &str) {
     let (mut request, _) = timeout(PATIENCE, listener.accept()).await.unwrap().unwrap();
     let mut node = TcpStream::connect(Http::of(bank, "C").await.at.trim_start_matches("http://")).await.unwrap();
     let (mut answer, mut to_node) = node.split();
-    tokio::select! {
-        copied = copy(&mut request, &mut to_node) => panic!("the till has hung up: {copied:?}"),
-        byte = answer.read_u8() => byte.unwrap(),
+    let (mut from_till, mut to_till) = request.split();
+    let until_outcome = async {
+        let mut buffer = [0; 4096];
+        loop {
+            // The till first reads the node's time, which is the only answer without JSON.
+            let length = answer.read(&mut buffer).await.unwrap();
+            assert!(length > 0, "the node has hung up");
+            if buffer[..length].contains(&b'{') {
+                return;
+            }
+            to_till.write_all(&buffer[..length]).await.unwrap();
+        }
     };
+    tokio::select! {
+        copied = copy(&mut from_till, &mut to_node) => panic!("the till has hung up: {copied:?}"),
+        () = until_outcome => {}
+    }
     running.kill().await.unwrap();
 }
 

@@ -1,33 +1,43 @@
 """Client for the HTTP API of PAXOS-Banking. Start with `Client` or `AsyncClient`."""
 
 from ._client import AsyncClient, Client
+from ._config import Settings
 from ._errors import AccessError, CertificateError, PaxbankError, UnavailableError
-from ._lists import AsyncListing, Listing
-from ._models import Account, Balance, Hold, Payment, ReceiptAccount
-from ._operations import Request, prepare
+from ._lists import AccountFilter, AsyncListing, Listing, Page, PaymentFilter
+from ._models import Account, Balance, Found, Hold, Payment, ReceiptAccount
+from ._operations import ChangeOptions, Options, Request, prepare
 from ._results import ChangeResult, Done, Paid, PaymentResult, Refunded, Refused, Unknown
+from ._units import Unit
 
 __all__ = [
     "AccessError",
     "Account",
+    "AccountFilter",
     "AsyncClient",
     "AsyncListing",
     "Balance",
     "CertificateError",
+    "ChangeOptions",
     "ChangeResult",
     "Client",
     "Done",
+    "Found",
     "Hold",
     "Listing",
+    "Options",
+    "Page",
     "Paid",
     "PaxbankError",
     "Payment",
+    "PaymentFilter",
     "PaymentResult",
     "ReceiptAccount",
     "Refunded",
     "Refused",
     "Request",
+    "Settings",
     "UnavailableError",
+    "Unit",
     "Unknown",
     "prepare",
 ]

@@ -1,65 +1,98 @@
 """The synchronous and the asyncio client."""
 
-import asyncio
-import json
-import time
 from collections.abc import Coroutine, Sequence
-from typing import Any, Self, TypeVar, Unpack, cast
+from typing import Any, Self, Unpack, cast
 
-import httpx
-
-from ._calls import FAILURES, Call
 from ._config import Config, Settings
-from ._lists import AccountFilter, AsyncListing, Listing, PaymentFilter, account_pages, hold_pages, payment_pages
-from ._models import Account, Balance, Hold, Json, Payment
-from ._operations import Operations, Request, Wait, build_batch, check_reference, segment
-from ._results import ChangeResult, PaymentResult, Result
-
-CallT = TypeVar("CallT", bound=Call)
-
-
-def _balance(raw: Json, incomplete: bool) -> Balance:
-    is_outdated = any(site.get("as_of") is not None for site in raw.get("sites", ()))
-    return Balance.from_json(raw, incomplete=incomplete or is_outdated)
+from ._connections import AsyncConnections, Connections
+from ._lists import (
+    AccountFilter,
+    AsyncListing,
+    Listing,
+    M,
+    Pages,
+    PaymentFilter,
+    account_pages,
+    hold_pages,
+    payment_pages,
+)
+from ._models import Account, Balance, Found, Hold, Json, Payment
+from ._operations import Operations, Request, Wait, build_batch
+from ._results import ChangeResult, PaymentResult, Result, Unknown
+from ._session import Session, Steps, T
+from ._units import Unit
 
 
 class Client(Operations[PaymentResult, ChangeResult]):
-    """A client of one node, whose `url` defaults to `PAXBANK_URL`. Threads can share it."""
+    """A client of one node, whose `url` defaults to `PAXBANK_URL`. Threads and forked processes can share it."""
 
     def __init__(self, url: str | None = None, **settings: Unpack[Settings]) -> None:
-        self._config = Config(url, settings)
-        self._http = httpx.Client(verify=self._config.verify)
+        config = Config(url, settings)
+        self._session = Session(config)
+        self._connections = Connections(config)
 
-    def send(self, request: Request) -> Result:
-        """Sends a request that `prepare` has built."""
-        check_reference(json.loads(request.body))
-        return self._submit(request)
+    def send(self, request: Request, *, id: str | None = None, deadline: float | None = None) -> Result:
+        """Sends a request that `prepare` has built, optionally with an `id` from `new_id`."""
+        return self._run(self._session.send(request, id, deadline))
+
+    def give_up(self, request: Request, *, id: str | None = None, deadline: float | None = None) -> Result:
+        """Ends a payment, hold, charge or refund whose result was `Unknown`, without executing it.
+
+        Returns the approval if an earlier attempt was made, and `Refused` if none was.
+        """
+        return self._run(self._session.send(request, id, deadline, gives_up=True))
 
     def batch(
-        self, rows: Sequence[Request], *, together: bool = False, wait: Wait | None = None
+        self,
+        rows: Sequence[Request],
+        *,
+        together: bool = False,
+        wait: Wait | None = None,
+        give_up: bool = False,
+        deadline: float | None = None,
     ) -> list[PaymentResult]:
         """Makes payments and refunds that `prepare` has built. With `together`, either all are made or none."""
-        call = self._run(self._config.change(build_batch(rows, together, wait)))
-        return cast(list[PaymentResult], call.results())
+        return self._run(self._session.batch(build_batch(rows, together, wait), deadline, give_up))
 
-    def balance(self, account: str) -> Balance:
+    def new_id(self, *, deadline: float | None = None) -> str:
+        """Returns an id with the node's time, to store with an order before it is sent."""
+        return self._run(self._session.new_id(deadline))
+
+    def balance(self, account: str, *, deadline: float | None = None) -> Balance:
         """Returns the funds of an account at all sites."""
-        return _balance(*self._read(f"accounts/{segment(account)}"))
+        return self._run(self._session.balance(account, deadline))
+
+    def find(self, reference: str, *, deadline: float | None = None) -> Found:
+        """Looks up an order at all sites, whether or not it is settled."""
+        return self._run(self._session.find(reference, deadline))
+
+    def unit(self, account: str = "", *, deadline: float | None = None) -> Unit:
+        """Returns the unit of an account, or the ledger's main unit, which parses and formats amounts."""
+        return self._run(self._session.unit(account, deadline))
+
+    def get(self, path: str, query: Json | None = None, *, deadline: float | None = None) -> Json:
+        """Reads any JSON route under `/v1`, such as `status`."""
+        return self._run(self._session.get(path, query or {}, deadline))
+
+    def post(self, path: str, body: Json | None = None, *, deadline: float | None = None) -> Json | Unknown:
+        """Posts to any route under `/v1`, without repeating a lost request. For an order, use `send` instead."""
+        return self._run(self._session.post(path, body, deadline))
 
     def accounts(self, **conditions: Unpack[AccountFilter]) -> Listing[Account]:
         """Lists settled accounts."""
-        return Listing(account_pages(**conditions), self._read)
+        return self._list(account_pages(**conditions))
 
     def payments(self, **conditions: Unpack[PaymentFilter]) -> Listing[Payment]:
         """Lists settled payments, the newest first."""
-        return Listing(payment_pages(**conditions), self._read)
+        return self._list(payment_pages(**conditions))
 
-    def holds(self, account: str, *, page_size: int | None = None) -> Listing[Hold]:
+    def holds(self, account: str, *, page_size: int | None = None, deadline: float | None = None) -> Listing[Hold]:
         """Lists the open holds on an account, and those for which it is the payee."""
-        return Listing(hold_pages(account, page_size), self._read)
+        return self._list(hold_pages(account, page_size, deadline))
 
     def close(self) -> None:
-        self._http.close()
+        """Closes the connections of this process. A later call opens new ones."""
+        self._connections.close()
 
     def __enter__(self) -> Self:
         return self
@@ -67,59 +100,92 @@ class Client(Operations[PaymentResult, ChangeResult]):
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _submit(self, request: Request) -> Result:
-        return self._run(self._config.change(request)).results()[0]
+    def _submit(self, request: Request, deadline: float | None) -> Result:
+        return self._run(self._session.send(request, None, deadline))
 
-    def _read(self, path: str, query: Json | None = None) -> tuple[Json, bool]:
-        return self._run(self._config.read(path, query)).answer()
+    def _list(self, pages: Pages[M]) -> Listing[M]:
+        return Listing(lambda cursor: self._run(self._session.page(pages, cursor)))
 
-    def _run(self, call: CallT) -> CallT:
-        for pause in call.pauses(self._config.deadline, self._config.timeout):
-            time.sleep(pause)
-            try:
-                call.on_response(self._http.send(call.request))
-            except FAILURES as error:
-                call.on_failure(error)
-        return call
+    def _run(self, steps: Steps[T]) -> T:
+        try:
+            while True:
+                self._connections.run(next(steps))
+        except StopIteration as end:
+            return cast(T, end.value)
+        finally:
+            steps.close()
 
 
 class AsyncClient(Operations[Coroutine[Any, Any, PaymentResult], Coroutine[Any, Any, ChangeResult]]):
-    """Like `Client`, for asyncio. The outcome of a call that you cancel is unknown."""
+    """Like `Client`, for asyncio. Event loops can share it. The outcome of a call that you cancel is unknown."""
 
     def __init__(self, url: str | None = None, **settings: Unpack[Settings]) -> None:
-        self._config = Config(url, settings)
-        self._http = httpx.AsyncClient(verify=self._config.verify)
+        config = Config(url, settings)
+        self._session = Session(config)
+        self._connections = AsyncConnections(config)
 
-    async def send(self, request: Request) -> Result:
-        """Sends a request that `prepare` has built."""
-        check_reference(json.loads(request.body))
-        return await self._submit(request)
+    async def send(self, request: Request, *, id: str | None = None, deadline: float | None = None) -> Result:
+        """Sends a request that `prepare` has built, optionally with an `id` from `new_id`."""
+        return await self._run(self._session.send(request, id, deadline))
+
+    async def give_up(self, request: Request, *, id: str | None = None, deadline: float | None = None) -> Result:
+        """Ends a payment, hold, charge or refund whose result was `Unknown`, without executing it.
+
+        Returns the approval if an earlier attempt was made, and `Refused` if none was.
+        """
+        return await self._run(self._session.send(request, id, deadline, gives_up=True))
 
     async def batch(
-        self, rows: Sequence[Request], *, together: bool = False, wait: Wait | None = None
+        self,
+        rows: Sequence[Request],
+        *,
+        together: bool = False,
+        wait: Wait | None = None,
+        give_up: bool = False,
+        deadline: float | None = None,
     ) -> list[PaymentResult]:
         """Makes payments and refunds that `prepare` has built. With `together`, either all are made or none."""
-        call = await self._run(self._config.change(build_batch(rows, together, wait)))
-        return cast(list[PaymentResult], call.results())
+        return await self._run(self._session.batch(build_batch(rows, together, wait), deadline, give_up))
 
-    async def balance(self, account: str) -> Balance:
+    async def new_id(self, *, deadline: float | None = None) -> str:
+        """Returns an id with the node's time, to store with an order before it is sent."""
+        return await self._run(self._session.new_id(deadline))
+
+    async def balance(self, account: str, *, deadline: float | None = None) -> Balance:
         """Returns the funds of an account at all sites."""
-        return _balance(*await self._read(f"accounts/{segment(account)}"))
+        return await self._run(self._session.balance(account, deadline))
+
+    async def find(self, reference: str, *, deadline: float | None = None) -> Found:
+        """Looks up an order at all sites, whether or not it is settled."""
+        return await self._run(self._session.find(reference, deadline))
+
+    async def unit(self, account: str = "", *, deadline: float | None = None) -> Unit:
+        """Returns the unit of an account, or the ledger's main unit, which parses and formats amounts."""
+        return await self._run(self._session.unit(account, deadline))
+
+    async def get(self, path: str, query: Json | None = None, *, deadline: float | None = None) -> Json:
+        """Reads any JSON route under `/v1`, such as `status`."""
+        return await self._run(self._session.get(path, query or {}, deadline))
+
+    async def post(self, path: str, body: Json | None = None, *, deadline: float | None = None) -> Json | Unknown:
+        """Posts to any route under `/v1`, without repeating a lost request. For an order, use `send` instead."""
+        return await self._run(self._session.post(path, body, deadline))
 
     def accounts(self, **conditions: Unpack[AccountFilter]) -> AsyncListing[Account]:
         """Lists settled accounts."""
-        return AsyncListing(account_pages(**conditions), self._read)
+        return self._list(account_pages(**conditions))
 
     def payments(self, **conditions: Unpack[PaymentFilter]) -> AsyncListing[Payment]:
         """Lists settled payments, the newest first."""
-        return AsyncListing(payment_pages(**conditions), self._read)
+        return self._list(payment_pages(**conditions))
 
-    def holds(self, account: str, *, page_size: int | None = None) -> AsyncListing[Hold]:
+    def holds(self, account: str, *, page_size: int | None = None, deadline: float | None = None) -> AsyncListing[Hold]:
         """Lists the open holds on an account, and those for which it is the payee."""
-        return AsyncListing(hold_pages(account, page_size), self._read)
+        return self._list(hold_pages(account, page_size, deadline))
 
     async def aclose(self) -> None:
-        await self._http.aclose()
+        """Closes the connections of this event loop. A later call opens new ones."""
+        await self._connections.close()
 
     async def __aenter__(self) -> Self:
         return self
@@ -127,17 +193,17 @@ class AsyncClient(Operations[Coroutine[Any, Any, PaymentResult], Coroutine[Any, 
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
 
-    async def _submit(self, request: Request) -> Result:
-        return (await self._run(self._config.change(request))).results()[0]
+    async def _submit(self, request: Request, deadline: float | None) -> Result:
+        return await self._run(self._session.send(request, None, deadline))
 
-    async def _read(self, path: str, query: Json | None = None) -> tuple[Json, bool]:
-        return (await self._run(self._config.read(path, query))).answer()
+    def _list(self, pages: Pages[M]) -> AsyncListing[M]:
+        return AsyncListing(lambda cursor: self._run(self._session.page(pages, cursor)))
 
-    async def _run(self, call: CallT) -> CallT:
-        for pause in call.pauses(self._config.deadline, self._config.timeout):
-            await asyncio.sleep(pause)
-            try:
-                call.on_response(await self._http.send(call.request))
-            except FAILURES as error:
-                call.on_failure(error)
-        return call
+    async def _run(self, steps: Steps[T]) -> T:
+        try:
+            while True:
+                await self._connections.run(next(steps))
+        except StopIteration as end:
+            return cast(T, end.value)
+        finally:
+            steps.close()

@@ -1,6 +1,6 @@
 """Iterators over the pages of a list."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Generic, TypedDict, TypeVar
@@ -16,6 +16,8 @@ class AccountFilter(TypedDict, total=False):
     contains: str
     state: str
     page_size: int
+    deadline: float
+    """Seconds that each page may take."""
 
 
 class PaymentFilter(TypedDict, total=False):
@@ -28,6 +30,18 @@ class PaymentFilter(TypedDict, total=False):
     unsettled: bool
     """Also lists the payments that this node has approved and that are not settled yet."""
     page_size: int
+    deadline: float
+    """Seconds that each page may take."""
+
+
+@dataclass(frozen=True)
+class Page(Generic[M]):
+    """One page of a list. It may be empty although more pages follow."""
+
+    items: Sequence[M]
+    next: str | None
+    """The cursor of the next page, or None on the last."""
+    incomplete: bool
 
 
 @dataclass
@@ -39,63 +53,74 @@ class Pages(Generic[M]):
     field: str
     cursor: str
     query: Json
+    deadline: float | None
 
-    def items(self, page: Json) -> list[M]:
-        return [self.model.from_json(item) for item in page[self.field]]
+    def query_at(self, cursor: str | None) -> Json:
+        if cursor and self.model is Account:
+            seen, _, after = cursor.partition(":")
+            return {**self.query, self.cursor: after, "seen": seen}
+        return {**self.query, self.cursor: cursor or None}
 
-    def query_after(self, page: Json) -> Json | None:
-        if page["next"] is None:
-            return None
-        seen = {"seen": page["height"]} if self.model is Account else {}
-        return {**self.query, self.cursor: page["next"], **seen}
+    def page(self, raw: Json, incomplete: bool) -> Page[M]:
+        # With the height, the next page of accounts is not read from an older state.
+        cursor = raw["next"] and (f"{raw['height']}:{raw['next']}" if self.model is Account else str(raw["next"]))
+        return Page([self.model.from_json(item) for item in raw[self.field]], cursor, incomplete)
 
 
-def account_pages(**query: Any) -> Pages[Account]:
+def account_pages(deadline: float | None = None, **query: Any) -> Pages[Account]:
     query["count"] = query.pop("page_size", None)
-    return Pages(Account, "accounts", "accounts", "after", query)
+    return Pages(Account, "accounts", "accounts", "after", query, deadline)
 
 
-def payment_pages(since: datetime | None = None, before: datetime | None = None, **query: Any) -> Pages[Payment]:
+def payment_pages(
+    since: datetime | None = None, before: datetime | None = None, deadline: float | None = None, **query: Any
+) -> Pages[Payment]:
     query |= {"count": query.pop("page_size", None), "from_ms": milliseconds(since), "to_ms": milliseconds(before)}
-    return Pages(Payment, "payments", "payments", "before", query)
+    return Pages(Payment, "payments", "payments", "before", query, deadline)
 
 
-def hold_pages(account: str, page_size: int | None) -> Pages[Hold]:
-    return Pages(Hold, f"accounts/{segment(account)}/holds", "holds", "after", {"count": page_size})
+def hold_pages(account: str, page_size: int | None, deadline: float | None) -> Pages[Hold]:
+    return Pages(Hold, f"accounts/{segment(account)}/holds", "holds", "after", {"count": page_size}, deadline)
 
 
 class Listing(Generic[M]):
     """Fetches pages as you iterate. Afterwards, `incomplete` is true if items of unreachable sites may be missing."""
 
-    def __init__(self, pages: Pages[M], read: Callable[[str, Json], tuple[Json, bool]]) -> None:
-        self._pages = pages
+    def __init__(self, read: Callable[[str | None], Page[M]]) -> None:
         self._read = read
         self.incomplete = False
 
+    def page(self, cursor: str | None = None) -> Page[M]:
+        """Fetches the first page, or the one whose cursor was the `next` of a page with the same filter."""
+        return self._read(cursor)
+
     def __iter__(self) -> Iterator[M]:
         self.incomplete = False
-        query: Json | None = self._pages.query
-        while query is not None:
-            page, incomplete = self._read(self._pages.path, query)
-            self.incomplete |= incomplete
-            yield from self._pages.items(page)
-            query = self._pages.query_after(page)
+        cursor: str | None = ""
+        while cursor is not None:
+            page = self.page(cursor)
+            self.incomplete |= page.incomplete
+            yield from page.items
+            cursor = page.next
 
 
 class AsyncListing(Generic[M]):
     """Like `Listing`, for `async for`."""
 
-    def __init__(self, pages: Pages[M], read: Callable[[str, Json], Awaitable[tuple[Json, bool]]]) -> None:
-        self._pages = pages
+    def __init__(self, read: Callable[[str | None], Awaitable[Page[M]]]) -> None:
         self._read = read
         self.incomplete = False
 
+    async def page(self, cursor: str | None = None) -> Page[M]:
+        """Fetches the first page, or the one whose cursor was the `next` of a page with the same filter."""
+        return await self._read(cursor)
+
     async def __aiter__(self) -> AsyncIterator[M]:
         self.incomplete = False
-        query: Json | None = self._pages.query
-        while query is not None:
-            page, incomplete = await self._read(self._pages.path, query)
-            self.incomplete |= incomplete
-            for item in self._pages.items(page):
+        cursor: str | None = ""
+        while cursor is not None:
+            page = await self.page(cursor)
+            self.incomplete |= page.incomplete
+            for item in page.items:
                 yield item
-            query = self._pages.query_after(page)
+            cursor = page.next

@@ -1,5 +1,6 @@
 """Records that the node returns. Fields have the names of the OpenAPI document, and amounts are in minor units."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field, fields
 from typing import Any, Self
 
@@ -92,3 +93,14 @@ class Hold(Model):
     amount: int
     until_ms: int
     note: str | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class Found(Model):
+    """The payments and holds with a reference. An order that is still under way may be paid after the search."""
+
+    payments: Sequence[Payment]
+    holds: Sequence[str]
+    """The ids of the holds, including those that have ended."""
+    incomplete: bool
+    """True if something may be missing, because a site is unreachable or there are more than about 1,000 matches."""

@@ -24,6 +24,10 @@ class Request(NamedTuple):
 class ChangeOptions(TypedDict, total=False):
     wait: Wait
     """With "settled", the call returns once a majority has stored the change. With "local", one site is enough."""
+    id: str
+    """An id from `new_id`, for an order that other clients or processes may repeat. A refused id stays refused."""
+    deadline: float
+    """Seconds that this call may take, instead of the client's deadline."""
 
 
 class Options(ChangeOptions, total=False):
@@ -53,8 +57,9 @@ def check_reference(body: Json) -> None:
 def build(path: str, wait: Wait | None = None, **fields: Any) -> Request:
     body = {name.removesuffix("_"): value for name, value in fields.items() if value is not None}
     check_reference(body)
-    if "amount" in fields and (not isinstance(fields["amount"], int) or isinstance(fields["amount"], bool)):
-        raise TypeError(f"The amount must be an int in minor units, such as cents, and is {fields['amount']!r}.")
+    for amount in (fields[name] for name in ("amount", "total") if name in fields):
+        if not isinstance(amount, int) or isinstance(amount, bool):
+            raise TypeError(f"The amount must be an int in minor units, such as cents, and is {amount!r}.")
     return Request(f"{path}?wait={wait}" if wait else path, json.dumps(body))
 
 
@@ -72,14 +77,14 @@ class Operations(ABC, Generic[P, C]):
     """`P` is the return type of calls that pay, and `C` that of other changes."""
 
     @abstractmethod
-    def _submit(self, request: Request) -> Any: ...
+    def _submit(self, request: Request, deadline: float | None) -> Any: ...
 
-    def _pay(self, path: str, **fields: Any) -> P:
-        result: P = self._submit(build(path, **fields))
+    def _pay(self, path: str, deadline: float | None = None, **fields: Any) -> P:
+        result: P = self._submit(build(path, **fields), deadline)
         return result
 
-    def _change(self, path: str, **fields: Any) -> C:
-        result: C = self._submit(build(path, **fields))
+    def _change(self, path: str, deadline: float | None = None, **fields: Any) -> C:
+        result: C = self._submit(build(path, **fields), deadline)
         return result
 
     def sell_card(
@@ -107,13 +112,33 @@ class Operations(ABC, Generic[P, C]):
         """Makes a payment. Several payers pay in their order. With `up_to`, they pay as much as they have."""
         return self._pay("transfers", from_=payer, to=payee, amount=amount, reference=reference, up_to=up_to, **options)
 
-    def refund(self, of: str, amount: int, *, reference: str, up_to: bool = False, **options: Unpack[Options]) -> P:
-        """Refunds a part of the payment whose reference or id is `of`. `up_to` skips closed and expired payers."""
-        return self._pay("refunds", of=of, amount=amount, reference=reference, up_to=up_to, **options)
+    def refund(
+        self,
+        of: str,
+        amount: int,
+        *,
+        reference: str,
+        payer: str | Sequence[str] | None = None,
+        up_to: bool = False,
+        **options: Unpack[Options],
+    ) -> P:
+        """Refunds a part of the payment whose reference or id is `of`. `up_to` skips closed and expired payers.
 
-    def void(self, of: str, *, reference: str, up_to: bool = False, **options: Unpack[Options]) -> P:
-        """Refunds all that is left of a payment. If its result was `Unknown`, repeat the payment first."""
-        return self._pay("refunds", of=of, reference=reference, up_to=up_to, **options)
+        With a reference, name the `payer` of the payment, because another customer may have used the same one.
+        """
+        return self._pay("refunds", of=of, from_=payer, amount=amount, reference=reference, up_to=up_to, **options)
+
+    def void(
+        self,
+        of: str,
+        *,
+        reference: str,
+        payer: str | Sequence[str] | None = None,
+        up_to: bool = False,
+        **options: Unpack[Options],
+    ) -> P:
+        """Like `refund`, for all that is left of a payment. If its result was `Unknown`, call `give_up` first."""
+        return self._pay("refunds", of=of, from_=payer, reference=reference, up_to=up_to, **options)
 
     def hold(
         self,
@@ -127,7 +152,7 @@ class Operations(ABC, Generic[P, C]):
         **options: Unpack[Options],
     ) -> C:
         """Reserves money for a payee, by default for seven days. The result has the `id` of the hold."""
-        terms = {"amount": amount, "until_ms": milliseconds(until), "up_to": up_to}
+        terms: Json = {"amount": amount, "until_ms": milliseconds(until), "up_to": up_to}
         return self._change("holds", from_=payer, to=payee, reference=reference, **terms, **options)
 
     def adjust_hold(
@@ -141,9 +166,9 @@ class Operations(ABC, Generic[P, C]):
         """Pays out of a hold, and frees the rest."""
         return self._pay(f"holds/{segment(hold)}/charge", amount=amount, reference=reference, **options)
 
-    def release_hold(self, hold: str, *, reference: str) -> C:
+    def release_hold(self, hold: str, *, reference: str, deadline: float | None = None) -> C:
         """Ends a hold without a payment."""
-        return self._change(f"holds/{segment(hold)}/release", reference=reference)
+        return self._change(f"holds/{segment(hold)}/release", deadline, reference=reference)
 
     def open_account(
         self, account: str, *, reference: str, expires: datetime | None = None, **options: Unpack[ChangeOptions]
@@ -160,9 +185,41 @@ class Operations(ABC, Generic[P, C]):
         """Reopens a frozen or closed account."""
         return self._change(f"accounts/{segment(account)}/state", state="open", reference=reference, **options)
 
+    def replace_card(self, card: str, new_card: str, *, reference: str, **options: Unpack[ChangeOptions]) -> C:
+        """Freezes a lost card, and moves its funds and later refunds to `new_card`, which must be open."""
+        return self._change(f"accounts/{segment(card)}/replace", to=new_card, reference=reference, **options)
+
+    def set_refill(
+        self,
+        account: str,
+        amount: int,
+        *,
+        source: str,
+        every: Literal["day", "week", "month", "year"],
+        reference: str,
+        start: datetime | None = None,
+        next: datetime | None = None,
+        zone: str | None = None,
+        up_to: bool = False,
+        **options: Unpack[ChangeOptions],
+    ) -> C:
+        """Tops an account up to `amount` in each period, of which one begins at `start`.
+
+        A new refill is paid at once, and a changed one in the next period, unless `next` sets that time.
+        """
+        path = f"accounts/{segment(account)}/refill"
+        terms: Json = {"every": every, "start_ms": milliseconds(start), "next_ms": milliseconds(next), "zone": zone}
+        return self._change(path, total=amount, from_=source, up_to=up_to, reference=reference, **terms, **options)
+
+    def stop_refill(self, account: str, *, reference: str, **options: Unpack[ChangeOptions]) -> C:
+        """Ends the refills of an account, which keeps its funds."""
+        return self._change(f"accounts/{segment(account)}/refill", stop=True, reference=reference, **options)
+
 
 class _Prepare(Operations[Request, Request]):
-    def _submit(self, request: Request) -> Request:
+    def _submit(self, request: Request, deadline: float | None) -> Request:
+        if deadline is not None:
+            raise TypeError("A prepared request has no deadline. Pass the deadline to `send` or `batch`.")
         return request
 
 

@@ -20,7 +20,7 @@ class _Result(Model):
 class _Approval(_Result):
     id: str
     repeated: bool
-    """True if an earlier request with this reference was approved, so that this one changed nothing."""
+    """True if an earlier call with this reference was approved, so that this one changed nothing."""
     settled: bool
     """True if a majority of the voters is known to have stored the change."""
     rest: int = 0
@@ -47,12 +47,14 @@ class Refunded(_Approval):
 
 @dataclass(frozen=True, kw_only=True)
 class Done(_Approval):
-    """A change that pays nothing was made: a hold, a release, a new account or a freeze."""
+    """A change that pays nothing was made: a hold, a release, or a change to an account."""
 
     amount: int = 0
-    """The amount of a hold."""
+    """The amount that a hold reserves, or that it was charged with. Deliver only for this amount."""
     hold_state: str | None = None
     """For a repeated hold, its state now. The money is still reserved only if that is "open"."""
+    may_be_charged: bool = False
+    """True if a hold has ended, and it or its replacement may have been charged. Use `find` before you bill again."""
     state: str | None = None
     """After `freeze` or `unfreeze`, the state of the account now."""
     still_frozen: bool = False
@@ -83,6 +85,7 @@ class Unknown(_Result):
 PaymentResult = Paid | Refunded | Refused | Unknown
 ChangeResult = Done | Refused | Unknown
 Result = PaymentResult | Done
+Approval = Paid | Refunded | Done
 
 
 def read_result(raw: Json, is_payment: bool) -> Result:

@@ -1,0 +1,201 @@
+"""Runs calls over connections that belong to one process, and under asyncio to one event loop.
+
+Each connection is an httpx client of its own. The pool of httpx takes quadratic time for its queue, and can lose a
+connection when a task is cancelled. Its timeouts apply to each read, and not to name resolution, so an attempt runs in
+a thread or a task that the caller can leave behind at its deadline.
+"""
+
+import asyncio
+import contextlib
+import contextvars
+import os
+import threading
+import time
+from collections.abc import AsyncGenerator
+
+import httpx
+
+from ._calls import Call
+from ._config import Config
+
+CONNECTIONS_MAX = 100
+Reply = httpx.Response | Exception
+
+
+def report(call: Call, reply: Reply | None) -> bool:
+    """Passes the end of an attempt to its call. Returns true if the connection can be used again."""
+    if isinstance(reply, httpx.Response):
+        return call.on_response(reply)
+    call.on_failure(reply or httpx.ReadTimeout("timed out"))
+    return False
+
+
+class Pool:
+    def __init__(self) -> None:
+        self.pid = os.getpid()
+        self.slots = threading.Semaphore(CONNECTIONS_MAX)
+        self.idle: list[httpx.Client] = []
+
+
+class Connections:
+    def __init__(self, config: Config) -> None:
+        if not isinstance(config.transport, httpx.BaseTransport | None):
+            raise TypeError("The transport of a Client must be an httpx.BaseTransport.")
+        self._config = config
+        self._pool = Pool()
+
+    def run(self, call: Call) -> None:
+        for pause in call.pauses():
+            if pause:
+                time.sleep(pause)
+
+            # A forked process that used its parent's connections would read the answers of other processes.
+            if self._pool.pid != os.getpid():
+                self.close()
+
+            pool = self._pool
+            if not pool.slots.acquire(timeout=call.left()):
+                return
+            try:
+                if call.left() and (request := call.begin_attempt()):
+                    self._attempt(pool, call, request)
+            finally:
+                pool.slots.release()
+
+    def close(self) -> None:
+        # Closing sends nothing while another process has the socket, so a child does not disturb its parent.
+        pool, self._pool = self._pool, Pool()
+        with contextlib.suppress(IndexError):
+            while True:
+                self._discard(pool.idle.pop())
+
+    def _attempt(self, pool: Pool, call: Call, request: httpx.Request) -> None:
+        try:
+            http = pool.idle.pop()
+        except IndexError:
+            http = httpx.Client(**self._config.http_options)
+
+        replies: list[Reply] = []
+        # The first side to finish takes this lock, and the other side then owns the connection. Closing a socket
+        # under a running thread could make that thread read from the next socket with the same descriptor.
+        first = threading.Lock()
+
+        def exchange() -> None:
+            try:
+                replies.append(http.send(request))
+            except Exception as error:  # noqa: BLE001 - Any failure leaves the outcome open.
+                replies.append(error)
+            if not first.acquire(blocking=False):
+                self._discard(http)
+
+        thread = threading.Thread(target=contextvars.copy_context().run, args=[exchange], daemon=True)
+        try:
+            thread.start()
+        except RuntimeError:
+            exchange()  # No thread can start while the interpreter exits.
+        else:
+            thread.join(call.timeout())
+
+        if first.acquire(blocking=False):
+            report(call, None)
+        elif report(call, replies[0]) and pool is self._pool:
+            pool.idle.append(http)
+        else:
+            self._discard(http)
+
+    def _discard(self, http: httpx.Client) -> None:
+        if self._config.transport is None:
+            http.close()
+
+
+class AsyncPool:
+    def __init__(self, config: Config) -> None:
+        self._config = config
+        self._slots = asyncio.Semaphore(CONNECTIONS_MAX)
+        self._idle: list[httpx.AsyncClient] = []
+        self._closing: set[asyncio.Task[None]] = set()
+        self._is_closed = False
+        self.lifetime = self._live()
+
+    async def _live(self) -> AsyncGenerator[None, None]:
+        """Closes the pool when it is closed itself, which `asyncio.run` does to each generator that has started."""
+        try:
+            yield
+        finally:
+            self._is_closed = True
+            while self._idle:
+                await self._close(self._idle.pop())
+            await asyncio.gather(*self._closing, return_exceptions=True)
+
+    async def attempt(self, call: Call) -> None:
+        try:
+            async with asyncio.timeout(call.left()):
+                await self._slots.acquire()
+        except TimeoutError:
+            return
+
+        try:
+            if call.left() and (request := call.begin_attempt()):
+                await self._send(call, request)
+        finally:
+            self._slots.release()
+
+    async def _send(self, call: Call, request: httpx.Request) -> None:
+        http = self._idle.pop() if self._idle else httpx.AsyncClient(**self._config.http_options)
+
+        async def exchange() -> Reply:
+            try:
+                return await http.send(request)
+            except Exception as error:  # noqa: BLE001 - Any failure leaves the outcome open.
+                return error
+
+        task = asyncio.create_task(exchange())
+        is_reusable = False
+        try:
+            await asyncio.wait([task], timeout=call.timeout())
+            is_reusable = report(call, task.result() if task.done() and not task.cancelled() else None)
+        finally:
+            if is_reusable and not self._is_closed:
+                self._idle.append(http)
+            else:
+                task.cancel()
+                closing = asyncio.create_task(self._close(http, after=task))
+                self._closing.add(closing)
+                closing.add_done_callback(self._closing.discard)
+
+    async def _close(self, http: httpx.AsyncClient, after: asyncio.Task[Reply] | None = None) -> None:
+        # A cancellation that coincides with the end of connecting can be swallowed, so it is repeated.
+        while after and not (await asyncio.wait([after], timeout=0.1))[0]:
+            after.cancel()
+        if self._config.transport is None:
+            with contextlib.suppress(Exception):
+                await http.aclose()
+
+
+class AsyncConnections:
+    def __init__(self, config: Config) -> None:
+        if not isinstance(config.transport, httpx.AsyncBaseTransport | None):
+            raise TypeError("The transport of an AsyncClient must be an httpx.AsyncBaseTransport.")
+        self._config = config
+        self._pools: dict[tuple[int, asyncio.AbstractEventLoop], AsyncPool] = {}
+
+    async def run(self, call: Call) -> None:
+        for pause in call.pauses():
+            if pause:
+                await asyncio.sleep(pause)
+            pool = await self._own_pool()
+            await pool.attempt(call)
+
+    async def close(self) -> None:
+        if pool := self._pools.pop((os.getpid(), asyncio.get_running_loop()), None):
+            await pool.lifetime.aclose()
+
+    async def _own_pool(self) -> AsyncPool:
+        owner = os.getpid(), asyncio.get_running_loop()
+        if owner not in self._pools:
+            for pid, loop in self._pools.copy():
+                if loop.is_closed():
+                    self._pools.pop((pid, loop), None)
+            self._pools[owner] = AsyncPool(self._config)
+            await anext(self._pools[owner].lifetime)
+        return self._pools[owner]

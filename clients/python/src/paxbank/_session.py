@@ -1,0 +1,207 @@
+"""The methods of both clients, without I/O. Each is a generator that yields calls, which its client then runs."""
+
+import contextlib
+import json
+import re
+from collections.abc import Callable, Generator
+from dataclasses import replace
+from typing import TypeVar, cast
+
+from ._calls import Call, Change, ClockRead, Post, Read
+from ._config import Config
+from ._errors import PaxbankError
+from ._ids import NodeClock
+from ._lists import M, Page, Pages
+from ._models import Balance, Found, Json, Payment
+from ._operations import Request, check_reference, segment
+from ._orders import Orders, bare_name
+from ._results import Done, PaymentResult, Refused, Result, Unknown
+from ._units import Unit
+
+T = TypeVar("T")
+Steps = Generator[Call, None, T]
+
+ROUTES_TO_GIVE_UP = re.compile(r"transfers|refunds|holds|holds/[^/]+/(charge|replace)")
+# The number of a payer's later payments that are searched for the charge of an ended hold.
+LATER_PAYMENTS_MAX = 20
+
+
+class Session:
+    def __init__(self, config: Config) -> None:
+        self._config = config
+        self._clock = NodeClock()
+        self._orders = Orders()
+
+    def send(self, request: Request, id: str | None, deadline: float | None, gives_up: bool = False) -> Steps[Result]:
+        route = request.path.partition("?")[0]
+        body = json.loads(request.body)
+        check_reference(body)
+        if gives_up and not ROUTES_TO_GIVE_UP.fullmatch(route):
+            raise ValueError("Only a payment, a hold, a charge or a refund can be given up.")
+        if id is not None:
+            if body.get("id", id) != id:
+                raise ValueError("The request already has another id.")
+            request = Request(request.path, json.dumps(body | {"id": id}))
+
+        end = self._config.end(deadline)
+        result = (yield from self._change(request, end, gives_up))[0]
+        if not isinstance(result, Done):
+            return result
+
+        # The node approves a repeated request even if its effect has been undone since.
+        if route.startswith("holds") and not route.endswith("/release"):
+            return (yield from self._confirm_hold(result, body, end))
+        account_path, _, action = route.rpartition("/")
+        if action == "refill":
+            return (yield from self._confirm_refill(result, account_path, body, end))
+        if action in ("state", "replace"):
+            return (yield from self._confirm_state(result, account_path, body.get("state", "frozen"), end))
+        return result
+
+    def batch(self, request: Request, deadline: float | None, gives_up: bool) -> Steps[list[PaymentResult]]:
+        results = yield from self._change(request, self._config.end(deadline), gives_up)
+        return cast(list[PaymentResult], results)
+
+    def new_id(self, deadline: float | None) -> Steps[str]:
+        yield (reading := ClockRead(self._config, self._config.end(deadline), self._clock))
+        if error := reading.error():
+            raise error
+        return self._clock.new_id()
+
+    def balance(self, account: str, deadline: float | None) -> Steps[Balance]:
+        def is_own(raw: Json) -> bool:
+            return "total" in raw and bare_name(raw["account"]) == bare_name(account)
+
+        raw, incomplete = yield from self._read(f"accounts/{segment(account)}", {}, self._config.end(deadline), is_own)
+        is_outdated = any(site.get("as_of") is not None for site in raw.get("sites", ()))
+        return Balance.from_json(raw, incomplete=incomplete or is_outdated)
+
+    def find(self, reference: str, deadline: float | None) -> Steps[Found]:
+        end = self._config.end(deadline)
+        raw, incomplete = yield from self._read("transfers", {"reference": reference}, end, has("payments"))
+        payments = [
+            Payment.from_json(row, from_=account_of(row, "from"), to=account_of(row, "to"), unsettled=not row["height"])
+            for row in raw["payments"]
+        ]
+        holds = [row["id"] for row in raw.get("requests", ()) if row["kind"] == "hold"]
+        return Found(payments=payments, holds=holds, incomplete=incomplete or "cut_short" in raw, raw=raw)
+
+    def unit(self, account: str, deadline: float | None) -> Steps[Unit]:
+        end = self._config.end(deadline)
+        raw, _ = yield from self._read("rights", {}, end, has("debit"))
+        if not raw.get("unit"):
+            # A node that is still starting reports no unit either. Only a ready one lists accounts.
+            yield from self._read("accounts", {"count": 1}, end, has("accounts"))
+            raw, _ = yield from self._read("rights", {}, end, has("debit"))
+
+        further = (unit for unit in raw.get("further_units", ()) if account.startswith(unit["accounts"].rstrip("*")))
+        unit = next(further, raw.get("unit"))
+        return Unit(unit["name"], unit["decimals"]) if unit else Unit("", 0)
+
+    def page(self, pages: Pages[M], cursor: str | None) -> Steps[Page[M]]:
+        end = self._config.end(pages.deadline)
+        raw, incomplete = yield from self._read(pages.path, pages.query_at(cursor), end, has(pages.field))
+        return pages.page(raw, incomplete)
+
+    def get(self, path: str, query: Json, deadline: float | None) -> Steps[Json]:
+        raw, _ = yield from self._read(relative(path), query, self._config.end(deadline), lambda _: True)
+        return raw
+
+    def post(self, path: str, body: Json | None, deadline: float | None) -> Steps[Json | Unknown]:
+        yield (call := Post(self._config, self._config.end(deadline), relative(path), body))
+        return call.answer()
+
+    def _read(self, path: str, query: Json, end: float, is_own: Callable[[Json], bool]) -> Steps[tuple[Json, bool]]:
+        yield (call := Read(self._config, end, path, query, is_own))
+        return call.answer()
+
+    def _change(self, request: Request, end: float, gives_up: bool) -> Steps[list[Result]]:
+        change = Change(self._config, end, request, clock=self._clock, orders=self._orders, gives_up=gives_up)
+        with contextlib.closing(change):
+            yield (reading := ClockRead(self._config, end, self._clock))
+            if error := reading.error():
+                change.abandon(error)
+            yield change
+            return change.results()
+
+    def _confirm_hold(self, hold: Done, body: Json, end: float) -> Steps[Result]:
+        if hold.hold_state == "charged":
+            return replace(hold, amount=hold.raw.get("charged", 0))
+        if hold.hold_state != "ended":
+            return hold
+
+        with contextlib.suppress(PaxbankError):
+            if not hold.may_be_charged and not (yield from self._may_have_later_charge(hold, body, end)):
+                return refusal(hold, "not_held", "This hold has ended without a charge. Use a new reference.")
+        return replace(hold, amount=0, may_be_charged=True)
+
+    def _may_have_later_charge(self, hold: Done, body: Json, end: float) -> Steps[bool]:
+        """Returns false if the payers have paid the payee out of no hold since this one was made.
+
+        An adjusted hold has ended too, and the node does not report which hold has replaced it.
+        """
+        named = body.get("from") or [account_of(part, "from") for part in hold.raw.get("parts") or [hold.raw]]
+        payers = named.split(",") if isinstance(named, str) else named
+        at_site = {"from": ",".join(payers), "at": hold.raw.get("origin")}
+        made, _ = yield from self._read(f"transfers/{segment(hold.id)}", at_site, end, has("outcome"))
+
+        since = {"from_ms": made.get("time_ms"), "unsettled": True, "count": LATER_PAYMENTS_MAX}
+        for payer in payers:
+            query = {"payer": payer, "payee": account_of(hold.raw, "to"), **since}
+            page, _ = yield from self._read("payments", query, end, has("payments"))
+            # Only the site of the hold knows its unsettled charges.
+            if page["next"] or page["node"] != at_site["at"]:
+                return True
+            for payment in page["payments"]:
+                found, _ = yield from self._read(f"transfers/{segment(payment['id'])}", at_site, end, has("outcome"))
+                if found.get("from_hold") or found["outcome"] != "approved":
+                    return True
+        return False
+
+    def _confirm_refill(self, result: Done, account_path: str, body: Json, end: float) -> Steps[Result]:
+        if not (result.repeated and result.settled):
+            return result
+        try:
+            account, _ = yield from self._read(account_path, {}, end, has("account"))
+        except PaxbankError as error:
+            return Unknown(code=error.code, message=error.message, raw=result.raw)
+
+        refill = account.get("refill") or {}
+        if all(bare_name(refill.get(name)) == bare_name(body.get(name)) for name in ("total", "every", "from")):
+            return result
+        return refusal(result, "superseded", "The refill was changed after this request. Use a new reference.")
+
+    def _confirm_state(self, result: Done, account_path: str, wanted: str, end: float) -> Steps[Result]:
+        if result.still_frozen and result.not_heard:
+            message = f"The account stays frozen while these sites are unreachable: {', '.join(result.not_heard)}."
+            return Unknown(code="not_all_heard", message=message, raw=result.raw)
+
+        # The node repeats the requested state of an account that is not settled yet.
+        state = result.state or wanted
+        if result.repeated and not result.settled:
+            with contextlib.suppress(PaxbankError):
+                account, _ = yield from self._read(account_path, {}, end, has("account"))
+                state = account.get("state", "open")
+
+        if result.still_frozen or state != wanted:
+            return refusal(
+                result, "superseded", "Another request has changed the account's state. Use a new reference."
+            )
+        return result
+
+
+def refusal(result: Done, code: str, message: str) -> Refused:
+    return Refused(code=code, message=message, insufficient_funds=False, accounts=result.accounts, raw=result.raw)
+
+
+def has(field: str) -> Callable[[Json], bool]:
+    return lambda raw: field in raw
+
+
+def account_of(entry: Json, side: str) -> str:
+    """Returns the account on the side "from" or "to", even if the entry names one of its site balances."""
+    return str(entry.get(f"{side}_account") or entry.get(side))
+
+
+def relative(path: str) -> str:
+    return path.removeprefix("/").removeprefix("v1/")
