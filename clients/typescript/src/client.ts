@@ -1,17 +1,34 @@
-import { type PaxbankError, UnavailableError } from './errors.js';
-import type { Account, Balance, Hold, Outcome, Payment } from './models.js';
-import { buildBatch, type Change, checkReference, milliseconds, Operations, type PreparedRequest, segment } from './operations.js';
-import { type ChangeResult, isApproved, type PaymentResult, readResult, type Result, unknown } from './results.js';
-import { type Settings, Transport } from './transport.js';
+import { Changes } from './changes.js';
+import { confirm } from './confirm.js';
+import { UnavailableError } from './errors.js';
+import { type Account, accountOf, type Balance, type Found, type Hold, type Payment, serializable } from './models.js';
+import { type Change, checkReference, checkRows, type Fields, milliseconds, Operations, type PreparedRequest, segment } from './operations.js';
+import { bareName, withId } from './orders.js';
+import { type ChangeResult, type PaymentResult, type Result, type Unknown, unknown } from './results.js';
+import { Call, type CallOptions, has, type Query, type Settings, Transport } from './transport.js';
+import { Unit } from './units.js';
 
-export interface AccountFilter {
-    prefix?: string;
-    contains?: string;
-    state?: 'open' | 'frozen' | 'closed';
+export type SendOptions = CallOptions & Pick<Change, 'id'>;
+
+export interface BatchOptions extends CallOptions, Pick<Change, 'wait'> {
+    /** Either all rows are made or none. */
+    together?: boolean;
+    /** Ends a batch whose results were `unknown`, like `giveUp`. */
+    give_up?: boolean;
+}
+
+/** The deadline applies to each page. */
+export interface ListOptions extends CallOptions {
     page_size?: number;
 }
 
-export interface PaymentFilter {
+export interface AccountFilter extends ListOptions {
+    prefix?: string;
+    contains?: string;
+    state?: 'open' | 'frozen' | 'closed';
+}
+
+export interface PaymentFilter extends ListOptions {
     account?: string;
     payer?: string;
     payee?: string;
@@ -20,7 +37,14 @@ export interface PaymentFilter {
     before?: Date;
     /** Also lists the payments that this node has approved and that are not settled yet. */
     unsettled?: boolean;
-    page_size?: number;
+}
+
+/** One page of a list. It may be empty although more pages follow. */
+export interface Page<T> {
+    items: T[];
+    /** The cursor of the next page. Absent on the last. */
+    next?: string;
+    incomplete: boolean;
 }
 
 /** Fetches pages as you iterate with `for await`. */
@@ -29,17 +53,30 @@ export interface Listing<T> extends AsyncIterable<T> {
     readonly incomplete: boolean;
 }
 
-type Query = Record<string, string | number | boolean | undefined>;
-type Page<T> = Record<string, T[]> & { next?: string; height: number; incomplete?: object; not_heard?: string[] };
+export interface PagedListing<T> extends Listing<T> {
+    /** Fetches the first page, or the one whose cursor was the `next` of a page with the same filter. */
+    page(cursor?: string): Promise<Page<T>>;
+}
 
-/** A row of a batch has one of these codes where a single request would get the status 503. */
-const TEMPORARY_CODES = new Set([
-    'no_node', 'unreachable', 'not_ready', 'busy', 'timed_out', 'broken', 'garbled', 'stopped', 'store', 'not_all_heard',
-]);
+interface Matches {
+    payments: (Payment & { height: number })[];
+    requests?: { id: string; kind: string }[];
+    cut_short?: boolean;
+}
+
+interface Rights {
+    unit?: { name: string; decimals: number };
+    further_units?: { name: string; decimals: number; accounts: string }[];
+}
+
+const ROUTES_TO_GIVE_UP = /^(transfers|refunds|holds|holds\/[^/]+\/(charge|replace))$/;
+
+const relative = (path: string) => path.replace(/^\/?(v1\/)?/, '');
 
 /** A client of one node. */
 export class Client extends Operations<Promise<PaymentResult>, Promise<ChangeResult>> {
     readonly #transport: Transport;
+    readonly #changes = new Changes();
 
     constructor(settings: Settings = {}) {
         super();
@@ -47,113 +84,147 @@ export class Client extends Operations<Promise<PaymentResult>, Promise<ChangeRes
     }
 
     /** Sends a request that `prepare` has built. */
-    async send(request: PreparedRequest): Promise<PaymentResult | ChangeResult> {
-        checkReference(JSON.parse(request.body));
-        const [result] = await this.#change(request);
-        return result as Result;
+    async send(request: PreparedRequest, options?: SendOptions): Promise<PaymentResult | ChangeResult> {
+        return this.#send(request, false, options);
     }
 
-    /** Makes payments and refunds that `prepare` has built. With `together`, either all are made or none. */
-    async batch(rows: PreparedRequest[], options: { together?: boolean; wait?: Change['wait'] } = {}): Promise<PaymentResult[]> {
-        const request = buildBatch(rows, options.together ?? false, options.wait);
-        return await this.#change(request, rows.length) as PaymentResult[];
+    /**
+     * Ends a payment, hold, charge or refund whose result was `unknown`, without executing it. Returns the approval if
+     * an earlier attempt was made, and `refused` if none was.
+     */
+    async giveUp(request: PreparedRequest, options?: SendOptions): Promise<PaymentResult | ChangeResult> {
+        return this.#send(request, true, options);
+    }
+
+    /** Makes payments and refunds that `prepare` has built. */
+    async batch(rows: PreparedRequest[], options: BatchOptions = {}): Promise<PaymentResult[]> {
+        checkRows(rows);
+        const path = options.wait ? `batches?wait=${options.wait}` : 'batches';
+        const sending = { path, rows, batch: { together: options.together ?? false }, givesUp: options.give_up ?? false };
+        return (await this.#changes.send(this.#call(options), sending)).map(serializable) as PaymentResult[];
+    }
+
+    /** Returns an id with the node's time, to store with an order before it is sent. */
+    async newId(options?: CallOptions): Promise<string> {
+        return this.#changes.newId(this.#call(options));
     }
 
     /** Returns the funds of an account at all sites. */
-    async balance(account: string): Promise<Balance> {
-        const path = `accounts/${segment(account)}`;
-        const { body, incomplete } = await this.#read<Balance & { sites?: { as_of?: number }[] }>(path, 'account');
-        return { ...body, incomplete: incomplete || (body.sites ?? []).some((site) => site.as_of !== undefined) };
+    async balance(account: string, options?: CallOptions): Promise<Balance> {
+        const isOwn = (body: Balance & { sites?: { as_of?: number }[] }) => 'total' in body && bareName(body.account) === bareName(account);
+        const { body, incomplete } = await this.#call(options).read(`accounts/${segment(account)}`, isOwn);
+        return serializable({ ...body, incomplete: incomplete || (body.sites ?? []).some((site) => site.as_of !== undefined) });
+    }
+
+    /** Looks up an order at all sites, whether or not it is settled. */
+    async find(reference: string, options?: CallOptions): Promise<Found> {
+        const { body, incomplete } = await this.#call(options).read<Matches>('transfers', has('payments'), { reference });
+        const payments = body.payments.map((row) =>
+            serializable({ ...row, from: accountOf(row, 'from'), to: accountOf(row, 'to'), unsettled: !row.height }));
+        const holds = (body.requests ?? []).filter(({ kind }) => kind === 'hold').map(({ id }) => id);
+        return { payments, holds, incomplete: incomplete || Boolean(body.cut_short) };
+    }
+
+    /** Returns the unit of an account, or the ledger's main unit, which parses and formats amounts. */
+    async unit(account = '', options?: CallOptions): Promise<Unit> {
+        const call = this.#call(options);
+        let { body } = await call.read<Rights>('rights', has('debit'));
+        if (!body.unit) {
+            // A node that is still starting reports no unit either. Only a ready one lists accounts.
+            await call.read('accounts', has('accounts'), { count: 1 });
+            ({ body } = await call.read<Rights>('rights', has('debit')));
+        }
+
+        const unit = body.further_units?.find(({ accounts }) => account.startsWith(accounts.slice(0, -1))) ?? body.unit;
+        return new Unit(unit?.name ?? '', unit?.decimals ?? 0);
+    }
+
+    /** Reads any JSON route under `/v1`, such as `status`. */
+    async get<T = Record<string, unknown>>(path: string, query?: Query, options?: CallOptions): Promise<T> {
+        return (await this.#call(options).read<T>(relative(path), () => true, query)).body;
+    }
+
+    /** Posts to any route under `/v1`, without repeating a lost request. For an order, use `send` instead. */
+    async post<T = Record<string, unknown>>(path: string, body?: object, options?: CallOptions): Promise<T | Unknown> {
+        const call = this.#call(options);
+        const text = JSON.stringify(body, (_, value) => typeof value === 'bigint' ? String(value) : value);
+
+        let answer: T | Unknown | undefined;
+        await call.repeat(async () => {
+            const attempt = await call.attempt<T>('POST', relative(path), (_, status) => status < 300 || status === 409, {}, text);
+            if ('body' in attempt) answer = attempt.body;
+            else if (attempt.mayHaveArrived) answer = unknown(attempt.error);
+            return answer !== undefined;
+        });
+
+        const isRejected = call.isAborted() || !(call.failure instanceof UnavailableError);
+        return answer ?? (isRejected ? call.throwFailure() : unknown(call.failure));
     }
 
     /** Lists settled accounts. */
-    accounts({ page_size, ...filter }: AccountFilter = {}): Listing<Account> {
-        return this.#list('accounts', 'accounts', { ...filter, count: page_size }, (page) => ({ after: page.next, seen: page.height }));
+    accounts(filter: AccountFilter = {}): PagedListing<Account> {
+        return this.#list('accounts', 'accounts', filter, (cursor) => {
+            const [seen, ...after] = cursor.split(':');
+            return { after: after.join(':'), seen };
+        });
     }
 
     /** Lists settled payments, the newest first. */
-    payments({ page_size, since, before, ...filter }: PaymentFilter = {}): Listing<Payment> {
-        const query = { ...filter, count: page_size, from_ms: milliseconds(since), to_ms: milliseconds(before) };
-        return this.#list('payments', 'payments', query, (page) => ({ before: page.next }));
+    payments({ since, before, ...filter }: PaymentFilter = {}): PagedListing<Payment> {
+        const query = { ...filter, from_ms: milliseconds(since), to_ms: milliseconds(before) };
+        return this.#list('payments', 'payments', query, (cursor) => ({ before: cursor }));
     }
 
     /** Lists the open holds on an account, and those for which it is the payee. */
-    holds(account: string, { page_size }: { page_size?: number } = {}): Listing<Hold> {
-        return this.#list(`accounts/${segment(account)}/holds`, 'holds', { count: page_size }, (page) => ({ after: page.next }));
+    holds(account: string, { page_size, deadline_ms, signal }: ListOptions = {}): PagedListing<Hold> {
+        return this.#list(`accounts/${segment(account)}/holds`, 'holds', { page_size, deadline_ms, signal }, (after) => ({ after }));
     }
 
-    protected submit(request: () => PreparedRequest): Promise<PaymentResult> | Promise<ChangeResult> {
-        return (async () => this.send(request()))() as Promise<PaymentResult> | Promise<ChangeResult>;
+    protected submit(request: () => PreparedRequest, options?: CallOptions): Promise<PaymentResult> | Promise<ChangeResult> {
+        return (async () => this.send(request(), options))() as Promise<PaymentResult> | Promise<ChangeResult>;
     }
 
-    /** Sends a single change, or a batch of `batchSize` rows. Throws only if no attempt can have been executed. */
-    async #change({ path, body }: PreparedRequest, batchSize?: number): Promise<Result[]> {
-        const isPayment = /^(transfers|refunds|batches|holds\/.+\/charge)(\?|$)/.test(path);
-        const outcomesOf = (answer: Outcome & { outcomes: Outcome[] }) => batchSize === undefined ? [answer] : answer.outcomes;
-        // A row is undefined while no attempt can have reached the node.
-        let rows = new Array<Result | undefined>(batchSize ?? 1).fill(undefined);
-        const isAnswer = (answer: Outcome & { outcomes: Outcome[] }) =>
-            outcomesOf(answer).length === rows.length && outcomesOf(answer).every((row) => row.outcome);
-        let failure = { code: 'timed_out', message: 'The deadline has passed.' };
-
-        for await (const attempt of this.#transport.attempts(path, isAnswer, body)) {
-            if ('error' in attempt) {
-                const { error, mayHaveArrived } = attempt;
-                if (!(error instanceof UnavailableError) && !rows.some(Boolean)) throw error;
-                const isInDoubt = (row?: Result) => row?.status === 'unknown' || (mayHaveArrived && !isApproved(row));
-                rows = rows.map((row) => isInDoubt(row) ? unknown(error) : row);
-                failure = error;
-            } else {
-                const merged = outcomesOf(attempt.body).map((outcome, index) => merge(rows[index], outcome, isPayment));
-                rows = merged.map(({ result }) => result);
-                if (merged.every(({ isFinal }) => isFinal)) break;
-            }
-        }
-        return rows.map((row) => row ?? unknown(failure));
+    #call(options?: CallOptions): Call {
+        return new Call(this.#transport, options);
     }
 
-    /** Returns the first answer, which is a response that has `field`. */
-    async #read<T extends object>(path: string, field: string): Promise<{ body: T; incomplete: boolean }> {
-        let failure: PaxbankError | undefined;
-        for await (const attempt of this.#transport.attempts<T>(path, (body) => field in body)) {
-            if ('body' in attempt) return attempt;
-            failure = attempt.error;
-        }
-        throw failure;
+    async #send({ path, body }: PreparedRequest, givesUp: boolean, { id, ...options }: SendOptions = {}): Promise<Result> {
+        const route = path.replace(/\?.*/, '');
+        const fields: Fields = JSON.parse(body);
+        checkReference(fields);
+        if (givesUp && !ROUTES_TO_GIVE_UP.test(route)) throw new TypeError('Only a payment, a hold, a charge or a refund can be given up.');
+        if (id && (fields.id ?? id) !== id) throw new TypeError('The request already has another id.');
+
+        const call = this.#call(options);
+        const rows = [{ path: route, body: id && !fields.id ? withId(body, id) : body }];
+        const [result] = await this.#changes.send(call, { path, rows, givesUp }) as [Result];
+        return serializable(result.status === 'done' ? await confirm(call, route, fields, result) : result);
     }
 
-    #list<T>(path: string, field: string, filter: Query, cursorAfter: (page: Page<T>) => Query): Listing<T> {
-        const read = (cursor: Query) => {
-            const given = Object.entries({ ...filter, ...cursor }).filter(([, value]) => value !== undefined);
-            const query = new URLSearchParams(given.map(([name, value]): [string, string] => [name, String(value)]));
-            return this.#read<Page<T>>(`${path}?${query}`, field);
+    #list<T>(path: string, field: string, options: ListOptions, queryAt: (cursor: string) => Query): PagedListing<T> {
+        const { page_size, deadline_ms, signal, ...filter } = options;
+        const page = async (cursor?: string): Promise<Page<T>> => {
+            const query = { ...filter, count: page_size, ...(cursor ? queryAt(cursor) : {}) };
+            const { body, incomplete } = await this.#call({ deadline_ms, signal })
+                .read<Record<string, T[]> & { next?: string; height: number }>(path, has(field), query);
+            // With the height, the next page of accounts is not read from an older state.
+            const next = body.next && field === 'accounts' ? `${body.height}:${body.next}` : body.next;
+            return { items: body[field] ?? [], next, incomplete };
         };
+
         const listing = {
             incomplete: false,
+            page,
             async *[Symbol.asyncIterator]() {
                 listing.incomplete = false;
-                for (let cursor: Query | undefined = {}; cursor;) {
-                    const { body: page, incomplete } = await read(cursor);
-                    listing.incomplete ||= incomplete || Boolean(page.incomplete ?? page.not_heard?.length);
-                    yield* page[field] ?? [];
-                    cursor = page.next === undefined ? undefined : cursorAfter(page);
+                for (let cursor: string | undefined = ''; cursor !== undefined;) {
+                    const { items, next, incomplete }: Page<T> = await page(cursor);
+                    listing.incomplete ||= incomplete;
+                    yield* items;
+                    cursor = next;
                 }
             },
         };
         return listing;
     }
-}
-
-/** Returns the result of a row after an attempt, and whether a further attempt would be useless. */
-function merge(earlier: Result | undefined, outcome: Outcome, isPayment: boolean): { result: Result; isFinal: boolean } {
-    const result = readResult(outcome, isPayment);
-    if (isApproved(result)) return { result, isFinal: true };
-    if (isApproved(earlier)) return { result: earlier, isFinal: true };
-    const isUnsent = outcome.outcome === 'not_sent';
-    if (isUnsent && TEMPORARY_CODES.has(result.code)) return { result: unknown(result), isFinal: false };
-    // An attempt that the node has not examined says nothing about an earlier one, whose answer was lost.
-    if (earlier?.status === 'unknown' && (isUnsent || result.code === 'too_late')) {
-        return { result: unknown(result), isFinal: isUnsent };
-    }
-    return { result, isFinal: result.status !== 'unknown' };
 }

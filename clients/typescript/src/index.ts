@@ -1,6 +1,12 @@
-export { type AccountFilter, Client, type Listing, type PaymentFilter } from './client.js';
+export type { AccountFilter, BatchOptions, Listing, ListOptions, Page, PagedListing, PaymentFilter, SendOptions } from './client.js';
+export { Client } from './client.js';
 export { AccessError, CertificateError, PaxbankError, UnavailableError } from './errors.js';
-export type { Account, Balance, Hold, Outcome, Payment, ReceiptAccount } from './models.js';
-export { type Amount, type PreparedRequest, prepare } from './operations.js';
+export type { Account, Balance, Found, Hold, Outcome, Payment, ReceiptAccount } from './models.js';
+export type {
+    AccountParams, AdjustHoldParams, Amount, CardParams, Change, ChargeHoldParams, HoldParams, OpenAccountParams, PayParams,
+    PreparedRequest, RefillParams, RefundParams, ReleaseHoldParams, ReplaceCardParams, VoidParams,
+} from './operations.js';
+export { prepare } from './operations.js';
 export type { ChangeResult, Done, Paid, PaymentResult, Refunded, Refused, Unknown } from './results.js';
-export type { Settings } from './transport.js';
+export type { CallOptions, Fetch, Query, Settings } from './transport.js';
+export { Unit } from './units.js';

@@ -69,22 +69,62 @@ export interface Hold {
     note?: string;
 }
 
+/** The payments and holds with a reference. An order that is still under way may be paid after the search. */
+export interface Found {
+    payments: Payment[];
+    /** The ids of the holds, including those that have ended. */
+    holds: string[];
+    /** True if something may be missing, because a site is unreachable or there are more than about 1,000 matches. */
+    incomplete: boolean;
+}
+
+/** The two sides of an entry. If `from` or `to` is a site balance, the longer field has its account. */
+interface Sides {
+    from?: string;
+    from_account?: string;
+    to?: string;
+    to_account?: string;
+}
+
+export function accountOf(entry: Sides, side: 'from' | 'to'): string {
+    return entry[`${side}_account`] ?? entry[side] ?? '';
+}
+
 /** The node's answer to a change. The object also has the fields of the OpenAPI document that this type leaves out. */
-export interface Outcome {
+export interface Outcome extends Sides {
     id: string;
     outcome: string;
     height?: number;
-    reason?: { code: string; message?: string; enough?: boolean; ids?: string[] };
+    reason?: { code: string; message?: string; enough?: boolean; ids?: string[]; left?: bigint; ids_from_ms?: number };
+    account?: string;
+    open?: string;
+    origin?: string;
+    time_ms?: number;
+    parts?: Sides[];
     amount?: bigint;
     refunded?: bigint;
     rest?: bigint;
     paid_before?: string;
     accounts?: ReceiptAccount[];
     other_payments?: string[];
+    from_hold?: string;
     hold_state?: string;
+    charged?: bigint;
+    may_be_charged?: boolean;
     state?: string;
     still_frozen?: boolean;
     not_heard?: string[];
+}
+
+function toJSON(this: object): object {
+    // A program that has taught bigint its own JSON form keeps that form.
+    if ('toJSON' in BigInt.prototype) return this;
+    return Object.fromEntries(Object.entries(this).map(([name, value]) => [name, typeof value === 'bigint' ? String(value) : value]));
+}
+
+/** Makes `JSON.stringify` write the amounts of a record as strings of digits. Otherwise it throws on a bigint. */
+export function serializable<T extends object>(record: T): T {
+    return Object.defineProperty(record, 'toJSON', { value: toJSON, configurable: true, writable: true });
 }
 
 /**
@@ -97,7 +137,7 @@ export function parse(json: string): unknown {
         for (const key of typeof value === 'object' ? Object.keys(value) : []) {
             const name = key.replace(/_text$/, '');
             if (name !== key && typeof value[name] === 'number' && /^-?\d+$/.test(value[key])) {
-                value[name] = BigInt(value[key]);
+                serializable(value)[name] = BigInt(value[key]);
             }
         }
         return value;

@@ -1,5 +1,7 @@
 // Builds the requests that change something. The client and `prepare` share these methods.
 
+import type { CallOptions } from './transport.js';
+
 /** An amount in minor units, such as cents. A `number` must be a safe integer. */
 export type Amount = bigint | number;
 
@@ -9,11 +11,21 @@ export interface PreparedRequest {
     body: string;
 }
 
+/** The fields of a request's body that the client reads. */
+export interface Fields extends Partial<Record<'id' | 'account' | 'reference' | 'of' | 'to' | 'state' | 'every', string>> {
+    from?: string | string[];
+    amount?: Amount | string;
+    total?: Amount | string;
+    up_to?: boolean;
+}
+
 export interface Change {
     /** The idempotency key, such as an order number. */
     reference: string;
     /** With `settled`, the call returns once a majority has stored the change. With `local`, one site is enough. */
     wait?: 'local' | 'settled';
+    /** An id from `newId`, for an order that other clients or processes may repeat. A refused id stays refused. */
+    id?: string;
 }
 
 interface Described extends Change {
@@ -41,14 +53,59 @@ export interface PayParams extends Described {
 export interface VoidParams extends Described {
     /** The reference or the id of the payment. */
     of: string;
+    /** The payer of the payment. Name it with a reference, because another customer may have used the same one. */
+    payer?: string | string[];
     /** Skips closed and expired payers, instead of refusing the whole refund. */
     up_to?: boolean;
 }
 
-export interface HoldParams extends Described {
+export interface RefundParams extends VoidParams {
+    amount: Amount;
+}
+
+export interface HoldParams extends PayParams {
+    until?: Date;
+}
+
+export interface ReleaseHoldParams {
     /** The id of the hold. */
     hold: string;
+    reference: string;
+}
+
+export interface ChargeHoldParams extends ReleaseHoldParams, Described {
     amount: Amount;
+}
+
+export interface AdjustHoldParams extends ChargeHoldParams {
+    until?: Date;
+}
+
+export interface AccountParams extends Change {
+    account: string;
+}
+
+export interface OpenAccountParams extends AccountParams {
+    expires?: Date;
+}
+
+export interface ReplaceCardParams extends Change {
+    card: string;
+    /** An account that is open. */
+    new_card: string;
+}
+
+export interface RefillParams extends AccountParams {
+    /** The total to which the account is topped up. */
+    amount: Amount;
+    source: string;
+    every: 'day' | 'week' | 'month' | 'year';
+    /** The beginning of any one period. */
+    start?: Date;
+    /** The time of the next refill. By default, a new refill is paid at once, and a changed one in the next period. */
+    next?: Date;
+    zone?: string;
+    up_to?: boolean;
 }
 
 /** Escapes an account name or an id for the path of a URL. */
@@ -69,7 +126,7 @@ export function milliseconds(time?: Date): number | undefined {
     return time?.getTime();
 }
 
-function digits(amount: Amount): string {
+export function digits(amount: Amount): string {
     if (typeof amount === 'bigint' || Number.isSafeInteger(amount)) return String(amount);
     throw new TypeError(`The amount must be a bigint or a safe integer in minor units, and is ${amount}.`);
 }
@@ -79,92 +136,108 @@ function build(path: string, { wait, ...body }: Change & Record<string, unknown>
     return { path: wait ? `${path}?wait=${wait}` : path, body: JSON.stringify(body) };
 }
 
-export function buildBatch(rows: PreparedRequest[], together: boolean, wait: Change['wait']): PreparedRequest {
+export function checkRows(rows: PreparedRequest[]): void {
     if (rows.some(({ path }) => path !== 'transfers' && path !== 'refunds')) {
         throw new TypeError('A batch takes only payments and refunds, and they cannot have a `wait` of their own.');
     }
     for (const { body } of rows) checkReference(JSON.parse(body));
-    const body = `{"transfers":[${rows.map((row) => row.body).join(',')}],"together":${together}}`;
-    return { path: wait ? `batches?wait=${wait}` : 'batches', body };
 }
 
-/** `P` is the return type of calls that pay, and `C` that of other changes. */
-export abstract class Operations<P, C> {
+/** `P` is the return type of calls that pay, `C` that of other changes, and `O` the type of their options. */
+export abstract class Operations<P, C, O = CallOptions> {
     /** Gets a function, so that a client can turn invalid parameters into a rejected promise. */
-    protected abstract submit(request: () => PreparedRequest): P | C;
+    protected abstract submit(request: () => PreparedRequest, options?: O): P | C;
 
     /** Opens the account of a new card, and loads it. A card that exists is refused. */
-    sellCard({ card, amount, source = 'cash', ...rest }: CardParams): P {
-        return this.submit(() => build('transfers', { ...rest, from: source, to: card, amount: digits(amount), open: true })) as P;
+    sellCard({ card, amount, source = 'cash', ...rest }: CardParams, options?: O): P {
+        return this.submit(() => build('transfers', { ...rest, from: source, to: card, amount: digits(amount), open: true }), options) as P;
     }
 
     /** Tops up an existing card. */
-    loadCard({ card, amount, source = 'cash', ...rest }: CardParams): P {
-        return this.submit(() => build('transfers', { ...rest, from: source, to: card, amount: digits(amount) })) as P;
+    loadCard({ card, amount, source = 'cash', ...rest }: CardParams, options?: O): P {
+        return this.submit(() => build('transfers', { ...rest, from: source, to: card, amount: digits(amount) }), options) as P;
     }
 
     /** Makes a payment. */
-    pay({ payer, payee, amount, ...rest }: PayParams): P {
-        return this.submit(() => build('transfers', { ...rest, from: payer, to: payee, amount: digits(amount) })) as P;
+    pay({ payer, payee, amount, ...rest }: PayParams, options?: O): P {
+        return this.submit(() => build('transfers', { ...rest, from: payer, to: payee, amount: digits(amount) }), options) as P;
     }
 
     /** Refunds a part of a payment. */
-    refund({ amount, ...rest }: VoidParams & { amount: Amount }): P {
-        return this.submit(() => build('refunds', { ...rest, amount: digits(amount) })) as P;
+    refund({ amount, payer, ...rest }: RefundParams, options?: O): P {
+        return this.submit(() => build('refunds', { ...rest, from: payer, amount: digits(amount) }), options) as P;
     }
 
-    /** Refunds all that is left of a payment. If its result was `unknown`, repeat the payment first. */
-    void(params: VoidParams): P {
-        return this.submit(() => build('refunds', { ...params })) as P;
+    /** Refunds all that is left of a payment. If its result was `unknown`, call `giveUp` first. */
+    void({ payer, ...rest }: VoidParams, options?: O): P {
+        return this.submit(() => build('refunds', { ...rest, from: payer }), options) as P;
     }
 
     /** Reserves money for a payee, by default for seven days. The result has the `id` of the hold. */
-    hold({ payer, payee, amount, until, ...rest }: PayParams & { until?: Date }): C {
+    hold({ payer, payee, amount, until, ...rest }: HoldParams, options?: O): C {
         return this.submit(() => {
             const terms = { amount: digits(amount), until_ms: milliseconds(until) };
             return build('holds', { ...rest, from: payer, to: payee, ...terms });
-        }) as C;
+        }, options) as C;
     }
 
     /** Replaces a hold with one that has this amount and a new id. If that is refused, the old hold stays. */
-    adjustHold({ hold, amount, until, ...rest }: HoldParams & { until?: Date }): C {
+    adjustHold({ hold, amount, until, ...rest }: AdjustHoldParams, options?: O): C {
         return this.submit(() => {
             const terms = { amount: digits(amount), until_ms: milliseconds(until) };
             return build(`holds/${segment(hold)}/replace`, { ...rest, ...terms });
-        }) as C;
+        }, options) as C;
     }
 
     /** Pays out of a hold, and frees the rest. */
-    chargeHold({ hold, amount, ...rest }: HoldParams): P {
-        return this.submit(() => build(`holds/${segment(hold)}/charge`, { ...rest, amount: digits(amount) })) as P;
+    chargeHold({ hold, amount, ...rest }: ChargeHoldParams, options?: O): P {
+        return this.submit(() => build(`holds/${segment(hold)}/charge`, { ...rest, amount: digits(amount) }), options) as P;
     }
 
     /** Ends a hold without a payment. */
-    releaseHold({ hold, reference }: { hold: string; reference: string }): C {
-        return this.submit(() => build(`holds/${segment(hold)}/release`, { reference })) as C;
+    releaseHold({ hold, reference }: ReleaseHoldParams, options?: O): C {
+        return this.submit(() => build(`holds/${segment(hold)}/release`, { reference }), options) as C;
     }
 
     /** Opens an empty account. `expires` needs an expiry rule for the account, and the permission `schedule`. */
-    openAccount({ expires, ...rest }: Change & { account: string; expires?: Date }): C {
-        return this.submit(() => build('accounts', { ...rest, expires_ms: milliseconds(expires) })) as C;
+    openAccount({ expires, ...rest }: OpenAccountParams, options?: O): C {
+        return this.submit(() => build('accounts', { ...rest, expires_ms: milliseconds(expires) }), options) as C;
     }
 
     /** Stops payments out of an account. */
-    freeze({ account, ...rest }: Change & { account: string }): C {
-        return this.submit(() => build(`accounts/${segment(account)}/state`, { ...rest, state: 'frozen' })) as C;
+    freeze({ account, ...rest }: AccountParams, options?: O): C {
+        return this.submit(() => build(`accounts/${segment(account)}/state`, { ...rest, state: 'frozen' }), options) as C;
     }
 
     /** Reopens a frozen or closed account. */
-    unfreeze({ account, ...rest }: Change & { account: string }): C {
-        return this.submit(() => build(`accounts/${segment(account)}/state`, { ...rest, state: 'open' })) as C;
+    unfreeze({ account, ...rest }: AccountParams, options?: O): C {
+        return this.submit(() => build(`accounts/${segment(account)}/state`, { ...rest, state: 'open' }), options) as C;
+    }
+
+    /** Freezes a lost card, and moves its funds and later refunds to a new one. */
+    replaceCard({ card, new_card, ...rest }: ReplaceCardParams, options?: O): C {
+        return this.submit(() => build(`accounts/${segment(card)}/replace`, { ...rest, to: new_card }), options) as C;
+    }
+
+    /** Tops an account up in each period. */
+    setRefill({ account, amount, source, start, next, ...rest }: RefillParams, options?: O): C {
+        return this.submit(() => {
+            const terms = { total: digits(amount), start_ms: milliseconds(start), next_ms: milliseconds(next) };
+            return build(`accounts/${segment(account)}/refill`, { ...rest, from: source, ...terms });
+        }, options) as C;
+    }
+
+    /** Ends the refills of an account, which keeps its funds. */
+    stopRefill({ account, ...rest }: AccountParams, options?: O): C {
+        return this.submit(() => build(`accounts/${segment(account)}/refill`, { ...rest, stop: true }), options) as C;
     }
 }
 
-class Prepare extends Operations<PreparedRequest, PreparedRequest> {
+class Prepare extends Operations<PreparedRequest, PreparedRequest, unknown> {
     protected submit(request: () => PreparedRequest): PreparedRequest {
         return request();
     }
 }
 
 /** Has the same methods as a client, but returns each request instead of sending it. See `send` and `batch`. */
-export const prepare: Operations<PreparedRequest, PreparedRequest> = new Prepare();
+export const prepare: Operations<PreparedRequest, PreparedRequest, unknown> = new Prepare();

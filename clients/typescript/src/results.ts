@@ -10,7 +10,7 @@ interface Answer {
 
 interface Approval extends Answer {
     id: string;
-    /** True if an earlier request with this reference was approved, so that this one changed nothing. */
+    /** True if an earlier call with this reference was approved, so that this one changed nothing. */
     repeated: boolean;
     /** True if a majority of the voters is known to have stored the change. */
     settled: boolean;
@@ -34,13 +34,15 @@ export interface Refunded extends Approval {
     refunded: bigint;
 }
 
-/** A change that pays nothing was made: a hold, a release, a new account or a freeze. */
+/** A change that pays nothing was made: a hold, a release, or a change to an account. */
 export interface Done extends Approval {
     status: 'done';
-    /** The amount of a hold. */
+    /** The amount that a hold reserves, or that it was charged with. Deliver only for this amount. */
     amount: bigint;
     /** For a repeated hold, its state now. The money is still reserved only if that is `open`. */
     hold_state?: string;
+    /** True if a hold has ended, and it or its replacement may have been charged. Use `find` before you bill again. */
+    may_be_charged?: boolean;
     /** After `freeze` or `unfreeze`, the state of the account now. */
     state?: string;
     still_frozen: boolean;
