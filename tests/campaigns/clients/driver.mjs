@@ -2,7 +2,7 @@
 
 import { createInterface } from 'node:readline';
 
-import { Client, prepare } from 'paxbank';
+import { Client, prepare, Unit } from 'paxbank';
 
 const camelCase = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
 
@@ -12,19 +12,34 @@ function revive(key, value) {
     return ['until', 'expires', 'since', 'before'].includes(key) ? new Date(value) : value;
 }
 
-async function call(client, name, args) {
+function reformat(unit, text) {
+    try {
+        return unit.format(unit.parse(text));
+    } catch {
+        return null;
+    }
+}
+
+async function call(client, name, { deadline, page, ...args }) {
     const prepared = (row) => Object.entries(row).map(([method, params]) => prepare[camelCase(method)](params))[0];
     switch (name) {
-        case 'send': return client.send(prepared(args));
+        case 'gather': return Promise.all(args.rows.map((row) => call(client, ...Object.entries(row)[0])));
+        case 'amounts': {
+            const unit = args.unit ? new Unit(...args.unit) : await client.unit();
+            return args.texts.map((text) => reformat(unit, text));
+        }
+        case 'send': case 'give_up': return client[camelCase(name)](prepared(args));
+        case 'new_id': return { id: await client.newId() };
         case 'batch': return client.batch(args.rows.map(prepared), args);
-        case 'balance': return client.balance(args.account);
+        case 'balance': case 'find': case 'get': case 'post': case 'unit': return client[name](...Object.values(args));
         case 'accounts': case 'payments': case 'holds': {
             const listing = name === 'holds' ? client.holds(args.account, args) : client[name](args);
+            if (page !== undefined) return listing.page(page);
             const items = [];
             for await (const item of listing) items.push(item);
             return { items, incomplete: listing.incomplete };
         }
-        default: return client[camelCase(name)](args);
+        default: return client[camelCase(name)](args, { deadline_ms: deadline && deadline * 1000 });
     }
 }
 
@@ -39,6 +54,6 @@ for await (const line of createInterface({ input: process.stdin })) {
     } catch (error) {
         result = { raised: error instanceof TypeError ? 'invalid' : error.name, code: error.code, message: error.message };
     }
-    const json = JSON.stringify(result, (_, value) => typeof value === 'bigint' ? `bigint:${value}` : value);
-    console.log(json.replace(/"bigint:(\d+)"/g, '$1'));
+    // Each result must be serializable as it is. Its amounts are strings then, and the scenarios expect numbers.
+    console.log(JSON.stringify(result).replace(/"(amount|available|total|held|owed|rest|refunded)":"(\d+)"/g, '"$1":$2'));
 }

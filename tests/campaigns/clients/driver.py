@@ -34,17 +34,35 @@ def prepared(row: dict[str, Any]) -> Any:
     return getattr(paxbank.prepare, method)(**args)
 
 
+def reformat(unit: paxbank.Unit, text: str) -> str | None:
+    try:
+        return unit.format(unit.parse(text))
+    except ValueError:
+        return None
+
+
 async def call(client: Any, name: str, args: dict[str, Any]) -> Any:
-    if name == "send":
+    if name == "gather":
+        return await asyncio.gather(*(call(client, *next(iter(row.items()))) for row in args["rows"]))
+    if name == "amounts":
+        unit = paxbank.Unit(*args["unit"]) if "unit" in args else await call(client, "unit", {})
+        return [reformat(unit, text) for text in args["texts"]]
+    if name in ("send", "give_up"):
         args = {"request": prepared(args)}
     if name == "batch":
         args["rows"] = [prepared(row) for row in args["rows"]]
-    result = getattr(client, name)(**args)
+
+    cursor = args.pop("page", None)
+    method = getattr(client, name)
+    result = await asyncio.to_thread(method, **args) if isinstance(client, paxbank.Client) else method(**args)
+    if cursor is not None:
+        result = result.page(cursor)
     if isinstance(result, paxbank.Listing):
         return {"items": list(result), "incomplete": result.incomplete}
     if isinstance(result, paxbank.AsyncListing):
         return {"items": [item async for item in result], "incomplete": result.incomplete}
-    return await result if inspect.isawaitable(result) else result
+    result = await result if inspect.isawaitable(result) else result
+    return {"id": result} if name == "new_id" else result
 
 
 async def main() -> None:

@@ -1,9 +1,12 @@
 """An HTTP proxy in front of the shop `north`, which records each request and applies the next fault to it."""
 
+import contextlib
 import http.client
 import json
 import ssl
 import threading
+import time
+from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
@@ -17,6 +20,9 @@ class Proxy(ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.faults: list[Any] = []
         self.requests: list[tuple[str, bytes]] = []
+        self.delayed: list[Callable[[], tuple[int, bytes]]] = []
+        self.last_answer = 200, b""
+        self.clock_lead = 0
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
 
@@ -27,18 +33,31 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.path == "/readyz":
+            self.respond(200, b"ready")
+            return
+
         self.server.requests.append((self.path, body))
         fault = self.server.faults.pop(0) if self.server.faults else None
         if isinstance(fault, dict) and "status" in fault:
             text = fault["body"]
             self.respond(fault["status"], (text if isinstance(text, str) else json.dumps(text)).encode())
             return
+        if fault == "delay":
+            self.server.delayed.append(lambda: self.forward(body, kills=False))
+            return
+        if fault == "replay":
+            self.respond(*self.server.last_answer)
+            return
+
         try:
-            status, answer = self.forward(body, kills=fault == "kill")
+            status, answer = self.server.last_answer = self.forward(body, kills=fault == "kill")
         except (OSError, http.client.HTTPException):
             return
         if fault == "hang":
             self.rfile.read()
+        elif fault == "drip":
+            self.drip()
         elif fault == "truncate":
             self.respond(status, answer[:20], length=len(answer))
         elif isinstance(fault, dict):
@@ -60,8 +79,16 @@ class Handler(BaseHTTPRequestHandler):
         response = node.getresponse()
         return response.status, response.read()
 
+    def drip(self) -> None:
+        with contextlib.suppress(OSError):
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nSlow: ")
+            while True:
+                self.wfile.write(b"z")
+                time.sleep(0.1)
+
     def respond(self, status: int, body: bytes, length: int | None = None) -> None:
         self.send_response_only(status)
+        self.send_header("Date", self.date_time_string(time.time() + self.server.clock_lead))
         self.send_header("Connection", "close")
         self.send_header("Content-Length", str(length or len(body)))
         self.end_headers()

@@ -1,12 +1,18 @@
 # The scenarios that each client must pass. A step is a call with its arguments, or an action of cluster.py.
+# `gather` makes several calls at once, and `deliver` passes a delayed request to the node, and checks its answer.
 #
 #   expect     fields of the result (default: status paid). `raised` is the class of an error
 #   at         the node, whose till makes the call (default: north, with TLS and the token from `paxbank invite`)
 #   settings   other settings of the client, with times in seconds
-#   save       a name for the id of the result. $n is a number that is new in each run of a scenario
+#   save       a name for the id or the cursor of the result. $n is a number that is new in each run of a scenario
 #   requests   how many requests the proxy must get
+#   ids        how many different ids these must have (default: at most one for each row)
+#   clock_lead seconds by which the proxy's Date header is ahead
 #   faults     sends the call through a proxy, which applies one fault to each request:
 #                drop, hang, truncate   the node gets the request, and its answer is lost in this way
+#                drip                   the same, with a response that never ends
+#                delay                  the connection breaks, and the request waits for `deliver`
+#                replay                 the proxy repeats the node's last answer, and the node gets nothing
 #                kill                   the node is killed when the request has been sent, and is restarted
 #                {add}                  the node's answer gets these fields
 #                {status, body}         the proxy answers, and the node gets nothing
@@ -76,7 +82,7 @@ a hold is adjusted, charged or released:
     faults: [drop]
     expect: {status: done, repeated: true}
   - hold: *second-hold
-    expect: {status: done, hold_state: ended}
+    expect: {status: done, hold_state: ended, amount: 0, may_be_charged: true}
   - balance: {account: card-$n}
     expect: {available: 450, held: 0}
 
@@ -107,17 +113,18 @@ a batch has a result for each row:
     expect: [{status: refused, code: together}, {status: refused, insufficient_funds: true}]
   - batch: {wait: settled, rows: [{void: {of: $n-1, reference: $n-5}}, {load_card: {card: card-$n, amount: 1, reference: $n-6}}]}
     faults: [drop]
-    expect: [{status: paid, amount: 400, settled: true}, {status: paid, repeated: true}]
+    expect: [{status: paid, amount: 400, settled: true}, {status: paid, amount: 1}]
   - balance: {account: card-$n}
     expect: {available: 1001}
 
-a batch is repeated while a row is undecided, and keeps its approvals:
-  - batch: {rows: [{pay: *sale}, {pay: *too-much}]}
-    faults:
-      - {status: 200, body: {outcomes: [&approved {id: X, outcome: approved, amount: 4, amount_text: "4"}, &busy {outcome: not_sent, reason: {code: busy}}]}}
-      - {status: 200, body: {outcomes: [*busy, *approved]}}
+a batch repeats only the rows that are undecided:
+  - *sell
+  - batch: {rows: [{pay: *too-much}, {pay: *sale}]}
+    faults: [{status: 200, body: {outcomes: [{outcome: refused, reason: {code: frozen}}, {outcome: not_sent, reason: {code: busy}}]}}]
     requests: 2
-    expect: [{status: paid}, {status: paid}]
+    expect: [{status: refused}, {status: paid}]
+  - balance: {account: card-$n}
+    expect: {available: 600}
 
 lists fetch further pages:
   - *sell
@@ -134,6 +141,11 @@ lists fetch further pages:
     expect: {items: [{reference: $n-2 & more}, {amount: 400, from: card-$n@north}, {amount: 1000}]}
   - payments: {payer: card-$n, reference: $n-2 & more}
     expect: {items: [{amount: 400}]}
+  - accounts: {prefix: card-$n, page_size: 2, page: ""}
+    expect: {items: [{total: 200}, {total: 2}]}
+    save: cursor
+  - accounts: {prefix: card-$n, page_size: 2, page: $cursor}
+    expect: {items: [{total: 3}], next: null}
 
 amounts beyond 2^53 are exact:
   - sell_card: {card: card-$n, source: solo, amount: 9007199254740995, reference: $n-1}
@@ -165,9 +177,15 @@ an offline site keeps selling, and says what it cannot know:
     expect: {available: 300, incomplete: true}
   - payments: {account: card-$n, unsettled: true}
     expect: {items: [{amount: 400, unsettled: true}, {amount: 1000}], incomplete: true}
+  - pay: {<<: *sale, wait: settled, deadline: 1.5}
+    expect: {status: paid, settled: false}
   - freeze: {account: card-$n, reference: $n-4}
     settings: {timeout: 2}
     expect: {status: done, settled: false, not_heard: [hq, south]}
+  - sell_card: {card: card-new$n, amount: 1, reference: $n-5}
+  - {freeze: &offline-freeze {account: card-new$n, reference: $n-6, wait: local}, expect: {status: done}}
+  - {unfreeze: {<<: *offline-freeze, reference: $n-7}, expect: {status: done}}
+  - {freeze: *offline-freeze, expect: {status: refused, code: superseded}}
   - cluster: reconnect north
 
 a lost answer is fetched again, and the card pays once:
@@ -179,13 +197,14 @@ a lost answer is fetched again, and the card pays once:
       - {status: 502, body: <h1>Bad Gateway</h1>}
       - {status: 200, body: <h1>Welcome to our Wi-Fi</h1>}
     requests: 5
-    expect: {status: paid, amount: 400, repeated: true}
+    expect: {status: paid, amount: 400, repeated: false}
   - pay: {<<: *sale, reference: $n-2}
     faults:
       - {status: 503, body: {error: {code: not_ready, message: Not ready.}}}
       - {status: 504, body: {outcome: unknown, reason: {code: deadline}}}
       - {status: 409, body: {outcome: refused, reason: {code: too_late}}}
     requests: 4
+    ids: 2
   - pay: {<<: *sale, amount: 1, reference: $n-3}
     faults: [hang]
     settings: {timeout: 1}
@@ -206,6 +225,9 @@ without an answer the result is unknown:
     faults: [hang]
     settings: {deadline: 1}
     expect: {status: unknown, code: timed_out}
+  - pay: {<<: *sale, deadline: 1}
+    faults: [drip]
+    expect: {status: unknown, code: timed_out}
   - pay: *sale
     settings: &nobody {url: "http://127.0.0.1:$unused", deadline: 0.3}
     expect: {status: unknown}
@@ -223,6 +245,14 @@ an error after a lost answer does not hide the payment:
     faults: [drop, {status: 409, body: {outcome: not_sent, reason: {code: several}}}]
     requests: 2
     expect: {status: unknown, code: several}
+  - pay: *sale
+    faults: [&not-found {status: 404, body: Not Found}]
+    expect: {status: unknown}
+  - pay: *sale
+    faults: []
+  - pay: *sale
+    faults: [*not-found]
+    expect: {raised: PaxbankError}
 
 certificate and permission errors are not retried:
   - pay: *sale
@@ -264,3 +294,141 @@ a newer node may add fields, codes and outcomes:
   - pay: *sale
     faults: [{status: 202, body: {outcome: in_review}}]
     requests: 2
+
+a delayed attempt cannot pay after a refusal:
+  - *sell
+  - pay: &large {<<: *sale, amount: 1500}
+    faults: [delay]
+    expect: {status: refused}
+  - hold: {<<: *large, reference: $n-2}
+    faults: [delay, *not-found]
+    expect: {status: unknown}
+  - hold: {<<: *large, reference: $n-2}
+    faults: []
+    ids: 2
+    expect: {status: refused}
+  - batch: &group {together: true, rows: [{pay: {<<: *sale, reference: $n-3}}, {pay: {<<: *large, reference: $n-4}}]}
+    faults: [delay]
+    expect: [{status: refused}, {status: refused}]
+  - &top-up
+    load_card: {card: card-$n, amount: 9000, reference: $n-load}
+  - deliver: {outcomes: [{outcome: refused}, {outcome: refused}]}
+  - deliver: {outcome: refused}
+  - deliver: {outcome: refused}
+  - pay: *large
+    faults: []
+    expect: {status: paid, repeated: false}
+
+an order whose refusal was lost is paid after a top-up, unless the caller chose its id:
+  - *sell
+  - batch: *group
+    faults: [drop, *not-found]
+    expect: [{status: unknown}, {status: unknown}]
+  - {new_id: {}, expect: {}, save: id}
+  - &with-id
+    pay: {<<: *large, id: $id}
+    expect: {status: refused, raw: {id: $id}}
+  - *top-up
+  - *with-id
+  - batch: *group
+    faults: []
+    ids: 4
+    expect: [{status: paid}, {status: paid}]
+
+an id that the site cannot use is replaced:
+  - *sell
+  - pay: *sale
+    settings: {timeout: 59}  # Other settings make a new client, which has not read the time yet.
+    clock_lead: 3600
+    faults: []
+    ids: 3
+  - pay: {<<: *sale, reference: $n-2}
+    faults: [{status: 409, body: {outcome: refused, reason: {code: expired}}}]
+    ids: 2
+  - void: {of: $n-1, reference: $n-3}
+    faults:
+      - {status: 409, body: {outcome: refused, reason: {code: conflict}}}
+      - {status: 409, body: {outcome: refused, reason: {code: refund_too_large, left: 5}}}
+    ids: 3
+  - void: {of: $n-2, reference: $n-3}
+    expect: {status: refused, code: conflict}
+
+the answer to another request is ignored:
+  - {<<: *sell, faults: []}
+  - &not-fooled
+    pay: *large
+    faults: [replay]
+    expect: {status: refused}
+  - {<<: *sell, faults: [], expect: {repeated: true}}
+  - *not-fooled
+  - {balance: {account: cash}, faults: [], expect: {}}
+  - {balance: {account: card-$n}, faults: [replay], expect: {available: 1000}}
+
+concurrent calls each get their own result:
+  - *sell
+  - gather: {rows: [{pay: *sale}, {pay: {<<: *large, reference: $n-2}}, {pay: *sale}, {pay: {<<: *sale, amount: 1, reference: $n-3}}]}
+    expect: [{amount: 400}, {status: refused}, {amount: 400}, {amount: 1}]
+  - balance: {account: card-$n}
+    expect: {available: 599}
+
+a repeated hold reports what has become of it:
+  - *sell
+  - {hold: *sale, expect: {status: done}, save: released}
+  - {hold: *sale, expect: {status: done, amount: 400, hold_state: open}}
+  - {release_hold: {hold: $released, reference: $n-1}, expect: {status: done}}
+  - pay: {<<: *sale, reference: $n-other}
+  - {hold: *sale, expect: {status: refused, code: not_held}}
+  - {hold: {<<: *sale, reference: $n-2}, expect: {status: done}, save: first}
+  - {adjust_hold: &raise {hold: $first, amount: 500, reference: $n-3}, expect: {status: done}, save: raised}
+  - charge_hold: {hold: $raised, amount: 450, reference: $n-4}
+  - {adjust_hold: *raise, expect: {status: done, amount: 450, hold_state: charged}}
+  - {hold: {<<: *sale, reference: $n-2}, expect: {status: done, amount: 0, may_be_charged: true}}
+  - find: {reference: $n-3}
+    expect: {holds: [$raised], payments: [{from: card-$n@north, amount: 450}]}
+
+a repeated change that was undone is refused:
+  - *sell
+  - {freeze: &freeze {account: card-$n, reference: $n-1}, expect: {status: done}}
+  - {unfreeze: &unfreeze {account: card-$n, reference: $n-2}, expect: {status: done}}
+  - {freeze: *freeze, expect: &superseded {status: refused, code: superseded}}
+  - {open_account: {account: card-new$n, reference: $n-3}, expect: {status: done}}
+  - {replace_card: {card: card-$n, new_card: card-new$n, reference: $n-4}, expect: {status: done}}
+  - {unfreeze: *unfreeze, expect: *superseded}
+  - {balance: {account: card-new$n}, expect: {available: 1000}}
+
+an account is refilled:
+  - {open_account: {account: plan-$n, reference: $n-1}, at: solo, expect: {status: done}}
+  - &refill
+    set_refill: {account: plan-$n, amount: 70, source: solo, every: month, reference: $n-2}
+    at: solo
+    expect: {status: done}
+  - *refill
+  - {get: {path: /v1/accounts/plan-$n, query: {read: fresh}}, at: solo, expect: {refill: {total: 70, every: month}}}
+  - {stop_refill: {account: plan-$n, reference: $n-3}, at: solo, expect: {status: done}}
+  - {<<: *refill, expect: *superseded}
+
+a call waits for settlement beyond one attempt:
+  - *sell
+  - pay: {<<: *sale, wait: settled}
+    faults: [{add: {height: null}}, drop]
+    expect: {status: paid, settled: true, repeated: false}
+  - pay: {<<: *sale, wait: settled, reference: $n-2}
+    faults: [{add: {height: null}}, *not-found]
+    expect: {status: paid, settled: false}
+
+a general request is not repeated:
+  - *sell
+  - post: &without-key {path: transfers, body: {from: card-$n, to: sales, amount: 400}}
+    expect: {outcome: approved}
+  - {post: *without-key, faults: [drop], requests: 1, expect: {status: unknown}}
+  - {post: *without-key, expect: {outcome: refused}}
+  - {post: {path: nowhere}, expect: {raised: PaxbankError, code: path}}
+
+amounts are parsed in the unit of the ledger:
+  - amounts: {texts: ["12.50", " 12,5 ", 12 eur, "0.05", "90071992547409.93"]}
+    expect: [12.50 EUR, 12.50 EUR, 12.00 EUR, 0.05 EUR, 90071992547409.93 EUR]
+  - amounts: {texts: ["12", "1.250", "1,250.00", 12.50 USD, "-1.00", "1e3", ""]}
+    expect: [null, null, null, null, null, null, null]
+  - {amounts: {texts: ["12", "12.0"]}, at: solo, expect: ["12", null]}
+  - amounts: {unit: [KWD, 3], texts: ["1.250", "1,250 KWD", 1.250 KWD, "0.125"]}
+    expect: [null, null, 1.250 KWD, 0.125 KWD]

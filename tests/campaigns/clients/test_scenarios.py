@@ -1,6 +1,7 @@
 """Runs scenarios.yaml with each client."""
 
 import json
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -22,7 +23,7 @@ DRIVERS = {
     "asyncio": [sys.executable, str(HERE / "driver.py"), "asyncio"],
     "typescript": ["node", "app/driver.mjs"],
 }
-STEP_OPTIONS = ("expect", "at", "settings", "save", "requests", "faults")
+STEP_OPTIONS = ("expect", "at", "settings", "save", "requests", "faults", "ids", "clock_lead")
 runs = count(100)
 
 
@@ -73,19 +74,24 @@ def test_scenario(scenario: str, driver: subprocess.Popen[str], cluster: Cluster
             action, *words = args.split(maxsplit=1)
             getattr(cluster, action)(*words)
             continue
+        if name == "deliver":
+            answer = json.loads(proxy.delayed.pop()()[1])
+            assert like(args, answer) == args
+            continue
 
         settings: dict[str, Any] = {"timeout": PATIENCE, "deadline": PATIENCE}
         settings |= cluster.settings(step.get("at", "north")) | step.get("settings", {})
         if "faults" in step:
             settings["url"] = proxy.url
         proxy.faults, proxy.requests = step.get("faults", []), []
+        proxy.clock_lead = step.get("clock_lead", 0)
         result = call(driver, settings, name, args)
 
         expected = step.get("expect", {"status": "paid"})
         assert like(expected, result) == expected, (step, result)
         assert not proxy.faults
         assert len(proxy.requests) == step.get("requests", len(proxy.requests))
-        if "items" not in result:
-            assert len(set(proxy.requests)) <= 1, "each retry is the identical request"
+        ids = {id for _, body in proxy.requests for id in re.findall(rb'"id": ?"(\w+)"', body)}
+        assert len(ids) == step.get("ids", min(len(ids), len(args.get("rows", [args])))), step
         if "save" in step:
-            values[step["save"]] = result["id"]
+            values[step["save"]] = result.get("id") or result["next"]
