@@ -5,6 +5,8 @@ mod credits;
 mod deadlines;
 mod decimals;
 mod file_order;
+mod final_answers;
+mod front_ends;
 mod holds;
 mod names;
 mod orders;

@@ -239,6 +239,15 @@ async fn a_token_names_the_site_and_short_forms_have_the_rights_of_long_ones() {
     assert_has(&c.post("/v1/transfers", &body).await, 200, &json!({ "to_balance": null }));
     let body = json!({ "from": "sales", "to": "card-2", "amount": 1, "open": true });
     assert_eq!(c.post("/v1/transfers", &body).await.0, 403);
+
+    // The other sites deny the till's token, which neither blocks its cancellation nor hides their payments.
+    let cancel = async |id: &str| c.post(&format!("/v1/transfers/{id}/cancel"), &json!({ "from": "card-1@A" })).await;
+    let unsent = secured.client("admin").new_id().to_string();
+    assert_has(&cancel(&unsent).await, 200, &json!({ "outcome": "refused", "reason/code": "cancelled" }));
+    assert_has(&cancel(sale["id"].as_str().unwrap()).await, 200, &json!({ "outcome": "approved" }));
+    let denied = payment("secret", "sales", 1, "C-4");
+    assert_eq!(c.post("/v1/transfers?give_up=true", &denied).await.0, 403);
+    assert_eq!(c.post("/v1/batches?give_up=true", &json!({ "transfers": [denied] })).await.0, 403);
 }
 
 #[tokio::test]
