@@ -1,9 +1,11 @@
-//! Tests of files whose payments have references, with a scripted home.
+//! Tests of payments and files with references, with a scripted home.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use paxos_banking::client::{Order, OrderResult};
 use paxos_banking::codec;
-use paxos_banking::ledger::{Answer, Approval, Details, Trace, Verdict};
+use paxos_banking::ledger::{Answer, Approval, Cause, Details, Trace, Verdict};
 use paxos_banking::types::{AccountId, Amount, Height, Seq, TransferId};
 use paxos_banking::wire::client::{
     CLIENT_PROTOCOL_NEWEST, Call, CallBody, Levels, Referred, ReplyBody, TransferOutcome, Welcome,
@@ -11,7 +13,7 @@ use paxos_banking::wire::client::{
 use serde_json::{Value, json};
 
 use crate::commands::json_of;
-use crate::node::{Act, Bank, Node, approved, node, status};
+use crate::node::{Act, Bank, Node, approved, client, node, status};
 
 const PAID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 
@@ -126,4 +128,28 @@ async fn a_file_that_would_be_paid_twice_or_in_part_is_not_begun() {
         assert!(status == 2 && message.contains(expected), "{message}");
         assert!(!history.exists() && home.transfers().is_empty());
     }
+}
+
+#[tokio::test]
+async fn a_retry_whose_search_for_refunds_is_cut_short_is_unknown_and_not_paid() {
+    let mut bank = Bank::new().await;
+    let home = home(&mut bank, 2, |call| match call.ask {
+        CallBody::Order { .. } => {
+            let cause = Cause::PaidBefore(PAID.parse().unwrap());
+            let outcome = TransferOutcome::with_cause(0, approved("A", 1, Some(1)), Some(&cause));
+            vec![Act::Send(ReplyBody::Outcomes(vec![outcome]))]
+        }
+        _ => Vec::new(),
+    });
+
+    let retry = Order::pay(account("A"), account("sales@A"), Amount::new(5)).reference("w-1");
+    let receipt = client([&home.address]).send(&retry.within(Duration::from_secs(2))).await.unwrap();
+    assert!(matches!(receipt.result(), OrderResult::Unknown(_)), "{receipt:?}");
+    assert!(
+        home.calls
+            .lock()
+            .unwrap()
+            .iter()
+            .any(|call| matches!(call, CallBody::Refer { .. } | CallBody::ReferPage { .. }))
+    );
 }
