@@ -41,7 +41,7 @@ pub(in crate::cli) struct ShowClearing {
     /// Only the lines with this site on either side.
     #[arg(long, value_name = "NODE")]
     site: Option<NodeId>,
-    /// Only the payments of accounts whose name contains this text, and the refunds to them.
+    /// Only the payments and refunds whose payer or payee has this text in its name.
     #[arg(long, value_name = "TEXT")]
     contains: Option<String>,
     #[command(flatten)]

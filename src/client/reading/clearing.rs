@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::journal::Coverage;
 use crate::client::{Client, ClientError};
 use crate::types::text::SearchText;
-use crate::types::{NodeId, Unit};
+use crate::types::{AccountId, NodeId, Unit};
 use crate::wire::client::{Movement, MovementKind};
 
 /// A request for a clearing report.
@@ -15,7 +15,7 @@ pub(crate) struct ClearingQuery {
     pub(crate) period_ms: Range<u64>,
     /// Only the lines with this site on either side.
     pub(crate) site: Option<NodeId>,
-    /// Only the payments of accounts whose names contain this text, and the refunds to them.
+    /// Only the movements whose payer or payee has this text in its name.
     pub(crate) contains: Option<String>,
 }
 
@@ -62,6 +62,10 @@ impl Client {
     pub(crate) async fn clearing(&self, query: &ClearingQuery, page_within: Duration) -> Result<Clearing, ClientError> {
         let mut pages = self.movements(query.period_ms.clone(), page_within).await?;
         let search = query.contains.as_deref().map(SearchText::new);
+        let matches = |account: AccountId| {
+            search.as_ref().is_none_or(|text| text.is_in(&format!("{}@{}", account.name(), account.home())))
+        };
+
         let mut by_sites = BTreeMap::<_, ClearingSums>::new();
         while let Some(movements) = pages.next(self).await? {
             for Movement { kind, from, to, amount, .. } in movements {
@@ -72,7 +76,7 @@ impl Client {
                 };
                 let is_wanted = payer.home() != payee.home()
                     && query.site.is_none_or(|site| site == payer.home() || site == payee.home())
-                    && search.as_ref().is_none_or(|text| text.is_in(&format!("{}@{}", payer.name(), payer.home())));
+                    && (matches(payer) || matches(payee));
                 if is_wanted {
                     let sums = by_sites.entry((pages.units.of(payer), payer.home(), payee.home())).or_default();
                     let sum = if kind == MovementKind::Refund { &mut sums.refunded } else { &mut sums.paid };
@@ -80,6 +84,7 @@ impl Client {
                 }
             }
         }
+
         let lines = by_sites.iter().map(|(&(unit, from, to), &sums)| {
             let opposite = by_sites.get(&(unit, to, from)).map_or(0, ClearingSums::net);
             ClearingLine { from, to, unit, sums, owes: sums.net() - opposite }

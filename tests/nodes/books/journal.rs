@@ -280,6 +280,16 @@ async fn liability_and_clearing_by_site_agree_with_the_report_and_say_when_nothi
         };
         assert_eq!(net("to") - net("from"), number(&line["credits"]) - number(&line["debits"]), "{line}");
     }
+
+    let top_ups = [
+        "transfer C card-1@B 3.00 --reference top-up --wait settled",
+        "refund top-up 1.00 --reference back-2",
+        "transfer card-1@B card-1@A 0.25",
+    ];
+    run_all(&bank, &top_ups).await;
+    bank.settled().await;
+    let owed = lines(&bank, &format!("clearing {ALWAYS} --contains card-"), &["from", "to", "owes"]).await;
+    assert_eq!(owed, json!([["A", "B", 775], ["B", "A", -775], ["B", "C", 0], ["C", "B", 0]]));
 }
 
 #[tokio::test]
