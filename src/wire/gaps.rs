@@ -4,12 +4,20 @@
 //! *limited sites* that wait until the limits of their site allow them.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
 use super::remarks::waiting_text;
 use super::status::{State, Status};
+use super::wall_clock_ms;
 use crate::types::{NodeId, nodes_text};
+
+const HOUR_MS: u64 = 3_600_000;
+const DAY_MS: u64 = 24 * HOUR_MS;
+
+/// The offset of every time zone is a multiple of this time.
+const ZONE_STEP_MS: u64 = HOUR_MS / 4;
 
 /// The reasons why an answer may lack entries that were approved a while ago.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,11 +47,18 @@ impl Gaps {
         (gaps != Self::default()).then_some(gaps)
     }
 
-    /// Like [`Gaps::of`], for an answer about the time from `from_ms` on. A site that has stopped since with everything
-    /// settled is no gap. One that stopped before may have started again without a connection (V10).
+    /// Like [`Gaps::of`], for an answer about the time from `from_ms` until now. A site that has stopped in that time
+    /// with everything settled is no gap, if it did so today (V10).
     pub fn since(status: &Status, from_ms: u64) -> Option<Self> {
+        Self::during(status, &(from_ms..u64::MAX))
+    }
+
+    /// Like [`Gaps::of`], for an answer about a period. A site that has stopped with everything settled on the period's
+    /// last day or later is no gap. After an earlier stop, it may have opened again without a connection (V10).
+    pub(crate) fn during(status: &Status, period_ms: &Range<u64>) -> Option<Self> {
         let mut gaps = Self::of(status)?;
-        let has_closed = |site| status.last_heard(site).is_some_and(|last| last.is_closed && last.at_ms >= from_ms);
+        let last_day_ms = start_of_last_day(period_ms, status.clock_ms.unwrap_or_else(wall_clock_ms));
+        let has_closed = |site| status.last_heard(site).is_some_and(|last| last.is_closed && last.at_ms >= last_day_ms);
         gaps.not_heard.retain(|site| gaps.waiting.contains(site) || !has_closed(*site));
         (gaps != Self::default()).then_some(gaps)
     }
@@ -80,6 +95,54 @@ impl Gaps {
                 format!("node {node} is behind and cannot reach {sites}, so entries of all sites may be missing")
             }
             _ => format!("node {node} cannot reach {sites}, so entries made there may be missing"),
+        }
+    }
+}
+
+/// Returns the start of a period's last day, or of today if the period has not ended.
+///
+/// A query has no time zone, but a period of whole days begins and ends at the caller's midnight. If its two edges
+/// disagree, the later start counts, so that a doubt leads to a warning. If neither can be a midnight, days are in UTC.
+fn start_of_last_day(period_ms: &Range<u64>, now_ms: u64) -> u64 {
+    let Range { start, end } = *period_ms;
+    let last_ms = end.saturating_sub(1).min(now_ms);
+    let start_of_day = |midnight_ms: u64| {
+        let time_of_day_ms = (last_ms % DAY_MS + DAY_MS - midnight_ms % DAY_MS) % DAY_MS;
+        last_ms.saturating_sub(time_of_day_ms)
+    };
+
+    // If summer time ends within the period, days that are counted from its start would leave a last day of one hour.
+    let has_extra_hour = end.saturating_sub(start) % DAY_MS == HOUR_MS;
+    let edges = (!has_extra_hour).then_some(start).into_iter().chain([end]);
+    let midnights = edges.filter(|edge_ms| edge_ms.is_multiple_of(ZONE_STEP_MS));
+    midnights.map(start_of_day).max().unwrap_or_else(|| start_of_day(0)).max(start)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::UNIX_EPOCH;
+
+    use super::*;
+
+    fn ms(time: &str) -> u64 {
+        let time = humantime::parse_rfc3339_weak(&format!("2027-{time}:00")).unwrap();
+        time.duration_since(UNIX_EPOCH).unwrap().as_secs() * 1_000
+    }
+
+    #[test]
+    fn v10_the_last_day_of_a_period_begins_at_the_midnight_of_its_caller() {
+        for (period, from, to, now, expected) in [
+            ("a past month", "03-01 00:00", "04-01 00:00", "04-09 09:00", "03-31 00:00"),
+            ("the current month", "03-01 00:00", "04-01 00:00", "03-17 09:00", "03-17 00:00"),
+            ("a future month", "03-01 00:00", "04-01 00:00", "02-17 09:00", "03-01 00:00"),
+            ("an evening in New York", "01-01 05:00", "02-01 05:00", "01-17 02:00", "01-16 05:00"),
+            ("up to a day of 23 hours in Berlin", "02-28 23:00", "03-28 22:00", "04-09 09:00", "03-27 23:00"),
+            ("beyond a day of 25 hours in Berlin", "09-30 22:00", "11-30 23:00", "12-09 09:00", "11-29 23:00"),
+            ("up to noon", "03-01 00:00", "03-17 12:00", "04-09 09:00", "03-17 00:00"),
+            ("an afternoon", "03-17 14:07", "03-17 18:00", "04-09 09:00", "03-17 14:07"),
+            ("any two times", "03-16 09:07", "03-18 09:07", "03-17 09:08", "03-17 00:00"),
+        ] {
+            assert_eq!(start_of_last_day(&(ms(from)..ms(to)), ms(now)), ms(expected), "{period}");
         }
     }
 }

@@ -29,8 +29,9 @@ columns refills and breakage (the funds of expired accounts) work the same way, 
 --unsettled, two more columns show the credits and debits that are not settled yet.
 
 If the report may be incomplete, a warning on stderr says why and names the sites (incomplete in JSON). A site that
-stopped with everything settled after the period began does not count as missing. Stderr also shows the last contact
-with each offline site (sites_off), and the sites that had to estimate the time of sales (guessed_time).
+stopped with everything settled does not count as missing if it did so on or after the period's last day, or today.
+Stderr also shows the last contact with each offline site (sites_off), and the sites that had to estimate the time of
+sales (guessed_time).
 
 Exit status: 0 success, 2 usage error, 3 no node could answer.";
 

@@ -77,7 +77,7 @@ impl Client {
         let coverage = Coverage {
             node: status.node,
             height: page.height,
-            gaps: Gaps::since(status, call.from_ms),
+            gaps: Gaps::during(status, &period_ms),
             sites_off: status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect(),
             guessed_time: status.sites_that_guessed(&period_ms),
             period_ms,

@@ -127,7 +127,7 @@ impl Client {
                 .await
                 .map_err(|other| if other.code() == "bad_call" { error } else { other })?,
         };
-        let gaps = Gaps::since(&status, query.period_ms.start);
+        let gaps = Gaps::during(&status, &query.period_ms);
         let sites_off = status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect();
         let units = self.directory.units.table();
         let lines = units.iter().flat_map(|unit| tally.lines(query, &filter, &units, unit)).collect();
