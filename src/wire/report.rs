@@ -113,6 +113,9 @@ pub struct PeriodSums {
     /// The money of expired accounts that came in, minus that which went out. Version 9.
     #[serde(skip_serializing_if = "is_zero")]
     pub breakage: i128,
+    /// The money that was created. Only the line `(new money)` and the totals have it, so it is never sent by a node.
+    #[serde(skip)]
+    pub new_money: i128,
     /// The part of `credits` that no block has yet.
     #[serde(skip_serializing_if = "is_zero")]
     pub unsettled_credits: i128,
@@ -124,7 +127,7 @@ pub struct PeriodSums {
 impl PeriodSums {
     /// Returns the balance after the period.
     pub fn after(&self) -> i128 {
-        self.before + self.credits - self.debits + self.advances + self.refills + self.breakage
+        self.before + self.credits - self.debits + self.advances + self.refills + self.breakage + self.new_money
     }
 
     pub(crate) fn add(&mut self, other: &Self) {
@@ -134,6 +137,7 @@ impl PeriodSums {
         self.advances += other.advances;
         self.refills += other.refills;
         self.breakage += other.breakage;
+        self.new_money += other.new_money;
         self.unsettled_credits += other.unsettled_credits;
         self.unsettled_debits += other.unsettled_debits;
     }
@@ -159,7 +163,8 @@ impl PeriodSums {
 
     /// Returns true if the entries of one page can have these sums. Larger ones could overflow a total.
     pub(crate) fn is_plausible(&self) -> bool {
-        let Self { before, credits, debits, advances, refills, breakage, unsettled_credits, unsettled_debits } = *self;
+        let Self { before, credits, debits, advances, refills, breakage, unsettled_credits, unsettled_debits, .. } =
+            *self;
         [before, credits, debits, advances, refills, breakage, unsettled_credits, unsettled_debits]
             .iter()
             .all(|sum| sum.unsigned_abs() < 1 << 88)

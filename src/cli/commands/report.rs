@@ -21,8 +21,8 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 Each line shows an account's opening balance, credits, debits and closing balance across all sites, as in its
 statement. Moves between its sites are omitted. So are accounts that the client may not read, and those without a
-balance or payments. Money that paxbank supply issued in the period is debited to the line (new money). Each unit has
-its own lines and totals.
+balance or payments. Money that paxbank supply issued in the period enters in the column new_money of the line
+(new money), and is debited there. Each unit has its own lines and totals.
 
 Advances and their repayments count as neither credits nor debits, and their net amount is in the column advances. The
 columns refills and breakage (the funds of expired accounts) work the same way, if the period has any. With

@@ -58,6 +58,8 @@ pub struct PeriodReport {
     pub has_refills: bool,
     /// True if expired accounts were swept in the period, with the same caveat as `has_refills`.
     pub has_breakage: bool,
+    /// True if the report has the line `(new money)`.
+    pub has_new_money: bool,
     /// The reasons why entries may be missing.
     pub gaps: Option<Gaps>,
     /// The sites that the node cannot reach, each with the last contact that it remembers.
@@ -130,7 +132,8 @@ impl Client {
         let gaps = Gaps::during(&status, &query.period_ms);
         let sites_off = status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect();
         let units = self.directory.units.table();
-        let lines = units.iter().flat_map(|unit| tally.lines(query, &filter, &units, unit)).collect();
+        let lines: Vec<_> = units.iter().flat_map(|unit| tally.lines(query, &filter, &units, unit)).collect();
+        let has_new_money = lines.iter().any(|line| line.sums.new_money != 0);
         let report = PeriodReport {
             query: query.clone(),
             height: tally.height,
@@ -139,6 +142,7 @@ impl Client {
             has_advances: tally.has_advances,
             has_refills: tally.has_any(|sums| sums.refills),
             has_breakage: tally.has_any(|sums| sums.breakage),
+            has_new_money,
             gaps,
             sites_off,
             guessed_time: status.sites_that_guessed(&query.period_ms),

@@ -35,6 +35,7 @@ impl PeriodReport {
             figures
                 .extend([("unsettled_credits", sums.unsettled_credits), ("unsettled_debits", sums.unsettled_debits)]);
         }
+        figures.extend(self.has_new_money.then_some(("new_money", sums.new_money)));
         figures
     }
 

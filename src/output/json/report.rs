@@ -55,7 +55,14 @@ pub(crate) struct ReportLineJson {
     /// `breakage` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     breakage_text: Option<String>,
-    /// The balance after the period: `before + credits - debits + advances + refills + breakage`.
+    /// If money was created in the period: that money in the line `(new money)` and in a total, and otherwise 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "http", schema(value_type = Option<i64>))]
+    new_money: Option<Value>,
+    /// `new_money` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    new_money_text: Option<String>,
+    /// The balance after the period: `before + credits - debits + advances + refills + breakage + new_money`.
     #[cfg_attr(feature = "http", schema(value_type = i64))]
     after: Value,
     /// `after` as a text.
@@ -100,6 +107,8 @@ impl ReportLineJson {
             refills_text: report.has_refills.then(|| sums.refills.to_string()),
             breakage: report.has_breakage.then(|| number(sums.breakage)),
             breakage_text: report.has_breakage.then(|| sums.breakage.to_string()),
+            new_money: report.has_new_money.then(|| number(sums.new_money)),
+            new_money_text: report.has_new_money.then(|| sums.new_money.to_string()),
             after: number(sums.after()),
             after_text: sums.after().to_string(),
             unsettled_credits: unsettled_credits.map(number),

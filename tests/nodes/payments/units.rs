@@ -82,7 +82,7 @@ async fn a_report_balances_with_new_money_and_with_a_turnover_above_64_bits() {
         "A@A 100 34000000000000000000 22000000000000000000 12000000000000000100",
         "B@B 100 22000000000000000000 22000000000000000000 100",
         "C@C 100 0 0 100",
-        "(new money) 12000000000000000000 0 12000000000000000000 0",
+        "(new money) 0 0 12000000000000000000 0",
     ];
     assert_eq!(report["lines"].as_array().unwrap().iter().map(figures).collect::<Vec<_>>(), expected);
     assert_eq!(report["lines"][1]["credits"], json!(2.2e19));
@@ -91,8 +91,13 @@ async fn a_report_balances_with_new_money_and_with_a_turnover_above_64_bits() {
     let all: Vec<_> = table.lines().last().unwrap().split_whitespace().collect();
     assert_eq!(
         all,
-        ["all", "12000000000000000300", "56000000000000000000", "56000000000000000000", "12000000000000000300"]
+        ["all", "300", "56000000000000000000", "56000000000000000000", "12000000000000000000", "12000000000000000300"]
     );
+    let (_, earlier) = run_json(&bank, "report --from 2019-01-01 --to 2019-12-31").await;
+    let (_, later) = run_json(&bank, "report --from 2999-01-02 --to 2999-01-31").await;
+    for (closed, opened) in [(&earlier, &report), (&report, &later)] {
+        assert_eq!(closed["totals"][0]["after_text"].as_str().unwrap(), opened["totals"][0]["before_text"]);
+    }
     let (_, later) = run_json(&bank, "report --from 2999-01-01 --to 2999-01-01").await;
     assert_eq!(later["lines"].as_array().unwrap().len(), 3, "earlier money needs no line: {later}");
 }
@@ -228,7 +233,8 @@ async fn u3_points_stay_points_in_commands_files_http_and_a_restored_bank() {
     );
     assert_prints(&bank, "balance pts-bob@B", &["21 PTS"]).await;
     assert_prints(&bank, "statement pts-bob@B", &["settled 21 PTS", " 1 21 pts-shop@A"]).await;
-    let sums = ["all 300.00 12.50 12.50 300.00 EUR", "(new money) 1000 0 1000 0 PTS", "all 1000 1021 1021 1000 PTS"];
+    let sums =
+        ["all 300.00 12.50 12.50 0.00 300.00 EUR", "(new money) 0 0 1000 1000 0 PTS", "all 0 1021 1021 1000 1000 PTS"];
     assert_prints(&bank, "report --from 2020-01-01 --to 2999-01-01", &sums).await;
     assert_prints(&bank, "verify", &["300.00 EUR, 1000 PTS in all"]).await;
 

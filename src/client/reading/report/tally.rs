@@ -150,9 +150,10 @@ impl PeriodTally {
                 by_name.entry(if query.by_site { site } else { name }).or_default().add(sums);
             }
         }
-        // New money is paid out of a line of its own, so that each credit has its debit.
+        // New money is paid out of a line of its own, so that each credit has its debit. That line opens and closes
+        // with nothing, so that the totals are those of the accounts.
         let created = self.created.iter().filter(|(account, _)| is_wanted(**account)).map(|(_, sum)| sum).sum();
-        let created = PeriodSums { before: created, debits: created, ..PeriodSums::default() };
+        let created = PeriodSums { new_money: created, debits: created, ..PeriodSums::default() };
         let all = by_name.into_iter().chain(matches(NEW_MONEY).then(|| (NEW_MONEY.to_owned(), created)));
         all.filter(|(_, sums)| {
             *sums != PeriodSums { before: if query.moved { sums.before } else { 0 }, ..PeriodSums::default() }
