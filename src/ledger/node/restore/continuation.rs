@@ -125,8 +125,7 @@ impl Continuation {
             self.append(vote.block.clone(), &mut blocks);
         }
         let voted = vote.map_or(0, |vote| vote.block.entry_count());
-        // The restore block needs level 5 (B1). The raise comes before the logs, because they may have entries that
-        // waited for a higher level (L12).
+        // The restore block needs level 5 (B1).
         if self.bank.level() < LEVEL_WITH_RESTORES {
             self.append(self.block_of(Change::Level(LEVEL_WITH_RESTORES)), &mut blocks);
         }
@@ -180,6 +179,10 @@ impl Continuation {
         let rejected = loop {
             let (composition, _) = compose(&self.bank, &candidates, own_log, majority, block_bytes_max);
             match composition.value {
+                // A home uses a new level at once, so its log may be ahead of the chain (L12).
+                Value::Built(block) if block.level() > self.bank.level() => {
+                    self.append(self.block_of(Change::Level(block.level())), blocks);
+                }
                 Value::Built(block) => self.append(block, blocks),
                 _ => break composition.rejected,
             }

@@ -1,6 +1,7 @@
 use super::*;
 use crate::ledger::chain::members::SEQS_LEFT_OUT;
-use crate::ledger::{Action, DebtMark, Details, Extras, Operation, Replacement, Run};
+use crate::ledger::entries::level::LEVEL_WITH_SCHEDULES;
+use crate::ledger::{Action, DebtMark, Details, DueMark, Extras, Operation, Replacement, Run};
 use crate::types::{Amount, Ballot, Incarnation};
 
 const NOW_MS: u64 = 1_800_000_000_000;
@@ -65,6 +66,18 @@ fn b1_a_log_waits_for_other_logs_and_ends_before_an_entry_or_a_group_that_fails(
     assert_eq!((ending.logged, balances(&ending.bank)), (2, vec![10, 40, 250]));
     let LostLogEnd { entries, reason } = &ending.left_out[&node("A")];
     assert_eq!((entries.len(), *reason), (3, LeftOutReason::Fails(Seq(3), EntryFault::Overdraft)));
+}
+
+#[test]
+fn b1_the_level_rises_as_far_as_a_log_needs() {
+    let plain = log("A", &[pay("A", "B", 7)]);
+    let mut refill = plain.clone();
+    refill.extras.put(Seq(1), Details { due: Some(DueMark::Refill), ..Details::default() });
+
+    for (log, level) in [(plain, LEVEL_WITH_RESTORES), (refill, LEVEL_WITH_SCHEDULES)] {
+        let bank = end(Continuation::new(&genesis(), vec![log]), &[]).bank;
+        assert_eq!((bank.level(), balances(&bank)), (level, vec![93, 107, 100]));
+    }
 }
 
 #[test]
