@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use paxos_banking::ledger::{Block, Genesis};
 use paxos_banking::types::Height;
 use paxos_banking::wire::client::{Call, CallBody, FailureCode, GenesisPage, ReplyBody, State, Status};
@@ -214,6 +215,64 @@ async fn a_damaged_file_is_named_by_its_line_and_another_history_by_its_height()
     let message = value["error"]["message"].as_str().unwrap();
     assert!(status == 5 && message.contains("line 4: the file is truncated after block 2"), "{message}");
     assert_eq!(json_of(&["import", "/nowhere/bank.jsonl"]).await.0, 2);
+}
+
+/// Writes a chain to a file, and returns the anchor on which `export`, `import` and `verify` agree.
+async fn export_with_anchor(blocks: &[Arc<Block>], file: &str) -> String {
+    let mut bank = Bank::new().await;
+    let nodes = ["A", "B", "C"].map(|name| start(&mut bank, name, blocks));
+    let anchor = format!("{}:{}", blocks.len(), blocks.last().unwrap().hash());
+    for command in [&["export", file, "--force"][..], &["import", file], &["verify"]] {
+        let command = [command, &["--nodes", &nodes[0].address]].concat();
+        assert_eq!(json_of(&command).await.1["anchor"], anchor, "{command:?}");
+        assert!(text_of(&command).await.1.contains(&format!("\nanchor {anchor}")), "{command:?}");
+    }
+    anchor
+}
+
+#[tokio::test]
+async fn an_anchor_reveals_a_valid_chain_that_was_rewritten_or_shortened() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("bank.jsonl");
+    let file = path.to_str().unwrap();
+    let anchor = export_with_anchor(&chain(3), file).await;
+
+    for (blocks, expected, words) in [
+        (chain(5), 0, r#""anchored_height":3"#),
+        (chain(2), 5, "It ends at block 2"),
+        (chain_from(9, 5), 5, "a different history"),
+    ] {
+        std::fs::remove_file(file).unwrap();
+        export_with_anchor(&blocks, file).await;
+        let genesis = format!("0:{}", blocks[0].parent());
+        let (status, value) = json_of(&["import", file, "--anchor", &genesis, "--anchor", &anchor]).await;
+        assert!(status == expected && value.to_string().contains(words), "{value}");
+    }
+    for malformed in [&anchor[..10], &anchor[2..], ""] {
+        assert_eq!(paxbank(&["import", file, "--anchor", malformed]).await.status.code(), Some(2), "{malformed}");
+    }
+}
+
+#[tokio::test]
+async fn a_comparison_fails_if_the_voters_have_lost_blocks_but_not_if_some_are_behind() {
+    let blocks = chain(5);
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("bank.jsonl");
+    let file = path.to_str().unwrap();
+    export_with_anchor(&blocks, file).await;
+
+    let compare = async |(heights, lost): (&[usize], Option<u64>)| {
+        let mut bank = Bank::new().await;
+        let (up, down) = ["A", "B", "C"].split_at(heights.len());
+        let nodes: Vec<_> = up.iter().zip(heights).map(|(name, at)| start(&mut bank, name, &blocks[..*at])).collect();
+        down.iter().for_each(|name| bank.close(name));
+        let (status, value) =
+            json_of(&["import", file, "--compare", "--nodes", &nodes[0].address, "--deadline", "2s"]).await;
+        assert_eq!((status, value["lost_blocks"].as_u64()), (lost.map_or(0, |_| 5), lost), "{heights:?}: {value}");
+    };
+    let cases: [(&[usize], _); 5] =
+        [(&[3, 4, 3], Some(1)), (&[0, 0, 0], Some(5)), (&[3, 3], Some(2)), (&[3, 3, 5], None), (&[3], None)];
+    join_all(cases.map(compare)).await;
 }
 
 #[tokio::test]

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 
+use super::anchor::PastRestore;
 use super::progress::ChainProgress;
 use crate::cli::{CommandFailure, remark};
 use crate::ledger::{Block, Change, Genesis, VerifiedBank};
@@ -44,6 +45,7 @@ pub(super) struct VerifiedArchive {
     pub(super) replay: VerifiedBank,
     /// Number of entries in all blocks.
     pub(super) entries: usize,
+    pub(super) restores: Vec<PastRestore>,
 }
 
 impl VerifiedArchive {
@@ -76,17 +78,19 @@ impl VerifiedArchive {
     ) -> Result<Self, CommandFailure> {
         let mut replay = VerifiedBank::new(&reader.genesis);
         let mut entries = 0;
+        let mut restores = Vec::new();
         let mut progress = ChainProgress::if_long(reader.expected);
         while let Some(block) = reader.next_block()? {
             replay.advance(&block).map_err(|what| reader.damage(&format!("block {}: {what}", block.height())))?;
             entries += block.entry_count();
+            restores.extend(PastRestore::of(&block));
             each(&reader.genesis, &block).map_err(|what| reader.damage(&what))?;
             if let Some(progress) = progress.note(&block) {
                 remark(format_args!("verifying {}: {progress}", reader.name()));
             }
         }
         replay.check_all_balances().map_err(|what| reader.damage(&format!("block {}: {what}", reader.height)))?;
-        Ok(Self { genesis: reader.genesis.restored_as(reader.cluster), replay, entries })
+        Ok(Self { genesis: reader.genesis.restored_as(reader.cluster), replay, entries, restores })
     }
 }
 

@@ -11,6 +11,7 @@ use clap::Args;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use super::anchor::Anchor;
 use super::feed::{ChainFollower, FollowError};
 use super::progress::ChainProgress;
 use super::ready::ReadyBank;
@@ -35,7 +36,8 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 The file contains the genesis and every block up to the height of the longest chain at the start, one line of JSON
 each (see docs/internals/export.md). Every block is verified as it is written. If a node fails, the command switches
-to another. Unsettled approvals are not exported, but are counted for each site, and paxbank settle settles them.
+to another. Unsettled approvals are not exported, but are counted for each site, and paxbank settle settles them. The
+command prints an anchor, HEIGHT:HASH, with which paxbank import --anchor detects later edits of this history.
 
 The file gets its name only when it is complete and on disk, so that name never refers to a partial chain. With
 --follow the file grows instead: after a failure, start the command again, and it resumes. If the file is deleted or
@@ -153,8 +155,11 @@ impl Export {
         let height = growing.replay.height();
         let tip = growing.replay.tip();
         let entries = growing.entries;
-        let human = format!("{}: {height} blocks with {entries} entries, tip {}", self.file.display(), tip.short());
-        let json = json!({ "file": self.file.display().to_string(), "height": height, "tip": tip, "entries": entries });
+        let anchor = Anchor { height, hash: tip }.to_string();
+        let human = format!("{shown}: {height} blocks with {entries} entries, tip {}\nanchor {anchor}", tip.short());
+        let json = json!({
+            "file": shown.to_string(), "height": height, "tip": tip, "anchor": anchor, "entries": entries,
+        });
         Ok(Report { human, json }.into())
     }
 
@@ -250,10 +255,12 @@ impl ExportedChain {
         let tip = replay.tip();
         let shown = file.display();
         let missing = unsettled.lines();
-        let human = format!("{shown}: {height} blocks with {entries} entries, tip {}{missing}", tip.short());
+        let anchor = Anchor { height, hash: tip }.to_string();
+        let human =
+            format!("{shown}: {height} blocks with {entries} entries, tip {}{missing}\nanchor {anchor}", tip.short());
         let mut json = json!({
             "file": file.display().to_string(), "cluster": cluster, "height": height, "tip": tip,
-            "entries": entries, "unsettled": unsettled.json(),
+            "anchor": anchor, "entries": entries, "unsettled": unsettled.json(),
         });
         if let Some(kept) = kept {
             json["kept"] = json!(kept.display().to_string());

@@ -8,6 +8,7 @@
 
 mod accounts;
 mod again;
+mod anchor;
 mod archive;
 mod balance;
 mod cancel;

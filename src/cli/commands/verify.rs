@@ -10,6 +10,7 @@ use futures_util::future::join;
 use serde_json::json;
 
 use self::comparison::{Comparison, NodeChain, NodeResults};
+use super::anchor::Anchor;
 use super::unsettled::{ApprovalCounts, UnsettledCounts};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Report};
@@ -27,7 +28,8 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 The command fetches each node's chain, up to its height at the start, and verifies every hash, entry and balance, and
 that no money was created or lost. All nodes must have the same block at each height. Unsettled approvals are not
-verified, but are counted for each site.
+verified, but are counted for each site. The command lists all restores, and prints an anchor, HEIGHT:HASH, with which
+paxbank import --anchor detects later edits of this history.
 
 With --quick, each shop sends only its last block, whose hash covers its whole history. A shop with an embedded store
 checks its older blocks in the background, and any damage that it has found is reported.
@@ -82,10 +84,13 @@ async fn verify(client: &Client, within: Duration, is_quick: bool) -> Result<Fin
     chains.retain(|chain| !results.not_heard.contains_key(&chain.node));
     let approved = ApprovalCounts::new(genesis.nodes(), &report);
     let unsettled = Comparison::new(client, within, &genesis, chains, approved, &mut results).run().await?;
-    if !results.sound.values().any(|end| end.is_whole) {
+
+    // A stolen shop could append valid blocks of its own, so the anchor is that of a voter if one has responded.
+    let whole = results.sound.iter().filter(|(_, end)| end.is_whole);
+    let Some((_, end)) = whole.max_by_key(|(node, end)| (!report.is_site(**node), end.height)) else {
         return Err(none_verified(&results, &report));
-    }
-    Ok(finished(client, &results, &unsettled).into())
+    };
+    Ok(finished(client, &results, Anchor { height: end.height, hash: end.tip }, &unsettled).into())
 }
 
 /// Fails if a node whose older blocks are not fetched has found one of them damaged.
@@ -170,16 +175,24 @@ impl VerifyError {
     }
 }
 
-fn finished(client: &Client, NodeResults { sound, not_heard }: &NodeResults, unsettled: &UnsettledCounts) -> Report {
+fn finished(client: &Client, results: &NodeResults, anchor: Anchor, unsettled: &UnsettledCounts) -> Report {
+    let NodeResults { sound, not_heard, restores } = results;
     let mut human = chain_ends_text(sound);
-    let mut json = chain_ends_json(sound);
     for (node, error) in not_heard {
         human.push_str(&format!("\n{node}  not heard: {error}"));
     }
     human.push_str(&unsettled.lines());
+    for restore in restores {
+        human.push_str(&format!("\n{restore}"));
+    }
+    human.push_str(&format!("\nanchor {anchor}"));
+
+    let mut json = chain_ends_json(sound);
     let not_heard = not_heard.iter().map(|(node, error)| (node.to_string(), json!(error.to_string())));
     json["cluster"] = json!(client.cluster());
     json["not_heard"] = not_heard.collect::<serde_json::Map<_, _>>().into();
     json["unsettled"] = unsettled.json();
+    json["restores"] = json!(restores);
+    json["anchor"] = json!(anchor.to_string());
     Report { human, json }
 }

@@ -73,7 +73,7 @@ pub fn words(line: &str) -> (Vec<&str>, Vec<&str>) {
     let differs = |at: usize| {
         is_id(words[at])
             || is_time(words[at])
-            || at > 0 && ["block", "height", "tip", "entry", "node", "until", "in"].contains(&words[at - 1])
+            || at > 0 && ["block", "height", "tip", "anchor", "entry", "node", "until", "in"].contains(&words[at - 1])
     };
     let same = (0..words.len()).filter(|at| !differs(*at)).map(|at| words[at]).collect();
     (same, words.into_iter().filter(|word| is_id(word)).collect())
@@ -124,6 +124,19 @@ async fn the_accounting_page_works_as_shown() {
     {
         run_examples(block, directory.path(), &demo.nodes, &mut BTreeMap::new()).await;
     }
+}
+
+#[tokio::test]
+async fn an_anchor_is_signed_and_checked_as_shown() {
+    let directory = tempfile::tempdir().unwrap();
+    let demo = Demo::start(directory.path(), &[]).await;
+    let blocks = blocks_of(include_str!("../../../docs/backup.md"), "Prove that the history is unchanged");
+    let steps: String = blocks.map(|(_, block)| block).collect();
+    let script =
+        format!("set -e; ssh-keygen -q -t ed25519 -N '' -f treasurer; paxbank transfer A B 1 --wait settled\n{steps}");
+
+    let output = shell(&script, directory.path(), &[("PAXBANK_NODES", &demo.nodes)]).await;
+    assert!(String::from_utf8_lossy(&output.stdout).contains("matches its anchor"), "{output:?}");
 }
 
 #[tokio::test]

@@ -221,7 +221,13 @@ async fn b5_a_bank_under_load_loses_two_stores_and_goes_on_with_all_that_was_set
     let payments = chain.iter().flat_map(Block::entries).filter(|(entry, ..)| is_payment(&entry.operation.action));
     assert_eq!(received, payments.map(|(entry, ..)| json!(entry.operation.id).to_string()).collect());
     wait_for_export(&bank, &growing, &height).await;
-    assert_eq!(succeeds(&bank, "verify").await["cluster"], report["cluster"]);
+    for check in ["verify".to_owned(), format!("import {growing}")] {
+        let checked = succeeds(&bank, &check).await;
+        assert_eq!(checked["cluster"], report["cluster"]);
+        for field in ["height", "fork", "continues", "cluster"] {
+            assert_eq!(checked["restores"][0][field], report[field], "{checked}");
+        }
+    }
     assert_eq!(succeeds(&bank, &format!("import {export} --compare")).await["nodes"]["A"]["chain"], "longer");
 
     // A voter that loses its disk again does not get its identity back from the file (B3).

@@ -11,6 +11,7 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, stream};
 
 use super::VerifyError;
+use crate::cli::commands::anchor::PastRestore;
 use crate::cli::commands::progress::ChainProgress;
 use crate::cli::commands::unsettled::{ApprovalCounts, UnsettledCounts};
 use crate::cli::{CommandFailure, remark};
@@ -49,6 +50,8 @@ impl NodeChain {
 pub(super) struct NodeResults {
     pub(super) sound: BTreeMap<NodeId, ChainEnd>,
     pub(super) not_heard: BTreeMap<NodeId, ClientError>,
+    /// The restores in the longest chain.
+    pub(super) restores: Vec<PastRestore>,
 }
 
 impl NodeResults {
@@ -142,6 +145,7 @@ impl<'a> Comparison<'a> {
             self.computed.advance(block).map_err(fault)?;
             self.approved.observe(self.computed.bank());
             self.page.insert(height, block.hash());
+            self.results.restores.extend(PastRestore::of(block));
             let totals = self.computed.bank().totals();
             if self.totals.values().next_back() != Some(totals) {
                 self.totals.insert(height, totals.clone());
