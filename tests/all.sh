@@ -52,6 +52,7 @@ compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null || tests/scripts/need 
 tests/scripts/need kcat kcat
 # Check the journals that `paxbank journal` writes.
 tests/scripts/need hledger hledger
+tests/scripts/need ssh-keygen openssh-client
 tests/scripts/need bean-check beancount
 # Sets the clocks of nodes wrong.
 tests/scripts/need faketime faketime

@@ -18,6 +18,7 @@ pub use message::{Pull, Roster, SHOP_PROTOCOL, Serial, Settle, Settled, ShopMess
 use shop::ShopSide;
 pub use view::RelayedSite;
 use voter::VoterSide;
+pub(crate) use voter::gather_meanwhile;
 pub use voter::is_for_shop;
 
 use std::time::Duration;

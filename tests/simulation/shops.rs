@@ -32,7 +32,7 @@ pub async fn join(bank: &mut Shops, shop: NodeId) {
 }
 
 /// Pays without waiting for a block. Returns the nodes that were not heard if the money is missing.
-async fn pay(bank: &Shops, from: NodeId, to: NodeId, amount: u64) -> Result<(), BTreeSet<NodeId>> {
+pub async fn pay(bank: &Shops, from: NodeId, to: NodeId, amount: u64) -> Result<(), BTreeSet<NodeId>> {
     let (home, [from, to]) = (bank.0.node(from).unwrap(), [from, to].map(AccountId::of_node));
     let request = Request { id: bank.new_id(), from, to, amount: Amount::new(amount), wait: Wait::Local };
     let number = bank.0.record.borrow_mut().asked_directly(request);

@@ -1,14 +1,16 @@
-//! Shops that sell over a connection with a long round trip, beside shops with fast connections (D10).
+//! Shops that sell over a connection with a long round trip, beside shops with fast connections (D10, D11).
 
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::{join, join_all, join3};
 use paxos_banking::entropy::Entropy;
-use paxos_banking::types::{AccountId, NodeId};
+use paxos_banking::ledger::{Answer, Request, Wait};
+use paxos_banking::types::{AccountId, Amount, NodeId};
 use tokio::time::{Instant, sleep};
 
 use crate::limited::{card, limited_chain, sells};
 use crate::lines::{Line, Lines};
+use crate::shops::pay;
 use crate::sites::{Shops, node};
 use crate::world::simulate;
 
@@ -121,4 +123,51 @@ fn d10_the_sales_of_slow_shops_share_blocks() {
         assert_eq!((after.entries() - before.entries(), after.height()), (4, before.height().next()));
         bank.0.assert_no_violation();
     });
+}
+
+/// One site refuses a payment every second, for which it needs the log of the slow south. Meanwhile, customers of the west
+/// pay for the first time at that site and in the north, and other customers spend what the south has just paid them.
+async fn first_visits_beside_refusals(seed: u64) {
+    let shops @ [east, north, south, west] = ["east", "north", "south", "west"].map(node);
+    let refusing = if seed.is_multiple_of(2) { east } else { node("B") };
+    let mut bank = limited_chain(&shops, 0, seed).await;
+    let visitors = join_all((0..12).map(|number| card_of(&bank, west, number))).await;
+    let topped_up = join_all((0..2).map(|number| card_of(&bank, east, number))).await;
+    restart_slow(&mut bank, &[south]).await;
+
+    let refusals = join_all((0..10).map(async |second| {
+        sleep(Duration::from_secs(second)).await;
+        let began = Instant::now();
+        assert_eq!(pay(&bank, refusing, north, 14_000).await, Err([].into()), "all sites are heard");
+        assert!((ROUND_TRIP..3 * ROUND_TRIP).contains(&began.elapsed()), "refused after {:?}", began.elapsed());
+    }));
+    let visits = async {
+        let mut random = Entropy::from_seed(seed);
+        for (payer, site) in visitors.iter().zip([north, refusing].into_iter().cycle()) {
+            sleep(Duration::from_millis(random.below(1_500))).await;
+            let took = sell(&bank, site, *payer).await;
+            let limit = if site == north { AT_ONCE } else { 2 * AT_ONCE };
+            assert!(took < limit, "{payer} has waited at {site} for {took:?}");
+        }
+    };
+    let top_ups = async {
+        let mut random = Entropy::from_seed(!seed);
+        for to in topped_up {
+            sleep(Duration::from_millis(random.below(5_000))).await;
+            let from = AccountId::of_node(south);
+            let top_up = Request { id: bank.new_id(), from, to, amount: Amount::new(5), wait: Wait::Local };
+            assert!(matches!(bank.0.node(south).unwrap().transfer(top_up).await, Ok(Answer::Approved(_))));
+            assert!(sells(&bank, east, to, 15).await, "R9: {to} was refused on a log from before its top-up");
+        }
+    };
+    join3(refusals, visits, top_ups).await;
+    bank.0.assert_no_violation();
+}
+
+#[test]
+#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+fn d11_refusals_hear_a_slow_shop_and_delay_no_first_visit() {
+    let mut seeds = crate::seeds(24);
+    seeds.truncate(seeds.len().div_ceil(6));
+    crate::campaign("refusals_hear_a_slow_shop", &seeds, |seed| simulate(first_visits_beside_refusals(seed)), drop);
 }

@@ -14,8 +14,8 @@ use super::LedgerActor;
 use crate::actors::accept::LogLimiter;
 use crate::actors::board::BacklogsKnown;
 use crate::actors::neighbours::Neighbours;
-use crate::ledger::{Backlogs, Home, SiteAllowance, SiteLimits};
-use crate::paxos::liaison::{Pull, ShopMessage};
+use crate::ledger::{Backlogs, Home, Lack, SiteAllowance, SiteLimits};
+use crate::paxos::liaison::{Pull, ShopMessage, gather_meanwhile};
 use crate::paxos::roles::RoleMessage;
 use crate::types::NodeId;
 use crate::wire::client::SiteRemains;
@@ -121,11 +121,16 @@ impl LedgerActor {
     /// Decides or passes on the requests for money that the limits of their site allow.
     pub(super) fn on_limited_pull(&mut self, Pull { by, giver, lacks }: Pull, ctx: &mut Context<Self>) {
         let lacks = self.core.allowed_lacks(by, lacks);
+        let is_urgent = lacks.iter().any(Lack::is_urgent);
         if giver == self.me {
             self.keep_time();
             self.give(by, &lacks, Vec::new(), ctx);
         } else if !lacks.is_empty() {
             self.neighbours.send(RoleMessage::TransmitShop(giver, ShopMessage::Pull(Pull { by, giver, lacks })));
+        }
+
+        if is_urgent {
+            self.neighbours.send(gather_meanwhile(by, Some(giver)));
         }
     }
 }

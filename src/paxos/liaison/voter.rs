@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::roster::OwnRoster;
 use super::{LiaisonTimer, Pull, Serial, Settle, Settled, ShopMessage, Steps, send};
-use crate::ledger::{Bank, Ticket};
+use crate::ledger::{Bank, Lack, Ticket};
+use crate::paxos::proposer::INTERIM_TICKET;
 use crate::paxos::roles::{RoleMessage, RoleStep, ToLiaison};
 use crate::types::{Epoch, Height, NodeId};
 
@@ -79,16 +80,20 @@ impl VoterSide {
         // A repeated or late SETTLE gets the last answer again, if there is one.
         let order = |number: Serial| (number.epoch, number.count);
         if let Some(last) = self.by_shop.get(&shop).filter(|last| order(last.number) >= order(number)) {
-            return last.answer.iter().map(|answer| send(shop, ShopMessage::Settled(answer.clone()))).collect();
+            return vec![match &last.answer {
+                Some(answer) => send(shop, ShopMessage::Settled(answer.clone())),
+                None => RoleStep::Send(gather_meanwhile(shop, None)),
+            }];
         }
+
         let mut steps = self.forget(shop);
         self.last_batch += 1;
         let ticket = Ticket { batch: self.last_batch, index: SHOP_INDEX };
         self.by_shop.insert(shop, LastSettle { number, ticket, answer: None });
-        steps.push(RoleStep::Send(match only {
-            Some(givers) => RoleMessage::Gather { ticket, shop, givers },
-            None => RoleMessage::CollectFor(ticket),
-        }));
+        match only {
+            Some(givers) => steps.push(RoleStep::Send(RoleMessage::Gather { ticket, shop, givers })),
+            None => steps.extend([RoleMessage::CollectFor(ticket), gather_meanwhile(shop, None)].map(RoleStep::Send)),
+        }
         steps
     }
 
@@ -125,8 +130,16 @@ impl VoterSide {
     fn pass_on(&self, shop: NodeId, Pull { giver, mut lacks, .. }: Pull) -> Steps {
         let home_of = |named_home: NodeId| *self.heirs.get(&named_home).unwrap_or(&named_home);
         lacks.retain(|lack| home_of(lack.to.home()) == shop);
-        vec![send(giver, ShopMessage::Pull(Pull { by: shop, giver, lacks }))]
+
+        let gather = lacks.iter().any(Lack::is_urgent).then(|| RoleStep::Send(gather_meanwhile(shop, Some(giver))));
+        std::iter::once(send(giver, ShopMessage::Pull(Pull { by: shop, giver, lacks }))).chain(gather).collect()
     }
+}
+
+/// Asks for a gathering on behalf of a shop whose SETTLE may be waiting for slow shops. A shop sends one SETTLE at a time,
+/// so its other payments would wait, too (D11).
+pub(crate) fn gather_meanwhile(shop: NodeId, giver: Option<NodeId>) -> RoleMessage {
+    RoleMessage::Gather { ticket: INTERIM_TICKET, shop, givers: giver.into_iter().collect() }
 }
 
 #[cfg(test)]

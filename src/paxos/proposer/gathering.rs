@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Actions, Phase, Proposer, ProposerAction};
+use super::{Actions, INTERIM_TICKET, Phase, Proposer, ProposerAction};
 use crate::ledger::{ArrivalNumber, Ticket};
 use crate::types::{Height, NodeId};
 
@@ -60,7 +60,12 @@ impl Proposer {
     pub(crate) fn on_gather(&mut self, ticket: Ticket, shop: NodeId, mut givers: BTreeSet<NodeId>) -> Actions {
         givers.retain(|giver| self.peers.contains_key(giver));
         givers.insert(shop);
-        self.queue_or_postpone(shop, Gathering { ticket, sites: givers });
+        let request = Gathering { ticket, sites: givers };
+        if ticket == INTERIM_TICKET {
+            self.queue_interim(request);
+        } else {
+            self.queue_or_postpone(shop, request);
+        }
         if self.phase == Phase::Quiet { self.begin_waiting_gathering() } else { Vec::new() }
     }
 
@@ -75,9 +80,10 @@ impl Proposer {
 
     /// Starts a gathering if one is due.
     pub(super) fn begin_waiting_gathering(&mut self) -> Actions {
-        if !self.is_gathering_due() {
-            return Vec::new();
-        }
+        if self.is_gathering_due() { self.begin_gathering() } else { Vec::new() }
+    }
+
+    pub(super) fn begin_gathering(&mut self) -> Actions {
         self.gatherings.begin();
         // A slow shop need not send again what it has offered (D10).
         let offering = self.offers.homes().filter(|home| !self.slow.contains(*home));

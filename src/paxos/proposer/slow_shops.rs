@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::gathering::Gathering;
 use super::{Actions, Phase, Proposer, ProposerAction};
+use crate::ledger::Ticket;
 use crate::paxos::message::Promise;
 use crate::paxos::roles::Distance;
 use crate::types::{CollectionNumber, NodeId};
@@ -22,7 +23,17 @@ pub(crate) const SLOW_SHOPS_TICK: Duration = Duration::from_millis(400);
 
 /// Number of ticks after which a gathering waits for the missing logs after all. In a busy bank, each PREPARE may be
 /// overtaken by the block for its height, and then gets no PROMISE.
-const TICKS_MAX: u32 = 10;
+pub(super) const TICKS_MAX: u32 = 10;
+
+/// The ticket of an *interim* gathering, which serves the other payments of a shop whose SETTLE has no answer yet. No
+/// SETTLE has this ticket, so the end of the gathering is reported to nobody.
+pub(in crate::paxos) const INTERIM_TICKET: Ticket = Ticket { batch: u64::MAX - 1, index: u32::MAX };
+
+/// Returns true if a missing log is requested again after this number of ticks. The pauses double, because each answer is
+/// another copy of the log on a slow connection.
+pub(super) fn is_time_to_ask_again(ticks: u32) -> bool {
+    (ticks + 1).is_power_of_two()
+}
 
 /// The slow shops, and the requests that wait for their logs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -46,6 +57,10 @@ struct Postponed {
 }
 
 impl SlowShops {
+    pub(super) fn iter(&self) -> impl Iterator<Item = NodeId> {
+        self.shops.iter().copied()
+    }
+
     pub(super) fn contains(&self, node: NodeId) -> bool {
         self.shops.contains(&node)
     }
@@ -92,21 +107,31 @@ impl Proposer {
         });
     }
 
+    /// Queues an interim gathering if any request waits for slow shops. Otherwise the shop's SETTLE is answered soon anyway.
+    ///
+    /// Its PREPARE also keeps the shop from turning to a second voter, which would compete for the ballot.
+    pub(super) fn queue_interim(&mut self, mut request: Gathering) {
+        if self.has_postponed_requests() {
+            // The shop repeats its messages, so a slow site whose log is on its way is not asked again.
+            request.sites.retain(|site| !self.slow.is_missing(*site));
+            // Like a beat, it is in the voter's own name, and so replaces the request of no shop.
+            self.queue_or_postpone(self.me, request);
+        }
+    }
+
     /// Returns true if [`Self::on_slow_shops_tick`] must be called after [`SLOW_SHOPS_TICK`].
     pub(crate) fn has_postponed_requests(&self) -> bool {
-        !self.slow.postponed.is_empty()
+        !self.slow.postponed.is_empty() || !self.polls.is_empty()
     }
 
     /// Keeps the log of a PROMISE if a postponed request waits for it. Returns true if a request has all logs now.
     pub(super) fn keep_slow_log(&mut self, from: NodeId, promise: &Promise) -> bool {
-        if self.ballot != Some(promise.ballot) {
-            return false;
-        }
         let mut was_missing = false;
         for request in self.slow.postponed.iter_mut().filter(|request| request.after < promise.collection) {
             was_missing |= request.missing.remove(&from);
         }
-        if was_missing {
+        // If another voter has the ballot by now, the request is answered without the log, and the shop asks again.
+        if was_missing && self.ballot.is_some() {
             self.keep_offer(from, promise.clone());
         }
         was_missing && self.resume_postponed()
@@ -114,6 +139,8 @@ impl Proposer {
 
     /// Asks again for missing logs, and ends waits that have lasted too long.
     pub(crate) fn on_slow_shops_tick(&mut self) -> Actions {
+        self.tick_polls();
+
         let mut postponed = std::mem::take(&mut self.slow.postponed);
         if self.leader.is_some() {
             // Asking again would take the ballot from another voter. The shops turn to that one after this answer.
@@ -130,8 +157,7 @@ impl Proposer {
                 // Nobody waits for a beat, and its shops offer their logs by themselves.
                 let missing = std::mem::take(&mut request.missing);
                 request.rest.sites.extend(missing.into_iter().filter(|_| !is_beat));
-            } else if (request.ticks + 1).is_power_of_two() {
-                // The pauses double, because each answer is another copy of the log on a slow connection.
+            } else if is_time_to_ask_again(request.ticks) {
                 self.slow.to_ask.extend(&request.missing);
             }
             if !is_beat && !self.slow.contains(request.requester) {
@@ -154,7 +180,7 @@ impl Proposer {
         has_resumed
     }
 
-    fn is_connected(&self, node: NodeId) -> bool {
+    pub(super) fn is_connected(&self, node: NodeId) -> bool {
         self.peers.get(&node).is_some_and(|peer| peer.up && peer.votes)
     }
 }

@@ -1,6 +1,7 @@
 use super::super::tests::{ballot, block, built, node, prepare, promise, sent};
 use super::*;
 use crate::ledger::{Composition, LogOffer, Logs, Ticket, Value, Voters};
+use crate::paxos::{CollectionOutcome, ProposerTimer};
 use crate::types::{Epoch, Height, Seq};
 
 const TICKET: Ticket = Ticket { batch: 1, index: 0 };
@@ -66,4 +67,54 @@ fn d10_a_postponed_request_does_not_take_the_ballot_back_from_another_proposer()
     finish_without_block(&mut voter);
     let _ = voter.on_overtaken(ballot(2, "near"), Some(Height(1)));
     assert_eq!(voter.on_slow_shops_tick(), [ProposerAction::Gathered(TICKET, Height(0))]);
+}
+
+/// Runs a collection of all logs that only `near` and the voter answer. Returns its outcome.
+fn collect(voter: &mut Proposer, last_request: u64) -> CollectionOutcome {
+    let _ = voter.on_settle(Some(last_request));
+    let _ = voter.on_promise(node("near"), promise(prepare(1, 1, voter.last_collection.0)));
+    let Some(ProposerAction::Done(outcome)) = finish_without_block(voter).pop() else { panic!("it has not ended") };
+    outcome
+}
+
+#[test]
+fn d11_a_late_log_allows_refusals_once_and_only_of_requests_from_before_its_poll() {
+    let mut voter = voter();
+    assert_eq!(collect(&mut voter, 7).not_heard, None);
+    assert_eq!(voter.on_settle(Some(7)), [ProposerAction::Start(ProposerTimer::Repeat)]);
+
+    assert_eq!(voter.on_promise(node("slow"), promise_with_sale(1)), [], "this log is older than the request");
+    let woken = voter.on_promise(node("slow"), promise(prepare(1, 1, 2)));
+    assert_eq!(woken, [ProposerAction::Done(CollectionOutcome { began: 0, not_heard: None })]);
+
+    assert_eq!(collect(&mut voter, 8), CollectionOutcome { began: 7, not_heard: Some(BTreeSet::new()) });
+    assert_eq!(collect(&mut voter, 8).not_heard, None);
+}
+
+#[test]
+fn d11_a_log_for_a_height_that_was_already_chosen_answers_no_poll() {
+    let mut voter = voter();
+    let _ = voter.on_settle(Some(7));
+    for name in ["near", "A"] {
+        let _ = voter.on_promise(node(name), promise(prepare(1, 1, 2)));
+    }
+    let adopted = Composition { value: Value::Adopted(block(1, 1)), ..built(&block(1, 1)) };
+    let _ = voter.on_composed(CollectionNumber(2), adopted);
+    let _ = voter.on_chosen(Height(1), block(1, 1).hash());
+
+    let _ = voter.on_promise(node("slow"), promise(prepare(1, 1, 2)));
+    assert!(sent(&voter.on_settle(Some(7))).contains(&(node("slow"), "PREPARE")));
+}
+
+#[test]
+fn d11_a_collection_waits_for_a_shop_that_has_left_a_poll_unanswered() {
+    let mut voter = voter();
+    collect(&mut voter, 7);
+    for _ in 0..TICKS_MAX {
+        if !voter.on_slow_shops_tick().is_empty() {
+            finish_without_block(&mut voter);
+        }
+    }
+    let _ = voter.on_settle(Some(7));
+    assert_eq!(voter.awaited(), ["near", "slow"].map(node));
 }
