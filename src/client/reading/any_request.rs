@@ -1,6 +1,9 @@
 //! Finds a request by any name that the bank has accepted for it: its reference, the key of its order, or its id.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::references::newest_first;
 use crate::client::paying::keys::{RECORDING_LEGS, reference_for};
@@ -66,6 +69,27 @@ impl Client {
             }
         }
         Ok(findings)
+    }
+
+    /// Adds the requests that further nodes know under a name, except the `silent` ones. Only a node with a rebuilt index
+    /// finds the holds and keys of releases up to 0.8.0.
+    pub(in crate::client) async fn add_requests_of_others(
+        &self,
+        requests: &mut Findings<Referred>,
+        silent: &BTreeSet<NodeId>,
+        name: &str,
+        within: Duration,
+    ) -> Result<(), ClientError> {
+        let mut others = self.nodes_to_ask(None, within).await?;
+        others.retain(|node| !silent.contains(node) && !requests.heard.contains(node));
+
+        // A site that is cut off still refunds what it knows itself.
+        let options = ReferOptions { any_request: true, ..ReferOptions::default() };
+        let until = Instant::now() + within.min(FURTHER_WITHIN);
+        if let Ok(more) = self.ask_for_pages(others, name, &options, until).await {
+            requests.found = newest_first(std::mem::take(&mut requests.found).into_iter().chain(more.found));
+        }
+        Ok(())
     }
 
     /// Looks up the state and the charge of each hold among some requests.

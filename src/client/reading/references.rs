@@ -105,7 +105,7 @@ impl Client {
         Ok(all)
     }
 
-    async fn ask_for_pages(
+    pub(super) async fn ask_for_pages(
         &self,
         nodes: Vec<NodeId>,
         reference: &str,

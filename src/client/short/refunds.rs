@@ -1,5 +1,6 @@
 //! Asks the questions of a refund's plan (Q3). `refund_plan.rs` makes all decisions.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::refund_plan::{Answers, OtherUses, Planner, Question, Stop};
@@ -60,7 +61,9 @@ impl Client {
                 answers.sales.insert(search, (sales, silent.into_keys().collect()));
             }
             Question::OtherUses(site) => {
-                answers.other_uses = Some(self.find_other_uses(site, lookup, search_time(site, delivery)).await?);
+                let silent = answers.sales.values().flat_map(|(_, silent)| silent).copied().collect();
+                answers.other_uses =
+                    Some(self.find_other_uses(site, &silent, lookup, search_time(site, delivery)).await?);
             }
             Question::Tries { site, is_needed } => {
                 let reference = leg.details.reference.as_deref().unwrap_or_default();
@@ -83,14 +86,19 @@ impl Client {
         Ok(())
     }
 
-    /// Finds out what a name stands for that is neither the id nor the reference of a sale.
+    /// Finds out what a name stands for that is neither the id nor the reference of a sale. With a site, the `silent` nodes
+    /// are not asked again.
     async fn find_other_uses(
         &self,
         site: Option<NodeId>,
+        silent: &BTreeSet<NodeId>,
         lookup: &Lookup,
         within: Duration,
     ) -> Result<OtherUses, OrderError> {
         let mut requests = self.find_requests(site, lookup.name(), None, within).await?;
+        if site.is_some() {
+            self.add_requests_of_others(&mut requests, silent, lookup.name(), within).await?;
+        }
 
         // A request with several payers keeps all its entries.
         let is_wanted = |entry: &&Referred| entry.named.iter().chain([&entry.from]).any(|one| lookup.allows_payer(one));

@@ -17,11 +17,12 @@
 use std::path::Path;
 use std::process::Command;
 
-use paxos_banking::client::{Client, ClientOptions, Order, Outcome, ReadLevel, Transfer};
+use paxos_banking::client::{Client, ClientOptions, Order, Outcome, ReadLevel, State, Transfer};
 use paxos_banking::ledger::Wait;
 use paxos_banking::types::Amount;
 
-use crate::common::bank::account;
+use crate::common::bank::{Bank, Stores, account};
+use crate::common::commands::succeeds;
 use crate::common::process::{NodeProcess, PATIENCE};
 use crate::common::redis::RedisServer;
 
@@ -199,4 +200,20 @@ async fn the_index_of_0_5_0_is_kept_with_its_references_and_refunds() {
     }
     assert_balances(&client, [("A", 1_000), ("bob@A", 250), ("dora@A", 0)]).await;
     assert!(index().len() > before.len() && index().starts_with(&before));
+}
+
+/// In this bank of three nodes, B has held 30 for `sales@B` with the reference `order-1`, and has charged 20. Only B still
+/// has the index of that release.
+#[tokio::test]
+async fn a_hold_of_0_8_0_is_refunded_by_its_reference_while_an_unrelated_site_is_off() {
+    let mut bank = Bank::prepared(Stores::Redb, 100).await;
+    unpack("0.8.0-hold", &bank.store_directory(""));
+    bank.run("A").await;
+    bank.run("B").await;
+    for name in ["A", "B"] {
+        bank.until(name, |status| status.state == State::Ready).await;
+    }
+
+    let refund = succeeds(&bank, "refund order-1 --till B --reference back-1").await;
+    assert_eq!(refund["amount"], 20, "{refund}");
 }
