@@ -432,3 +432,26 @@ amounts are parsed in the unit of the ledger:
   - {amounts: {texts: ["12", "12.0"]}, at: solo, expect: ["12", null]}
   - amounts: {unit: [KWD, 3], texts: ["1.250", "1,250 KWD", 1.250 KWD, "0.125"]}
     expect: [null, null, 1.250 KWD, 0.125 KWD]
+
+giving up bars a delayed attempt, or returns the payment:
+  - *sell
+  - {pay: *sale, faults: [delay, *not-found], expect: {status: unknown}}
+  - {give_up: {pay: *sale}, faults: [drop], ids: 2, expect: {status: refused, code: too_late}}
+  - deliver: {outcome: refused}
+  - {pay: *sale, faults: [drop, *not-found], expect: {status: unknown}}
+  - {give_up: {pay: *sale}, faults: []}
+  - {give_up: {pay: *sale}, faults: [*not-found], expect: {status: unknown}}
+  - {give_up: {hold: *sale}, expect: {status: refused}}
+  - {give_up: {freeze: *freeze}, <<: *not-sent}
+  - batch: {give_up: true, rows: [{pay: *sale}, {pay: {<<: *sale, reference: $n-2}}]}
+    expect: [{status: paid}, {status: refused}]
+  - {balance: {account: card-$n}, expect: {available: 600}}
+
+a void reaches the payer that it names:
+  - *sell
+  - sell_card: {card: card-b$n, amount: 500, reference: $n-b}
+  - pay: *sale
+  - pay: {<<: *sale, payer: card-b$n}
+  - refund: {of: $n-1, payer: card-$n, amount: 1, reference: $n-2}
+  - void: {of: $n-1, payer: [card-$n], reference: $n-3}
+  - {balance: {account: card-$n}, expect: {available: 1000}}

@@ -1,0 +1,141 @@
+"""Uses the Python clients as servers and jobs do: from processes, threads, tasks and several event loops."""
+
+import asyncio
+import json
+import multiprocessing
+import time
+import traceback
+import uuid
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+
+import httpx
+import pytest
+from cluster import PATIENCE, Cluster
+from paxbank import AsyncClient, Client, Done, Paid, Refused, Request, Unknown, prepare
+
+
+@pytest.fixture(scope="module")
+def url(cluster: Cluster) -> str:
+    url = cluster.settings("solo")["url"]
+    with Client(url) as bank:
+        for account in "empty@solo", "takings@solo":
+            assert isinstance(bank.open_account(account, reference=account), Done)
+    return url
+
+
+def sale(payer: str = "solo", amount: int = 1) -> Request:
+    return prepare.pay(payer, "takings@solo", amount, reference=str(uuid.uuid4()))
+
+
+def check_results(send: Callable[[Request], object]) -> None:
+    for amount in range(1, 6):
+        result = send(sale(amount=amount))
+        assert isinstance(result, Paid) and result.amount == amount
+        assert isinstance(send(sale("empty@solo")), Refused)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_forked_workers_and_their_threads_share_a_client(url: str, is_async: bool) -> None:
+    client = Client(url)
+    async_client = AsyncClient(url)
+
+    def send(request: Request) -> object:
+        return asyncio.run(async_client.send(request)) if is_async else client.send(request)
+
+    def work() -> None:
+        with ThreadPoolExecutor() as threads:
+            list(threads.map(check_results, [send] * 3))
+
+    work()
+    workers = [multiprocessing.get_context("fork").Process(target=work, daemon=True) for _ in range(3)]
+    for worker in workers:
+        worker.start()
+    work()
+
+    for worker in workers:
+        worker.join(PATIENCE)
+        assert worker.exitcode == 0
+
+
+def test_a_thousand_tasks_pay_after_many_were_cancelled(url: str) -> None:
+    async def main() -> None:
+        async with AsyncClient(url) as bank:
+            await bank.send(sale())
+            for steps in range(30):
+                calls = [asyncio.create_task(bank.send(sale())) for _ in range(8)]
+                for _ in range(steps):
+                    await asyncio.sleep(0)
+                cancelled = [call for call in calls if call.cancel()]
+                await asyncio.wait(calls)
+                assert all(call.cancelled() for call in cancelled)
+
+            results = await asyncio.gather(*(bank.send(sale()) for _ in range(1000)))
+            assert {type(result) for result in results} == {Paid}
+        assert asyncio.all_tasks() == {asyncio.current_task()}
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize("cancels", [False, True])
+def test_giving_up_ends_a_call_that_was_cancelled_or_is_still_running(url: str, cancels: bool) -> None:
+    async def main() -> None:
+        delayed: asyncio.Queue[httpx.Request] = asyncio.Queue()
+        given_up = asyncio.Event()
+
+        async def delay_payments(request: httpx.Request) -> httpx.Response:
+            if request.content and "give_up" not in request.url.params and not given_up.is_set():
+                delayed.put_nowait(request)
+                await given_up.wait()
+                raise OSError("connection lost")
+            return await network.send(request)
+
+        async with httpx.AsyncClient(trust_env=False) as network:
+            bank = AsyncClient(url, transport=httpx.MockTransport(delay_payments))
+            order = sale()
+            call = asyncio.create_task(bank.send(order))
+            first_attempt = await delayed.get()
+            if cancels:
+                call.cancel()
+                await asyncio.wait([call])
+
+            assert isinstance(await bank.give_up(order), Refused)
+            given_up.set()
+            assert cancels or isinstance(await call, Refused)
+            assert (await network.send(first_attempt)).json()["outcome"] == "refused"
+            assert not (await bank.find(json.loads(order.body)["reference"])).payments
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize("lead_days", [-30, 30])
+def test_a_till_with_a_wrong_clock_holds_for_a_week(url: str, lead_days: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    true_time = time.time
+    monkeypatch.setattr(time, "time", lambda: true_time() + lead_days * 86_400)
+
+    hold = Client(url).hold("solo", "takings@solo", 1, reference=f"clock {lead_days}")
+    assert isinstance(hold, Done)
+    assert 6 < (hold.raw["until_ms"] / 1000 - true_time()) / 86_400 < 9
+
+
+def test_loopback_bypasses_the_proxy(url: str, cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{cluster.unused_port}")
+    monkeypatch.setenv("no_proxy", "")
+    assert isinstance(Client(url).send(sale()), Paid)
+    assert isinstance(asyncio.run(AsyncClient(url).send(sale())), Paid)
+
+
+def test_any_failure_is_unknown_and_hides_the_password(url: str) -> None:
+    def fail(request: httpx.Request) -> httpx.Response:
+        if request.method == "GET":
+            return httpx.Response(200)
+        raise RuntimeError(f"cannot fetch {request.url}")
+
+    bank = Client(url.replace("//", "//ann:secret@"), transport=httpx.MockTransport(fail))
+    result = bank.send(sale(), deadline=0.5)
+    assert isinstance(result, Unknown) and "secret" not in result.message
+
+    for invalid in "ann:secret@localhost", "http://ann:secret/1@localhost":
+        with pytest.raises(ValueError) as raised:
+            Client(invalid)
+        assert "secret" not in "".join(traceback.format_exception(raised.value))
