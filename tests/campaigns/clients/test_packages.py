@@ -1,14 +1,17 @@
-"""Checks the installed packages: their READMEs, their types, and examples/till.py."""
+"""Checks the installed packages: their samples in the READMEs and the manual, their types, and examples/till.py."""
 
 import dataclasses
 import json
 import os
 import re
+import socket
 import sqlite3
 import subprocess
 import sys
 import typing
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from http.client import parse_headers
 from pathlib import Path
 from typing import Any
 
@@ -16,8 +19,12 @@ import httpx
 import paxbank
 import pytest
 from cluster import PATIENCE, PAXBANK, Cluster
+from proxy import Proxy
 
 ROOT = Path(__file__).parents[3]
+PYTHON_README = "clients/python/README.md"
+TYPESCRIPT_README = "clients/typescript/README.md"
+SECRET = "whsec_" + "A" * 32
 TSC = ["npx", "tsc", "--strict", "--skipLibCheck", "--module", "nodenext", "--target", "es2022"]
 
 
@@ -30,32 +37,111 @@ def run(*command: object, cwd: Path | str = ".", status: int = 0, **env: str) ->
     return result.stderr if status else result.stdout
 
 
-def blocks(package: str, language: str) -> str:
-    readme = (ROOT / "clients" / package / "README.md").read_text()
-    return "".join(re.findall(rf"^```{language}\n(.*?)^```", readme, re.MULTILINE | re.DOTALL))
+def blocks(page: str, language: str) -> str:
+    return "".join(re.findall(rf"^```{language}\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL))
 
 
 @pytest.fixture
-def demo() -> Iterator[str]:
-    with subprocess.Popen([PAXBANK, "demo", "--output", "json"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as node:
+def demo(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
+    command = [PAXBANK, "demo", "--output", "json", "--opening", "20000"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as node:
         assert node.stdin and node.stdout
-        yield json.loads(node.stdout.readline())["http"]
+        addresses = json.loads(node.stdout.readline())
+        monkeypatch.setenv("PAXBANK_NODES", addresses["nodes"])
+        yield addresses["http"]
         node.communicate()
 
 
-def test_the_python_readme_runs_with_the_package_from_git(demo: str) -> None:
-    Path("sample.py").write_text(blocks("python", "python"))
+@pytest.fixture
+def installed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "paxbank").symlink_to(PAXBANK)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+
+
+@pytest.fixture
+def webhook(demo: str, tmp_path: Path) -> tuple[bytes, dict[str, str]]:
+    """Returns the body and the headers with which the real sender reports a payment of 3 to B."""
+    run(PAXBANK, "transfer", "A", "B", 3, "--wait", "settled")
+    (tmp_path / "secret").touch(0o600)
+    (tmp_path / "secret").write_text(SECRET)
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(PATIENCE)
+        flags = f"--post http://127.0.0.1:{server.getsockname()[1]} --secret-file secret --position position --from 1"
+        with subprocess.Popen([PAXBANK, "follow", *flags.split()], cwd=tmp_path) as sender:
+            try:
+                with server.accept()[0] as connection, connection.makefile("rb") as request:
+                    request.readline()
+                    headers = dict(parse_headers(request))
+                    return request.read(int(headers["content-length"])), headers
+            finally:
+                sender.kill()
+
+
+def test_the_python_readme_runs_with_the_package_from_git(demo: str, webhook: tuple[bytes, dict[str, str]]) -> None:
+    body, headers = webhook
+    deliveries = f"print(receive({body!r}, {headers}), receive(b'forged', {headers}))"
+    Path("sample.py").write_text(blocks(PYTHON_README, "python") + deliveries)
     assert Path("from-git/paxbank/py.typed").exists()
-    assert run(sys.executable, "sample.py", PAXBANK_URL=demo, PYTHONPATH="from-git") == blocks("python", "text")
+
+    output = run(sys.executable, "sample.py", PAXBANK_URL=demo, PYTHONPATH="from-git", WEBHOOK_SECRET=SECRET)
+    assert output == blocks(PYTHON_README, "text") + f"{headers['webhook-id']} B 3\n204 401\n"
     run("mypy", "--strict", "sample.py")
 
 
-def test_the_typescript_readme_runs_and_the_types_match_openapi(demo: str) -> None:
-    Path("app/sample.ts").write_text(blocks("typescript", "typescript"))
+def test_the_typescript_readme_runs_and_the_types_match_openapi(
+    demo: str, webhook: tuple[bytes, dict[str, str]]
+) -> None:
+    body, headers = webhook
+    deliveries = f"console.log(receive({body.decode()!r}, {headers}), receive('forged', {headers}))"
+    Path("app/sample.ts").write_text(blocks(TYPESCRIPT_README, "typescript") + deliveries)
     Path("app/openapi.json").write_bytes(httpx.get(f"{demo}/openapi.json").content)
     run("npx", "openapi-typescript", "openapi.json", "--output", "openapi.d.ts", cwd="app")
     run(*TSC, "sample.ts", "openapi-types.ts", cwd="app")
-    assert run("node", "app/sample.js", PAXBANK_URL=demo) == blocks("typescript", "text")
+
+    output = run("node", "app/sample.js", PAXBANK_URL=demo, WEBHOOK_SECRET=SECRET)
+    assert output == blocks(TYPESCRIPT_README, "text") + f"{headers['webhook-id']} B 3\n204 401\n"
+
+
+def test_commonjs_and_jest_load_the_package(demo: str) -> None:
+    source = "import { type PayParams, prepare } from 'paxbank'; export const pay = (p: PayParams) => prepare.pay(p);"
+    Path("app/common.cts").write_text(source)
+    run(*TSC, "--module", "commonjs", "--types", "node", "common.cts", cwd="app")
+    run("node", "app/common.cjs")
+    jest = ["npx", "jest", "--testRegex", "shop.test.cjs", "--testTimeout", str(1000 * PATIENCE)]
+    run(*jest, cwd="app", PAXBANK_URL=demo)
+
+
+def test_a_web_server_passes_over_a_node_that_is_down_and_one_that_hangs(demo: str) -> None:
+    with socket.socket() as down, socket.create_server(("127.0.0.1", 0)) as hangs, ThreadPoolExecutor() as threads:
+        down.bind(("127.0.0.1", 0))
+        urls = [f"http://127.0.0.1:{node.getsockname()[1]}" for node in (down, hangs)] + [demo]
+        for language, file in ("python", "online.py"), ("typescript", "app/online.ts"):
+            code, count = re.subn(r"\[.http://10\.0\.0\.1.*\]", repr(urls), blocks("docs/online.md", language))
+            assert count == 1
+            Path(file).write_text(code)
+
+        python = threads.submit(run, sys.executable, "online.py")
+        run(*TSC, "--types", "node", "online.ts", cwd="app")
+        assert run("node", "app/online.js") == python.result() == blocks("docs/online.md", "text")
+
+
+@pytest.mark.usefixtures("installed")
+def test_the_fixtures_of_the_manual_work(tmp_path: Path) -> None:
+    (tmp_path / "test_bank.py").write_text(blocks("docs/your-tests.md", "python"))
+    Path("app/bank.test.mjs").write_text(blocks("docs/your-tests.md", "javascript"))
+    run("pytest", "test_bank.py", cwd=tmp_path)
+    run("node", "--test", "app/bank.test.mjs")
+
+
+@pytest.mark.usefixtures("installed")
+def test_the_till_of_the_manual_gives_up_and_voids(demo: str) -> None:
+    run("bash", "-ec", blocks("docs/tills.md", "sh"))
+    code = blocks("docs/tills.md", "python").replace("http://127.0.0.1:8080", demo)
+    assert run(sys.executable, "-c", code).endswith("paid 1200\nnothing to void\n")
+
+    run(PAXBANK, "transfer", "card7", "sales", 450, "--till", "C", "--reference", "C-6")
+    assert run(sys.executable, "-c", code).endswith("paid 1200\npaid 450\n")
 
 
 def test_the_python_types_match_openapi(demo: str) -> None:
@@ -129,3 +215,26 @@ def test_the_till_finishes_an_old_journal_once_it_trusts_the_node(cluster: Clust
     declined = run(*till, "N-5", "pay", "cash@south", "1", cwd=tmp_path, TILL_CA=cluster.ca, **env)
     assert declined.startswith("order N-5\ndeclined: bad_call\n")
     assert run(*till, cwd=tmp_path, TILL_CA=cluster.ca, **env) == ""
+
+
+def test_the_till_keeps_an_order_until_the_node_decides_it(cluster: Cluster, tmp_path: Path) -> None:
+    proxy = Proxy(cluster)
+
+    def till(words: str, *faults: object, url: str = proxy.url, status: int = 0) -> str:
+        proxy.faults = list(faults)
+        env = {"TILL_NODE": url, "TILL_SITE": "north", "TILL_TOKEN": cluster.settings("north")["token"]}
+        return run(sys.executable, ROOT / "examples/till.py", *words.split(), cwd=tmp_path, status=status, **env)
+
+    denied = {"status": 403, "body": {"error": {"code": "bad_call", "message": "No permission."}}}
+    till("K-1 sell card-k 100")
+    assert till("K-2 pay card-k 45", "drop", {"status": 404, "body": ""}, status=1).endswith(": K-2\n")
+    assert till("K-3 void K-2 card-k", denied, status=1).endswith(": K-2, K-3\n")
+    assert till("K-4 pay card-k 1", url=f"{proxy.url}/wrong", status=1).endswith(": K-2, K-3, K-4\n")
+    assert till("K-4 give-up").splitlines()[:8] == [
+        *("order K-2", "approved: 45", "card-k@north: -45, has 55"),
+        *("order K-3", "approved: 45", "card-k@north: +45, has 100"),
+        *("order K-4", "declined: too_late"),
+    ]
+
+    till("K-5 pay card-k 1", "drop", denied, status=1)
+    assert till("K-5 forget") == ""

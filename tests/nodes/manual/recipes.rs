@@ -56,6 +56,16 @@ pub async fn shell(script: &str, directory: &Path, environment: &[(&str, &str)])
     timeout(4 * PATIENCE, command.kill_on_drop(true).output()).await.expect("it ends in bounded time").unwrap()
 }
 
+/// What the recipe of a till prints at first, and when it is run again.
+pub const TILL_OUTPUT: [&str; 2] =
+    ["paid 5000\npaid 2000\npaid 500\npaid 1200\npaid 1200\n", "paid 5000\npaid 1500\npaid 500\nvoided\npaid 1200\n"];
+
+/// Returns a `PYTHONPATH` with the Python client. `tests/all.sh` may have put the folder of httpx into that variable.
+pub fn python_path() -> String {
+    let inherited = std::env::var("PYTHONPATH").unwrap_or_default();
+    format!("{}/clients/python/src:{inherited}", env!("CARGO_MANIFEST_DIR"))
+}
+
 fn is_id(word: &str) -> bool {
     word.len() == 26 && word.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase())
 }

@@ -9,7 +9,7 @@ use crate::common::commands::ends;
 use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
 use crate::http::requests::{Http, bank};
-use crate::manual::recipes::blocks;
+use crate::manual::recipes::{TILL_OUTPUT, blocks, python_path};
 
 const KEY: &str = "Idempotency-Key: 919108f7-52d1-4320-9bac-f847db4148a8";
 
@@ -153,14 +153,15 @@ async fn a3_a4_a_cut_off_site_opens_loads_sells_tops_up_and_refunds_each_once() 
     ends(&bank, 0, "verify").await;
 }
 
-/// Runs the code of the recipe against the node C, and checks that all its orders are approved.
-async fn run_the_recipe(bank: &Bank) {
+/// Runs the code of the recipe against the node C, and checks what it prints.
+async fn run_the_recipe(bank: &Bank, expected: &str) {
     let code: String =
         blocks("Write a till in Python").filter(|(language, _)| *language == "python").map(|(_, code)| code).collect();
     let code = code.replace("127.0.0.1:8080", Http::of(bank, "C").await.at.trim_start_matches("http://"));
     let mut python = Command::new("python3");
+    python.env("PYTHONPATH", python_path());
     let output = timeout(2 * PATIENCE, python.args(["-c", &code]).kill_on_drop(true).output()).await.unwrap().unwrap();
-    assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), ["approved"; 5].join(" "), "{output:?}");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), expected, "{output:?}");
 }
 
 #[tokio::test]
@@ -180,18 +181,18 @@ async fn the_recipe_of_a_till_pays_each_order_once_through_an_outage_and_a_crash
     bank.all_ready().await;
     bank.until("C", |status| status.levels.as_ref().is_some_and(|levels| levels.chain >= 5)).await;
     bank.set_around("C", Way::Cut);
-    run_the_recipe(&bank).await;
+    run_the_recipe(&bank, TILL_OUTPUT[0]).await;
 
     bank.kill("C").await;
     let arguments = with_till(&bank, "C");
     bank.run_with("C", &arguments).await;
-    run_the_recipe(&bank).await;
+    run_the_recipe(&bank, TILL_OUTPUT[1]).await;
 
     bank.set_around("C", Way::Open);
     bank.all_ready().await;
     bank.until("C", |status| status.peers_up.len() == 2).await;
     bank.settled().await;
-    run_the_recipe(&bank).await;
+    run_the_recipe(&bank, TILL_OUTPUT[1]).await;
     let totals = [("card7@C", 3_500), ("alice@A", 5_000), ("cash@C", 5_000), ("sales@C", 1_500), ("float@C", 10_000)];
     for (account, total) in totals {
         assert_eq!(ends(&bank, 0, &format!("balance {account}")).await["total"], total, "{account}");

@@ -12,13 +12,12 @@ use crate::common::commands::ends;
 use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
 use crate::http::requests::{Http, bank};
+use crate::manual::recipes::python_path;
 
 fn till(node: &str, directory: &Path, order: &str) -> Command {
     let mut command = Command::new("python3");
     command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/examples/till.py")).args(order.split_whitespace());
-    // tests/all.sh may have put the folder of httpx into PYTHONPATH.
-    let inherited = std::env::var("PYTHONPATH").unwrap_or_default();
-    command.env("PYTHONPATH", format!("{}/clients/python/src:{inherited}", env!("CARGO_MANIFEST_DIR")));
+    command.env("PYTHONPATH", python_path());
     command.envs([("TILL_NODE", node), ("TILL_SITE", "C")]).current_dir(directory).kill_on_drop(true);
     command
 }

@@ -56,7 +56,7 @@ async fn a_streaming_call_is_held_and_charged_once_also_while_the_home_is_down()
         };
         let id = format!("{time}320-9bac-f847db4148a{number}");
         let output = shell(script, directory.path(), &[("BANK", &region.at), ("CALL", &id)]).await;
-        let expected = format!("{{\"outcome\":\"approved\",\"amount\":12,\"balance\":{balance}}}\n");
+        let expected = format!("{{\"outcome\":\"approved\",\"kept\":12,\"balance\":{balance}}}\n");
         assert_eq!(String::from_utf8_lossy(&output.stdout), expected, "{output:?}");
     };
     call(1, 198).await;

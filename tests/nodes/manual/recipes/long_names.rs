@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use paxos_banking::client::State;
 use tokio::time::Instant;
 
-use super::{CARDS, IN_ONE_BANK, TILLS, blocks_of, credits, run_examples, shell};
+use super::{CARDS, IN_ONE_BANK, TILL_OUTPUT, TILLS, blocks_of, credits, python_path, run_examples, shell};
 use crate::common::bank::{Bank, NAMES, Stores};
 use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
@@ -139,8 +139,12 @@ async fn the_recipe_of_a_till() {
     let code = code.replace("\"C-", "\"919108f7-52d1-4320-9bac-f847db4148a");
     std::fs::write(directory.path().join("till.py"), code).unwrap();
     let script = blocks("sh").map(|(_, script)| script).collect::<String>() + "python3 till.py && python3 till.py";
-    let output = shell(&script, directory.path(), &[("PAXBANK_NODES", &bank.addresses())]).await;
-    let days = format!("{}\n", ["approved"; 5].join(" ")).repeat(2);
-    assert!(String::from_utf8_lossy(&output.stdout).ends_with(&days), "{output:?}");
+    let output = shell(
+        &script,
+        directory.path(),
+        &[("PAXBANK_NODES", bank.addresses().as_str()), ("PYTHONPATH", python_path().as_str())],
+    )
+    .await;
+    assert!(String::from_utf8_lossy(&output.stdout).ends_with(&TILL_OUTPUT.concat()), "{output:?}");
     assert_eq!(bank.json(&["balance", renamed("card7@C"), "--read", "fresh"]).await.1["total"], 3_500);
 }
