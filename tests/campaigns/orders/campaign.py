@@ -96,7 +96,7 @@ class Campaign:
             client: Client = (
                 PackageClient(port, token, driver) if driver else HttpClient(port, token, self.random, sends_ids)
             )
-            can_give_up = is_current and not driver
+            can_give_up = is_current and not (driver and self.options.old_packages)
             till = Till(kind, site, client, self.journal, self.random, can_give_up, names_payer=is_current)
             tills += [till] * self.options.tills
         return tills
@@ -109,13 +109,20 @@ class Campaign:
         """Causes one fault at a time, until each has occurred and there are enough orders."""
         random = Random(self.options.seed)
         for count, fault in enumerate(itertools.cycle(FAULTS)):
-            await asyncio.sleep(random.uniform(0.3, 2))
-            self.cluster.assert_running()
+            await self.await_orders(random.randrange(20, 250))
             if count >= len(FAULTS) and self.has_enough_orders():
                 return
 
             await fault(self.cluster, random, random.choice([0.3, 0.6, 1.2, 2.5]))
             self.faults[fault.__name__] += 1
+
+    async def await_orders(self, count: int) -> None:
+        """Measures the time between faults in orders, so that the cluster also recovers on a slow machine."""
+        goal = len(self.journal.orders) + count
+        async with asyncio.timeout(PATIENCE):
+            while len(self.journal.orders) < goal:
+                await asyncio.sleep(0.05)
+                self.cluster.assert_running()
 
     def has_enough_orders(self) -> bool:
         """A short run may miss a situation by chance, and then continues."""

@@ -14,8 +14,8 @@ from messages import BROKEN, Message, Pool
 from orders import Answer, Approved, Json, Refused, Request
 
 DEADLINES_MS = (500, 2000, 4000, 4000)
-TIMEOUT = 6
-"""The packages' timeout in seconds, of which they give the node two thirds."""
+TIMEOUT = 3
+"""Seconds for a call of a package. They are few, so that some calls end as unknown, and are repeated or given up."""
 # A row of a batch has one of these codes where a single request would get the status 503.
 TEMPORARY_CODES = {
     "no_node", "unreachable", "not_ready", "busy", "timed_out", "broken", "garbled", "stopped", "store", "not_all_heard"

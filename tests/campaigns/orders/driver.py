@@ -20,8 +20,11 @@ async def send(call: Json) -> list[object]:
     client = client_of(call["url"], call["token"], call["timeout"])
     if call["path"] == "batches":
         rows = [paxbank.Request("transfers", json.dumps(row)) for row in call["rows"]]
-        return list(await client.batch(rows, together=call["together"]))
-    return [await client.send(paxbank.Request(call["path"], json.dumps(call["rows"][0])))]
+        giving_up = {"give_up": True} if call["gives_up"] else {}
+        return list(await client.batch(rows, together=call["together"], **giving_up))
+
+    method = client.give_up if call["gives_up"] else client.send
+    return [await method(paxbank.Request(call["path"], json.dumps(call["rows"][0])))]
 
 
 def plain(result: object) -> Json:

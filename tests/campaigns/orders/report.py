@@ -8,7 +8,6 @@ from orders import Order, Refused
 
 EXAMPLES = 10
 SITUATIONS = ("payment", "hold", "charge", "refund", "void", "several payers", "group", "insufficient_funds")
-INVALID_REQUEST = {"usage", "path", "method", "host", "unauthorized", "bad_call"}
 
 
 def report(orders: list[Order], violations: list[Violation], faults: Counter[str], seconds: float) -> bool:
@@ -26,10 +25,9 @@ def report(orders: list[Order], violations: list[Violation], faults: Counter[str
     print_counts("violations", Counter(violation.what for violation in violations))
     print_counts("violations by client", Counter(violation.order.till for violation in violations if violation.order))
 
-    gaps = [f"the campaign has not met this situation: {name}" for name in missing_situations(orders)]
-    gaps += [f"a valid request was rejected with {code}" for code in INVALID_REQUEST & refused.keys()]
-    for gap in gaps:
-        print(f"orders: {gap}")
+    gaps = missing_situations(orders)
+    for name in gaps:
+        print(f"orders: the campaign has not met this situation: {name}")
 
     print(f"orders: {len(violations)} violations in {len(orders)} orders, {seconds:.0f} s")
     return not violations and not gaps

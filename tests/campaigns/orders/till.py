@@ -10,9 +10,11 @@ from dataclasses import dataclass, field
 from random import Random
 
 from cluster import CARDS, HEAD_OFFICE, PATIENCE, SITES
-from orders import Kind, Order, request_for
+from orders import Kind, Order, Refused, request_for
 
 from clients import Client
+
+INVALID_REQUEST = {Refused(code) for code in ("usage", "path", "method", "host", "unauthorized", "bad_call")}
 
 
 @dataclass
@@ -113,6 +115,7 @@ class Till:
             answers = await self.client.send(request, is_retry=True)
 
         for order, answer in zip(orders, answers, strict=True):
+            assert answer not in INVALID_REQUEST, f"{self.site} has rejected {request}: {answer}"
             order.till = self.name
             order.told = answer
             order.was_given_up = request.gives_up
