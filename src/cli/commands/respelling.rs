@@ -38,8 +38,8 @@ impl SpellingGuard<'_> {
     /// Returns the failure for a row that the ledger has under another spelling.
     pub(super) fn stop(&self, line: u64, finding: impl Display) -> CommandFailure {
         CommandFailure::usage(format!(
-            "{}, line {line}: {finding}. Nothing was sent. Delete the row, or type it as the ledger spells it, with an \
-             apostrophe in front. If the two are unrelated, add --distinct-spellings.",
+            "{}, line {line}: {finding}. Nothing was sent. Delete the row, or type it as text as the ledger spells it \
+             (a number needs an apostrophe in front). If the two are unrelated, add --distinct-spellings.",
             self.file
         ))
     }

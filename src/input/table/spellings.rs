@@ -28,6 +28,8 @@ fn split_whole<'a>(mut text: &'a str, whole: &str) -> Option<(String, &'a str)> 
         groups.push(group);
         let digits = groups.concat();
         if digits.trim_start_matches('0') == whole.trim_start_matches('0') {
+            // The format `# ##0` separates only the last thousands, so the first group can have any length.
+            groups[0] = "";
             return are_thousands(&groups).then_some((digits, rest));
         }
         text = rest.strip_prefix(is_separator)?;
@@ -108,6 +110,7 @@ mod tests {
         for (value, shown, expected) in [
             ("100", "100.000", "100"),
             ("100000", "100.000", "100000"),
+            ("1234567", "1234 567", "1234567"),
             ("571", "000,571", "000571"),
             ("571", "2026.571", "2026.571"),
             ("1571", "No. 26 1,571.00/a", "No. 26 1571/a"),

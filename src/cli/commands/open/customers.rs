@@ -12,6 +12,7 @@ use super::spelling::Customer;
 use super::table::TableOpener;
 use crate::cli::CommandFailure;
 use crate::client::{ClientError, NodeError};
+use crate::input::table::number_spelled_by;
 use crate::types::Amount;
 use crate::wire::client::{FailureCode, StatementQuery};
 
@@ -47,8 +48,10 @@ impl TableOpener {
 
     /// Fails if an earlier request for an account was made for another customer.
     pub(super) fn check_customer(&self, card: &Card<'_>, customer: Customer) -> Result<(), CommandFailure> {
+        // 100,123 and 100-123 are the same card, and no similar names of two customers.
+        let is_number = number_spelled_by(card.name).is_some();
         match customer {
-            Customer::Other if !self.are_same_customers => {
+            Customer::Other if !self.are_same_customers && !is_number => {
                 Err(conflict(card, "belongs to a customer with another spelling"))
             }
             _ => Ok(()),
