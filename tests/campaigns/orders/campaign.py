@@ -23,7 +23,7 @@ from proxy import Proxy
 from report import missing_situations, report
 from till import Journal, Till
 
-from clients import DEADLINES_MS, Client, Driver, HttpClient, PackageClient
+from clients import Client, Driver, HttpClient, PackageClient
 
 HERE = Path(__file__).parent
 SURPLUS_MAX = 5000
@@ -94,7 +94,9 @@ class Campaign:
             port = await proxy.listen()
 
             client: Client = (
-                PackageClient(port, token, driver) if driver else HttpClient(port, token, self.random, sends_ids)
+                PackageClient(port, token, driver, self.options.old_packages)
+                if driver
+                else HttpClient(port, token, self.random, sends_ids)
             )
             can_give_up = is_current and not (driver and self.options.old_packages)
             till = Till(kind, site, client, self.journal, self.random, can_give_up, names_payer=is_current)
@@ -130,11 +132,10 @@ class Campaign:
         return surplus >= SURPLUS_MAX or (surplus >= 0 and not missing_situations(self.journal.orders))
 
     async def outlast_attempts(self) -> None:
-        """Waits until no attempt can pay any more. One whose connection was closed may run until its deadline."""
+        """Waits until no attempt can pay any more."""
         async with asyncio.timeout(PATIENCE):
             while any(proxy.in_flight for proxy in self.proxies):
                 await asyncio.sleep(0.1)
-        await asyncio.sleep(max(DEADLINES_MS) / 1000)
 
 
 def main() -> int:
@@ -143,7 +144,7 @@ def main() -> int:
     folder = Path(tempfile.mkdtemp(prefix="paxbank-orders-"))
     print(f"orders: seed {options.seed}; after a failure, the logs and the chain stay in {folder}", flush=True)
     logging.basicConfig(filename=folder / "attempts.log", level=logging.INFO, format="%(asctime)s %(message)s")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
 
     with contextlib.closing(Cluster(options.program.resolve(), folder)) as cluster:
         campaign = Campaign(options, cluster)

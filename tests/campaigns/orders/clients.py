@@ -13,9 +13,9 @@ from typing import Protocol
 from messages import BROKEN, Message, Pool
 from orders import Answer, Approved, Json, Refused, Request
 
-DEADLINES_MS = (500, 2000, 4000, 4000)
-TIMEOUT = 3
-"""Seconds for a call of a package. They are few, so that some calls end as unknown, and are repeated or given up."""
+# The first attempts have short deadlines, so that some end as unknown. Later ones leave a slow machine enough time.
+SHORT_DEADLINES_MS = (500, 2000, 4000, 4000)
+HASTY_ATTEMPTS = 3
 # A row of a batch has one of these codes where a single request would get the status 503.
 TEMPORARY_CODES = {
     "no_node", "unreachable", "not_ready", "busy", "timed_out", "broken", "garbled", "stopped", "store", "not_all_heard"
@@ -23,8 +23,8 @@ TEMPORARY_CODES = {
 
 
 class Client(Protocol):
-    async def send(self, request: Request, is_retry: bool) -> list[Answer]:
-        """Returns the answer to each row."""
+    async def send(self, request: Request, attempt: int) -> list[Answer]:
+        """Returns the answer to each row. `attempt` counts the earlier calls with this request."""
 
 
 class HttpClient:
@@ -36,13 +36,14 @@ class HttpClient:
         self.random = random
         self.sends_ids = sends_ids
 
-    async def send(self, request: Request, is_retry: bool) -> list[Answer]:
+    async def send(self, request: Request, attempt: int) -> list[Answer]:
+        is_retry = attempt > 0
         if self.sends_ids and not is_retry:
             for row in request.rows:
                 row["id"] = self.new_ulid()
 
         try:
-            response = await self.pool.exchange(self.encode(request))
+            response = await self.pool.exchange(self.encode(request, attempt))
         except BROKEN:
             return [None] * len(request.rows)
 
@@ -52,8 +53,9 @@ class HttpClient:
             return [read_failure(body["error"], is_temporary, is_retry)] * len(request.rows)
         return [read_outcome(outcome, is_retry) for outcome in body.get("outcomes", [body])]
 
-    def encode(self, request: Request) -> Message:
-        query = f"within_ms={self.random.choice(DEADLINES_MS)}" + ("&give_up=true" if request.gives_up else "")
+    def encode(self, request: Request, attempt: int) -> Message:
+        within_ms = self.random.choice(SHORT_DEADLINES_MS) if attempt < HASTY_ATTEMPTS else 10_000
+        query = f"within_ms={within_ms}" + ("&give_up=true" if request.gives_up else "")
         body = json.dumps(request.body).encode()
         head = (
             f"POST /v1/{request.path}?{query} HTTP/1.1\r\nHost: node\r\nAuthorization: Bearer {self.token}\r\n"
@@ -114,12 +116,16 @@ class Driver:
 class PackageClient:
     """Calls a package, which makes several attempts by itself."""
 
-    def __init__(self, port: int, token: str, driver: Driver) -> None:
-        self.settings = {"url": f"http://127.0.0.1:{port}", "token": token, "timeout": TIMEOUT}
+    def __init__(self, port: int, token: str, driver: Driver, is_old: bool) -> None:
+        self.settings = {"url": f"http://127.0.0.1:{port}", "token": token}
         self.driver = driver
+        self.is_old = is_old
 
-    async def send(self, request: Request, is_retry: bool) -> list[Answer]:
-        return [read_result(result) for result in await self.driver.call(self.settings | asdict(request))]
+    async def send(self, request: Request, attempt: int) -> list[Answer]:
+        call = self.settings | asdict(request)
+        if not attempt and not self.is_old:
+            call["deadline"] = 1.5
+        return [read_result(result) for result in await self.driver.call(call)]
 
 
 def read_result(result: Json) -> Answer:

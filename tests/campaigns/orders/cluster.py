@@ -39,7 +39,7 @@ class Link:
         self.ends = ends
         self.up = asyncio.Event()
         self.up.set()
-        self.writers: set[asyncio.StreamWriter] = set()
+        self.writers: dict[asyncio.StreamReader, asyncio.StreamWriter] = {}
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError, asyncio.CancelledError):
@@ -47,17 +47,17 @@ class Link:
             await asyncio.gather(self.copy(reader, node_writer), self.copy(node_reader, writer))
 
     async def copy(self, source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
-        self.writers.add(sink)
+        self.writers[source] = sink
         with contextlib.closing(sink), contextlib.suppress(OSError):
             while data := await source.read(65536):
                 await self.up.wait()
                 sink.write(data)
                 await sink.drain()
-        self.writers.remove(sink)
+        del self.writers[source]
 
     def reset(self) -> None:
         """Closes all connections, and so loses the data that was held back."""
-        for writer in self.writers:
+        for writer in self.writers.values():
             writer.transport.abort()
 
 

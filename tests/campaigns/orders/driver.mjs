@@ -7,16 +7,17 @@ import { pathToFileURL } from 'node:url';
 const { Client, PaxbankError } = await import(pathToFileURL(process.argv[2]));
 const clients = new Map();
 
-async function send({ url, token, timeout, path, rows, together, gives_up }) {
-    if (!clients.has(url)) clients.set(url, new Client({ url, token, timeout_ms: timeout * 1000, deadline_ms: timeout * 1000 }));
+async function send({ url, token, deadline, path, rows, together, gives_up }) {
+    if (!clients.has(url)) clients.set(url, new Client({ url, token }));
     const client = clients.get(url);
+    const options = deadline ? { deadline_ms: deadline * 1000 } : {};
 
     if (path === 'batches') {
         const payments = rows.map((row) => ({ path: 'transfers', body: JSON.stringify(row) }));
-        return client.batch(payments, { together, give_up: gives_up });
+        return client.batch(payments, { ...options, together, give_up: gives_up });
     }
     const request = { path, body: JSON.stringify(rows[0]) };
-    return [await (gives_up ? client.giveUp(request) : client.send(request))];
+    return [await (gives_up ? client.giveUp(request, options) : client.send(request, options))];
 }
 
 function plain({ status, id, code, amount = 0, refunded = 0 }) {

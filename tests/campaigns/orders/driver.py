@@ -12,19 +12,20 @@ FIELDS = ("id", "amount", "refunded", "code")
 
 
 @functools.cache
-def client_of(url: str, token: str, timeout: float) -> paxbank.AsyncClient:
-    return paxbank.AsyncClient(url, token=token, timeout=timeout, deadline=timeout)
+def client_of(url: str, token: str) -> paxbank.AsyncClient:
+    return paxbank.AsyncClient(url, token=token)
 
 
 async def send(call: Json) -> list[object]:
-    client = client_of(call["url"], call["token"], call["timeout"])
+    client = client_of(call["url"], call["token"])
+    options = {"deadline": call["deadline"]} if "deadline" in call else {}
     if call["path"] == "batches":
         rows = [paxbank.Request("transfers", json.dumps(row)) for row in call["rows"]]
         giving_up = {"give_up": True} if call["gives_up"] else {}
-        return list(await client.batch(rows, together=call["together"], **giving_up))
+        return list(await client.batch(rows, together=call["together"], **giving_up, **options))
 
     method = client.give_up if call["gives_up"] else client.send
-    return [await method(paxbank.Request(call["path"], json.dumps(call["rows"][0])))]
+    return [await method(paxbank.Request(call["path"], json.dumps(call["rows"][0])), **options)]
 
 
 def plain(result: object) -> Json:

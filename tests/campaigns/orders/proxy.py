@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import logging
+import re
 from collections import Counter
 from random import Random
 
@@ -19,7 +20,8 @@ class Proxy:
         self.random = random
         self.faults = faults
         self.weights = {"none": 60, "lost answer": 5, "overlap": 30, "closed connection": 5, "late copy": 8 * reorders}
-        self.in_flight = 0
+        # These references also keep tasks alive whose tills have gone, which asyncio does not do.
+        self.in_flight: set[asyncio.Task[None]] = set()
 
     async def listen(self) -> int:
         server = await asyncio.start_server(self.serve, "127.0.0.1", 0)
@@ -28,12 +30,10 @@ class Proxy:
     async def serve(self, reader: asyncio.StreamReader, till: asyncio.StreamWriter) -> None:
         with contextlib.closing(till), contextlib.suppress(*BROKEN, asyncio.CancelledError):
             while not till.is_closing():
-                request = await read_message(reader)
-                self.in_flight += 1
-                try:
-                    await self.forward(request, till)
-                finally:
-                    self.in_flight -= 1
+                forwarding = asyncio.create_task(self.forward(await read_message(reader), till))
+                self.in_flight.add(forwarding)
+                forwarding.add_done_callback(self.in_flight.remove)
+                await forwarding
 
     async def forward(self, request: Message, till: asyncio.StreamWriter) -> None:
         [fault] = self.random.choices(list(self.weights), list(self.weights.values()))
@@ -52,6 +52,9 @@ class Proxy:
             till.close()
         if fault == "closed connection":
             writer.transport.abort()
+            # The node keeps working on the request, so it stays in flight until its deadline.
+            if within_ms := re.search(rb"within_ms=(\d+)", request.head):
+                await asyncio.sleep(int(within_ms[1]) / 1000)
             return
 
         response = await self.node.receive((reader, writer))

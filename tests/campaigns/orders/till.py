@@ -106,13 +106,13 @@ class Till:
         """Repeats one request until a single response decides all of its orders, and records that response."""
         request = request_for(orders, self.names_payer)
         end = time.monotonic() + PATIENCE
-        pause = 0.01
-        answers = await self.client.send(request, is_retry=False)
+        attempt = 0
+        answers = await self.client.send(request, attempt)
         while None in answers and time.monotonic() < end:
-            await asyncio.sleep(self.random.uniform(0, pause))
-            pause = min(3 * pause, 1)
+            await asyncio.sleep(self.random.uniform(0, min(0.01 * 3**attempt, 3)))
+            attempt += 1
             request.gives_up |= self.can_give_up and self.chance(0.15)
-            answers = await self.client.send(request, is_retry=True)
+            answers = await self.client.send(request, attempt)
 
         for order, answer in zip(orders, answers, strict=True):
             assert answer not in INVALID_REQUEST, f"{self.site} has rejected {request}: {answer}"
