@@ -3,6 +3,7 @@
 #
 #   tests/campaigns.sh [simulation] [planted] [page] [clients] [orders] [languages] [kubernetes] [package]     all eight without a name
 #   tests/campaigns.sh released     a chain of shops with a box of 0.6.0, which it builds from the history; needs root
+#   tests/campaigns.sh tables       random spreadsheets, also read by 0.8.0 and 0.9.0, which it builds from the history
 #   tests/campaigns.sh training     a short docs/deploy/train with the program of the tests
 #   tests/campaigns.sh trained      the suite nodes with the program of docs/deploy/build
 #
@@ -61,6 +62,12 @@ for part; do
             git archive a74c33d | tar x -C "$release"
             (cd "$release" && cargo build --locked --features http --target-dir target)
             PAXBANK_RELEASED=$release/target/debug/paxbank cargo test "${packages[@]}" --test nodes nat::remote
+            ;;
+        tables)
+            tests/scripts/need python3 python3
+            python3 -c 'import ensurepip' 2> /dev/null || tests/scripts/need ensurepip python3-venv
+            cargo test "${packages[@]}" --test nodes --no-run
+            tests/campaigns/tables/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
             ;;
         package)
             tests/scripts/need mmdebstrap mmdebstrap
