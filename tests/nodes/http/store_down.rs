@@ -47,6 +47,7 @@ async fn r10_a_node_that_knows_that_its_store_is_down_accepts_no_order() {
         ("transfers", sale("B", "new")),
         ("transfers", transfer("A", "C", 10)),
         ("transfers", json!({"from": "A", "to": "card", "amount": 10, "reference": "new", "open": true})),
+        ("transfers?give_up=true", sale("A", "new")),
         ("holds", sale("A", "new")),
     ] {
         // A request that waits for its deadline ends with another code.

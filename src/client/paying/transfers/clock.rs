@@ -18,6 +18,9 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     /// Reads the clock of the home, and gives up the orders whose ids it will not accept in time. New ids are generated
     /// by that clock.
     pub(super) async fn check_home_clock(&mut self) {
+        if self.is_too_late() {
+            return self.check_home_store(Instant::now() + CLOCK_WITHIN).await;
+        }
         // After the deadline the home accepts no new orders.
         if Instant::now() >= self.until {
             return;
