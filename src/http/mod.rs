@@ -39,6 +39,7 @@ mod pool;
 mod probes;
 mod queries;
 mod refunds;
+mod refused_ids;
 mod report;
 mod schedules;
 mod server;

@@ -76,7 +76,12 @@ pub(super) async fn pay(
     let sharing = if is_sale { Sharing::Always } else { Sharing::IfNeeded };
 
     let readings = KeyReadings::new(request, key)?;
+    let memory = caller.refused_ids_for(&payment);
     let pay = async move |client: Borrowed| {
+        // The copy of a refused request is given up, so that it gets a true answer and never pays.
+        let was_refused = memory.as_ref().is_some_and(|(refused, id)| refused.contains(*id));
+        let terms = OrderTerms { gives_up: terms.gives_up || was_refused, ..terms };
+
         let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Payment, terms.left()).await?;
         let order = match payment.take_leg(key.as_ref(), &client) {
             Ok(leg) => terms.order(leg, Vec::from_iter(key.and_then(Key::into_reference))),
@@ -85,7 +90,12 @@ pub(super) async fn pay(
 
         let prepared = order.prepare(&client).await;
         check_units(&client, payment.unit.as_deref().map(|unit| (unit, &*prepared.leg)).as_slice()).await?;
-        send(&client, &prepared).await
+        let outcome = send(&client, &prepared).await?;
+
+        if let Some((refused, id)) = memory.filter(|_| outcome.outcome == OutcomeCode::Refused && !was_refused) {
+            refused.insert(id);
+        }
+        Ok(outcome)
     };
     let outcome = caller.run_order(sharing, |client| turn.run(client, pay, |outcome| is_unknown(outcome))).await??;
     Ok(json_response(status_of(&outcome), &outcome, 1))

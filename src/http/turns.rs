@@ -243,14 +243,14 @@ impl NameHasher<'_> {
         names
     }
 
-    /// Returns a hash of the caller's ids, if each payment has one. A payment without its accounts counts as having
-    /// none, because the search for them can refuse it before the ledger has seen its id.
+    /// Returns a hash of the caller's ids, if each payment has one. A payment that lacks its accounts or opens its
+    /// payee counts as having none, because the client can refuse it before the ledger has seen its id.
     fn joined_ids(&self, request: &OrderNames<'_>) -> Option<u64> {
         let key = if let Some(Key::Id(id)) = request.key { Some(*id) } else { None };
 
         let mut hasher = self.state.build_hasher();
         for payment in request.payments {
-            let id = payment.id.or(key).filter(|_| payment.to.is_some())?;
+            let id = payment.id.or(key).filter(|_| payment.to.is_some() && !payment.open)?;
             (id, payment.at).hash(&mut hasher);
         }
         Some(hasher.finish())

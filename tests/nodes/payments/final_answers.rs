@@ -138,6 +138,18 @@ async fn q3_a_void_that_names_its_payer_refunds_nobody_else() {
 }
 
 #[tokio::test]
+async fn the_late_copy_of_a_refund_that_found_no_sale_pays_nothing() {
+    let bank = bank(100, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let void = json!({ "of": "17", "from": "A", "reference": "18", "id": bank.client().new_id() });
+    assert_has(&http.post("/v1/refunds", &void).await, 409, &json!({ "reason/code": "unknown_payment" }));
+
+    ends(&bank, 0, "transfer A B 5 --reference 17 --wait settled").await;
+    assert_has(&http.post("/v1/refunds", &void).await, 409, &json!({ "outcome": "refused" }));
+    assert_has(&http.post("/v1/refunds", &with(void, "id", Value::Null)).await, 200, &json!({ "paid_before": null }));
+}
+
+#[tokio::test]
 async fn the_log_follows_an_order_by_its_reference_and_trace_but_omits_its_note() {
     const TRACE: &str = "00f92f3577b34da6a3ce929d0e0e1234";
     let mut bank = Bank::prepared(Stores::Redb, 100).await;
