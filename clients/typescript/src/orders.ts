@@ -94,7 +94,7 @@ export class Row {
 
     isInDoubt(): boolean {
         // A caller that gives up has an attempt in doubt, even if another process made it.
-        return this.manner.givesUp || this.order.openAttempts.size > 0;
+        return this.manner.givesUp || this.order.isApproved || this.order.openAttempts.size > 0;
     }
 
     /** Returns the body to send. */
@@ -149,7 +149,10 @@ export class Row {
         }
 
         // While a call waits for settlement, its approval stands unless the site has lost it with its disk.
-        if (isApproved(this.result) && !(result.status === 'refused' && result.code === 'expired')) return;
+        if (isApproved(this.result)) {
+            if (!(result.status === 'refused' && result.code === 'expired')) return;
+            this.order.isApproved = false;
+        }
 
         const hadLostAnswer = attempts.size > Number(attempts.has(this.#attempt));
         const isUnusable = this.#isIdUnusable(result, hadLostAnswer);

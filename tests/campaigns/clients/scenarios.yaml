@@ -415,6 +415,10 @@ a call waits for settlement beyond one attempt:
   - pay: {<<: *sale, wait: settled, reference: $n-2}
     faults: [{add: {height: null}}, *not-found]
     expect: {status: paid, settled: false}
+  - pay: {<<: *sale, amount: 1, wait: settled, reference: $n-3}
+    faults: [{add: {height: null}}, {status: 409, body: {outcome: refused, reason: {code: expired}}}]
+    ids: 2
+    expect: {status: paid, settled: true}
 
 a general request is not repeated:
   - *sell

@@ -99,7 +99,7 @@ class Row:
 
     def is_in_doubt(self) -> bool:
         # A caller that gives up has an attempt in doubt, even if another process made it.
-        return self._gives_up or bool(self.order.open_attempts)
+        return self._gives_up or self.order.is_approved or bool(self.order.open_attempts)
 
     def begin_attempt(self, clock: NodeClock) -> Json:
         """Returns the body to send. The attempt counts as open from here on, because the call may be cancelled."""
@@ -156,8 +156,10 @@ class Row:
             return
 
         # While a call waits for settlement, its approval stands unless the site has lost it with its disk.
-        if isinstance(self.result, Approval) and not (isinstance(result, Refused) and result.code == "expired"):
-            return
+        if isinstance(self.result, Approval):
+            if not (isinstance(result, Refused) and result.code == "expired"):
+                return
+            self.order.is_approved = False
 
         had_lost_answer = bool(attempts - {self._attempt})
         is_unusable = self._is_id_unusable(result, had_lost_answer)
