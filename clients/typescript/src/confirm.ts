@@ -1,7 +1,7 @@
 // Checks that the state which a request asked for still holds. The node approves a repeated request even if its effect
 // has been undone since.
 
-import { accountOf, type Outcome, type Payment } from './models.js';
+import { accountOf, type Outcome, type Payment, serializable } from './models.js';
 import { type Fields, segment } from './operations.js';
 import { bareName } from './orders.js';
 import { type ChangeResult, type Done, type Refused, unknown } from './results.js';
@@ -79,6 +79,7 @@ async function confirmState(call: Call, accountPath: string, wanted: string, res
     return result;
 }
 
-function refusal({ accounts, raw }: Done, code: string, message: string): Refused {
-    return { status: 'refused', code, message, insufficient_funds: false, ids: [], accounts, raw };
+function refusal(result: Done, code: string, message: string): Refused {
+    const accounts = result.accounts.map((account) => serializable({ ...account, amount: 0n }));
+    return { status: 'refused', code, message, insufficient_funds: false, ids: [], accounts, raw: result.raw };
 }

@@ -377,7 +377,7 @@ a repeated hold reports what has become of it:
   - {hold: *sale, expect: {status: done, amount: 400, hold_state: open}}
   - {release_hold: {hold: $released, reference: $n-1}, expect: {status: done}}
   - pay: {<<: *sale, reference: $n-other}
-  - {hold: *sale, expect: {status: refused, code: not_held}}
+  - {hold: *sale, expect: {status: refused, code: not_held, accounts: [{amount: 0}, {amount: 0}]}}
   - {hold: {<<: *sale, reference: $n-2}, expect: {status: done}, save: first}
   - {adjust_hold: &raise {hold: $first, amount: 500, reference: $n-3}, expect: {status: done}, save: raised}
   - charge_hold: {hold: $raised, amount: 450, reference: $n-4}

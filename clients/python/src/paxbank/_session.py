@@ -191,7 +191,8 @@ class Session:
 
 
 def refusal(result: Done, code: str, message: str) -> Refused:
-    return Refused(code=code, message=message, insufficient_funds=False, accounts=result.accounts, raw=result.raw)
+    accounts = [replace(account, amount=0) for account in result.accounts]
+    return Refused(code=code, message=message, insufficient_funds=False, accounts=accounts, raw=result.raw)
 
 
 def has(field: str) -> Callable[[Json], bool]:
