@@ -428,16 +428,6 @@ fn may_be_contradicted(receipt: &Receipt, kind: SiteRequestKind, part: AccountId
         Refusal::Cancelled | Refusal::NotHeld => true,
         // All sites refuse a malformed request alike, and also one for an account that does not exist.
         Refusal::AmountZero | Refusal::SameAccount | Refusal::NotHome { .. } | Refusal::UnknownAccount { .. } => false,
-        #[cfg(test)]
-        Refusal::Closed { account: Some(_) }
-        | Refusal::AccountExpired { account: Some(_) }
-        | Refusal::Replaced { .. }
-            if std::env::var_os("ROUTER_TRUSTS_NAMED_ACCOUNT").is_some() =>
-        {
-            false
-        }
-        #[cfg(test)]
-        _ if std::env::var_os("ROUTER_TRUSTS_STAND_IN").is_some() => !part.is_remote_part(),
         // The other refusals depend on the state of a site. A site other than the home gets a request only if no
         // further site can have it. But while that site was silent, the home may have approved a retry of an order.
         _ => !part.is_remote_part() || kind == SiteRequestKind::Order,
