@@ -300,7 +300,7 @@ impl Order {
 
     /// Returns true if the home must refuse a request of the order unless it is decided in time.
     pub(crate) fn has_deadline(&self) -> bool {
-        self.transfers().any(|(_, until)| until != Deadline::NEVER)
+        self.transfers().any(|(_, until)| until < Deadline::AT_ONCE)
     }
 
     /// Returns the ids of the requests, in their order.
