@@ -164,3 +164,23 @@ async fn r10_a_killed_run_is_resumed_by_its_id_while_others_pay_from_the_same_ac
     assert_eq!((status, &report["approved"], &report["refused"]), (0, &json!(1_200), &json!(0)));
     assert_eq!(bank.paid().await, expected_payments(&file));
 }
+
+#[actix_rt::test]
+async fn r10_a_run_in_order_pays_each_line_once_although_the_homes_forget_its_ids() {
+    let bank = Bank::with_ids_remembered(300).await;
+    let file = bank.file(900);
+    let (_, first) = bank.run_to_end(&file, &[]).await;
+    bank.client().settle(None, PATIENCE).await.unwrap();
+
+    // The longer file has lines whose ids are forgotten, remembered, and new.
+    let file = bank.file(1_200);
+    let paid_before = bank.paid().await;
+    let (status, again) = bank.run_to_end(&file, &["--run-id", first["run_id"].as_str().unwrap()]).await;
+    assert_eq!((status, &first["approved"], &again["approved"]), (0, &json!(900), &json!(1_200)));
+
+    let mut expected = expected_payments(&file);
+    for (line, count) in paid_before {
+        expected.entry(line).and_modify(|in_file| *in_file = count.max(*in_file)).or_insert(count);
+    }
+    assert_eq!(bank.paid().await, expected);
+}
