@@ -112,7 +112,8 @@ class Campaign:
         random = Random(self.options.seed)
         for count, fault in enumerate(itertools.cycle(FAULTS)):
             await self.await_orders(random.randrange(20, 250))
-            if count >= len(FAULTS) and self.has_enough_orders():
+            is_stuck = any(order.told is None for order in self.journal.orders)
+            if is_stuck or (count >= len(FAULTS) and self.has_enough_orders()):
                 return
 
             await fault(self.cluster, random, random.choice([0.3, 0.6, 1.2, 2.5]))
@@ -121,10 +122,11 @@ class Campaign:
     async def await_orders(self, count: int) -> None:
         """Measures the time between faults in orders, so that the cluster also recovers on a slow machine."""
         goal = len(self.journal.orders) + count
-        async with asyncio.timeout(PATIENCE):
-            while len(self.journal.orders) < goal:
-                await asyncio.sleep(0.05)
-                self.cluster.assert_running()
+        while (done := len(self.journal.orders)) < goal:
+            async with asyncio.timeout(PATIENCE):
+                while len(self.journal.orders) == done:
+                    await asyncio.sleep(0.05)
+                    self.cluster.assert_running()
 
     def has_enough_orders(self) -> bool:
         """A short run may miss a situation by chance, and then continues."""
