@@ -148,9 +148,10 @@ def main() -> int:
     logging.basicConfig(filename=folder / "attempts.log", level=logging.INFO, format="%(asctime)s %(message)s")
     signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
 
-    with contextlib.closing(Cluster(options.program.resolve(), folder)) as cluster:
+    # The cluster closes before the event loop, or its nodes would keep reconnecting to links that are shutting down.
+    with asyncio.Runner() as runner, contextlib.closing(Cluster(options.program.resolve(), folder)) as cluster:
         campaign = Campaign(options, cluster)
-        ledger = asyncio.run(campaign.run())
+        ledger = runner.run(campaign.run())
 
     orders = campaign.journal.orders
     if not report(orders, judge(orders, ledger), campaign.faults, time.monotonic() - began):

@@ -70,6 +70,7 @@ class Cluster:
         self.client_port = {site: next(ports) for site in SITES}
         self.http_port = {site: next(ports) for site in SITES}
         self.links: list[Link] = []
+        self.listeners: list[asyncio.Server] = []
         self.tokens: dict[str, str] = {}
         self.flags: dict[str, str] = {}
         self.nodes: dict[str, subprocess.Popen[bytes]] = {}
@@ -127,6 +128,7 @@ class Cluster:
         link = Link(port, *ends)
         self.links.append(link)
         server = await asyncio.start_server(link.serve, "127.0.0.1", 0)
+        self.listeners.append(server)
         return f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
 
     def spawn(self, site: str) -> None:
@@ -139,6 +141,8 @@ class Cluster:
         self.nodes[site].wait()
 
     def close(self) -> None:
+        for listener in self.listeners:
+            listener.close()
         for site in self.nodes:
             self.kill(site)
 

@@ -115,7 +115,9 @@ class Till:
             answers = await self.client.send(request, attempt)
 
         for order, answer in zip(orders, answers, strict=True):
-            assert answer not in INVALID_REQUEST, f"{self.site} has rejected {request}: {answer}"
+            # Without its payer, a refund may find the sale of another site, and be denied.
+            if self.names_payer or order.kind != "refund":
+                assert answer not in INVALID_REQUEST, f"{self.site} has rejected {request}: {answer}"
             order.till = self.name
             order.told = answer
             order.was_given_up = request.gives_up
