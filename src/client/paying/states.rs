@@ -346,13 +346,18 @@ impl Client {
 
     /// Returns the state of an account as `node` knows it, or another site if that does not respond.
     async fn present_state(&self, account: AccountId, node: NodeId) -> Option<AccountState> {
-        let read = ReadLevel::Settled;
         let seen = self.seen();
-        let ask = |within| CallBody::Balance { account, read, seen, within_ms: millis(within) };
-        match self.ask(Some(node), true, SITE_WITHIN, ask).await {
-            Ok((_, ReplyBody::Balance(balance))) => Some(balance.state),
-            _ => None,
+
+        // Only a local read finds an account whose opening is not settled yet.
+        for read in [ReadLevel::Settled, ReadLevel::Local] {
+            let ask = |within| CallBody::Balance { account, read, seen, within_ms: millis(within) };
+            match self.ask(Some(node), true, SITE_WITHIN, ask).await {
+                Ok((_, ReplyBody::Balance(balance))) => return Some(balance.state),
+                Err(error) if error.code() == "unknown_account" => {}
+                _ => break,
+            }
         }
+        None
     }
 
     /// Waits until a node has all blocks that this client has seen.

@@ -150,6 +150,17 @@ async fn the_late_copy_of_a_refund_that_found_no_sale_pays_nothing() {
 }
 
 #[tokio::test]
+async fn a_repeated_freeze_reports_that_a_card_sold_offline_is_open_again() {
+    let (bank, _) = offline_bank().await;
+    ends(&bank, 0, "transfer A card-2 10 --open --till A").await;
+    let freeze = "freeze card-2 --reference lost --till A --wait local";
+    ends(&bank, 0, freeze).await;
+    ends(&bank, 0, "reopen card-2 --till A --wait local").await;
+
+    assert_eq!(ends(&bank, 0, freeze).await["state"], "open");
+}
+
+#[tokio::test]
 async fn the_log_follows_an_order_by_its_reference_and_trace_but_omits_its_note() {
     const TRACE: &str = "00f92f3577b34da6a3ce929d0e0e1234";
     let mut bank = Bank::prepared(Stores::Redb, 100).await;
