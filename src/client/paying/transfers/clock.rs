@@ -65,6 +65,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         let id = self.orders[index].id();
         // If the id was sent before, perhaps by another process, the order may have been executed.
         let advice = if is_first { ", and generate a new id" } else { "" };
+        // The Python and TypeScript clients compare the words up to "ahead".
         self.not_ready(&format!(
             "The id {id} is more than a minute ahead of this node's clock. Synchronize the clocks (NTP){advice}."
         ))
