@@ -14,7 +14,7 @@ use super::clients::HttpCaller;
 use super::key::{AnyKey, Key, checked_reference};
 use super::key_readings::{KeyReadings, KeyUse};
 use super::new_payment::{NewPayment, key_conflict, unsendable};
-use super::payments::{asked, is_unknown, json_response, outcome_of_receipt, status_of};
+use super::payments::{asked, check_given_up, is_unknown, json_response, outcome_of_receipt, status_of};
 use super::pool::Borrowed;
 use super::short_bodies::BatchPayment;
 use super::units::{check_unambiguous, check_units};
@@ -103,6 +103,7 @@ pub(super) async fn make_transfers(
     };
     let has_unknown = |(_, outcomes): &(StatusCode, Outcomes)| outcomes.iter().any(|outcome| is_unknown(outcome));
     let (status, outcomes) = caller.run_to_completion(|client| turn.run(client, pay_all, has_unknown)).await??;
+    outcomes.iter().try_for_each(|outcome| check_given_up(terms, outcome))?;
 
     let count = outcomes.len();
     Ok(json_response(status, &BatchOutcomes { outcomes }, count))

@@ -13,7 +13,7 @@ use super::clients::HttpCaller;
 use super::key::{AnyKey, Key, id_at};
 use super::key_readings::{KeyReadings, KeyUse};
 use super::new_payment::{NewPayment, given_flag, unsent};
-use super::payments::{is_unknown, send, status_of};
+use super::payments::{check_given_up, is_unknown, send, status_of};
 use super::pool::Borrowed;
 use super::till::PathAccount;
 use super::units::{check_unambiguous, check_units};
@@ -168,6 +168,7 @@ pub(super) async fn make_hold(
         }
     };
     let outcome = caller.run_to_completion(|client| turn.run(client, hold, |outcome| is_unknown(outcome))).await??;
+    check_given_up(terms, &outcome)?;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }
 

@@ -98,7 +98,19 @@ pub(super) async fn pay(
         Ok(outcome)
     };
     let outcome = caller.run_order(sharing, |client| turn.run(client, pay, |outcome| is_unknown(outcome))).await??;
+    check_given_up(terms, &outcome)?;
     Ok(json_response(status_of(&outcome), &outcome, 1))
+}
+
+/// Fails if a request to give up differs from the attempts that it should end. The caller would take that refusal for
+/// proof that nothing was paid.
+pub(super) fn check_given_up(terms: OrderTerms, outcome: &OutcomeJson) -> Result<(), Problem> {
+    if terms.gives_up && outcome.reason.as_ref().is_some_and(|reason| &*reason.code == "conflict") {
+        let why = "The reference or id belongs to a different request, which may have been paid. To give up on that \
+                   order, send exactly the same request.";
+        return Err(Problem::new(StatusCode::BAD_REQUEST, "conflict", why));
+    }
+    Ok(())
 }
 
 pub(super) fn is_unknown(outcome: &OutcomeJson) -> bool {

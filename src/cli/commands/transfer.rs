@@ -211,7 +211,21 @@ pub(super) async fn send_typed(
         ));
     }
 
-    ask(client, &prepared, signals.next(), Typed::CommandLine).await
+    let result = ask(client, &prepared, signals.next(), Typed::CommandLine).await;
+    if order.gives_up { explain_giving_up(result) } else { result }
+}
+
+/// Adds what a result means for the order that the user gives up on, because the usual texts describe one attempt.
+fn explain_giving_up(result: Result<Finished, CommandFailure>) -> Result<Finished, CommandFailure> {
+    let mut finished = result.map_err(|failure| {
+        let doubt = "The order is still in doubt, because an earlier attempt may have been paid.";
+        CommandFailure { message: format!("{}\n{doubt}", failure.message), ..failure }
+    })?;
+
+    if let Some(report) = finished.report.as_mut().filter(|report| report.json["outcome"] == "refused") {
+        report.human.push_str("\nThe order is given up. Its site has approved none of its attempts.");
+    }
+    Ok(finished)
 }
 
 /// Sends an order with one leg to the site that decides it, and stops waiting after `stop`.

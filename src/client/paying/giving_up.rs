@@ -10,7 +10,7 @@ use super::cancelling::LOOKUP_WITHIN;
 use super::checked_leg::CheckedLeg;
 use super::delivery::Delivery;
 use super::sending::LegResult;
-use crate::client::{Client, Outcome, Receipt, Unknown, Why};
+use crate::client::{Client, ClientError, Outcome, Receipt, Unknown, Why};
 use crate::wire::client::ReferOptions;
 
 impl Client {
@@ -19,31 +19,45 @@ impl Client {
         Box::pin(async move {
             let too_late = Delivery { until: Instant::now(), ..delivery };
             let mut results = self.dispatch(legs, too_late).await;
+            self.ask_by_reference(legs, &mut results, too_late).await;
 
-            // A refused id stays refused although another id has paid its reference since. Only a new id finds that out.
-            let has_both = |leg: &CheckedLeg| leg.is_id_given && leg.payment.details.reference.is_some();
-            let is_group_in_doubt = delivery.together && legs.iter().any(has_both);
-            let is_in_doubt = |at: &usize| is_refusal(&results[*at]) && (is_group_in_doubt || has_both(&legs[*at]));
-            let in_doubt: Vec<_> = (0..legs.len()).filter(is_in_doubt).collect();
-            let renewed: Vec<_> =
-                in_doubt.iter().map(|&at| legs[at].with_id(self.new_id_for(legs[at].payment.from))).collect();
-            for (at, mut result) in in_doubt.into_iter().zip(self.dispatch(&renewed, too_late).await) {
-                if let Ok(Receipt { outcome: Outcome::Unknown(unknown), .. }) = &mut result {
-                    unknown.id = legs[at].id();
-                }
-                if !is_refusal(&result) {
-                    results[at] = result;
-                }
-            }
-
-            for (leg, result) in legs.iter().zip(&mut results) {
-                if leg.is_order_at_site() && is_refusal(result) && self.may_be_paid_elsewhere(leg).await {
-                    let why = Why::Deadline { within: LOOKUP_WITHIN, last: None };
-                    *result = Ok(Outcome::Unknown(Unknown { id: leg.id(), why }).into());
+            // All legs of a group have one outcome.
+            let order_len = if delivery.together { legs.len().max(1) } else { 1 };
+            for (legs, results) in legs.chunks(order_len).zip(results.chunks_mut(order_len)) {
+                if let Some(at) = legs.iter().position(CheckedLeg::is_order_at_site)
+                    && is_refusal(&results[at])
+                    && self.may_be_paid_elsewhere(&legs[at]).await
+                {
+                    for (leg, result) in legs.iter().zip(results) {
+                        let why = Why::Deadline { within: LOOKUP_WITHIN, last: None };
+                        *result = Ok(Outcome::Unknown(Unknown { id: leg.id(), why }).into());
+                    }
                 }
             }
             results
         })
+    }
+
+    /// Asks again under new ids for the legs whose own ids have paid nothing. Such an id keeps its answer even if
+    /// another id has paid the reference since.
+    async fn ask_by_reference(&self, legs: &[CheckedLeg], results: &mut [LegResult], too_late: Delivery) {
+        let has_both = |leg: &CheckedLeg| leg.is_id_given && leg.payment.details.reference.is_some();
+        let is_group_in_doubt = too_late.together && legs.iter().any(has_both);
+        let is_unpaid = |result: &LegResult| is_refusal(result) || matches!(result, Err(ClientError::Conflict(_)));
+        let is_in_doubt = |at: &usize| is_unpaid(&results[*at]) && (is_group_in_doubt || has_both(&legs[*at]));
+        let in_doubt: Vec<_> = (0..legs.len()).filter(is_in_doubt).collect();
+
+        let renewed: Vec<_> =
+            in_doubt.iter().map(|&at| legs[at].with_id(self.new_id_for(legs[at].payment.from))).collect();
+        for (at, mut result) in in_doubt.into_iter().zip(self.dispatch(&renewed, too_late).await) {
+            if let Ok(Receipt { outcome: Outcome::Unknown(unknown), .. }) = &mut result {
+                unknown.id = legs[at].id();
+            }
+            // Of two refusals, the first has the better reason.
+            if !is_refusal(&result) || results[at].is_err() {
+                results[at] = result;
+            }
+        }
     }
 
     /// Returns true if the home or a stand-in may have a payment of this leg that the refusing site lacks (S10).

@@ -114,6 +114,10 @@ async fn giving_up_never_executes_an_order_and_returns_one_that_was_executed() {
     assert_eq!(till.post("/v1/transfers?give_up=true", &rows[0]).await.0, 400);
     assert_eq!(till.post("/v1/batches?give_up=true", &json!({ "transfers": rows })).await.0, 400);
     ends(&bank, 2, "transfer A B 1 --give-up").await;
+
+    // This order was paid with another amount, so a refusal would mislead.
+    let mistyped = till.post("/v1/transfers?give_up=true", &payment("A", "card", 51, "sold")).await;
+    assert_has(&mistyped, 400, &json!({ "outcome": null, "error/code": "conflict" }));
 }
 
 #[tokio::test]
