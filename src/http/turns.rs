@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::answer::Problem;
 use super::key::Key;
 use super::new_payment::NewPayment;
+use crate::client::keys::reference_for;
 use crate::client::locked;
 use crate::ledger::details::canonical;
 use crate::types::{ClientName, TransferId};
@@ -206,8 +207,13 @@ impl NameHasher<'_> {
             Key::Reference(text) => self.of_text(text),
         });
 
-        for payment in request.payments {
-            let reference = payment.own_reference().map(|text| self.of_text(text));
+        for (position, payment) in request.payments.iter().enumerate() {
+            let reference = match (payment.own_reference(), request.key) {
+                (Some(text), _) => Some(self.of_text(text)),
+                // A later request may name this payment of a batch by its generated reference.
+                (None, Some(Key::Reference(key))) => Some(self.of_text(&reference_for(key, &position.to_string()))),
+                (None, _) => None,
+            };
             for name in [reference, payment.id.map(|id| self.of_id(id)), key].into_iter().flatten() {
                 match (payment.from_hold, &payment.from) {
                     (Some(hold), _) => visit(name, self.state.hash_one((name, hold))),
@@ -236,8 +242,6 @@ impl NameHasher<'_> {
             if let Some(sale) = &payment.of {
                 names.insert(self.of_text(sale));
                 names.extend(sale.trim().parse().ok().map(|id| self.of_id(id)));
-                // The payment `KEY#0` is queued under the key of its batch.
-                names.extend(sale.rsplit_once('#').map(|(key, _)| self.of_text(key)));
             }
         }
         names
@@ -316,6 +320,19 @@ mod tests {
             let queue = locked(&turns.queue);
             assert!(queue.by_order.is_empty() && queue.by_arrival.is_empty());
         }
+    }
+
+    #[tokio::test]
+    async fn a_payment_of_a_batch_is_queued_under_its_generated_reference() {
+        let turns = Arc::<Turns>::default();
+        let payments = [serde_json::from_str(&sale("ann@A", "").to_string()).unwrap()];
+        let key = Key::Reference("K".to_owned());
+        let request = OrderNames { client: "till".parse().ok(), payments: &payments, key: Some(&key) };
+        let _batch = turns.enter(&request, Instant::now());
+
+        let waits =
+            ["K#0", "K#1"].map(|reference| enter(&turns, "till", &[sale("ann@A", reference)], 10).earlier.len());
+        assert_eq!(waits, [1, 0]);
     }
 
     #[tokio::test(start_paused = true)]
