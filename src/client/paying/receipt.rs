@@ -286,9 +286,10 @@ impl Receipt {
         self.kept = amount.map(|amount| amount.saturating_sub(self.refunded.unwrap_or_default()));
     }
 
-    /// Takes the refunds of an earlier payment from a search. `None` if the node could not read them.
+    /// Takes the refunds of an earlier payment from a search, unless its site has reported more. `None` if the node
+    /// could not read them.
     pub(in crate::client) fn set_refunded(&mut self, refunded: Option<Amount>) {
-        self.refunded = refunded;
+        self.refunded = self.refunded.max(refunded);
         self.lacks_refunds = refunded.is_none();
     }
 

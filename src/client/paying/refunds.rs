@@ -16,7 +16,7 @@ use super::payments::Payment;
 use crate::client::order_scope::GRACE;
 use crate::client::{Client, ClientError, ListedPayment, Outcome, Payer, Receipt, Referred, Unknown, Why};
 use crate::ledger::{Cause, PaymentPart};
-use crate::types::{AccountId, Amount, TransferId, sum};
+use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 use crate::wire::client::{CallBody, ReferOptions, ReplyBody};
 
 /// Time limit for one search for refunds. All searches of an order also share the order's limit.
@@ -47,6 +47,11 @@ impl Referred {
 }
 
 impl CheckedLeg {
+    /// Returns the deciding site, if its tills may have voided this sale before the payee's home knows that (C6).
+    pub(super) fn other_refunding_site(&self) -> Option<NodeId> {
+        Some(self.payment.from.home()).filter(|site| self.manner.is_alone && *site != self.payment.to.home())
+    }
+
     /// Returns true if an earlier payment with the reference of this leg pays it. `all` has its other entries.
     fn is_paid_with(&self, earlier: &Referred, all: &[Referred]) -> bool {
         let entries = all.iter().filter(|entry| entry.is_same_payment(earlier));
@@ -126,7 +131,7 @@ impl Client {
         };
         match corrected {
             Some(corrected) => *result = corrected,
-            None if receipt.lacks_refunds => self.add_refunds_by_id(leg, receipt).await,
+            None if receipt.lacks_refunds => self.add_refunds_by_id(leg, receipt).await?,
             None => {}
         }
         Ok(())
@@ -134,17 +139,25 @@ impl Client {
 
     /// Looks up the refunds of an earlier payment that the search by reference has missed. A node up to release 0.8.0
     /// returns only the newest 1,000 payments of all payers.
-    async fn add_refunds_by_id(&self, leg: &CheckedLeg, receipt: &mut Receipt) {
-        let Some(id) = receipt.id else { return };
+    async fn add_refunds_by_id(&self, leg: &CheckedLeg, receipt: &mut Receipt) -> Result<(), ClientError> {
+        let Some(id) = receipt.id else { return Ok(()) };
         let payer = Payer::Account(leg.payment.from.whole());
         let payee_home = leg.payment.to.home();
         let site = if self.is_unresponsive(payee_home) { leg.payment.from.home() } else { payee_home };
         let findings = self.search_id_at(Some(site), id, payer, WITHIN).await;
+        if let Err(error @ ClientError::Late(_)) = &findings
+            && !leg.is_refund()
+        {
+            *receipt = maybe_refunded(leg, error);
+            return Err(error.clone());
+        }
+
         if let Some(found) =
             findings.ok().and_then(|findings| findings.approval_of(payer)).filter(|one| !one.lacks_refunds)
         {
             receipt.set_refunded(Some(found.refunded.unwrap_or_default()));
         }
+        Ok(())
     }
 
     /// Adds the end of an earlier hold, which a retry may have named differently.
@@ -261,19 +274,24 @@ impl Client {
         // The home of the payee decides about refunds, so it knows them first. If it does not know the payment yet, it
         // has refunded nothing.
         let payee_home = self.directory.serving_node(to.home());
+        let mut at_payee = Vec::new();
         if !self.is_unresponsive(payee_home)
             && let Ok(heard) = self.referred_from(Some(payee_home), reference, leg.payers(), WITHIN).await
             && heard.node == payee_home
             && heard.told.iter().any(|paid| Some(paid.id) == id)
         {
-            return Ok(heard.told);
+            if leg.other_refunding_site().is_none() {
+                return Ok(heard.told);
+            }
+            at_payee = heard.told;
         }
 
         // The deciding site comes next, because it also knows the unsettled refunds of its own tills. It has just
         // answered the order, so the client waits longer for it.
+        let refunded = |all: &[Referred]| sum(all.iter().filter_map(|paid| paid.refunded));
         match self.search_reference(Some(from.home()), reference, &ReferOptions::of_payers(leg.payers()), GRACE).await {
-            Ok(findings) => Ok(findings.found),
-            Err(ClientError::Failed(_)) => Ok(Vec::new()),
+            Ok(at_site) if at_payee.is_empty() || refunded(&at_site.found) > refunded(&at_payee) => Ok(at_site.found),
+            Ok(_) | Err(ClientError::Failed(_)) => Ok(at_payee),
             Err(error) => Err(error),
         }
     }

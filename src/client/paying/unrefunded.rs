@@ -13,15 +13,18 @@ use crate::client::{Client, ClientError, Receipt, Transfer};
 use crate::types::{Amount, NodeId};
 use crate::wire::client::{CallBody, DESCRIBED_MAX, ReplyBody};
 
+/// The sites that may have an unsettled refund of a payment.
+type RefundingSites = [Option<NodeId>; 2];
+
 impl Client {
-    /// Completes the receipts of earlier payments of which the payee's home knows no refund.
+    /// Completes the receipts of earlier payments of which the refunding sites know no refund.
     pub(super) async fn mark_unrefunded(
         &self,
         legs: &[CheckedLeg],
         results: &mut [Result<Receipt, ClientError>],
         within: Duration,
     ) {
-        let mut by_site: BTreeMap<NodeId, Vec<(Transfer, &mut Receipt)>> = BTreeMap::new();
+        let mut by_site: BTreeMap<RefundingSites, Vec<(Transfer, &mut Receipt)>> = BTreeMap::new();
         for (leg, result) in legs.iter().zip(results) {
             let payment = &leg.payment;
             if let Ok(receipt) = result
@@ -31,21 +34,30 @@ impl Client {
                 && !leg.is_refund()
             {
                 let earlier = Transfer(id, payment.from, payment.to, payment.amount);
-                by_site.entry(payment.to.home()).or_default().push((earlier, receipt));
+                by_site
+                    .entry([Some(payment.to.home()), leg.other_refunding_site()])
+                    .or_default()
+                    .push((earlier, receipt));
             }
         }
 
-        let calls = by_site.iter_mut().map(|(site, earlier)| self.mark_at(*site, earlier, within));
+        let calls = by_site.iter_mut().map(|(sites, earlier)| self.mark_at(*sites, earlier, within));
         join_all(calls.collect::<Vec<_>>()).await;
     }
 
-    async fn mark_at(&self, site: NodeId, earlier: &mut [(Transfer, &mut Receipt)], within: Duration) {
+    async fn mark_at(&self, sites: RefundingSites, earlier: &mut [(Transfer, &mut Receipt)], within: Duration) {
         for chunk in earlier.chunks_mut(DESCRIBED_MAX) {
-            let payments = chunk.iter().map(|(payment, _)| *payment).collect();
-            let reply = self.try_once(site, Instant::now() + within, CallBody::Unrefunded { payments }).await;
-            let Ok(ReplyBody::Unrefunded(answers)) = reply else { return };
+            let mut unrefunded: Vec<_> = chunk.iter_mut().collect();
+            for site in sites.into_iter().flatten() {
+                let payments = unrefunded.iter().map(|(payment, _)| *payment).collect();
+                let reply = self.try_once(site, Instant::now() + within, CallBody::Unrefunded { payments }).await;
+                let Ok(ReplyBody::Unrefunded(answers)) = reply else { return };
 
-            for ((_, receipt), _) in chunk.iter_mut().zip(answers).filter(|(_, is_unrefunded)| *is_unrefunded) {
+                let mut answers = answers.into_iter();
+                unrefunded.retain(|_| answers.next() == Some(true));
+            }
+
+            for (_, receipt) in unrefunded {
                 receipt.set_refunded(Some(Amount::ZERO));
             }
         }
