@@ -84,10 +84,15 @@ impl Client {
         let opening = Opening { id, account, wait };
         let kind = match self.open_account(opening, reference.as_deref(), delivery.left() / 2).await {
             Ok(receipt) if receipt.was_paid_before() => SaleKind::Retry,
-            Ok(receipt) if receipt.is_approved() || has_expired(&receipt) => SaleKind::First,
+            // A repeated id gets the same approval as a new one, although the card may have been resold since.
+            Ok(receipt) if receipt.is_approved() || has_expired(&receipt) => {
+                if is_at_home && leg.is_id_given && reference.is_some() { SaleKind::Retry } else { SaleKind::First }
+            }
             Ok(receipt) if matches!(receipt.refusal(), Some(Refusal::AccountExists { .. })) => {
                 // A lost connection is no reason to refuse, because an earlier attempt may have resold the card.
-                if !is_at_home || self.can_resell(account, delivery).await == Some(false) {
+                // Older programs could not recognize the retry of a resale that has only an id.
+                let has_only_id = leg.is_id_given && reference.is_none();
+                if !is_at_home || has_only_id || self.can_resell(account, delivery).await == Some(false) {
                     return self.refuse_unless_paid(leg, receipt, delivery).await;
                 }
                 SaleKind::Resale
