@@ -103,7 +103,7 @@ pub enum OrderError {
     #[error("A refund needs its own reference, so that a retry does not refund twice.")]
     NoReference,
     /// The payment to refund was not found among those that the client may read. These sites were unreachable.
-    #[error("No payment with this reference or id was found.{}", not_heard_text(.0))]
+    #[error("No payment with this reference or id was found. If you named a payer, only its payments count.{}", not_heard_text(.0))]
     UnknownPayment(BTreeSet<NodeId>),
     /// The reference or id to refund matches several payments, which have these ids.
     #[error("Several payments match. Name the payer, or refund one by its id: {}", ids_text(.0))]
