@@ -35,5 +35,6 @@ async fn the_openapi_document_allows_each_request_of_the_manual_and_lists_its_re
     described.sort_unstable();
     assert_eq!(listed, described);
     let parameters = api["paths"]["/v1/refunds"]["post"]["parameters"].as_array().unwrap();
-    assert!(parameters.last().is_some_and(|last| last["name"] == "Paxbank-Till" && last["in"] == "header"));
+    let [.., till, give_up] = &parameters[..] else { panic!("{parameters:?}") };
+    assert_eq!([&till["name"], &till["in"], &give_up["name"]], ["Paxbank-Till", "header", "give_up"]);
 }

@@ -87,7 +87,9 @@ impl Shops {
     }
 
     async fn json(&self, line: &str) -> Value {
-        serde_json::from_str(&self.ok(&format!("{line} --output json")).await).unwrap()
+        // Warnings from stderr may follow the value.
+        let output = self.ok(&format!("{line} --output json")).await;
+        serde_json::Deserializer::from_str(&output).into_iter().next().unwrap().unwrap()
     }
 
     async fn until(&self, name: &str, wanted: impl Fn(&Status) -> bool) {

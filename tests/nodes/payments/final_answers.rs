@@ -156,10 +156,10 @@ async fn the_late_copy_of_a_refund_that_found_no_sale_pays_nothing() {
 #[tokio::test]
 async fn a_repeated_freeze_reports_that_a_card_sold_offline_is_open_again() {
     let (bank, _) = offline_bank().await;
-    ends(&bank, 0, "transfer A card-2 10 --open --till A").await;
-    let freeze = "freeze card-2 --reference lost --till A --wait local";
+    ends(&bank, 0, "transfer A card2 10 --open --till A").await;
+    let freeze = "freeze card2 --reference lost --till A --wait local";
     ends(&bank, 0, freeze).await;
-    ends(&bank, 0, "reopen card-2 --till A --wait local").await;
+    ends(&bank, 0, "reopen card2 --till A --wait local").await;
 
     assert_eq!(ends(&bank, 0, freeze).await["state"], "open");
 }

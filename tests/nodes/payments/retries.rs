@@ -53,7 +53,9 @@ async fn s10_an_order_that_a_site_decided_in_place_of_the_home_stays_with_that_s
     let (paid, first_part) = (format!("{paid} --id {}", id(&first)), ends(&bank, 0, &format!("{part} --at C")).await);
     let refusal = ends(&bank, 1, &format!("{refused} --at C --deadline 2s")).await;
     let refused = format!("{refused} --id {} --at C", id(&refusal));
-    assert_eq!(ends(&bank, 1, &refused).await["reason"]["code"], "too_late", "also while the home is down");
+    // The home may have paid an attempt in between, so a repeated refusal is in doubt while the home is down.
+    assert_eq!(refusal["reason"]["code"], "too_late");
+    is_unknown(&bank, &refused, "A").await;
 
     // The home is back, and has the money. Only B knows the three ids.
     bank.run("A").await;
