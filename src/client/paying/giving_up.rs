@@ -53,7 +53,7 @@ impl Client {
             if let Ok(Receipt { outcome: Outcome::Unknown(unknown), .. }) = &mut result {
                 unknown.id = legs[at].id();
             }
-            // Of two refusals, the first has the better reason.
+            // Keep the first refusal, which has the more exact reason.
             if !is_refusal(&result) || results[at].is_err() {
                 results[at] = result;
             }

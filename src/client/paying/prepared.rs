@@ -128,7 +128,7 @@ pub(crate) enum BatchObjection {
 
 /// A valid change of an account, with full names.
 pub(crate) struct PreparedChange {
-    /// As in [`PreparedLeg`].
+    /// An id to begin with, which the client may replace, unlike that of the order.
     pub(crate) first_id: Option<TransferId>,
     order: Order<AccountChange>,
     reference: Option<Box<str>>,

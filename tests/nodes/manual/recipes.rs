@@ -56,7 +56,7 @@ pub async fn shell(script: &str, directory: &Path, environment: &[(&str, &str)])
     timeout(4 * PATIENCE, command.kill_on_drop(true).output()).await.expect("it ends in bounded time").unwrap()
 }
 
-/// What the recipe of a till prints at first, and when it is run again.
+/// The output of the recipe of a till at first, and when it is run again.
 pub const TILL_OUTPUT: [&str; 2] =
     ["paid 5000\npaid 2000\npaid 500\npaid 1200\npaid 1200\n", "paid 5000\npaid 1500\npaid 500\nvoided\npaid 1200\n"];
 
