@@ -104,7 +104,7 @@ test('head office of a chain', async (test) => {
         await visit(page, 'Shops');
         await says(rows(page).first(), /^southstoppedreports: "<b>full<\/b>".*<img src=x>, .* days behind/);
         await says(rows(page).nth(1), /^eastnewa new box waits/);
-        await says(rows(page).last(), /^northclosed.*\d\.\d\.\d, [\d.]+ GiB free$/);
+        await says(rows(page).last(), /^northclosed.*\d+\.\d+\.\d+\S*, [\d.]+ GiB free$/);
         await look(page, 'boxes');
         await page.unroute('**/v1/status');
         await visit(page, 'Today');
