@@ -15,7 +15,7 @@ use crate::paxos::message::Promise;
 use crate::types::{CollectionNumber, NodeId};
 
 /// Number of collections that a request gets while the slow shops have not answered, because the other nodes may have
-/// its money: one opens the remote part, one brings the money, and one is in reserve.
+/// its money: one opens the remote part, one brings the money, and one is for a giver that had promised before it gave.
 const TRIES_MAX: u32 = 3;
 
 /// The open polls, and their answers.
@@ -138,7 +138,7 @@ impl Proposer {
 
         let earlier_tries = if polls.tried_for == last_request { polls.tries } else { 0 };
         polls.tried_for = last_request;
-        polls.tries = if *value == Value::Nothing { TRIES_MAX } else { TRIES_MAX.min(earlier_tries + 1) };
+        polls.tries = TRIES_MAX.min(earlier_tries + 1);
     }
 
     /// Keeps the log in the PROMISE of a slow shop. Its ballot and its vote do not matter, because a shop counts for no

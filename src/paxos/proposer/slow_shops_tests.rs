@@ -80,7 +80,9 @@ fn collect(voter: &mut Proposer, last_request: u64) -> CollectionOutcome {
 #[test]
 fn d11_a_late_log_allows_refusals_once_and_only_of_requests_from_before_its_poll() {
     let mut voter = voter();
-    assert_eq!(collect(&mut voter, 7).not_heard, None);
+    for _ in 0..3 {
+        assert_eq!(collect(&mut voter, 7).not_heard, None);
+    }
     assert_eq!(voter.on_settle(Some(7)), [ProposerAction::Start(ProposerTimer::Repeat)]);
 
     assert_eq!(voter.on_promise(node("slow"), promise_with_sale(1)), [], "this log is older than the request");
