@@ -24,6 +24,19 @@ impl Client {
         results: &mut [Result<Receipt, ClientError>],
         within: Duration,
     ) {
+        // The first round finds out which payees' homes hang, and the second asks the deciding sites in their place.
+        for is_fallback in [false, true] {
+            self.mark_in_one_round(legs, results, within, is_fallback).await;
+        }
+    }
+
+    async fn mark_in_one_round(
+        &self,
+        legs: &[CheckedLeg],
+        results: &mut [Result<Receipt, ClientError>],
+        within: Duration,
+        is_fallback: bool,
+    ) {
         let mut by_site: BTreeMap<RefundingSites, Vec<(Transfer, &mut Receipt)>> = BTreeMap::new();
         for (leg, result) in legs.iter().zip(results) {
             let payment = &leg.payment;
@@ -32,12 +45,15 @@ impl Client {
                 && payment.details.reference_kind.is_payment()
                 && leg.others.is_empty()
                 && !leg.is_refund()
+                && self.is_unresponsive(payment.to.home()) == is_fallback
             {
                 let earlier = Transfer(id, payment.from, payment.to, payment.amount);
-                by_site
-                    .entry([Some(payment.to.home()), leg.other_refunding_site()])
-                    .or_default()
-                    .push((earlier, receipt));
+                let sites = if is_fallback {
+                    [Some(payment.from.home()), None]
+                } else {
+                    [Some(payment.to.home()), leg.other_refunding_site()]
+                };
+                by_site.entry(sites).or_default().push((earlier, receipt));
             }
         }
 
