@@ -125,7 +125,7 @@ fn d10_the_sales_of_slow_shops_share_blocks() {
     });
 }
 
-/// One site refuses a payment every second, for which it needs the log of the slow south. Meanwhile, customers of the west
+/// A site refuses a payment every second, for which it needs the log of the slow south. Meanwhile, customers of the west
 /// pay for the first time at that site and in the north, and other customers spend what the south has just paid them.
 async fn first_visits_beside_refusals(seed: u64) {
     let shops @ [east, north, south, west] = ["east", "north", "south", "west"].map(node);

@@ -92,6 +92,7 @@ impl Export {
         if self.follow {
             return self.run_follow(client, to_stdout).await;
         }
+
         let mut signals = Signals::new()?;
         let written = async {
             if to_stdout {
@@ -107,6 +108,7 @@ impl Export {
             partial.finish()?;
             Ok(written)
         };
+
         let written = tokio::select! {
             biased;
             signal = signals.next() => {
@@ -115,6 +117,7 @@ impl Export {
             }
             written = written => written?,
         };
+
         let report = written.report(&self.file);
         if to_stdout {
             remark(report.human);
@@ -127,6 +130,7 @@ impl Export {
         if to_stdout {
             return Err(CommandFailure::usage("--follow needs a file; for stdout, use paxbank follow --from 1"));
         }
+
         let mut growing = GrowingFile::open(&self.file, &client, self.deadline.deadline).await?;
         // Until here, a signal ends the process: verifying a long file takes a while, and never yields.
         let mut signals = Signals::new()?;

@@ -118,11 +118,13 @@ impl HoldMoney {
         {
             return Err(CommandFailure::usage("--until is in the past. Choose a later date."));
         }
+
         let Self { id, at: site, instead_of, .. } = self;
         let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
         let details = until_ms.map(|until_ms| Details::default().held_until(until_ms)).unwrap_or_default();
         let hold = OneLeg::new(self.from.0, self.to.0.into(), Amount::new(u64::MAX));
         let mut hold = OneLeg { id, site, manner, details, kind: LegKind::hold(instead_of), ..hold };
+
         hold.add_texts(Details::new(&self.reference, &self.note, None));
         transfer::send_typed(&client, self.attempt.order(hold), Some(self.amount), self.wait).await
     }

@@ -55,7 +55,7 @@ impl Formula {
             }
         }
 
-        // One cell plus something else, as in `B5+5`, adds up no rows.
+        // A formula that adds something to a single cell, such as `B5+5`, is not a total.
         let last_term = match rows_above.len() {
             1 => rows_above.first().filter(|_| has_sum && !has_other_cells),
             _ => rows_above.iter().nth_back(1).filter(|_| has_sum || formula.contains('+')),
