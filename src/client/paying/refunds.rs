@@ -257,7 +257,9 @@ impl Client {
     async fn receipt_of_earlier(&self, earlier: &Referred, leg: &CheckedLeg) -> Option<Receipt> {
         let found = self.find_approval(earlier.id, Payer::Part(earlier.from)).await?;
         let paid = leg.may_pay_less().then_some(earlier.amount);
-        let mut receipt = Receipt { cause: Some(Cause::PaidBefore(earlier.id)), paid, ..found };
+
+        // The search by id adds up the refunds of all sites' payments with that id. `earlier` has only its own share.
+        let mut receipt = Receipt { cause: Some(Cause::PaidBefore(earlier.id)), paid, refunded: None, ..found };
         receipt.set_refunded(earlier.refunded);
         Some(receipt)
     }
