@@ -4,8 +4,8 @@
 #   tests/campaigns.sh [simulation] [planted] [page] [clients] [orders] [languages] [kubernetes] [package]     all eight without a name
 #   tests/campaigns.sh released     a chain of shops with a box of 0.6.0, which it builds from the history; needs root
 #   tests/campaigns.sh tables       random spreadsheets, also read by 0.8.0 and 0.9.0, which it builds from the history
-#   tests/campaigns.sh training     a short docs/deploy/train with the program of the tests
-#   tests/campaigns.sh trained      the suite nodes with the program of docs/deploy/build
+#   tests/campaigns.sh training     a short deploy/train with the program of the tests
+#   tests/campaigns.sh trained      the suite nodes with the program of deploy/build
 #
 # SIM_SEEDS, PLANTED_SEEDS, ASLEEP_SEEDS, ORDERS, CASES: sizes.
 set -euo pipefail
@@ -77,10 +77,10 @@ for part; do
             ;;
         training)
             cargo test "${packages[@]}" --test nodes --no-run
-            CARDS=10 docs/deploy/train "${CARGO_TARGET_DIR:-target}/debug/paxbank" "${CARGO_TARGET_DIR:-target}/tmp"
+            CARDS=10 deploy/train "${CARGO_TARGET_DIR:-target}/debug/paxbank" "${CARGO_TARGET_DIR:-target}/tmp"
             ;;
         trained)
-            program=$(env -u RUSTC_WORKSPACE_WRAPPER docs/deploy/build)
+            program=$(env -u RUSTC_WORKSPACE_WRAPPER deploy/build)
             suite=$(cargo test "${packages[@]}" --test nodes --no-run --message-format=json-render-diagnostics |
                 jq -r 'select(.profile.test? and .executable).executable')
             # The next run of cargo puts its own program back.

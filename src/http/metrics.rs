@@ -391,7 +391,7 @@ fn open_files() -> Option<(u64, u64)> {
 mod tests {
     #[test]
     fn rates_are_taken_over_several_scrapes_of_a_minute() {
-        let files = [include_str!("../../docs/deploy/grafana.json"), include_str!("../../docs/deploy/alerts.yml")];
+        let files = [include_str!("../../deploy/grafana.json"), include_str!("../../deploy/alerts.yml")];
         let windows =
             files.into_iter().flat_map(|file| file.split("}[").skip(1)).filter_map(|rest| rest.split_once("m]"));
         let minutes: Vec<u64> = windows.map(|(minutes, _)| minutes.parse().unwrap()).collect();

@@ -13,7 +13,7 @@ import yaml
 from cluster import Cluster, run, selects
 from outside import Outside
 
-MANIFESTS = Path("docs/deploy/kubernetes")
+MANIFESTS = Path("deploy/kubernetes")
 
 # Prints the objects that the commands would send to a cluster.
 OFFLINE = """

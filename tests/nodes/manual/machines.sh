@@ -2,7 +2,7 @@
 # until this script ends. The test has put $ROOT before each path, and made the addresses those of this machine.
 set -euo pipefail
 mkdir -p "$ROOT/home" "$ROOT/etc/systemd/system" "$ROOT/etc/prometheus" "$ROOT/var/lib/paxbank"
-cp "$SOURCE/docs/deploy/paxbank@.service" "$ROOT/etc/systemd/system"
+cp "$SOURCE/deploy/paxbank@.service" "$ROOT/etc/systemd/system"
 sed -i "s|/usr/local|$ROOT/usr/local|; s|/etc/paxbank|$ROOT/etc/paxbank|; s|/var/lib|$ROOT/var/lib|" "$ROOT/etc/systemd/system/paxbank@.service"
 services=()
 trap 'kill "${services[@]}"; wait' EXIT

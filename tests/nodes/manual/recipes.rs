@@ -189,8 +189,8 @@ async fn three_machines() {
     }
     // The archive would need a release build, so an empty file replaces it.
     let script = script
-        .replace("docs/deploy/archive\n", "touch paxbank-0.tar.gz\n")
-        .replace("docs/deploy/", &format!("{source}/docs/deploy/"))
+        .replace("deploy/archive\n", "touch paxbank-0.tar.gz\n")
+        .replace("deploy/", &format!("{source}/deploy/"))
         .replace("10.0.0.", "127.0.77.");
     let script = format!(
         ". {source}/tests/nodes/manual/machines.sh\n{script}\nuntil paxbank import {at}/var/lib/paxbank/bank.jsonl --compare; do sleep 0.1; done"
@@ -245,7 +245,7 @@ async fn unpacking_the_archive_keeps_the_permissions_of_existing_directories() {
         printf '#!/bin/sh\n' > stub/cargo
         cp stub/cargo stub/strip
         chmod 755 stub/* target/dist/paxbank
-        (umask 077; PATH=$PWD/stub:$PATH CARGO_TARGET_DIR=$PWD/target PROFILE=dist "$SOURCE/docs/deploy/archive" out)
+        (umask 077; PATH=$PWD/stub:$PATH CARGO_TARGET_DIR=$PWD/target PROFILE=dist "$SOURCE/deploy/archive" out)
         (umask 022; tar -C root -xzf out/paxbank-*.tar.gz --strip-components=1)
         cd root
         stat -c '%a %n' usr etc usr/local usr/local/bin usr/local/bin/paxbank usr/local/share/man/man1/paxbank.1"#;
@@ -269,7 +269,7 @@ async fn no_archive_is_made_without_the_right_llvm_or_after_a_failed_training() 
         stub target/trained/box/dist/paxbank 'echo "it is broken"; exit 2'
         for version in 17.0.1 7.1.0; do
             stub stub/llvm-profdata "echo 'LLVM version $version'"
-            PATH=$PWD/stub:$PATH CARGO_TARGET_DIR=$PWD/target "$SOURCE/docs/deploy/archive" out 2>&1
+            PATH=$PWD/stub:$PATH CARGO_TARGET_DIR=$PWD/target "$SOURCE/deploy/archive" out 2>&1
             echo "status $?, archives: $(ls out)."
         done"#;
     let output = shell(&format!("set +e\n{script}"), directory.path(), &[("SOURCE", env!("CARGO_MANIFEST_DIR"))]).await;

@@ -78,16 +78,16 @@ async fn a_node_without_a_place_for_its_index_pays_and_doctor_names_the_place() 
 
 #[test]
 fn the_packaged_service_keeps_the_index_in_its_state_directory() {
-    let service = include_str!("../../../docs/deploy/paxbank@.service");
+    let service = include_str!("../../../deploy/paxbank@.service");
     let value = |key: &str| service.lines().find_map(|line| line.strip_prefix(key)).unwrap();
     assert_eq!(Path::new(value("Environment=TMPDIR=")), Path::new("/var/lib").join(value("StateDirectory=")));
 }
 
 #[test]
 fn the_container_examples_keep_the_index_on_the_data_volume() {
-    let compose = include_str!("../../../docs/deploy/compose.yaml");
+    let compose = include_str!("../../../deploy/compose.yaml");
     assert!(compose.contains("TMPDIR: /var/lib/paxbank\n") && compose.contains("\"a:/var/lib/paxbank\""));
-    let words: Vec<_> = include_str!("../../../docs/deploy/kubernetes/statefulset.yaml").split_whitespace().collect();
+    let words: Vec<_> = include_str!("../../../deploy/kubernetes/statefulset.yaml").split_whitespace().collect();
     let manifest = words.join(" ");
     assert!(manifest.contains("TMPDIR value: /var/lib/paxbank ") && manifest.contains("mountPath: /var/lib/paxbank "));
 }

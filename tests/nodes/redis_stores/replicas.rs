@@ -17,7 +17,7 @@ use crate::common::redis::RedisServer;
 use crate::load::Load;
 
 const PAGE: &str = include_str!("../../../docs/two-machines.md");
-const ALERTS: &str = include_str!("../../../docs/deploy/alerts.yml");
+const ALERTS: &str = include_str!("../../../deploy/alerts.yml");
 const PASSWORD: &str = "PASSWORD";
 const OPENING: u64 = 1_000_000;
 /// The text that reports a missing replica, to people and to the alert.

@@ -118,7 +118,7 @@ async fn d4_the_spare_of_a_shop_on_a_redis_serves_its_clients_without_a_line() {
     office.sell("north", "N-2").await;
     office.ok("till balance north | grep 'can spend 8'").await;
 
-    let service = include_str!("../../../../docs/deploy/paxbank@.service");
+    let service = include_str!("../../../../deploy/paxbank@.service");
     assert!(service.lines().any(|line| line.starts_with("After=") && line.contains("redis-server.service")));
 }
 

@@ -1,4 +1,4 @@
-# Situations, and which alerts they raise: promtool test rules docs/deploy/alerts.test.yml
+# Situations, and which alerts they raise: promtool test rules deploy/alerts.test.yml
 rule_files: [alerts.yml, kubernetes/alerts.yml]
 evaluation_interval: 1m
 tests:

@@ -1,5 +1,5 @@
 # Addresses outside the cluster. Apply this file only if you need them:
-#   kubectl apply --namespace paxbank --filename docs/deploy/kubernetes/outside.yaml
+#   kubectl apply --namespace paxbank --filename deploy/kubernetes/outside.yaml
 #
 # The address for clients. Nodes forward requests to each other, so one address is enough.
 apiVersion: v1

@@ -1,7 +1,7 @@
-# A trial cluster of three nodes on one machine: podman compose --file docs/deploy/compose.yaml up
+# A trial cluster of three nodes on one machine: podman compose --file deploy/compose.yaml up
 # Clients connect to ports 8001 to 8003: export PAXBANK_NODES=127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
 x-node: &node
-  build: { context: ../.., dockerfile: docs/deploy/Containerfile }
+  build: { context: .., dockerfile: deploy/Containerfile }
   image: paxbank
   command: node
   restart: on-failure

@@ -3,7 +3,7 @@
 # Push the image of ../Containerfile to your registry, and name it under `images`. Then, from the project's root:
 #
 #   paxbank certs new keys --client admin --client backup paxbank-{0,1,2}=paxbank.paxbank.svc,localhost
-#   kubectl apply --kustomize docs/deploy/kubernetes
+#   kubectl apply --kustomize deploy/kubernetes
 #   kubectl create secret generic paxbank --namespace paxbank --from-file=keys/{access.toml,paxbank-{0,1,2}.pem}
 #   kubectl create secret generic paxbank-backup --namespace paxbank --from-file=keys/backup.pem
 #
