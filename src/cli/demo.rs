@@ -198,7 +198,7 @@ async fn start_with_floats(plain: Genesis, directory: &Path) -> Result<Demo, Dem
 
 /// Runs the commands that only a demo has: kill, revive, partition and heal.
 pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, CommandFailure> {
-    let state = orders.give(DemoOrder::Look).await.map_err(|error| failure(&error))?;
+    let state = orders.look().await.map_err(|error| failure(&error))?;
     let (todo, human, json) = match command {
         Command::Kill(node) if !state.running.contains(&node) && state.nodes.contains(&node) => {
             return Err(CommandFailure::usage(format!("{node} is not running. To start it: revive {node}")));
@@ -236,9 +236,8 @@ pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, 
         }
         other => return Err(CommandFailure::usage(format!("{other:?} is not a command for nodes"))),
     };
-    for order in todo {
-        orders.give(order).await.map_err(|error| failure(&error))?;
-    }
+
+    orders.give(todo).await.map_err(|error| failure(&error))?;
     Ok(Report { human: format!("  {human}"), json }.into())
 }
 

@@ -4,12 +4,16 @@ use actix_web::web::ServiceConfig;
 use actix_web::{HttpResponse, web};
 
 use super::answer::Problem;
-use crate::node::demo::{DemoError, DemoOrder, Link, Orders};
+use crate::node::demo::{DemoError, DemoOrder, DemoState, Link, Orders};
 use crate::types::NodeId;
 
-/// Passes an order to the demo, and returns its answer as JSON.
+/// Passes an order to the demo, and responds once it has taken effect.
 async fn give(orders: &Orders, order: DemoOrder) -> Result<HttpResponse, Problem> {
-    match orders.give(order).await {
+    respond(orders.give(vec![order]).await)
+}
+
+fn respond(state: Result<DemoState, DemoError>) -> Result<HttpResponse, Problem> {
+    match state {
         Ok(standing) => Ok(HttpResponse::Ok().json(standing)),
         Err(error @ DemoError::Unknown(..)) => Err(Problem::not_found("unknown_node", error.to_string())),
         Err(error) => Err(Problem::busy(error.to_string())),
@@ -17,7 +21,7 @@ async fn give(orders: &Orders, order: DemoOrder) -> Result<HttpResponse, Problem
 }
 
 async fn look(orders: web::Data<Orders>) -> Result<HttpResponse, Problem> {
-    give(&orders, DemoOrder::Look).await
+    respond(orders.look().await)
 }
 
 async fn kill(orders: web::Data<Orders>, node: web::Path<NodeId>) -> Result<HttpResponse, Problem> {

@@ -1,11 +1,12 @@
 //! A bank in this process for demonstrations. Users can kill its nodes and cut the links between them.
 //!
 //! - [`Demo::start`] starts the nodes, and [`Demo::stop`] ends them.
-//! - [`Orders::give`] sends a [`DemoOrder`], which [`Demo::obey`] executes, and returns the [`DemoState`].
+//! - [`Orders::give`] sends a [`DemoOrder`], which [`Demo::obey`] executes, and waits for its effect.
 //! - [`Demo::client_addresses`] and [`Demo::monitored`] lead to the nodes.
 //!
 //! The nodes have real sockets, so other processes can use them.
 
+mod stable;
 mod wire;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 use tracing::error;
 
+use self::stable::is_stable;
 pub(crate) use self::wire::TcpProxy;
 use crate::actors::network::NetworkTiming;
 use crate::ledger::{Float, Genesis};
@@ -55,6 +57,8 @@ pub(crate) enum DemoError {
     Stopped(String),
     #[error("the nodes did not connect in time; is this machine overloaded?")]
     Late,
+    #[error("the change was made, but the nodes did not react to it in time; check their status")]
+    Unstable,
     #[error("there is no node {0}; this bank has {1}")]
     Unknown(NodeId, String),
     #[error("the demo has ended")]
@@ -86,6 +90,9 @@ pub(crate) struct DemoState {
     pub(crate) running: BTreeSet<NodeId>,
     /// The links that are cut.
     pub(crate) cut: BTreeSet<Link>,
+    /// True if all orders so far have taken effect in the nodes.
+    #[serde(skip)]
+    is_stable: bool,
 }
 
 /// An order, and the sender that expects its result.
@@ -96,8 +103,32 @@ type Ordered = (DemoOrder, oneshot::Sender<Result<DemoState, DemoError>>);
 pub(crate) struct Orders(mpsc::Sender<Ordered>);
 
 impl Orders {
-    /// Gives an order, and returns the state after it.
-    pub(crate) async fn give(&self, order: DemoOrder) -> Result<DemoState, DemoError> {
+    /// Returns the present state.
+    pub(crate) async fn look(&self) -> Result<DemoState, DemoError> {
+        self.send(DemoOrder::Look).await
+    }
+
+    /// Gives orders, and returns the state once they have taken effect.
+    pub(crate) async fn give(&self, orders: Vec<DemoOrder>) -> Result<DemoState, DemoError> {
+        for order in orders {
+            self.send(order).await?;
+        }
+
+        // The caller waits instead of the demo, which must keep serving other callers and restarting nodes.
+        timeout(CONNECT_TIMEOUT, self.wait_until_stable()).await.unwrap_or(Err(DemoError::Unstable))
+    }
+
+    async fn wait_until_stable(&self) -> Result<DemoState, DemoError> {
+        loop {
+            let state = self.look().await?;
+            if state.is_stable {
+                return Ok(state);
+            }
+            sleep(CONNECT_POLL).await;
+        }
+    }
+
+    async fn send(&self, order: DemoOrder) -> Result<DemoState, DemoError> {
         let (reply_to, state) = oneshot::channel();
         self.0.send((order, reply_to)).await.map_err(|_| DemoError::Over)?;
         state.await.unwrap_or(Err(DemoError::Over))
@@ -207,7 +238,8 @@ impl Demo {
                 ordered = self.order_receiver.recv() => {
                     let Some((order, reply_to)) = ordered else { return };
                     let done = self.execute(&order).await;
-                    drop(reply_to.send(done.map(|()| self.state())));
+                    let state = self.state().await;
+                    drop(reply_to.send(done.map(|()| state)));
                 }
                 Some(node) = next_outdated(&self.running) => self.restart(node).await,
             }
@@ -242,11 +274,18 @@ impl Demo {
         stopped
     }
 
-    fn state(&self) -> DemoState {
+    async fn state(&self) -> DemoState {
+        let mut statuses = BTreeMap::new();
+        for (node, Running { server, .. }) in &self.running {
+            if let Ok(status) = server.status().await {
+                statuses.insert(*node, status);
+            }
+        }
+
         let nodes = self.genesis.nodes().clone();
         let running = self.running.keys().copied().collect();
         let cut = links(&nodes).filter(|link| self.wires.get(link).is_some_and(TcpProxy::is_cut)).collect();
-        DemoState { nodes, running, cut }
+        DemoState { nodes, running, cut, is_stable: is_stable(&statuses, &self.wires) }
     }
 
     async fn execute(&mut self, order: &DemoOrder) -> Result<(), DemoError> {

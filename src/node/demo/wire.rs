@@ -41,6 +41,12 @@ impl TcpProxy {
         *self.cut.borrow()
     }
 
+    /// Returns true if a connection is open.
+    pub(super) fn is_in_use(&self) -> bool {
+        // The listener's task has one receiver, and each connection has another.
+        self.cut.receiver_count() > 1
+    }
+
     /// Closes all connections and rejects new ones, or accepts them again.
     pub(crate) fn cut(&self, cut: bool) {
         self.cut.send_replace(cut);

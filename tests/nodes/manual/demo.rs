@@ -150,6 +150,35 @@ async fn a_node_that_was_killed_and_one_that_was_cut_off_catch_up() {
     }
 }
 
+/// Runs a script in a new demo, and returns the result of each command.
+async fn results_of(script: &str) -> Vec<Value> {
+    let temporary = tempfile::tempdir().unwrap();
+    let output = command(temporary.path(), &["--output", "json", "-c", script]).output().await.unwrap();
+    assert!(output.status.success(), "{script}: {output:?}");
+
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    stdout.lines().skip(1).map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+#[tokio::test]
+async fn a_failure_and_its_end_have_taken_effect_before_the_next_command() {
+    for (failure, end) in [("partition C", "heal"), ("kill C", "revive C")] {
+        let results = results_of(&format!("{failure}; A B 5 settled; {end}; status")).await;
+        let nodes = &results[3]["nodes"];
+
+        assert_eq!(nodes["A"]["peers_up"], json!(["B", "C"]), "{end}: {nodes}");
+        assert_eq!(nodes["C"]["peers_up"], json!(["A", "B"]), "{end}: {nodes}");
+        assert_eq!(nodes["C"]["state"], "ready", "{end}: {nodes}");
+        assert!(nodes["C"]["height"].as_u64() >= Some(1), "{end}: {nodes}");
+    }
+}
+
+#[tokio::test]
+async fn a_node_that_is_revived_without_a_quorum_is_ready_after_healing() {
+    let results = results_of("partition C; kill C; revive C; heal; status").await;
+    assert_eq!(results[4]["nodes"]["C"]["state"], "ready", "{results:?}");
+}
+
 #[tokio::test]
 async fn a_stranger_pays_at_a_site_that_is_cut_off() {
     let temporary = tempfile::tempdir().unwrap();

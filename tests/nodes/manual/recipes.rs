@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Output;
 
-use paxos_banking::client::{Client, ClientOptions};
 use tokio::process::Command;
 use tokio::time::timeout;
 
@@ -89,16 +88,6 @@ pub fn words(line: &str) -> (Vec<&str>, Vec<&str>) {
     (same, words.into_iter().filter(|word| is_id(word)).collect())
 }
 
-async fn all_are_connected(client: &Client) -> bool {
-    client
-        .status()
-        .await
-        .unwrap()
-        .nodes
-        .values()
-        .all(|node| node.as_ref().is_some_and(|status| status.peers_up.len() == 2))
-}
-
 /// Runs the commands of a `console` block, and compares what they print with the page. `ids` has the ids on the page,
 /// and the matching ones of this bank.
 pub async fn run_examples(
@@ -154,17 +143,11 @@ async fn prepaid_cards_and_month_end() {
     let directory = tempfile::tempdir().unwrap();
     let mut demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
     let nodes = demo.nodes.clone();
-    let client = Client::new(nodes.split(','), ClientOptions::default()).unwrap();
     let mut ids = BTreeMap::new();
     for (language, block) in IN_ONE_BANK.into_iter().flat_map(blocks) {
         if language == "demo" {
             demo.send(block.trim()).await;
-            // The demo answers this only after it has executed the block.
-            demo.send("balance B").await;
             demo.line().await;
-            while block.trim() == "heal" && !all_are_connected(&client).await {
-                tokio::task::yield_now().await;
-            }
         }
         if language == "console" {
             run_examples(block, directory.path(), &nodes, &mut ids).await;
