@@ -107,5 +107,5 @@ mod text;
 mod wire;
 
 fn main() -> std::process::ExitCode {
-    program::main()
+    paxos_banking::cli::with_large_stack(program::main)
 }

@@ -6,6 +6,7 @@
 use tokio::time::Instant;
 
 use crate::ledger::Deadline;
+use crate::platform::process::steady_ms;
 
 /// A clock that never goes back.
 #[derive(Clone, Copy, Debug)]
@@ -29,10 +30,7 @@ impl SteadyClock {
     ///
     /// The clock of the runtime does not, and a payment must not be approved if its deadline passed meanwhile.
     pub fn of_this_machine() -> Self {
-        #[cfg(target_os = "linux")]
-        return Self::of_machine(since_boot_ms);
-        #[cfg(not(target_os = "linux"))]
-        Self::start()
+        Self::of_machine(steady_ms)
     }
 
     /// Returns the time on this clock.
@@ -42,12 +40,4 @@ impl SteadyClock {
             None => Deadline(self.began.elapsed().as_millis().try_into().unwrap_or(u64::MAX)),
         }
     }
-}
-
-#[cfg(target_os = "linux")]
-fn since_boot_ms() -> u64 {
-    let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    let seconds = now.tv_sec.try_into().unwrap_or(0);
-    let nanoseconds = u64::try_from(now.tv_nsec).unwrap_or(0);
-    u64::saturating_mul(seconds, 1_000) + nanoseconds / 1_000_000
 }

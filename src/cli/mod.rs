@@ -27,6 +27,9 @@ pub mod shell;
 mod signals;
 mod streams;
 
+// For the examples.
+pub use crate::platform::process::with_large_stack;
+
 // The path of earlier releases.
 pub use crate::input as files;
 
@@ -41,6 +44,7 @@ use clap::{Parser, Subcommand, ValueEnum};
 
 use crate::client::{FromNode, Gaps};
 use crate::output::json::GapsJson;
+use crate::platform::signals::catch_file_size_signal;
 use crate::types::number::DecimalMark;
 pub use config::settings;
 pub use demo::show_page;
@@ -222,7 +226,11 @@ fn remark_at(place: impl Display, what: impl Display) {
 /// Exit status 0: done, 1: refused by the bank, 2: wrong use or configuration, 3: no node reachable, 4: outcome
 /// unknown, 5: data damaged, lost or contradictory.
 pub fn main() -> ExitCode {
-    signals::catch_file_size_signal();
+    catch_file_size_signal();
+    with_large_stack(parse_and_run)
+}
+
+fn parse_and_run() -> ExitCode {
     let wrong = match config::parse(std::env::args_os().collect()) {
         Ok(arguments) => return run(arguments),
         Err(ArgumentsError::Arguments(error)) => {

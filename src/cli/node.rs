@@ -39,7 +39,7 @@ use super::{CommandFailure, Report, log};
 use crate::actors::network::AdmittedStore;
 use crate::node::abort_on_panic;
 use crate::node::server::Server;
-use crate::service::listener::allow_more_files;
+use crate::platform::process::raise_files_limit;
 use crate::store::StoreAddress;
 use crate::types::NodeId;
 use crate::wire::client::{State, Status};
@@ -55,10 +55,9 @@ pub(super) struct RunNode {
 impl RunNode {
     pub(super) fn run(self) -> Result<Report, CommandFailure> {
         abort_on_panic();
-        allow_more_files();
+        raise_files_limit();
         let mut flags = self.flags;
         log::to_stderr(flags.log_format == LogFormat::Json, Level::INFO)?;
-        sockets::raise_files_limit();
         let mut previous = PreviousRun::default();
         let mut keep_alive = None;
         loop {

@@ -6,6 +6,13 @@
 
 use std::cell::Cell;
 use std::io::{self, Write as _};
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread::{Builder, park_timeout};
+use std::time::Duration;
+
+use super::signals::has_arrived;
+use crate::platform::streams::{OutputStream, PIPE_WRITE_BYTES, stays_full};
 
 thread_local! {
     /// Set during [`on_one_line`]. Contains true once the line has begun.
@@ -37,14 +44,7 @@ pub(super) fn to_stderr(text: &str) -> io::Result<()> {
 }
 
 /// Starts a thread that ends the process if a signal has arrived, and a write to stdout or stderr does not return.
-#[cfg(unix)]
 pub(super) fn start_watchdog() {
-    use std::sync::mpsc::{self, RecvTimeoutError};
-    use std::thread::{Builder, park_timeout};
-    use std::time::Duration;
-
-    use super::signals::has_arrived;
-
     const CHECK_INTERVAL: Duration = Duration::from_millis(500);
     /// Longer than the limit of `wait_for_room`, after which the command can still clean up.
     const BLOCKED_MAX: Duration = Duration::from_secs(4);
@@ -68,38 +68,25 @@ pub(super) fn start_watchdog() {
 
 /// Splits a text into parts that a pipe with any room takes at once.
 fn parts(text: &str) -> impl Iterator<Item = &[u8]> {
-    text.as_bytes().chunks(if cfg!(target_os = "linux") { 4_096 } else { 512 })
+    text.as_bytes().chunks(PIPE_WRITE_BYTES)
 }
 
 /// Fails if a signal has arrived, and the reader then takes nothing for two seconds.
-#[cfg(unix)]
-fn wait_for_room(stream: &impl std::os::fd::AsFd) -> io::Result<()> {
-    use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
-
-    use nix::errno::Errno;
-    use nix::poll::{PollFd, PollFlags, poll};
-
+fn wait_for_room(stream: &impl OutputStream) -> io::Result<()> {
     const POLL_MS: u8 = 100;
     const POLLS_AFTER_SIGNAL: u8 = 20;
     /// The polls without room since a signal. Both streams share them, because they may be the same pipe.
     static STALLED_POLLS: AtomicU8 = AtomicU8::new(0);
-    loop {
-        match poll(&mut [PollFd::new(stream.as_fd(), PollFlags::POLLOUT)], POLL_MS) {
-            Ok(0) | Err(Errno::EINTR) if !super::signals::has_arrived() => {}
-            Ok(0) | Err(Errno::EINTR) if STALLED_POLLS.load(Relaxed) < POLLS_AFTER_SIGNAL => {
-                STALLED_POLLS.fetch_add(1, Relaxed);
-            }
-            Ok(0) | Err(Errno::EINTR) => return Err(io::Error::other("interrupted while nobody was reading it")),
-            // The write reports any other error.
-            _ => {
-                STALLED_POLLS.store(0, Relaxed);
-                return Ok(());
-            }
-        }
-    }
-}
 
-#[cfg(not(unix))]
-fn wait_for_room<Stream>(_: &Stream) -> io::Result<()> {
+    while stays_full(stream, POLL_MS) {
+        if !has_arrived() {
+            continue;
+        }
+        if STALLED_POLLS.load(Ordering::Relaxed) >= POLLS_AFTER_SIGNAL {
+            return Err(io::Error::other("interrupted while nobody was reading it"));
+        }
+        STALLED_POLLS.fetch_add(1, Ordering::Relaxed);
+    }
+    STALLED_POLLS.store(0, Ordering::Relaxed);
     Ok(())
 }

@@ -384,7 +384,7 @@ fn memory_bytes() -> Option<u64> {
 
 fn open_files() -> Option<(u64, u64)> {
     let open = std::fs::read_dir("/proc/self/fd").ok()?.count();
-    Some((open as u64, crate::service::listener::files_max()?))
+    Some((open as u64, crate::platform::process::files_max()?))
 }
 
 #[cfg(test)]

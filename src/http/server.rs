@@ -25,7 +25,7 @@ use tokio::time::{Sleep, sleep};
 use super::half_closed::SocketWatch;
 use super::unread_body::KeptBody;
 use super::{HEAD_WITHIN, QUIET_MAX, SHUTDOWN_TIMEOUT_S, connections};
-use crate::service::listener::files_max;
+use crate::platform::process::files_max;
 
 /// Time limit for a client to take the last bytes of a connection that the server closes.
 const CLOSED_WITHIN: Duration = Duration::from_secs(1);

@@ -26,6 +26,7 @@ pub(crate) use self::settings::{SAME_KEY, SETTINGS};
 use crate::input::storage;
 use crate::input::toml_edit::{NewValue, with_values};
 use crate::input::toml_file::{FilePosition, TomlFileError, TomlText, nearest, number};
+use crate::platform::permissions::mode_of;
 use crate::types::shell::quoted_path;
 use crate::types::text_file::SavedText;
 use crate::types::{Amount, AmountError, ClientName, Unit};
@@ -350,22 +351,15 @@ fn list<T, L: FromIterator<T>>(
     entries.iter().map(entry).collect()
 }
 
-#[cfg(unix)]
 fn check_permissions(path: &Path) -> Result<(), AccessFileError> {
-    use std::os::unix::fs::PermissionsExt as _;
     // If the file cannot be opened, the next step reports it.
     let Ok(found) = File::open(path).and_then(|file| file.metadata()) else { return Ok(()) };
-    match found.permissions().mode() {
-        mode if found.is_file() && mode & 0o022 != 0 => {
+    match mode_of(&found) {
+        Some(mode) if found.is_file() && mode & 0o022 != 0 => {
             Err(AccessFileError::Writable { file: path.display().to_string(), mode: mode & 0o777 })
         }
         _ => Ok(()),
     }
-}
-
-#[cfg(not(unix))]
-fn check_permissions(_: &Path) -> Result<(), AccessFileError> {
-    Ok(())
 }
 
 #[cfg(test)]

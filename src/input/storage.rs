@@ -4,6 +4,7 @@ use std::fs;
 use std::io::Write as _;
 use std::path::Path;
 
+use crate::platform::permissions::set_mode;
 use crate::store::durable::{inherit_access, sync_name};
 use crate::types::text_file::SavedText;
 
@@ -33,15 +34,4 @@ pub(crate) fn write(file: &Path, bytes: impl AsRef<[u8]>, mode: u32) -> Result<(
     new.as_file().sync_all().map_err(wrong)?;
     new.persist(file).map_err(|error| wrong(error.error))?;
     sync_name(file).map_err(wrong)
-}
-
-#[cfg(unix)]
-fn set_mode(file: &fs::File, mode: u32) -> std::io::Result<()> {
-    use std::os::unix::fs::PermissionsExt as _;
-    file.set_permissions(fs::Permissions::from_mode(mode))
-}
-
-#[cfg(not(unix))]
-fn set_mode(_: &fs::File, _: u32) -> std::io::Result<()> {
-    Ok(())
 }

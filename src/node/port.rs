@@ -9,6 +9,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use tokio::net::{TcpListener, TcpSocket};
 
+use crate::platform::sockets::REUSE_ADDRESS;
+
 /// Number of connections that may wait to be accepted. Any further caller would lose a second.
 const BACKLOG: u32 = 2_048;
 
@@ -46,7 +48,7 @@ pub(crate) fn listen_at(address: SocketAddr) -> io::Result<TcpListener> {
 
 fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    socket.set_reuseaddr(cfg!(unix))?;
+    socket.set_reuseaddr(REUSE_ADDRESS)?;
     socket.bind(address)?;
     Ok(socket)
 }

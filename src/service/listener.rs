@@ -21,6 +21,7 @@ use crate::actors::counts::{CountWith, Counts};
 use crate::actors::index::{NO_INDEX, Statements};
 use crate::actors::message::ReadClock;
 use crate::actors::task::Task;
+use crate::platform::process::files_max;
 use crate::wire::access::Access;
 use crate::wire::client::{Failure, FailureCode, Reply, ReplyBody};
 use crate::wire::frame::frame_of;
@@ -188,30 +189,6 @@ async fn serve(listener: TcpListener, actor: Addr<ListenerActor>) {
 fn clients_max(files: Option<u64>) -> usize {
     let half = files.and_then(|files| usize::try_from(files / 2).ok());
     half.map_or(CLIENTS_MAX, |half| half.clamp(1, CLIENTS_MAX))
-}
-
-/// Lets this process open the files for all its clients, shops and forwarded connections, as far as the system allows.
-pub(crate) fn allow_more_files() {
-    #[cfg(unix)]
-    {
-        use nix::sys::resource::{Resource, getrlimit, setrlimit};
-        if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
-            // After a failure, the limits of the node follow the old number.
-            let _ = setrlimit(Resource::RLIMIT_NOFILE, soft.max(hard.min(8 * FORWARDED_MAX as u64)), hard);
-        }
-    }
-}
-
-/// Returns how many files this process may open.
-#[cfg(unix)]
-pub(crate) fn files_max() -> Option<u64> {
-    use nix::sys::resource::{Resource, getrlimit};
-    getrlimit(Resource::RLIMIT_NOFILE).ok().map(|(soft, _)| soft)
-}
-
-#[cfg(not(unix))]
-pub(crate) fn files_max() -> Option<u64> {
-    None
 }
 
 impl Actor for ListenerActor {

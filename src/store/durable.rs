@@ -7,16 +7,12 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
+use crate::platform::files::{FileId, sync_directory, sync_file};
+use crate::platform::permissions::copy_owner;
+
 /// Makes the name of a new or renamed file durable, by syncing its directory.
 pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
-    if !cfg!(unix) {
-        return Ok(());
-    }
-    match File::open(directory_of(path))?.sync_all() {
-        // Some network file systems cannot sync directories.
-        Err(error) if error.kind() == ErrorKind::InvalidInput => Ok(()),
-        synced => synced,
-    }
+    sync_directory(directory_of(path))
 }
 
 /// Creates a file with this text, durably. A file that cannot be written completely is removed.
@@ -34,7 +30,7 @@ pub(crate) fn create_new(path: &Path, text: &str) -> io::Result<()> {
 
 /// Makes a file durable that another process may have left half synced.
 pub(crate) fn sync(path: &Path) -> io::Result<()> {
-    File::open(path)?.sync_all()?;
+    sync_file(path)?;
     sync_name(path)
 }
 
@@ -43,12 +39,7 @@ pub(crate) fn sync(path: &Path) -> io::Result<()> {
 #[cfg(feature = "cli")]
 pub(crate) fn inherit_access(new: &File, path: &Path) -> io::Result<bool> {
     let Ok(old) = path.metadata() else { return Ok(false) };
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::{MetadataExt as _, fchown};
-        // Only root may give a file away, and other users may only choose among their own groups.
-        drop(fchown(new, Some(old.uid()), Some(old.gid())).or_else(|_| fchown(new, None, Some(old.gid()))));
-    }
+    copy_owner(&old, new);
     match new.set_permissions(old.permissions()) {
         // Some file systems, such as FAT, have the same permissions for all files.
         Err(_) if new.metadata()?.permissions() == old.permissions() => Ok(true),
@@ -64,8 +55,8 @@ pub(crate) fn move_aside(path: &Path) -> io::Result<std::path::PathBuf> {
         let mut kept = path.as_os_str().to_owned();
         kept.push(if number == 1 { ".kept".to_owned() } else { format!(".kept-{number}") });
         // Creating the file reserves its name against other processes.
-        match File::create_new(&kept) {
-            Ok(_) => {
+        match File::create_new(&kept).map(drop) {
+            Ok(()) => {
                 fs::rename(path, &kept).inspect_err(|_| drop(fs::remove_file(&kept)))?;
                 return sync_name(path).map(|()| kept.into());
             }
@@ -77,16 +68,8 @@ pub(crate) fn move_aside(path: &Path) -> io::Result<std::path::PathBuf> {
 
 /// Returns true if `path` still leads to this open file. Writes to a file that was deleted or replaced succeed, and
 /// are lost.
-#[cfg(feature = "cli")]
 pub(crate) fn is_at(file: &File, path: &Path) -> bool {
-    #[cfg(unix)]
-    let identity = |found: fs::Metadata| {
-        use std::os::unix::fs::MetadataExt as _;
-        (found.dev(), found.ino())
-    };
-    #[cfg(not(unix))]
-    let identity = |found: fs::Metadata| found.created().ok();
-    path.metadata().is_ok_and(|named| file.metadata().is_ok_and(|open| identity(named) == identity(open)))
+    FileId::at(path).is_ok_and(|named| FileId::of(file).is_ok_and(|open| named == open))
 }
 
 /// Creates the missing directories above a file, and makes their names durable.

@@ -11,6 +11,10 @@ use std::path::{Path, PathBuf};
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::durable::is_at;
+use crate::platform::files::open_directory_lock;
+use crate::platform::permissions::{create_private_directory, is_private_directory};
+use crate::platform::process::user_id;
 use crate::types::{Hash, NodeId};
 
 /// Largest number of folders that are kept for nodes that are not running.
@@ -32,13 +36,18 @@ pub(crate) struct IndexFolder {
 impl IndexFolder {
     /// Returns the directory that holds the folders of this user.
     pub(crate) fn parent() -> PathBuf {
-        std::env::temp_dir().join(format!("paxbank-{}", system::user()))
+        std::env::temp_dir().join(format!("paxbank-{}", user_id()))
     }
 
     /// Locks a folder in `parent` for a node, and deletes unused ones. `store` is the address of a store that outlives
     /// the process.
     pub(crate) fn claim(parent: &Path, node: NodeId, bank: Hash, store: Option<&str>) -> io::Result<Self> {
-        system::create_private(parent)?;
+        // Any user could have created a directory of this name before.
+        create_private_directory(parent)?;
+        if !is_private_directory(&fs::symlink_metadata(parent)?, user_id()) {
+            return Err(io::Error::other("it must be a directory that only this user can access"));
+        }
+
         let name = match store {
             Some(store) => format!("{node}-{}-{:08x}", bank.short(), xxh3_64(store.as_bytes()) >> 32),
             None => format!("{TRANSIENT}{node}"),
@@ -74,12 +83,12 @@ fn is_transient(folder: &Path) -> bool {
 
 /// Locks a folder. Returns `None` if another node has locked or just deleted it.
 fn try_lock(folder: &Path) -> io::Result<Option<File>> {
-    let lock = match File::open(folder) {
+    let (lock, path) = match open_directory_lock(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         opened => opened?,
     };
     match lock.try_lock() {
-        Ok(()) => Ok(system::is_at(&lock, folder).then_some(lock)),
+        Ok(()) => Ok(is_at(&lock, &path).then_some(lock)),
         Err(TryLockError::WouldBlock) => Ok(None),
         Err(TryLockError::Error(error)) => Err(error),
     }
@@ -98,53 +107,6 @@ fn delete_unused(parent: &Path) {
         } else {
             drop(fs::remove_dir_all(&folder));
         }
-    }
-}
-
-#[cfg(unix)]
-mod system {
-    use std::fs::{self, DirBuilder, File};
-    use std::io;
-    use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
-    use std::path::Path;
-
-    pub(super) fn user() -> u32 {
-        rustix::process::geteuid().as_raw()
-    }
-
-    /// Creates a directory that only this user can enter. Any user could have created one of this name before.
-    pub(super) fn create_private(directory: &Path) -> io::Result<()> {
-        DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-        let found = fs::symlink_metadata(directory)?;
-        if found.is_dir() && found.uid() == user() && found.mode() & 0o077 == 0 {
-            Ok(())
-        } else {
-            Err(io::Error::other("it must be a directory that only this user can access"))
-        }
-    }
-
-    /// Returns true if `path` still names the open file.
-    pub(super) fn is_at(file: &File, path: &Path) -> bool {
-        matches!((file.metadata(), fs::metadata(path)), (Ok(open), Ok(named)) if open.ino() == named.ino())
-    }
-}
-
-#[cfg(not(unix))]
-mod system {
-    use std::fs::File;
-    use std::io;
-    use std::path::Path;
-
-    pub(super) fn user() -> u32 {
-        0
-    }
-
-    pub(super) fn create_private(_: &Path) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    pub(super) fn is_at(_: &File, _: &Path) -> bool {
-        false
     }
 }
 

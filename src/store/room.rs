@@ -2,6 +2,9 @@
 
 use std::path::Path;
 
+use crate::platform::files::disk_bytes;
+pub(crate) use crate::platform::files::free_bytes;
+
 /// Free bytes below which a node and `paxbank doctor` warn on any disk. A busy node writes more in a day.
 pub(crate) const LITTLE_ROOM: u64 = 1 << 30;
 
@@ -66,34 +69,6 @@ fn little_room(disk_bytes: u64, store_bytes: u64) -> u64 {
 /// Returns true if less than a fifth of a limited memory is left.
 pub(crate) fn is_nearly_full(used: u64, max: u64) -> bool {
     max.saturating_sub(used) < max / FREE_ONE_IN
-}
-
-/// Returns the used and the free bytes of a disk together, without those that are reserved.
-#[cfg(unix)]
-fn disk_bytes(path: &Path) -> Option<u64> {
-    let disk = nix::sys::statvfs::statvfs(path).ok()?;
-    let blocks = disk.blocks().saturating_sub(disk.blocks_free()).saturating_add(disk.blocks_available());
-    #[allow(clippy::useless_conversion, reason = "these numbers are shorter elsewhere")]
-    u64::from(blocks).checked_mul(u64::from(disk.fragment_size()))
-}
-
-#[cfg(not(unix))]
-fn disk_bytes(_: &Path) -> Option<u64> {
-    None
-}
-
-/// Returns the free bytes on the disk of a file or directory, or `None` if the system does not report them.
-#[cfg(unix)]
-pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
-    let disk = nix::sys::statvfs::statvfs(path).ok()?;
-    #[allow(clippy::useless_conversion, reason = "these numbers are shorter elsewhere")]
-    let (blocks, size) = (u64::from(disk.blocks_available()), u64::from(disk.fragment_size()));
-    blocks.checked_mul(size)
-}
-
-#[cfg(not(unix))]
-pub(crate) fn free_bytes(_: &Path) -> Option<u64> {
-    None
 }
 
 #[cfg(test)]

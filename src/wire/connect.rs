@@ -149,7 +149,8 @@ mod tests {
     #[tokio::test]
     async fn the_error_is_that_of_an_address_or_says_that_there_is_none() {
         let gone = "127.0.0.1:1".parse().unwrap();
-        let each = Duration::from_secs(2);
+        // Windows tries a closed port for two seconds.
+        let each = Duration::from_secs(30);
         assert_eq!(first_to_answer(&[gone, gone], each).await.unwrap_err().kind(), ErrorKind::ConnectionRefused);
         assert_eq!(first_to_answer(&[], each).await.unwrap_err().kind(), ErrorKind::NotFound);
     }

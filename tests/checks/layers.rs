@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const LAYERS: [&str; 14] = [
-    "types", "ledger", "paxos", "wire", "store", "client", "output", "history", "input", "actors", "service", "node",
-    "http", "cli",
+const LAYERS: [&str; 15] = [
+    "platform", "types", "ledger", "paxos", "wire", "store", "client", "output", "history", "input", "actors",
+    "service", "node", "http", "cli",
 ];
 const LEDGER_FOLDERS: [&str; 4] = ["entries", "requests", "chain", "node"];
 
@@ -63,6 +63,21 @@ fn each_folder_uses_only_those_before_it() {
         "these lines use a later folder, or a path of an earlier release:\n{}",
         faults.join("\n")
     );
+}
+
+#[test]
+fn only_the_platform_module_asks_for_the_operating_system() {
+    let is_for_one_system = |line: &&str| {
+        let is_condition =
+            line.contains("cfg") && ["unix", "windows", "target_"].iter().any(|word| line.contains(word));
+        is_condition || ["std::os::", "nix::", "rustix::"].iter().any(|path| line.contains(path))
+    };
+    for file in rust_files(&source()).iter().filter(|file| !file.starts_with(source().join("platform"))) {
+        let text = fs::read_to_string(file).unwrap();
+        // Unit tests may be limited to one system, by an attribute in the paragraph that begins them.
+        let paragraphs = text.split("\n\n").take_while(|paragraph| !paragraph.contains("mod tests {"));
+        assert_eq!(paragraphs.flat_map(str::lines).find(is_for_one_system), None, "{}", file.display());
+    }
 }
 
 /// Returns the modules of a folder, each with the other ones that it imports. A module includes its own folder.

@@ -17,6 +17,7 @@ use crate::cli::{CommandFailure, certs};
 use crate::client::{Client, ClientOptions};
 use crate::node::demo::TcpProxy;
 use crate::node::port::Port;
+use crate::platform::children::terminate;
 use crate::store::RedisStore;
 use crate::types::{AccountId, NodeId};
 use crate::wire::access::Identity;
@@ -282,7 +283,7 @@ impl LocalBank {
     /// Stops a node in order, and waits until its process has ended.
     pub(super) async fn stop(&mut self, index: usize) -> Result<(), CommandFailure> {
         let Some(mut process) = self.members[index].process.take() else { return Ok(()) };
-        terminate(&process);
+        terminate(&mut process);
         let until = Instant::now() + TIMEOUT;
         while Instant::now() < until {
             if process.try_wait().is_ok_and(|ended| ended.is_some()) {
@@ -367,7 +368,7 @@ impl Drop for LocalBank {
     /// Lets the nodes end by themselves, because only then a program for training writes its profile.
     fn drop(&mut self) {
         let mut running: Vec<_> = self.members.iter_mut().filter_map(|member| member.process.as_mut()).collect();
-        running.iter().for_each(|process| terminate(process));
+        running.iter_mut().for_each(|process| terminate(process));
         for _ in 0..LAST_STOP_WITHIN.div_duration_f32(POLL) as u32 {
             running.retain_mut(|process| matches!(process.try_wait(), Ok(None)));
             if running.is_empty() {
@@ -382,13 +383,4 @@ impl Drop for LocalBank {
 
 fn no_port(error: std::io::Error) -> CommandFailure {
     CommandFailure::usage(format!("no port of {} is free: {error}", Ipv4Addr::LOCALHOST))
-}
-
-#[cfg(unix)]
-fn terminate(process: &Child) {
-    let pid = i32::try_from(process.id()).ok().and_then(rustix::process::Pid::from_raw);
-    if let Some(pid) = pid {
-        // An error means that the process has already ended.
-        let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM);
-    }
 }

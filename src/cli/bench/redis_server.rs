@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use crate::cli::CommandFailure;
+use crate::platform::sockets::connect_local;
 
 /// Pause between two attempts to connect while the server starts.
 const POLL: Duration = Duration::from_millis(2);
@@ -38,7 +39,7 @@ impl Redis {
         })?;
         let redis = Self { process, socket };
         let until = Instant::now() + Duration::from_secs(10);
-        while tokio::net::UnixStream::connect(&redis.socket).await.is_err() {
+        while connect_local(&redis.socket).await.is_err() {
             if Instant::now() > until {
                 return Err(CommandFailure::usage("redis-server does not listen; is its directory writable?"));
             }

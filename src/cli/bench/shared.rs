@@ -17,7 +17,6 @@ use futures_util::future::join_all;
 use hdrhistogram::Histogram;
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::net::UnixStream;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
 
@@ -28,6 +27,7 @@ use super::workloads::extend_while;
 use super::{BenchStore, RunBench};
 use crate::cli::{CommandFailure, remark};
 use crate::client::{Client, Order};
+use crate::platform::sockets::{LocalStream, connect_local};
 use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Amount};
 
@@ -131,7 +131,7 @@ async fn measure(bench: &RunBench, bank: &LocalBank, by: Decider) -> Result<Paym
 async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) -> Result<(), CommandFailure> {
     let mut redis = match &shop.redis {
         Some(socket) if shop.by == Decider::Redis => {
-            Some(BufReader::new(UnixStream::connect(socket).await.map_err(redis_failure)?))
+            Some(BufReader::new(connect_local(socket).await.map_err(redis_failure)?))
         }
         _ => None,
     };
@@ -169,7 +169,7 @@ async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) 
 }
 
 /// A customer's connection to the Redis; `None` if the bank decides.
-type Redis = Option<BufReader<UnixStream>>;
+type Redis = Option<BufReader<LocalStream>>;
 
 impl Shop {
     async fn pay_wage(&self, account: AccountId, amount: u64, redis: &mut Redis) -> Result<(), CommandFailure> {

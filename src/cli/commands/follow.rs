@@ -6,7 +6,6 @@ mod headers;
 mod lines;
 mod outlet;
 mod position;
-mod process;
 mod secrets;
 mod stdout;
 mod webhook;

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use tracing::warn;
 
+use crate::platform::streams::unlocked_stderr;
 use crate::store::redb::panics_are_contained;
 
 /// Limit of waiting lines in bytes: some ten thousand lines.
@@ -59,7 +60,7 @@ impl LogWriter {
     pub fn stderr() -> &'static Self {
         STDERR.get_or_init(|| {
             report_panics_behind_lines();
-            Self::to(stderr())
+            Self::to(unlocked_stderr())
         })
     }
 
@@ -173,21 +174,6 @@ impl<W: Write> LogThread<W> {
         }
         Ok(())
     }
-}
-
-/// Returns stderr without the lock of the standard library. A write that hangs would never release it.
-#[cfg(unix)]
-fn stderr() -> Box<dyn Write + Send> {
-    use std::os::fd::AsFd as _;
-    match io::stderr().as_fd().try_clone_to_owned() {
-        Ok(stderr) => Box::new(std::fs::File::from(stderr)),
-        Err(_) => Box::new(io::stderr()),
-    }
-}
-
-#[cfg(not(unix))]
-fn stderr() -> Box<dyn Write + Send> {
-    Box::new(io::stderr())
 }
 
 /// Makes panics wait until earlier lines are written, because these often explain the panic.

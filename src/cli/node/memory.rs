@@ -7,6 +7,8 @@ use std::ffi::c_long;
 
 use mimalloc::sys::mi_option_purge_delay;
 
+use crate::platform::process::disable_huge_pages;
+
 /// Sets the allocator up for the start of a node, and for the node's run when it is dropped.
 pub(super) struct StartingAllocator {
     /// The time for which freed memory is kept after the start, in milliseconds.
@@ -23,8 +25,7 @@ impl StartingAllocator {
             return Self { later_delay };
         }
         // Huge pages take an eighth more memory.
-        #[cfg(target_os = "linux")]
-        if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
+        if let Err(error) = disable_huge_pages() {
             tracing::debug!(%error, "cannot turn huge pages off");
         }
         Self { later_delay: 0 }

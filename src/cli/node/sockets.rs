@@ -10,6 +10,7 @@ use tracing::warn;
 
 use crate::cli::CommandFailure;
 use crate::node::port::listen_at;
+use crate::platform::sockets::WILDCARD_TAKES_ALL_ADDRESSES;
 use crate::wire::connect::look_up;
 
 /// Number of attempts to find a port that is free at all addresses of a name.
@@ -87,16 +88,6 @@ async fn listen_at_all(addresses: &[SocketAddr]) -> io::Result<Vec<TcpListener>>
     if listeners.is_empty() { Err(not_here) } else { Ok(listeners) }
 }
 
-/// Lets the process open as many files as its hard limit allows. The usual soft limit is too low for a thousand callers.
-pub(super) fn raise_files_limit() {
-    #[cfg(unix)]
-    {
-        use nix::sys::resource::{Resource, getrlimit, setrlimit};
-        // If this fails, the node takes fewer connections.
-        let _ = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(_, hard)| setrlimit(Resource::RLIMIT_NOFILE, hard, hard));
-    }
-}
-
 /// Checks that one process can listen at all these addresses, each of which comes with its flag. Looks up no names.
 pub(super) fn check_apart(listens: &[(&str, &str)]) -> Result<(), CommandFailure> {
     for (index, (flag, at)) in listens.iter().enumerate() {
@@ -111,8 +102,7 @@ pub(super) fn check_apart(listens: &[(&str, &str)]) -> Result<(), CommandFailure
 fn are_overlapping(one: &str, other: &str) -> bool {
     let parse = |at: &str| at.replace("localhost:", "127.0.0.1:").parse::<SocketAddr>();
     let (Ok(a), Ok(b)) = (parse(one), parse(other)) else { return one == other && !one.ends_with(":0") };
-    // On Linux, an address such as 0.0.0.0 overlaps with all others. Other systems let a socket take one away from it.
-    let has_all = cfg!(target_os = "linux") && (a.ip().is_unspecified() || b.ip().is_unspecified());
+    let has_all = WILDCARD_TAKES_ALL_ADDRESSES && (a.ip().is_unspecified() || b.ip().is_unspecified());
     let is_same_host = a.ip() == b.ip() || (has_all && a.is_ipv4() == b.is_ipv4());
     a.port() == b.port() && a.port() != 0 && is_same_host
 }

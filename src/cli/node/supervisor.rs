@@ -2,9 +2,6 @@
 //! no `NOTIFY_SOCKET`.
 
 use std::convert::Infallible;
-use std::io;
-#[cfg(unix)]
-use std::os::unix::net::UnixDatagram;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
@@ -12,20 +9,21 @@ use tokio::time::{Instant, interval_at};
 use tracing::debug;
 
 use crate::node::server::Server;
+use crate::platform::sockets::{LocalDatagram, connect_datagram};
 
 /// Pause between two reports, unless systemd's watchdog needs more.
 const NOTIFY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The connection to systemd.
 pub(super) struct Supervisor {
-    to: Option<SystemdSocket>,
+    to: Option<LocalDatagram>,
     interval: Duration,
 }
 
 impl Supervisor {
     pub(super) fn of_environment() -> Self {
         let path = std::env::var("NOTIFY_SOCKET").ok().filter(|path| !path.is_empty());
-        let to = path.and_then(|path| match connect(&path) {
+        let to = path.and_then(|path| match connect_datagram(&path) {
             Ok(socket) => Some(socket),
             Err(error) => {
                 debug!(%error, "nobody listens at NOTIFY_SOCKET");
@@ -98,45 +96,3 @@ impl Supervisor {
 
 /// Signs of life, which are sent until this value is dropped.
 pub(super) struct KeepAlive(#[expect(dead_code, reason = "only dropping it matters")] mpsc::Sender<Infallible>);
-
-#[cfg(unix)]
-type SystemdSocket = UnixDatagram;
-
-/// A placeholder for systems without systemd.
-#[cfg(not(unix))]
-struct SystemdSocket(Infallible);
-
-#[cfg(not(unix))]
-impl SystemdSocket {
-    fn send(&self, _: &[u8]) -> io::Result<usize> {
-        match self.0 {}
-    }
-}
-
-#[cfg(not(unix))]
-fn connect(_: &str) -> io::Result<SystemdSocket> {
-    Err(io::ErrorKind::Unsupported.into())
-}
-
-/// Connects to a path, or to an abstract name after an `@`.
-#[cfg(unix)]
-fn connect(path: &str) -> io::Result<UnixDatagram> {
-    let socket = UnixDatagram::unbound()?;
-    socket.set_nonblocking(true)?;
-    match path.strip_prefix('@') {
-        None => socket.connect(path)?,
-        Some(name) => connect_abstract(&socket, name)?,
-    }
-    Ok(socket)
-}
-
-#[cfg(target_os = "linux")]
-fn connect_abstract(socket: &UnixDatagram, name: &str) -> io::Result<()> {
-    use std::os::linux::net::SocketAddrExt as _;
-    socket.connect_addr(&std::os::unix::net::SocketAddr::from_abstract_name(name)?)
-}
-
-#[cfg(all(unix, not(target_os = "linux")))]
-fn connect_abstract(_: &UnixDatagram, _: &str) -> io::Result<()> {
-    Err(io::ErrorKind::Unsupported.into())
-}

@@ -2,10 +2,12 @@
 //! ignored.
 
 use std::ffi::OsString;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
+use crate::platform::permissions::{create_private_directory, private_file_options};
+use crate::platform::process::HOME_VARIABLE;
 use crate::store::durable::{inherit_access, sync_name};
 
 /// Number of remembered lines.
@@ -23,7 +25,7 @@ pub(super) struct PromptHistory {
 impl PromptHistory {
     /// Opens the history of a program.
     pub(super) fn of(program: &str) -> Self {
-        let directory = state_directory(std::env::var_os("XDG_STATE_HOME"), std::env::var_os("HOME"));
+        let directory = state_directory(std::env::var_os("XDG_STATE_HOME"), std::env::var_os(HOME_VARIABLE));
         Self::in_file(directory.map(|directory| directory.join(program).join("history")))
     }
 
@@ -50,8 +52,9 @@ impl PromptHistory {
             return;
         }
         let directory = file.parent().unwrap_or(file);
-        let added =
-            create_directory(directory).and_then(|()| open(file, true)).and_then(|mut file| writeln!(file, "{line}"));
+        let added = create_private_directory(directory)
+            .and_then(|()| open(file, true))
+            .and_then(|mut file| writeln!(file, "{line}"));
         if added.is_err() {
             // The next line would have the same error.
             self.file = None;
@@ -95,32 +98,15 @@ fn read(file: &Path) -> Vec<String> {
 }
 
 /// Opens a file that other users cannot read, because it shows payments.
-#[cfg(unix)]
 fn open(file: &Path, append: bool) -> std::io::Result<File> {
-    use std::os::unix::fs::OpenOptionsExt as _;
-    OpenOptions::new().create(true).write(true).append(append).truncate(!append).mode(0o600).open(file)
-}
-
-#[cfg(not(unix))]
-fn open(file: &Path, append: bool) -> std::io::Result<File> {
-    OpenOptions::new().create(true).write(true).append(append).truncate(!append).open(file)
-}
-
-#[cfg(unix)]
-fn create_directory(directory: &Path) -> std::io::Result<()> {
-    use std::os::unix::fs::DirBuilderExt as _;
-    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)
-}
-
-#[cfg(not(unix))]
-fn create_directory(directory: &Path) -> std::io::Result<()> {
-    std::fs::create_dir_all(directory)
+    private_file_options().create(true).write(true).append(append).truncate(!append).open(file)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    #[cfg(unix)]
     #[test]
     fn the_history_is_in_the_state_directory() {
         let (state, home) = (|| Some("/state".into()), || Some("/home/x".into()));
@@ -150,7 +136,7 @@ mod tests {
             use std::os::unix::fs::PermissionsExt as _;
             assert_eq!(std::fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
         }
-        let mut nowhere = PromptHistory::in_file(Some("/dev/null/history".into()));
+        let mut nowhere = PromptHistory::in_file(Some(file.join("below-a-file")));
         nowhere.add("status");
         assert_eq!(nowhere.lines(), ["status"], "where it cannot be written, the session goes on");
     }

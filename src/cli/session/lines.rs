@@ -5,8 +5,9 @@ use std::sync::mpsc;
 
 use tokio::sync::oneshot;
 
-use super::prompt::{Completion, Prompt, Terminal};
+use super::prompt::{Completion, Prompt};
 use crate::cli::CommandFailure;
+use crate::platform::streams::Terminal;
 use crate::types::text_file::TextReader;
 
 /// Limit of a line in a script. Commands are much shorter.

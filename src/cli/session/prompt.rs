@@ -96,35 +96,3 @@ impl Highlighter for Completion {}
 impl Validator for Completion {}
 
 impl rustyline::Helper for Completion {}
-
-/// The settings of the terminal before the prompt. They are restored if the process ends while a line is being typed.
-#[cfg(unix)]
-pub(super) struct Terminal(Option<nix::sys::termios::Termios>);
-
-#[cfg(unix)]
-impl Terminal {
-    pub(super) fn saved() -> Self {
-        Self(nix::sys::termios::tcgetattr(std::io::stdin()).ok())
-    }
-
-    pub(super) fn restore(self) {
-        if let Some(saved) = self.0 {
-            // The process is about to end, so an error cannot be reported. The terminal may be stalled, so this does
-            // not wait for its output.
-            nix::sys::termios::tcsetattr(std::io::stdin(), nix::sys::termios::SetArg::TCSANOW, &saved).ok();
-        }
-    }
-}
-
-/// On other systems, the settings of the terminal end with the process.
-#[cfg(not(unix))]
-pub(super) struct Terminal;
-
-#[cfg(not(unix))]
-impl Terminal {
-    pub(super) fn saved() -> Self {
-        Self
-    }
-
-    pub(super) fn restore(self) {}
-}

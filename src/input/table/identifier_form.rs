@@ -169,6 +169,6 @@ fn day(text: &str) -> Option<Form> {
 /// Returns the three numbers of a day.
 fn numbers(text: &str) -> Option<[u16; 3]> {
     let sign = text.chars().find(|c| !c.is_ascii_digit()).filter(|c| matches!(c, '.' | '/' | '-'))?;
-    let parts: Vec<u16> = text.split(sign).map(|part| part.parse().ok()).collect::<Option<_>>()?;
+    let parts: Vec<u16> = text.split(sign).map(|part| part.parse::<u16>().ok()).collect::<Option<_>>()?;
     parts.try_into().ok()
 }

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::row::{CHECKED_BYTES, ROW_BYTES, Row};
+use crate::platform::files::try_lock_advisory;
 use crate::store::redb::Lock;
 use crate::store::room::free_bytes;
 use crate::types::{Hash, Height};
@@ -83,7 +84,7 @@ impl Rows {
     /// Opens or creates the file.
     pub(super) fn open(path: &Path) -> io::Result<Self> {
         let file = File::options().read(true).write(true).create(true).truncate(false).open(path)?;
-        file.try_lock().map_err(|error| match error {
+        try_lock_advisory(&file).map_err(|error| match error {
             TryLockError::Error(error) => error,
             TryLockError::WouldBlock => io::Error::new(ErrorKind::ResourceBusy, "another process has it open"),
         })?;
@@ -251,7 +252,7 @@ fn require_free_bytes(path: &Path, bytes: u64) -> io::Result<()> {
     Err(io::Error::new(ErrorKind::StorageFull, what))
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
 mod tests {
     use super::*;
 

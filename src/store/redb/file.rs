@@ -12,6 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ::redb::StorageBackend;
 
+use crate::platform::files::{FileId, evict_from_page_cache, read_at, write_at};
+
 /// A file that only this process uses.
 #[derive(Clone, Debug)]
 pub(super) struct LockedFile {
@@ -164,11 +166,11 @@ impl LockedFile {
 
     /// Returns true if the file still exists under its name.
     fn has_its_name(&self) -> io::Result<bool> {
-        Ok(is_same_file(&fs::metadata(&self.path)?, &self.file.metadata()?))
+        Ok(FileId::at(&self.path)? == self.id()?)
     }
 
-    pub(super) fn metadata(&self) -> io::Result<fs::Metadata> {
-        self.file.metadata()
+    pub(super) fn id(&self) -> io::Result<FileId> {
+        FileId::of(&self.file)
     }
 
     /// Shares the priority of another file.
@@ -208,18 +210,6 @@ impl LockedFile {
             Err(TryLockError::Error(error)) => Err(error.into()),
         }
     }
-}
-
-#[cfg(unix)]
-pub(super) fn is_same_file(found: &fs::Metadata, held: &fs::Metadata) -> bool {
-    use std::os::unix::fs::MetadataExt as _;
-    (found.dev(), found.ino()) == (held.dev(), held.ino())
-}
-
-#[cfg(not(unix))]
-pub(super) fn is_same_file(_: &fs::Metadata, _: &fs::Metadata) -> bool {
-    // These systems do not allow replacing a file that is in use.
-    true
 }
 
 /// Storage for redb. It neither takes nor releases the lock, so no other process can take the file while the database
@@ -265,6 +255,9 @@ impl StorageBackend for LockedFile {
     fn sync_data(&self) -> io::Result<()> {
         let unsynced = std::mem::take(&mut *self.unsynced());
         StorageBackend::sync_data(&*self.file)?;
+
+        // Most of these bytes are never read again, and redb has a cache of its own. The system can reuse their pages
+        // for the next writes, which is cheaper than new memory.
         unsynced.ranges.into_iter().for_each(|range| evict_from_page_cache(&self.file, range));
         Ok(())
     }
@@ -283,50 +276,6 @@ impl StorageBackend for LockedFile {
         }
         Ok(())
     }
-}
-
-/// Tells the system to remove these synced bytes from its page cache.
-///
-/// Most of them are never read again, and redb has a cache of its own. The system can reuse the pages for the next
-/// writes, which is cheaper than new memory.
-#[cfg(target_os = "linux")]
-fn evict_from_page_cache(file: &File, Range { start, end }: Range<u64>) {
-    use rustix::fs::{Advice, fadvise};
-    // An error only means that the pages stay in the cache.
-    let _ = fadvise(file, start, std::num::NonZero::new(end - start), Advice::DontNeed);
-}
-
-#[cfg(not(target_os = "linux"))]
-fn evict_from_page_cache(_: &File, _: Range<u64>) {}
-
-#[cfg(unix)]
-fn read_at(file: &File, offset: u64, out: &mut [u8]) -> io::Result<()> {
-    std::os::unix::fs::FileExt::read_exact_at(file, out, offset)
-}
-
-#[cfg(unix)]
-fn write_at(file: &File, offset: u64, data: &[u8]) -> io::Result<()> {
-    std::os::unix::fs::FileExt::write_all_at(file, data, offset)
-}
-
-/// A file has only one position on these systems, and the folding thread writes while the store reads.
-#[cfg(not(unix))]
-static POSITION: Mutex<()> = Mutex::new(());
-
-#[cfg(not(unix))]
-fn read_at(mut file: &File, offset: u64, out: &mut [u8]) -> io::Result<()> {
-    use std::io::{Read as _, Seek as _};
-    let _position = POSITION.lock().unwrap_or_else(PoisonError::into_inner);
-    file.seek(io::SeekFrom::Start(offset))?;
-    file.read_exact(out)
-}
-
-#[cfg(not(unix))]
-fn write_at(mut file: &File, offset: u64, data: &[u8]) -> io::Result<()> {
-    use std::io::{Seek as _, Write as _};
-    let _position = POSITION.lock().unwrap_or_else(PoisonError::into_inner);
-    file.seek(io::SeekFrom::Start(offset))?;
-    file.write_all(data)
 }
 
 #[cfg(test)]

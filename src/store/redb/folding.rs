@@ -13,6 +13,7 @@ use super::blocks_file::BlocksFile;
 use super::database::OpenDatabase;
 use super::segment::Segment;
 use super::wal::Wal;
+use crate::platform::process::lower_thread_priority;
 use crate::store::record::WalState;
 use crate::store::{Store as _, StoreError, Stream, Write};
 
@@ -92,6 +93,7 @@ impl RedbStore {
         let open = self.database.handle(StoreError::NotWritten)?;
         let state = WalState { folded: segment.last, ..self.state.clone() };
         let folding = move || {
+            // No call waits for this thread while the other half of the log has room.
             lower_thread_priority();
             let folded = open.catch_panics(|open| fold(open, &segment, &state, blocks.as_ref()));
             open.release();
@@ -135,18 +137,6 @@ impl RedbStore {
     }
 }
 
-/// Added to the scheduler's nice value of the folding thread. No call waits for this thread while the other half of the
-/// log has room, but clients wait for the node's other threads.
-#[cfg(target_os = "linux")]
-const NICE_INCREMENT: i32 = 10;
-
-/// Lowers the priority of this thread, on systems that support this for single threads.
-pub(super) fn lower_thread_priority() {
-    // If the system does not allow it, the thread keeps its priority.
-    #[cfg(target_os = "linux")]
-    let _ = rustix::process::nice(NICE_INCREMENT);
-}
-
 /// Writes a segment to the database, and its blocks to the blocks file.
 fn fold(
     open: &OpenDatabase,
@@ -185,18 +175,5 @@ mod tests {
         // priority stays low.
         assert_eq!(priority[..15], [[false; 14].as_slice(), &[true]].concat());
         assert!(!priority[20]);
-    }
-
-    #[cfg(target_os = "linux")]
-    #[test]
-    fn only_the_folding_thread_gets_a_lower_priority() {
-        let nice = || rustix::process::getpriority_process(None).unwrap();
-        let before = nice();
-        let folding = std::thread::Builder::new().spawn(move || {
-            lower_thread_priority();
-            nice()
-        });
-        assert_eq!(folding.unwrap().join().unwrap(), (before + NICE_INCREMENT).min(19));
-        assert_eq!(nice(), before);
     }
 }

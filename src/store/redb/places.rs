@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 
 use ::redb::StorageBackend;
 
-use super::file::{Lock, LockError, LockedFile, WritePriority, is_same_file};
+use super::file::{Lock, LockError, LockedFile, WritePriority};
 use super::wal::WalPlace;
+use crate::platform::files::FileId;
 use crate::store::durable::sync_name;
 
 /// The file of the write-ahead log.
@@ -30,12 +31,12 @@ struct BlocksPlace {
 
 /// The file that this process has opened or created last. Another file may have its name by now.
 #[derive(Clone, Debug, Default)]
-struct LastOpened(RefCell<Option<fs::Metadata>>);
+struct LastOpened(RefCell<Option<FileId>>);
 
 impl LastOpened {
     fn is_at(&self, path: &Path) -> bool {
-        match (fs::metadata(path), &*self.0.borrow()) {
-            (Ok(found), Some(last_opened)) => is_same_file(&found, last_opened),
+        match (FileId::at(path), *self.0.borrow()) {
+            (Ok(found), Some(last_opened)) => found == last_opened,
             (Ok(_), None) => false,
             (Err(error), _) => error.kind() != ErrorKind::NotFound,
         }
@@ -56,14 +57,14 @@ impl WalFile {
     }
 
     fn remember(&self, file: File) -> io::Result<Box<dyn StorageBackend>> {
-        self.last_opened.0.replace(Some(file.metadata()?));
+        self.last_opened.0.replace(Some(FileId::of(&file)?));
         Ok(Box::new(Lock(file)))
     }
 }
 
 impl BlocksPlace {
     fn remember(&self, file: LockedFile) -> io::Result<Box<dyn StorageBackend>> {
-        self.last_opened.0.replace(Some(file.metadata()?));
+        self.last_opened.0.replace(Some(file.id()?));
         Ok(Box::new(file.with_priority(&self.priority)))
     }
 }

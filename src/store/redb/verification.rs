@@ -12,8 +12,8 @@ use ::redb::{Builder, StorageBackend};
 use super::super::StoreError;
 use super::database::{DatabaseHandle, Opener};
 use super::file::LockedFile;
-use super::folding::lower_thread_priority;
 use super::open::open_database;
+use crate::platform::process::lower_thread_priority;
 
 /// A verification that has not ended. Dropping it stops its thread, and makes the preview unreadable.
 pub(super) struct Verification {

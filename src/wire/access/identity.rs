@@ -15,6 +15,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use super::party::{Party, is_limited};
 use super::pem::{self, KINDS_OF_KEYS, certificates, is_on_p521, pem_text, private_key};
 use super::tls;
+use crate::platform::permissions::mode_of;
 use crate::wire::wall_clock_ms;
 
 /// The time before the end of a certificate from which its owner is reminded to renew it.
@@ -321,10 +322,9 @@ fn is_self_signed(authority: &CertificateDer<'_>) -> bool {
 
 /// Returns an error if other users can read the file, or the group can write it: the key would let them pose as its
 /// party.
-#[cfg(unix)]
 fn check_key_permissions(file: &File) -> Result<(), String> {
-    use std::os::unix::fs::PermissionsExt as _;
-    let mode = file.metadata().map_err(|error| error.to_string())?.permissions().mode();
+    let metadata = file.metadata().map_err(|error| error.to_string())?;
+    let Some(mode) = mode_of(&metadata) else { return Ok(()) };
     // The bits for writing by the group, and for any access by others.
     match mode & 0o027 {
         0 => Ok(()),
@@ -333,11 +333,6 @@ fn check_key_permissions(file: &File) -> Result<(), String> {
             mode & 0o777
         )),
     }
-}
-
-#[cfg(not(unix))]
-fn check_key_permissions(_: &File) -> Result<(), String> {
-    Ok(())
 }
 
 #[cfg(test)]

@@ -9,6 +9,9 @@ use crate::actors::advice::store_error_text;
 use crate::cli::check::{files, verify};
 use crate::ledger::Run;
 use crate::ledger::home::is_of_home;
+use crate::platform::files::{can_create_in, can_read_and_write};
+use crate::platform::permissions::mode_of;
+use crate::store::room::{HARDLY_ANY_ROOM, free_bytes, little_room_in};
 use crate::store::{
     Audit, RedbStore, RedisAddress, RedisMemory, RedisStore, Store, StoreAddress, StoreError, read_blocks,
 };
@@ -38,7 +41,7 @@ fn check_redb(subject: &str, directory: &Path, findings: &mut CheckResults) {
             "Correct the address, unless this is a new node. The other nodes treat an empty store as a lost disk.";
         return findings.problem(subject, "there is no such directory", advice);
     }
-    machine::check_directory(subject, directory, findings);
+    check_directory(subject, directory, findings);
     match files(directory) {
         Ok(files) => files.iter().for_each(|path| check_redb_file(path, findings)),
         // Exit status 5 stands for damage.
@@ -49,10 +52,10 @@ fn check_redb(subject: &str, directory: &Path, findings: &mut CheckResults) {
 
 fn check_redb_file(path: &Path, findings: &mut CheckResults) {
     let subject = path.display().to_string();
-    machine::check_file_access(&subject, path, findings);
+    check_file_access(&subject, path, findings);
     let blocks = path.with_extension("redb.blocks");
     if blocks.exists() {
-        machine::check_file_access(&blocks.display().to_string(), &blocks, findings);
+        check_file_access(&blocks.display().to_string(), &blocks, findings);
     }
     match verify(path) {
         Ok(audit) => {
@@ -161,65 +164,43 @@ fn check_redis_replicas(subject: &str, address: &RedisAddress, needed: u8, findi
     }
 }
 
-#[cfg(unix)]
-mod machine {
-    use std::os::unix::fs::PermissionsExt as _;
-    use std::path::Path;
-
-    use rustix::fs::{Access, access};
-
-    use super::CheckResults;
-    use crate::store::room::{HARDLY_ANY_ROOM, free_bytes, little_room_in};
-
-    pub(super) fn check_directory(subject: &str, directory: &Path, findings: &mut CheckResults) {
-        if access(directory, Access::WRITE_OK | Access::EXEC_OK).is_err() {
-            let advice = "Start the node as the directory's owner, or give its user write permission.";
-            findings.problem(subject, "this user may not write into the directory", advice);
-        }
-        check_permissions(subject, directory, findings);
-        match free_bytes(directory) {
-            Some(bytes) => check_free_space(subject, bytes, little_room_in(directory), findings),
-            None => findings.warning(subject, "the free disk space cannot be determined", None),
-        }
+fn check_directory(subject: &str, directory: &Path, findings: &mut CheckResults) {
+    if !can_create_in(directory) {
+        let advice = "Start the node as the directory's owner, or give its user write permission.";
+        findings.problem(subject, "this user may not write into the directory", advice);
     }
-
-    pub(super) fn check_file_access(subject: &str, file: &Path, findings: &mut CheckResults) {
-        if access(file, Access::READ_OK | Access::WRITE_OK).is_err() {
-            let advice = "Start the node as the user who owns it.";
-            findings.problem(subject, "this user may not read and write it", advice);
-        }
-        check_permissions(subject, file, findings);
-    }
-
-    pub(super) fn check_free_space(subject: &str, bytes: u64, little: u64, findings: &mut CheckResults) {
-        let message = format!("{} MiB of room on the disk", bytes >> 20);
-        let less = |than: u64| format!("{message}, less than {} MiB", than >> 20);
-        let advice = "Free some space, because a node with a full disk approves and settles nothing.";
-        match bytes {
-            bytes if bytes < HARDLY_ANY_ROOM => findings.problem(subject, less(HARDLY_ANY_ROOM), advice),
-            bytes if bytes < little => findings.warning(subject, less(little), advice),
-            _ => findings.ok(subject, message),
-        }
-    }
-
-    fn check_permissions(subject: &str, path: &Path, findings: &mut CheckResults) {
-        let Ok(metadata) = path.metadata() else { return };
-        if metadata.permissions().mode() & 0o022 != 0 {
-            let message = "other users of this machine may change it";
-            findings.warning(subject, message, "Remove that permission with chmod go-w.");
-        }
+    check_permissions(subject, directory, findings);
+    match free_bytes(directory) {
+        Some(bytes) => check_free_space(subject, bytes, little_room_in(directory), findings),
+        None => findings.warning(subject, "the free disk space cannot be determined", None),
     }
 }
 
-#[cfg(not(unix))]
-mod machine {
-    use std::path::Path;
+fn check_file_access(subject: &str, file: &Path, findings: &mut CheckResults) {
+    if !can_read_and_write(file) {
+        let advice = "Start the node as the user who owns it.";
+        findings.problem(subject, "this user may not read and write it", advice);
+    }
+    check_permissions(subject, file, findings);
+}
 
-    use super::CheckResults;
+fn check_free_space(subject: &str, bytes: u64, little: u64, findings: &mut CheckResults) {
+    let message = format!("{} MiB of room on the disk", bytes >> 20);
+    let less = |than: u64| format!("{message}, less than {} MiB", than >> 20);
+    let advice = "Free some space, because a node with a full disk approves and settles nothing.";
+    match bytes {
+        bytes if bytes < HARDLY_ANY_ROOM => findings.problem(subject, less(HARDLY_ANY_ROOM), advice),
+        bytes if bytes < little => findings.warning(subject, less(little), advice),
+        _ => findings.ok(subject, message),
+    }
+}
 
-    pub(super) fn check_directory(_: &str, _: &Path, _: &mut CheckResults) {}
-
-    pub(super) fn check_file_access(_: &str, _: &Path, _: &mut CheckResults) {}
+fn check_permissions(subject: &str, path: &Path, findings: &mut CheckResults) {
+    let Ok(metadata) = path.metadata() else { return };
+    if mode_of(&metadata).is_some_and(|mode| mode & 0o022 != 0) {
+        let message = "other users of this machine may change it";
+        findings.warning(subject, message, "Remove that permission with chmod go-w.");
+    }
 }
 
 /// Returns the accounts that have the name of a part, such as `alice..A@B`, but were opened by a client and not by a
@@ -240,7 +221,7 @@ fn opened_by_clients(store: &mut dyn Store, audit: &Audit) -> Result<BTreeSet<Ac
     Ok(found)
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
 mod tests {
     use super::super::Level;
     use super::*;
@@ -253,7 +234,7 @@ mod tests {
     fn a_disk_that_is_nearly_full_is_a_warning_and_a_full_one_a_problem() {
         let mut findings = CheckResults::default();
         for bytes in [5 << 30, 500 << 20, 1 << 20] {
-            machine::check_free_space("redb:A", bytes, 1 << 30, &mut findings);
+            check_free_space("redb:A", bytes, 1 << 30, &mut findings);
         }
         assert_eq!(levels(&findings), [Level::Ok, Level::Warning, Level::Problem]);
         assert_eq!(findings.0[2].message, "1 MiB of room on the disk, less than 100 MiB");
@@ -283,6 +264,7 @@ mod tests {
         assert!(problem.message.contains("A.redb.wal exists, but"), "{findings:?}");
     }
 
+    #[cfg(unix)]
     #[test]
     fn a_world_writable_file_and_a_damaged_store_are_reported() {
         use std::os::unix::fs::PermissionsExt as _;

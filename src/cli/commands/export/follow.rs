@@ -16,6 +16,7 @@ use crate::cli::{CommandFailure, remark};
 use crate::client::Client;
 use crate::ledger::{Block, VerifiedBank};
 use crate::output::json::export::{block_line, growing_header, growing_line};
+use crate::platform::files::{truncate_appended, try_lock_advisory};
 use crate::store::durable::{is_at, sync_name};
 
 /// Pause before the next request if there was no new block.
@@ -41,7 +42,7 @@ impl<'a> GrowingFile<'a> {
         let mut options = File::options();
         let file =
             options.read(true).append(true).create(true).open(path).map_err(|error| write_error(path, &error))?;
-        if file.try_lock().is_err() {
+        if try_lock_advisory(&file).is_err() {
             return Err(CommandFailure::usage(format!("{} is being written by another process", path.display())));
         }
         sync_name(path).map_err(|error| write_error(path, &error))?;
@@ -91,7 +92,7 @@ impl<'a> GrowingFile<'a> {
             }
             end = begin;
         }
-        self.file.set_len(end)?;
+        truncate_appended(&self.file, self.path, end)?;
         self.length = end;
         self.file.seek(SeekFrom::Start(0)).map(drop)
     }

@@ -2,16 +2,17 @@
 //!
 //! The position moves only after [`Outlet::deliver`] has returned, so a failure repeats lines, and never skips one.
 
-use std::io;
+use std::fs::File;
+use std::io::{self, Seek as _, Write as _};
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::process::{CommandRun, input_file};
 use super::stdout::OutputFile;
 use crate::cli::{CommandFailure, remark, say};
+use crate::platform::children::{CommandRun, shell_command};
+use crate::platform::files::nameless_file;
 
 /// Maximum number of lines that share one sync of a file, or one run of a command.
 const BATCH_LINES_MAX: usize = 1_000;
@@ -88,12 +89,21 @@ impl BatchCommand {
     }
 
     async fn run(&self, text: &str, after: Option<&str>) -> io::Result<ExitStatus> {
-        let [shell, flag] = if cfg!(windows) { ["cmd", "/C"] } else { ["sh", "-c"] };
-        let mut command = Command::new(shell);
-        command.args([flag, &self.script]).env(AFTER_VARIABLE, after.unwrap_or_default());
+        let mut command = shell_command(&self.script);
+        command.env(AFTER_VARIABLE, after.unwrap_or_default());
         command.stdin(input_file(text)?);
+        // No process may outlive the run, because it could store an old batch of payments behind newer ones.
         wait_and_report(CommandRun::start(command)?).await
     }
+}
+
+/// Returns a nameless file with these lines. A pipe would give the command half a line if this process is killed.
+fn input_file(text: &str) -> io::Result<File> {
+    let mut file =
+        nameless_file().map_err(|error| io::Error::other(format!("its input needs a file in TMPDIR: {error}")))?;
+    writeln!(file, "{text}")?;
+    file.rewind()?;
+    Ok(file)
 }
 
 /// Waits for the end of a command, and reports it if that takes long.

@@ -15,6 +15,7 @@ use crate::cli::commands::forks::{beyond_fork, lineage_for};
 use crate::cli::{CommandFailure, remark};
 use crate::client::Client;
 use crate::ledger::{Block, Lineage};
+use crate::platform::files::try_lock_advisory;
 use crate::store::durable;
 use crate::types::shell::{ShellCommand, paxbank};
 use crate::types::text::printable;
@@ -174,7 +175,7 @@ impl PositionFile {
         let shown = path.display();
         let cannot = |error| file_error(path, &error);
         let file = File::options().read(true).write(true).create(true).truncate(false).open(path).map_err(cannot)?;
-        if file.try_lock().is_err() {
+        if try_lock_advisory(&file).is_err() {
             return Err(CommandFailure::usage(format!(
                 "{shown} is in use by another process. Each receiver needs its own position file."
             )));

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 
 use crate::cli::{CommandFailure, remark};
+use crate::platform::streams::{is_stdout_closed, stdout_file, stdout_has_name, stdout_path};
 use crate::store::durable;
 
 /// The beginning of each line with a payment.
@@ -13,42 +14,20 @@ const TAIL_BYTES: u64 = 1 << 22;
 
 /// Returns when stdout is a pipe or a socket whose reader has gone. A write would show that too, but a quiet bank has
 /// nothing to write. Fails when stdout is a file that was deleted, which no write would show.
-#[cfg(unix)]
 pub(super) async fn closed() -> Result<(), CommandFailure> {
-    use std::os::fd::AsFd as _;
-
-    use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-
     const INTERVAL: std::time::Duration = std::time::Duration::from_millis(250);
-    let stdout = io::stdout();
-    let had_name = has_name();
+    let had_name = stdout_has_name();
     loop {
         tokio::time::sleep(INTERVAL).await;
         check_name(had_name)?;
-        let mut watched = [PollFd::new(stdout.as_fd(), PollFlags::POLLOUT)];
-        let events = poll(&mut watched, PollTimeout::ZERO).ok().and_then(|_| watched[0].revents());
-        if events.is_some_and(|events| events.intersects(PollFlags::POLLERR | PollFlags::POLLHUP)) {
+        if is_stdout_closed() {
             return Ok(());
         }
     }
 }
 
-#[cfg(not(unix))]
-pub(super) async fn closed() -> Result<(), CommandFailure> {
-    std::future::pending().await
-}
-
-/// Returns true if stdout is a regular file with a name. A temporary file may never have had one.
-fn has_name() -> bool {
-    #[cfg(unix)]
-    return rustix::fs::fstat(io::stdout())
-        .is_ok_and(|found| rustix::fs::FileType::from_raw_mode(found.st_mode).is_file() && found.st_nlink > 0);
-    #[cfg(not(unix))]
-    false
-}
-
 fn check_name(had_name: bool) -> Result<(), CommandFailure> {
-    match had_name && !has_name() {
+    match had_name && !stdout_has_name() {
         true => Err(CommandFailure::usage("the output file was deleted or replaced. Start this command again")),
         false => Ok(()),
     }
@@ -63,16 +42,11 @@ pub(super) struct OutputFile {
 impl OutputFile {
     /// Returns the file, ready for further lines, or `None` if stdout is something else.
     pub(super) fn open() -> io::Result<Option<Self>> {
-        #[cfg(unix)]
-        let file = File::from(std::os::fd::AsFd::as_fd(&io::stdout()).try_clone_to_owned()?);
-        #[cfg(windows)]
-        let file = File::from(std::os::windows::io::AsHandle::as_handle(&io::stdout()).try_clone_to_owned()?);
-        if !file.metadata()?.is_file() {
-            return Ok(None);
-        }
-        let mut output = Self { file, had_name: has_name() };
-        // The shell has opened the file for writing only. Linux knows its name.
-        if let Ok(path) = std::fs::read_link("/proc/self/fd/1")
+        let Some(file) = stdout_file()? else { return Ok(None) };
+        let mut output = Self { file, had_name: stdout_has_name() };
+
+        // The shell has opened the file for writing only.
+        if let Some(path) = stdout_path()
             && let Ok(readable) = File::open(&path)
         {
             output.end_last_line(readable)?;

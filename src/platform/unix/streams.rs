@@ -1,0 +1,72 @@
+//! The pipes, files and terminals behind the standard streams.
+
+use std::fs::File;
+use std::io::{self, Write};
+pub(crate) use std::os::fd::AsFd as OutputStream;
+use std::path::PathBuf;
+
+use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::termios::{SetArg, Termios, tcgetattr, tcsetattr};
+use rustix::fs::{FileType, fstat};
+
+/// Number of bytes that a pipe with any room takes at once.
+pub(crate) const PIPE_WRITE_BYTES: usize = if cfg!(target_os = "linux") { 4_096 } else { 512 };
+
+/// Waits for room in a stream. Returns true if the time passes or a signal arrives first.
+pub(crate) fn stays_full(stream: &impl OutputStream, timeout_ms: u8) -> bool {
+    // The next write reports any other error.
+    matches!(poll(&mut [PollFd::new(stream.as_fd(), PollFlags::POLLOUT)], timeout_ms), Ok(0) | Err(Errno::EINTR))
+}
+
+/// Returns true if stdout is a pipe or a socket whose reader has gone.
+pub(crate) fn is_stdout_closed() -> bool {
+    let stdout = io::stdout();
+    let mut watched = [PollFd::new(stdout.as_fd(), PollFlags::POLLOUT)];
+    let events = poll(&mut watched, PollTimeout::ZERO).ok().and_then(|_| watched[0].revents());
+    events.is_some_and(|events| events.intersects(PollFlags::POLLERR | PollFlags::POLLHUP))
+}
+
+/// Returns stdout if it is a regular file.
+pub(crate) fn stdout_file() -> io::Result<Option<File>> {
+    let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    Ok(file.metadata()?.is_file().then_some(file))
+}
+
+/// Returns true if stdout is a regular file with a name. A temporary file may never have had one.
+pub(crate) fn stdout_has_name() -> bool {
+    fstat(io::stdout()).is_ok_and(|found| FileType::from_raw_mode(found.st_mode).is_file() && found.st_nlink > 0)
+}
+
+/// Returns the path of the file to which stdout was redirected, if the system reports it.
+pub(crate) fn stdout_path() -> Option<PathBuf> {
+    #[cfg(target_os = "macos")]
+    return Some(rustix::fs::getpath(io::stdout()).ok()?.into_string().ok()?.into());
+    #[cfg(not(target_os = "macos"))]
+    std::fs::read_link("/proc/self/fd/1").ok()
+}
+
+/// Returns stderr without the lock of the standard library. A write that hangs would never release it.
+pub(crate) fn unlocked_stderr() -> Box<dyn Write + Send> {
+    match io::stderr().as_fd().try_clone_to_owned() {
+        Ok(stderr) => Box::new(File::from(stderr)),
+        Err(_) => Box::new(io::stderr()),
+    }
+}
+
+/// The settings of the terminal before the prompt. They are restored if the process ends while a line is being typed.
+pub(crate) struct Terminal(Option<Termios>);
+
+impl Terminal {
+    pub(crate) fn saved() -> Self {
+        Self(tcgetattr(io::stdin()).ok())
+    }
+
+    pub(crate) fn restore(self) {
+        if let Some(saved) = self.0 {
+            // The process is about to end, so an error cannot be reported. The terminal may be stalled, so this does
+            // not wait for its output.
+            tcsetattr(io::stdin(), SetArg::TCSANOW, &saved).ok();
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! The pipes, files and consoles behind the standard streams. A pipe cannot be polled, so only a write shows that it is
+//! full or closed.
+
+use std::fs::File;
+use std::io::{self, Write};
+pub(crate) use std::os::windows::io::AsHandle as OutputStream;
+use std::path::PathBuf;
+
+use winapi_util::file::{information, typ};
+
+pub(crate) const PIPE_WRITE_BYTES: usize = usize::MAX;
+
+pub(crate) fn stays_full(_stream: &impl OutputStream, _timeout_ms: u8) -> bool {
+    false
+}
+
+pub(crate) fn is_stdout_closed() -> bool {
+    false
+}
+
+pub(crate) fn stdout_file() -> io::Result<Option<File>> {
+    let file = File::from(io::stdout().as_handle().try_clone_to_owned()?);
+    // A console has no metadata, and that of a pipe looks like a file's.
+    Ok(typ(&file)?.is_disk().then_some(file))
+}
+
+pub(crate) fn stdout_has_name() -> bool {
+    let Ok(Some(file)) = stdout_file() else { return false };
+    information(&file).is_ok_and(|found| found.number_of_links() > 0)
+}
+
+pub(crate) fn stdout_path() -> Option<PathBuf> {
+    None
+}
+
+/// Keeps the lock after all, because only the standard library's stderr converts text for a console.
+pub(crate) fn unlocked_stderr() -> Box<dyn Write + Send> {
+    Box::new(io::stderr())
+}
+
+/// Saves nothing, because a shell sets up the console for each of its prompts.
+pub(crate) struct Terminal;
+
+impl Terminal {
+    pub(crate) fn saved() -> Self {
+        Self
+    }
+
+    pub(crate) fn restore(self) {}
+}
