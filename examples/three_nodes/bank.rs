@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use paxos_banking::actors::message::{BankView, Outgoing};
+use paxos_banking::actors::narration::message_text;
 use paxos_banking::cli::say;
 use paxos_banking::client::Client;
 use paxos_banking::cluster::{Cluster, ClusterConfig, ClusterError};
@@ -16,7 +17,6 @@ use paxos_banking::store::StoreAddress;
 use paxos_banking::types::{Height, NodeId};
 use tokio::sync::Notify;
 
-use crate::wire::message_text;
 use crate::{read_chain, wait_for_same_height};
 
 /// Returns the settings of the nodes.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use paxos_banking::actors::message::{BankView, Collected};
+use paxos_banking::actors::narration::{message_json, round_text, start_text};
 use paxos_banking::cli::session::{Executor, KnownNames, Session, SessionArgs, interrupted};
 use paxos_banking::cli::{CommandFailure, Finished, Output, Report, say};
 use paxos_banking::cluster::ClusterError;
@@ -24,7 +25,6 @@ use tokio::time::timeout;
 use crate::bank::Bank;
 use crate::report::{node_json, outcome_json, outcome_text, settled_lines};
 use crate::text::node_lines;
-use crate::wire::message_json;
 
 /// Time limit for a decision. Without a majority, there is none.
 const DECIDED_WITHIN: Duration = Duration::from_secs(3);
@@ -129,7 +129,7 @@ impl Interactive {
         let what = transfer_text(from, to, amount);
         let block = view.height.next();
         if spendable < amount && view.spendable.contains_key(&from) {
-            self.say(&format!("  {what:<10} {home} can see only {spendable}: it runs Paxos for block {block}"));
+            self.say(&format!("  {}", round_text(from, to, amount, spendable, block)));
         } else if settled {
             self.say(&format!("  {what:<10} {home} runs Paxos for block {block}, which is to hold it"));
         }
@@ -208,7 +208,7 @@ impl Interactive {
         if self.bank.cluster.nodes().contains(&node) {
             return Err(CommandFailure::usage(format!("{node} is running already; kill {node} crashes it")));
         }
-        self.say(&format!("  {node} comes back, a zombie: it asks for what it missed"));
+        self.say(&format!("  {}", start_text(node, true)));
         let pending = self.pending();
         self.bank.revive(node).await.map_err(|error| of_cluster(&error))?;
         let ready = timeout(READY_WITHIN, self.bank.cluster.ready(node)).await;

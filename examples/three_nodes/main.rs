@@ -104,7 +104,6 @@ mod reads;
 mod report;
 mod story;
 mod text;
-mod wire;
 
 fn main() -> std::process::ExitCode {
     paxos_banking::cli::with_large_stack(program::main)

@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use paxos_banking::actors::message::BankView;
+use paxos_banking::actors::narration::{decision_text, settles_text};
 use paxos_banking::cli::{Output, say};
 use paxos_banking::client::{Outcome, Receipt};
 use paxos_banking::cluster::Cluster;
@@ -14,7 +15,7 @@ use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use serde_json::{Value, json};
 
 use crate::bank::Bank;
-use crate::text::{decision_text, node_lines, settles_text};
+use crate::text::node_lines;
 use crate::{Transfer, print_chain, read_chain, wait_for_same_height};
 
 /// The output of a run. Text is printed as things happen, and JSON as one object at the end.

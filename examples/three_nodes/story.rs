@@ -5,8 +5,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::Result;
+use paxos_banking::actors::narration::{message_text, round_text, start_text};
 use paxos_banking::ledger::Genesis;
-use paxos_banking::render::{balances_text, transfer_text};
+use paxos_banking::render::balances_text;
 use paxos_banking::store::StoreAddress;
 use paxos_banking::types::{AccountId, Amount, Height, NodeId};
 use tokio::sync::Notify;
@@ -15,7 +16,6 @@ use tokio::time::Instant;
 use crate::bank::{Bank, Trap};
 use crate::report::{Decided, Report, settled_lines};
 use crate::text::list;
-use crate::wire::message_text;
 use crate::{Transfer, pay};
 
 /// Prints the story, or nothing if the output is for programs.
@@ -56,9 +56,9 @@ pub async fn play(genesis: Genesis, store: StoreAddress, report: Report) -> Resu
     story.say("\nTwo of three are a majority, and settle on:");
     story.transfer("B", "A", 200).await?;
 
-    story.say("\nC comes back, a zombie: it finds its chain and its log in its store, and asks for what it missed:");
-    let began = Instant::now();
     let c: NodeId = "C".parse()?;
+    story.say(&format!("\n{}", start_text(c, true)));
+    let began = Instant::now();
     story.bank.revive(c).await?;
     story.bank.cluster.complete().await?;
     let height = story.bank.level().await?;
@@ -111,11 +111,7 @@ impl Story {
         let view = self.bank.view(home).await?;
         let spendable = view.spendable.get(&from).copied().unwrap_or_default();
         if spendable < amount {
-            let what = transfer_text(from, to, amount);
-            self.say(&format!(
-                "  {what:<10} {home} can see only {spendable}: it runs Paxos for block {}",
-                view.height.next()
-            ));
+            self.say(&format!("  {}", round_text(from, to, amount, spendable, view.height.next())));
         }
         Ok(view.height)
     }

@@ -29,6 +29,8 @@ pub mod liaison;
 #[doc(hidden)]
 pub mod links;
 pub mod message;
+#[doc(hidden)]
+pub mod narration;
 pub(crate) mod neighbours;
 #[doc(hidden)]
 pub mod network;

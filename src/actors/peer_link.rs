@@ -15,6 +15,7 @@ use super::message::{
     Connected, Durable, HelloHeard, Incoming, Introduce, Introduced, Introduction, LinkChanged, Outgoing, ROLE_MAILBOX,
     RoleMessage, Stop,
 };
+use super::narration::LinkNarrator;
 use super::neighbours::Neighbours;
 use super::outbox::Outbox;
 use crate::actors::advice::link_refusal_text;
@@ -52,6 +53,7 @@ pub struct PeerLinkActor {
     heartbeat: Duration,
     /// Limits the log lines about refused messages.
     lines: LogLimiter,
+    narrator: LinkNarrator,
     round_trips: RoundTripTimer,
     /// The time of a request that only measures the peer. No role gets the response.
     probe_sent_at: Option<Instant>,
@@ -86,6 +88,7 @@ impl PeerLinkActor {
             outbox,
             heartbeat,
             lines: LogLimiter::default(),
+            narrator: LinkNarrator::new(me, peer),
             round_trips: RoundTripTimer::default(),
             probe_sent_at: None,
             probes_due: 0,
@@ -119,6 +122,7 @@ impl PeerLinkActor {
                     if !self.round_trips.on_send(&message) {
                         continue;
                     }
+                    self.narrator.on_send(&message);
                     let outgoing = Outgoing { from: self.me, epoch: self.epoch, to: peer, message };
                     drop(self.network.try_send(outgoing));
                 }
@@ -129,6 +133,7 @@ impl PeerLinkActor {
                     let is_own = matches!(message, Message::ReconcileAck(_))
                         && (self.probe_sent_at.take().is_some() || self.core.is_limited());
                     if !is_own {
+                        self.narrator.on_deliver(&message);
                         self.neighbours.send(RoleMessage::Delivered(peer, message));
                     }
                 }
@@ -144,6 +149,7 @@ impl PeerLinkActor {
                 }
                 LinkAction::DeliverShop(message) => self.neighbours.send(RoleMessage::DeliveredShop(peer, message)),
                 LinkAction::Heard { knows, height, client_address, newest, members } => {
+                    self.narrator.on_hello(height);
                     let client_address = client_address.or(self.core.is_limited().then(|| dial_out_address(peer)));
                     let heard = HelloHeard { peer, knows, height, client_address, newest, members };
                     self.neighbours.send(heard.into());
@@ -155,6 +161,7 @@ impl PeerLinkActor {
                 }
                 LinkAction::Down => {
                     info!(%peer, "link down");
+                    self.narrator.on_down();
                     self.neighbours.send(LinkChanged { peer, up: false, votes: false }.into());
                 }
                 LinkAction::Refused(refusal) => {
@@ -334,7 +341,10 @@ impl Handler<ToLink> for PeerLinkActor {
 
     fn handle(&mut self, message: ToLink, _: &mut Context<Self>) {
         let effects = match message {
-            ToLink::Transmit(message) => self.core.send(message),
+            ToLink::Transmit(message) => {
+                self.narrator.on_transmit(&message);
+                self.core.send(message)
+            }
             ToLink::Applied(block) => self.core.on_applied(&block),
             ToLink::TransmitShop(message) => self.core.send_shop(message),
             ToLink::Admitted => self.core.admit(),

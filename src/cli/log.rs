@@ -12,6 +12,7 @@ use tracing_subscriber::layer::{Layer as _, SubscriberExt as _};
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 use super::CommandFailure;
+use crate::actors::narration;
 use crate::service::audit::TARGET as AUDIT;
 pub use writer::LogWriter;
 
@@ -48,6 +49,11 @@ pub(super) fn to_stderr(json: bool, level: Level) -> Result<(), CommandFailure> 
     Ok(())
 }
 
+/// Starts the narration of a node. It has its own queue, so that it cannot displace lines of the log.
+pub(super) fn narrate_to_stdout() {
+    narration::start(|line| drop(LogWriter::stdout().write_all(format!("{line}\n").as_bytes())));
+}
+
 /// Writes a line after those of the log. Returns false if this process has no log.
 pub(super) fn say(line: &str) -> bool {
     let Some(mut log) = LogWriter::in_use() else { return false };
@@ -59,6 +65,9 @@ pub(super) fn say(line: &str) -> bool {
 
 /// Waits until the last lines of the log are written, for a bounded time.
 pub(super) fn finish() {
+    if narration::is_on() {
+        LogWriter::stdout().finish();
+    }
     LogWriter::in_use().map(LogWriter::finish);
 }
 

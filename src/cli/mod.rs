@@ -306,7 +306,7 @@ fn execute(Arguments { command, output, decimal_mark }: Arguments) -> ExitCode {
     }
     let is_read_only = command.is_read_only();
     let result = match command {
-        CliCommand::Node(node) => node.run().map(Finished::from),
+        CliCommand::Node(node) => node.run(output).map(Finished::from),
         CliCommand::Config(config) => config.run(),
         CliCommand::Genesis(genesis) => genesis.run(),
         CliCommand::Bank(ask) => ask.run(output),

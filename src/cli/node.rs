@@ -35,7 +35,7 @@ use self::start::start;
 pub(super) use self::store_advice::cannot_start;
 use self::supervisor::{KeepAlive, Supervisor};
 use super::signals::Signals;
-use super::{CommandFailure, Report, log};
+use super::{CommandFailure, Output, Report, log};
 use crate::actors::network::AdmittedStore;
 use crate::node::abort_on_panic;
 use crate::node::server::Server;
@@ -53,11 +53,18 @@ pub(super) struct RunNode {
 }
 
 impl RunNode {
-    pub(super) fn run(self) -> Result<Report, CommandFailure> {
+    pub(super) fn run(self, output: Output) -> Result<Report, CommandFailure> {
         abort_on_panic();
         raise_files_limit();
         let mut flags = self.flags;
         log::to_stderr(flags.log_format == LogFormat::Json, Level::INFO)?;
+        if flags.narrate {
+            if output == Output::Json {
+                return Err(CommandFailure::usage("--narrate and --output json both use stdout. Remove one of them."));
+            }
+            log::narrate_to_stdout();
+        }
+
         let mut previous = PreviousRun::default();
         let mut keep_alive = None;
         loop {

@@ -51,6 +51,7 @@ use crate::actors::message::{
     AdminCommand, BankView, BlocksRead, BlocksReader, ChangeBank, CloseStore, Collect, Collected, Happened, NodeEvent,
     Outgoing, ReadBank, ReadBlocks, ReadClock, SettleNow, Stop, Submit, SubmitOrder,
 };
+use crate::actors::narration::{narrate, start_text};
 use crate::actors::network::Acquainted;
 use crate::actors::persistence::PersistenceTiming;
 use crate::actors::proposer::ProposerTiming;
@@ -289,6 +290,7 @@ impl Node {
         if fresh {
             info!(node = %config.id, "the store was empty and has been initialized");
         }
+        narrate(|| format!("  {}", start_text(config.id, admitted)));
         let what = Happened::Started { admitted, height, tip: home.bank.tip() };
         events.do_send(NodeEvent { node: config.id, what });
         wiring::wire(config, others, recovered, store, (network, shop_network), entropy, events)

@@ -59,33 +59,37 @@ pub fn block_text(block: &Block) -> String {
     let count: usize = block.runs().iter().map(|run| run.operations.len()).sum();
     let entry = |(entry, _, details): (Entry, _, _)| entry_text(&entry) + &details_text(details);
     let mut shown: Vec<_> = block.entries().take(ENTRIES_SHOWN).map(entry).collect();
-    match block.change() {
-        Some(Change::Level(level)) => shown.push(format!("format level {level} from here on")),
-        Some(Change::Replace(replacement)) => shown.push(format!("{} has a new store from here on", replacement.node)),
-        Some(Change::Add(addition)) => shown.push(format!("{} takes part from here on", addition.node)),
-        Some(Change::Remove(Removal { node, heir: successor, .. })) => {
-            shown.push(format!("{node} has left, and {successor} serves its customers from here on"));
-        }
-        Some(Change::Voters(new)) => shown.push(format!("the voters are {} from here on", nodes_text(&new.voters))),
-        Some(Change::Restore(restoration)) => {
-            let earlier = restoration.earlier.short();
-            let fork = restoration.fork;
-            let voters = nodes_text(&restoration.voters);
-            shown.push(format!("restored from the bank {earlier} after its block {fork}; {voters} vote from here on"));
-        }
-        Some(Change::Unit(unit)) => shown.push(format!("the unit is {unit} from here on")),
-        Some(Change::FurtherUnit(further)) => shown.push(format!("the unit is {further} from here on")),
-        Some(Change::Expiry(rule)) => shown.push(format!("from here on, {}", schedules::rule_text(rule))),
-        Some(Change::Supply(more)) => {
-            let [added, after] = [more.added(), more.after].map(|amount| Unit::of(more.to).show(amount));
-            shown.push(format!("{added} more on {}: {after} in all from here on", more.to));
-        }
-        None => {}
-    }
+    shown.extend(change_text(block));
     if count > ENTRIES_SHOWN {
         shown.push(format!("and {} more", count - ENTRIES_SHOWN));
     }
     format!("{:>6}  {}  {}", block.height(), block.hash().short(), shown.join(", "))
+}
+
+/// Describes the change to the cluster that a block makes, if any.
+pub(crate) fn change_text(block: &Block) -> Option<String> {
+    Some(match block.change()? {
+        Change::Level(level) => format!("format level {level} from here on"),
+        Change::Replace(replacement) => format!("{} has a new store from here on", replacement.node),
+        Change::Add(addition) => format!("{} takes part from here on", addition.node),
+        Change::Remove(Removal { node, heir: successor, .. }) => {
+            format!("{node} has left, and {successor} serves its customers from here on")
+        }
+        Change::Voters(new) => format!("the voters are {} from here on", nodes_text(&new.voters)),
+        Change::Restore(restoration) => {
+            let earlier = restoration.earlier.short();
+            let fork = restoration.fork;
+            let voters = nodes_text(&restoration.voters);
+            format!("restored from the bank {earlier} after its block {fork}; {voters} vote from here on")
+        }
+        Change::Unit(unit) => format!("the unit is {unit} from here on"),
+        Change::FurtherUnit(further) => format!("the unit is {further} from here on"),
+        Change::Expiry(rule) => format!("from here on, {}", schedules::rule_text(rule)),
+        Change::Supply(more) => {
+            let [added, after] = [more.added(), more.after].map(|amount| Unit::of(more.to).show(amount));
+            format!("{added} more on {}: {after} in all from here on", more.to)
+        }
+    })
 }
 
 /// Returns an entry of a log and its id as one line of text.

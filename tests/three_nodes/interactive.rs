@@ -61,7 +61,7 @@ fn nodes_are_killed_revived_cut_off_and_heard_again_as_a_script_says() {
         "  Block 2 settles 2 entries: A:2 A→B 90, A:3 A→B 40.",
         "  Balances: A 0, B 230, C 70.",
         "  B→A 150    approved as entry B:1, B can still spend 80",
-        "  C comes back, a zombie: it asks for what it missed",
+        "  C starts as a zombie: it loads its chain and its log, and asks for the blocks that it missed.",
         "  C is ready at height 2.",
         "  The network is cut: C | A, B.",
         "  C→A 40     approved as entry C:2, C can still spend 30",

@@ -7,6 +7,7 @@ use actix::{Context, Handler};
 use super::{Board, Halted};
 use crate::actors::advice::halt_text;
 use crate::actors::message::{Applied, Happened, HelloHeard, LinkChanged, NodeEvent};
+use crate::actors::narration::narrate;
 use crate::actors::time_left::BlockProgress;
 use crate::ledger::{Block, Change};
 use crate::wire::client::State;
@@ -54,7 +55,10 @@ impl Board {
                 status.tip = tip;
             }
             Happened::Admitted if status.state == State::Baby => status.state = State::Zombie,
-            Happened::Ready if status.state != State::Stopped => status.state = State::Ready,
+            Happened::Ready if status.state != State::Stopped => {
+                status.state = State::Ready;
+                narrate(|| format!("  {} is ready at height {}.", status.node, status.height));
+            }
             Happened::Admitted | Happened::Ready | Happened::Voters(_) => {}
             Happened::Link(LinkChanged { peer, up, .. }) => {
                 if up {

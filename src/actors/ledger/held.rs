@@ -29,6 +29,8 @@ pub(super) enum HeldAction {
     },
     /// Marks the end of a write that has taken over a part of a checkpoint.
     PartWritten,
+    /// Lines for people who watch the node.
+    Narrate(Vec<String>),
     View(oneshot::Sender<BankView>, Box<BankView>),
     /// An answer to a reader.
     ReaderReply {
@@ -68,7 +70,7 @@ impl HeldCounts {
             HeldAction::PartWritten => self.parts += 1,
             HeldAction::ReaderReply { size, .. } => self.reader_replies += size,
             HeldAction::Written { decided_at, .. } => self.unwritten.push_back(*decided_at),
-            HeldAction::Home(_) | HeldAction::EntriesDurable(_) => {}
+            HeldAction::Home(_) | HeldAction::EntriesDurable(_) | HeldAction::Narrate(_) => {}
         }
     }
 
@@ -82,7 +84,7 @@ impl HeldCounts {
             HeldAction::Written { .. } => {
                 self.unwritten.pop_front();
             }
-            HeldAction::Home(_) | HeldAction::EntriesDurable(_) => {}
+            HeldAction::Home(_) | HeldAction::EntriesDurable(_) | HeldAction::Narrate(_) => {}
         }
     }
 }

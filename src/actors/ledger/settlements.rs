@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use super::far::Far;
 use super::{LedgerActor, pace};
 use crate::actors::message::RoleMessage;
+use crate::actors::narration;
 use crate::actors::neighbours::Neighbours;
 use crate::ledger::home::Demand;
 use crate::ledger::{ArrivalNumber, BLOCKS_AHEAD_MAX, Home};
@@ -74,6 +75,9 @@ impl Settlements {
     /// Asks the Proposer for a settlement, or at a shop the Liaison.
     pub(super) fn request(&self, home: &Home, all_logs_for: Option<ArrivalNumber>) {
         let demand = home.demand(all_logs_for).filter(|_| self.delegates);
+        if narration::is_on() && demand.is_none() && all_logs_for.is_some() {
+            narration::ledger::announce_round(home);
+        }
         self.neighbours.send(demand.map_or(RoleMessage::Settle(all_logs_for), RoleMessage::Delegate));
     }
 

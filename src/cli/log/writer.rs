@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tracing::warn;
 
-use crate::platform::streams::unlocked_stderr;
+use crate::platform::streams::{unlocked_stderr, unlocked_stdout};
 use crate::store::redb::panics_are_contained;
 
 /// Limit of waiting lines in bytes: some ten thousand lines.
@@ -60,8 +60,14 @@ impl LogWriter {
     pub fn stderr() -> &'static Self {
         STDERR.get_or_init(|| {
             report_panics_behind_lines();
-            Self::to(unlocked_stderr())
+            Self::to("log", unlocked_stderr())
         })
+    }
+
+    /// Returns the writer to stdout, for the narration.
+    pub(super) fn stdout() -> &'static Self {
+        static STDOUT: OnceLock<LogWriter> = OnceLock::new();
+        STDOUT.get_or_init(|| Self::to("narration", unlocked_stdout()))
     }
 
     /// Returns the writer to stderr if this process uses it.
@@ -69,12 +75,12 @@ impl LogWriter {
         STDERR.get()
     }
 
-    fn to(sink: impl Write + Send + 'static) -> Self {
+    fn to(name: &'static str, sink: impl Write + Send + 'static) -> Self {
         let (jobs, queue) = mpsc::channel();
         let backlog = Arc::new(UnwrittenLines::default());
-        let worker = LogThread { sink, backlog: backlog.clone(), is_mid_line: false };
+        let worker = LogThread { name, sink, backlog: backlog.clone(), is_mid_line: false };
         // If the system has no thread, each line is written by the thread that logs it.
-        drop(std::thread::Builder::new().name("log".to_owned()).spawn(move || worker.run(&queue)));
+        drop(std::thread::Builder::new().name(name.to_owned()).spawn(move || worker.run(&queue)));
         Self { jobs, backlog, given_up: AtomicBool::new(false) }
     }
 
@@ -112,6 +118,8 @@ impl Write for &LogWriter {
 
 /// The thread that writes lines.
 struct LogThread<W> {
+    /// The kind of lines, for the warning about dropped ones.
+    name: &'static str,
     sink: W,
     backlog: Arc<UnwrittenLines>,
     /// True if the last line is incomplete.
@@ -147,7 +155,7 @@ impl<W: Write> LogThread<W> {
     fn report_dropped(&self) {
         let lines = self.backlog.dropped.swap(0, Ordering::Relaxed);
         if lines > 0 {
-            warn!(lines, "log lines were dropped: they were not read in time, or could not be written");
+            warn!(lines, "{} lines were dropped: they were not read in time, or could not be written", self.name);
         }
     }
 
@@ -222,7 +230,7 @@ mod tests {
     #[test]
     fn logging_never_blocks_and_dropped_lines_are_counted() {
         let ((answer, answers), (taken, lines)) = (mpsc::channel(), mpsc::channel());
-        let log = LogWriter::to(Reader { answers, taken });
+        let log = LogWriter::to("log", Reader { answers, taken });
         let line = [b'x'; 1_000];
         let count = 2 * WAITING_BYTES_MAX / line.len();
         for _ in 0..count {
@@ -240,7 +248,7 @@ mod tests {
     #[test]
     fn a_line_that_cannot_be_written_is_counted_and_the_next_one_is_complete() {
         let ((answer, answers), (taken, lines)) = (mpsc::channel(), mpsc::channel());
-        let log = LogWriter::to(Reader { answers, taken });
+        let log = LogWriter::to("log", Reader { answers, taken });
         let full = || Err(io::Error::from(ErrorKind::StorageFull));
         for result in [Ok(3), full(), full(), Ok(100), Ok(100)] {
             answer.send(result).unwrap();
@@ -279,7 +287,7 @@ mod tests {
     #[test]
     fn the_end_of_a_process_waits_only_once_for_a_reader_that_has_stopped() {
         let ((_answer, answers), (taken, _lines)) = (mpsc::channel(), mpsc::channel());
-        let log = LogWriter::to(Reader { answers, taken });
+        let log = LogWriter::to("log", Reader { answers, taken });
         (&log).write_all(b"last words\n").unwrap();
         assert!(!log.finish() && log.given_up.load(Ordering::Relaxed) && !log.finish());
     }

@@ -142,6 +142,10 @@ pub(in crate::cli) struct NodeFlags {
           num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value = "false",
           hide_short_help = true)]
     pub accept_unsafe_store: bool,
+    /// Print the node's approvals, its blocks, and the messages that it exchanges with its peers on stdout.
+    #[arg(long, env = "PAXBANK_NODE_NARRATE", value_name = "true|false", action = ArgAction::Set,
+          num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value = "false")]
+    pub narrate: bool,
     /// Format of the log on stderr.
     #[arg(long, value_enum, default_value_t = LogFormat::Human, env = "PAXBANK_NODE_LOG_FORMAT")]
     pub log_format: LogFormat,

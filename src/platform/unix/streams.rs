@@ -48,9 +48,18 @@ pub(crate) fn stdout_path() -> Option<PathBuf> {
 
 /// Returns stderr without the lock of the standard library. A write that hangs would never release it.
 pub(crate) fn unlocked_stderr() -> Box<dyn Write + Send> {
-    match io::stderr().as_fd().try_clone_to_owned() {
-        Ok(stderr) => Box::new(File::from(stderr)),
-        Err(_) => Box::new(io::stderr()),
+    unlocked(io::stderr())
+}
+
+/// Like [`unlocked_stderr`], for stdout.
+pub(crate) fn unlocked_stdout() -> Box<dyn Write + Send> {
+    unlocked(io::stdout())
+}
+
+fn unlocked(stream: impl OutputStream + Write + Send + 'static) -> Box<dyn Write + Send> {
+    match stream.as_fd().try_clone_to_owned() {
+        Ok(copy) => Box::new(File::from(copy)),
+        Err(_) => Box::new(stream),
     }
 }
 

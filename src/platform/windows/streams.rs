@@ -38,6 +38,10 @@ pub(crate) fn unlocked_stderr() -> Box<dyn Write + Send> {
     Box::new(io::stderr())
 }
 
+pub(crate) fn unlocked_stdout() -> Box<dyn Write + Send> {
+    Box::new(io::stdout())
+}
+
 /// Saves nothing, because a shell sets up the console for each of its prompts.
 pub(crate) struct Terminal;
 

@@ -8,14 +8,12 @@ mod network;
 mod store;
 #[path = "../../../examples/three_nodes/text.rs"]
 mod text;
-#[path = "../../../examples/three_nodes/wire.rs"]
-#[expect(dead_code, reason = "scenarios print no JSON")]
-mod wire;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use paxos_banking::actors::message::{Happened, NodeEvent};
+use paxos_banking::actors::narration::{decision_text, settles_text};
 use paxos_banking::cluster::RunningNode;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{Answer, Deadline, Described, Details, Genesis, Leg, Order, Past, Request, Wait};
@@ -31,7 +29,7 @@ use tokio::time::{Instant, sleep};
 use inbox::Inbox;
 use network::{Fault, Network};
 use store::InstantStore;
-use text::{decision_text, node_lines, settles_text};
+use text::node_lines;
 
 /// The time that a message takes. A paused clock advances only when all actors are idle, so the nodes have done all
 /// that they can do before the next messages arrive.

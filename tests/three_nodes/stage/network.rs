@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use actix::Recipient;
 use paxos_banking::actors::message::{Connected, Incoming, Outgoing};
+use paxos_banking::actors::narration::message_text;
 use paxos_banking::node::Node;
 use paxos_banking::paxos::Message;
 use paxos_banking::types::{Amount, NodeId};
 
 use super::inbox::Inbox;
-use super::wire::message_text;
 
 /// The fate of a message that does not arrive at once.
 #[derive(Clone, Copy)]

@@ -7,7 +7,7 @@ use super::clock::SavedTime;
 use super::{Home, Tracing, holds, successors};
 use crate::ledger::{
     AccountState, AllowanceNotice, Answer, Backlogs, Bank, DebtsPage, Details, Entry, Extras, Found, Held, HoldId,
-    Operation, Past, Refill, SiteAllowance, Used, WholeBalance,
+    Operation, Past, Refill, Request, SiteAllowance, Used, WholeBalance,
 };
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
@@ -151,6 +151,11 @@ impl Home {
     /// Returns the number of requests that wait for a settlement.
     pub fn parked_len(&self) -> usize {
         self.pending.len()
+    }
+
+    /// Returns the requests that are neither approved nor refused yet, the oldest first.
+    pub(crate) fn pending_requests(&self) -> impl Iterator<Item = Request> {
+        self.pending.requests()
     }
 
     /// Returns the number of requests that wait for a decision or a settlement.

@@ -17,7 +17,7 @@ use crate::ledger::node::home::{ArrivalNumber, HomeAction};
 use crate::ledger::requests::answers::{Answers, Facts};
 use crate::ledger::requests::cause::Deadline;
 use crate::ledger::requests::past::Described;
-use crate::ledger::requests::request::{Answer, Ticket};
+use crate::ledger::requests::request::{Answer, Request, Ticket};
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
 /// An order that is neither approved nor refused yet.
@@ -188,6 +188,11 @@ impl PendingOrders {
 
     pub(in crate::ledger::node::home) fn get(&self, number: ArrivalNumber) -> Option<&PendingOrder> {
         self.orders.get(&number)
+    }
+
+    /// Returns the requests of all pending orders in the order of their arrival.
+    pub(in crate::ledger::node::home) fn requests(&self) -> impl Iterator<Item = Request> {
+        self.orders.values().flat_map(|pending| pending.order.parts()).map(|(_, part)| part.request)
     }
 
     /// Returns the numbers of all pending orders in the order of their arrival.
