@@ -30,7 +30,7 @@ pub fn config(genesis: Genesis, store: StoreAddress, transfers: usize) -> Cluste
         settle_at_entries: None,
         ..HomeLimits::default()
     };
-    // Settles only if money is short, and always waits for all connected nodes. So the results are exact.
+    // Settles only if funds are insufficient, and always waits for all connected nodes. So the results are exact.
     let mut timing = Timing { settle_age: None, ..Timing::default() };
     timing.proposer.grace = None;
     ClusterConfig { genesis, limits, timing, store }

@@ -1,4 +1,4 @@
-//! The prompt of the example: commands of clients, and commands that kill, revive and cut off nodes.
+//! The prompt of the example: commands of clients, and commands that kill, revive and partition nodes.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,7 +65,7 @@ pub async fn converse(genesis: Genesis, store: StoreAddress, arguments: SessionA
     *names.lock() = Names::of(&genesis);
     let session = Session { program: "three_nodes", grammar: Grammar::Cluster, output, names, arguments };
     if session.at_terminal() {
-        say("Three nodes in one process: A, B and C. help lists what can be said, Ctrl-D ends.");
+        say("The nodes A, B and C are running in this process. Type help to list the commands, or Ctrl-D to quit.");
     }
     bank.show_messages(output == Output::Human);
     let (asked, decided) = (AskedFor::default(), Rc::new(Notify::new()));
@@ -131,7 +131,7 @@ impl Interactive {
         if spendable < amount && view.spendable.contains_key(&from) {
             self.say(&format!("  {}", round_text(from, to, amount, spendable, block)));
         } else if settled {
-            self.say(&format!("  {what:<10} {home} runs Paxos for block {block}, which is to hold it"));
+            self.say(&format!("  {what:<10} {home} runs Paxos to settle the payment in block {block}"));
         }
         let wait = if settled { Wait::Settled } else { Wait::Local };
         let request = Request { id: self.bank.client.new_id(), from, to, amount, wait };
@@ -200,7 +200,7 @@ impl Interactive {
         self.running(node)?;
         self.bank.cluster.kill(node).await;
         self.noticed().await;
-        Ok(done(format!("{node} is killed: only its store is left."), json!({ "killed": node })))
+        Ok(done(format!("{node} has crashed. Only its store remains."), json!({ "killed": node })))
     }
 
     async fn revive(&mut self, node: NodeId) -> Result<Finished, CommandFailure> {
@@ -213,7 +213,7 @@ impl Interactive {
         self.bank.revive(node).await.map_err(|error| of_cluster(&error))?;
         let ready = timeout(READY_WITHIN, self.bank.cluster.ready(node)).await;
         let state = match ready {
-            Err(_) => "not ready yet: it hears too few of the others".to_owned(),
+            Err(_) => "not ready yet, because it cannot reach a quorum".to_owned(),
             Ok(ready) => {
                 ready.map_err(|error| of_cluster(&error))?;
                 self.noticed().await;
@@ -235,11 +235,13 @@ impl Interactive {
             groups.push(rest);
         }
         if groups.len() < 2 {
-            return Err(CommandFailure::usage("all nodes are in one group: nothing would be cut; heal ends a cut"));
+            return Err(CommandFailure::usage(
+                "all nodes are in one group, so there is no partition. To end one: heal",
+            ));
         }
         self.bank.cluster.partition(&groups);
         self.noticed().await;
-        let human = format!("The network is cut: {}.", groups_text(&groups));
+        let human = format!("The network is partitioned: {}.", groups_text(&groups));
         let json = json!({ "partition": groups });
         self.cut = Some(groups);
         Ok(done(human, json))
@@ -253,7 +255,10 @@ impl Interactive {
         if let Some(node) = self.bank.cluster.nodes().first() {
             self.late(*node, pending).await?;
         }
-        Ok(done("The cut is healed: all nodes hear each other.".to_owned(), json!({ "partition": null })))
+        Ok(done(
+            "The partition is healed, so the nodes can reach each other again.".to_owned(),
+            json!({ "partition": null }),
+        ))
     }
 
     async fn status(&self) -> Result<Finished, CommandFailure> {
@@ -270,7 +275,7 @@ impl Interactive {
             nodes.insert(node.to_string(), view.as_ref().map_or(Value::Null, node_json));
         }
         if let Some(groups) = &self.cut {
-            lines.push(format!("  The network is cut: {}.", groups_text(groups)));
+            lines.push(format!("  The network is partitioned: {}.", groups_text(groups)));
         }
         Ok(Report { human: lines.join("\n"), json: json!({ "nodes": nodes, "partition": self.cut }) }.into())
     }
@@ -340,7 +345,7 @@ impl Interactive {
     }
 
     fn no_majority(&self, node: NodeId) -> CommandFailure {
-        let message = format!("{node} hears no majority: nothing was settled; revive nodes, or heal the cut");
+        let message = format!("{node} cannot reach a quorum, so nothing was settled. Use revive or heal.");
         CommandFailure { code: "not_settled", status: 4, message }
     }
 }

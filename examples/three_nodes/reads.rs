@@ -71,9 +71,9 @@ impl Interactive {
         };
         let human = match (&answer, asked) {
             (None, Some(asked)) if asked.waiting => {
-                format!("  {:<10} unknown: its home has it, and decides with the next settlement", asked.what)
+                format!("  {:<10} unknown: its home site decides it after the next settlement", asked.what)
             }
-            (None, _) => "  unknown: none of the nodes that run has seen this id".to_owned(),
+            (None, _) => "  unknown: no running node has seen this id".to_owned(),
             (answer, _) => {
                 format!("  {:<10} {}", what.as_deref().unwrap_or_default(), outcome_text(answer.as_ref(), id, None))
             }

@@ -66,7 +66,7 @@ impl Report {
             let view = cluster.node(node)?.bank().await?;
             node_lines(node, &view).iter().for_each(|line| say(line));
         }
-        say("\nThe chain, the same on every node that runs:");
+        say("\nThe chain, which is the same on every running node:");
         say(&format!("  0  {}  genesis: {} each", self.genesis.id().short(), opening(&self.genesis)));
         print_chain(chain_of, say).await
     }
@@ -164,7 +164,7 @@ pub async fn settled_lines(bank: &Bank, node: NodeId, after: Height, view: &Bank
 pub fn outcome_text(answer: Option<&Answer>, id: TransferId, spendable: Option<(AccountId, Amount)>) -> String {
     match answer {
         Some(answer) => decision_text(answer, spendable),
-        None => format!("unknown: no decision was heard; ask what became of it with: outcome {id}"),
+        None => format!("unknown: no decision has arrived. Look it up with: outcome {id}"),
     }
 }
 
@@ -173,7 +173,7 @@ pub fn outcome_json(id: TransferId, what: &str, answer: Option<&Answer>) -> Valu
     let (outcome, approval, reason) = match answer {
         Some(Answer::Approved(approval)) => ("approved", Some(approval), Value::Null),
         Some(Answer::Refused(reason)) => ("refused", None, reason_json(reason)),
-        _ => ("unknown", None, json!({ "code": "pending", "message": "no decision was heard" })),
+        _ => ("unknown", None, json!({ "code": "pending", "message": "no decision has arrived" })),
     };
     let (origin, seq) = (approval.map(|approval| approval.origin), approval.map(|approval| approval.seq));
     let height = approval.and_then(|approval| approval.height);

@@ -31,29 +31,29 @@ pub async fn play(genesis: Genesis, store: StoreAddress, report: Report) -> Resu
     let mut story = Story { bank, report };
     let before = story.bank.view("A".parse()?).await?;
     story.say(&format!(
-        "Three nodes in one process, their stores in {place}. Settled: {}.",
+        "Three nodes are running in this process, with their stores in {place}. Settled balances: {}.",
         balances_text(&before.settled)
     ));
     if before.height > Height(0) || !before.log.is_empty() {
-        story.say("This bank has a history already: the figures differ from those of a fresh one.");
+        story.say("These stores contain earlier payments, so the figures differ from those of a first run.");
     }
 
-    story.say("\nEach home approves alone while its balance suffices. No message passes:");
+    story.say("\nEach node approves payments locally while its balance covers them, without sending a message:");
     for (from, to, amount) in [("A", "C", 20), ("A", "B", 60), ("B", "A", 70), ("C", "A", 50)] {
         story.transfer(from, to, amount).await?;
     }
-    story.say("\nWhat others sent to A is not settled yet, so A cannot spend it:");
+    story.say("\nB and C have paid A, but A cannot spend that money until a round of Paxos has settled it:");
     story.transfer("A", "B", 30).await?;
-    story.say("\nAgain alone:");
+    story.say("\nB and C have enough funds for the next two payments, so they approve them locally:");
     story.transfer("B", "C", 50).await?;
     story.transfer("C", "B", 60).await?;
-    story.say("\nNow B is short:");
+    story.say("\nB now has insufficient funds, so it starts the next round:");
     story.transfer("B", "A", 60).await?;
     story.status().await?;
 
-    story.say("\nC is killed in the middle of the next round, as ACCEPT is on its way to it:");
+    story.say("\nC is killed in the middle of the next round, before the ACCEPT reaches it:");
     story.transfer_while_dying("A", "B", 150, "C").await?;
-    story.say("\nTwo of three are a majority, and settle on:");
+    story.say("\nA and B still form a quorum, so they keep settling without C:");
     story.transfer("B", "A", 200).await?;
 
     let c: NodeId = "C".parse()?;

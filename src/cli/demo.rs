@@ -96,7 +96,9 @@ impl RunDemo {
         let temporary = match &self.keep {
             Some(_) => None,
             None => Some(tempfile::Builder::new().prefix("paxbank-demo-").tempdir().map_err(|error| {
-                CommandFailure::usage(format!("no temporary directory can be made: {error}; give one with --keep DIR"))
+                CommandFailure::usage(format!(
+                    "Cannot create a temporary directory: {error}. Pass one with --keep DIR."
+                ))
             })?),
         };
         let directory = self.keep.clone().or_else(|| temporary.as_ref().map(|made| made.path().to_owned()));
@@ -141,13 +143,13 @@ impl RunDemo {
         let at = http.as_ref().map(|http| format!("http://{}", http.address()));
         let place = match self.keep {
             Some(_) => format!("in {}", directory.display()),
-            None => "in a temporary directory, which is removed in the end".to_owned(),
+            None => "in a temporary directory, which is removed when the demo ends".to_owned(),
         };
         conclude(&match output {
             Output::Human => {
                 let page = at.map(|at| format!("\nWeb console: {at}\nOpenAPI document: {at}/openapi.json"));
                 format!(
-                    "Three nodes, {}, with their stores {place}.{}\n\
+                    "The nodes {} are running, with their stores {place}.{}\n\
                      Type help to list the commands, or make a first payment:\n  transfer A B 5 --reference demo-1\n\
                      For other terminals:\n  export PAXBANK_NODES={nodes}",
                     NODES.join(", "),
@@ -205,14 +207,14 @@ pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, 
         }
         Command::Kill(node) => (
             vec![DemoOrder::Kill(node)],
-            format!("{node} is killed: only its store is left."),
+            format!("{node} has crashed. Only its store remains."),
             json!({ "killed": node }),
         ),
         Command::Revive(node) if state.running.contains(&node) => {
             return Err(CommandFailure::usage(format!("{node} is already running. To crash it: kill {node}")));
         }
         Command::Revive(node) => {
-            let human = format!("{node} comes back, a zombie: it asks for what it missed.");
+            let human = format!("{node} has restarted as a zombie, which fetches the blocks that it missed.");
             (vec![DemoOrder::Revive(node)], human, json!({ "revived": node }))
         }
         Command::Partition(mut groups) => {
@@ -227,11 +229,11 @@ pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, 
                 ));
             }
             let named = groups.iter().map(nodes_text).collect::<Vec<_>>().join(" | ");
-            let human = format!("The network is cut: {named}.");
+            let human = format!("The network is partitioned: {named}.");
             (cut_into(&groups), human, json!({ "partition": groups }))
         }
         Command::Heal => {
-            let human = "The cut is healed: all nodes hear each other.".to_owned();
+            let human = "The partition is healed, so the nodes can reach each other again.".to_owned();
             (cut_into(&[state.nodes.into_iter().collect()]), human, json!({ "partition": null }))
         }
         other => return Err(CommandFailure::usage(format!("{other:?} is not a command for nodes"))),

@@ -39,14 +39,11 @@ fn nodes_are_killed_revived_cut_off_and_heard_again_as_a_script_says() {
         (status, stderr.as_str()),
         (Some(4), "three_nodes: line 11: The script stops here. Use --keep-going to continue after failures.\n")
     );
-    assert!(
-        stdout.ends_with('\n') && stdout.contains("unknown: no decision was heard; ask what became of it"),
-        "{stdout}"
-    );
+    assert!(stdout.ends_with('\n') && stdout.contains("unknown: no decision has arrived. Look it up"), "{stdout}");
     let (status, stdout, stderr) = interactive(&["--keep-going"], script);
     assert_eq!((status, stderr.as_str()), (Some(1), ""));
     let (messages, mut rest) = messages_and_rest(&stdout);
-    rest.retain(|line| !line.contains("unknown: no decision was heard") && !line.contains(", tip "));
+    rest.retain(|line| !line.contains("unknown: no decision has arrived") && !line.contains(", tip "));
     let expected = [
         "  A→C 20     approved as entry A:1, A can still spend 80",
         "  C→A 50     approved as entry C:1, C can still spend 50",
@@ -55,7 +52,7 @@ fn nodes_are_killed_revived_cut_off_and_heard_again_as_a_script_says() {
         "  Balances: A 130, B 100, C 70.",
         "  A→B 90     approved as entry A:2, A can still spend 40",
         "  A  can spend 40; settled 130 at height 1 (from node A)",
-        "  C is killed: only its store is left.",
+        "  C has crashed. Only its store remains.",
         "  A→B 40     approved as entry A:3, A can still spend 0",
         "  B→A 150    B can see only 100: it runs Paxos for block 2",
         "  Block 2 settles 2 entries: A:2 A→B 90, A:3 A→B 40.",
@@ -63,7 +60,7 @@ fn nodes_are_killed_revived_cut_off_and_heard_again_as_a_script_says() {
         "  B→A 150    approved as entry B:1, B can still spend 80",
         "  C starts as a zombie: it loads its chain and its log, and asks for the blocks that it missed.",
         "  C is ready at height 2.",
-        "  The network is cut: C | A, B.",
+        "  The network is partitioned: C | A, B.",
         "  C→A 40     approved as entry C:2, C can still spend 30",
         "  C→B 200    C can see only 30: it runs Paxos for block 3",
         "  B→C 200    B can see only 80: it runs Paxos for block 3",
@@ -71,7 +68,7 @@ fn nodes_are_killed_revived_cut_off_and_heard_again_as_a_script_says() {
         "  Balances: A 150, B 80, C 70.",
         "  B→C 200    refused: Insufficient funds: 80 available. C is unreachable, and may have more.",
         "  C→B 200    refused: Insufficient funds: 30 available.",
-        "  The cut is healed: all nodes hear each other.",
+        "  The partition is healed, so the nodes can reach each other again.",
         "  The chains agree, and all of them reach height 4.",
     ];
     assert_eq!(rest, expected, "{stdout}");
@@ -101,7 +98,7 @@ fn impossible_commands_for_nodes_are_reported_with_advice() {
         "line 6: node C is not running",
         "line 7: node C is not running",
         "line 8: Unknown account: x@A.",
-        "line 14: A hears no majority: nothing was settled",
+        "line 14: A cannot reach a quorum, so nothing was settled",
     ];
     let output: Vec<_> = stderr.lines().map(|line| line.trim_start_matches("three_nodes: ")).collect();
     assert_eq!(output.len(), expected.len(), "{stderr}");

@@ -127,11 +127,11 @@ async fn a_node_that_was_killed_and_one_that_was_cut_off_catch_up() {
         ("kill C", "C is killed"),
         ("A B 10 settled", "A→B 10  approved as entry A:1, settled in block 1"),
         ("revive C", "C comes back"),
-        ("partition A", "The network is cut: A | B, C."),
+        ("partition A", "The network is partitioned: A | B, C."),
         // C has caught up, and is a majority together with B.
         ("C B 20 settled", "C→B 20  approved as entry C:1, settled in block 2"),
         ("A B 5", "A→B 5  approved as entry A:2"),
-        ("heal", "The cut is healed"),
+        ("heal", "The partition is healed"),
         ("B A 120 settled", "B→A 120  approved as entry B:1, settled in block"),
     ] {
         demo.send(input).await;
