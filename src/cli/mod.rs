@@ -34,7 +34,7 @@ pub use crate::platform::process::with_large_stack;
 pub use crate::input as files;
 
 use std::fmt::Display;
-use std::io::ErrorKind;
+use std::io::{ErrorKind, IsTerminal as _};
 use std::num::{IntErrorKind, ParseIntError};
 use std::process::ExitCode;
 use std::str::FromStr;
@@ -44,6 +44,7 @@ use clap::{Parser, Subcommand, ValueEnum};
 
 use crate::client::{FromNode, Gaps};
 use crate::output::json::GapsJson;
+use crate::output::render::wording;
 use crate::platform::signals::catch_file_size_signal;
 use crate::types::number::DecimalMark;
 pub use config::settings;
@@ -108,6 +109,13 @@ pub enum Output {
     Human,
     /// One JSON value.
     Json,
+}
+
+impl Output {
+    /// Selects tables and the terms of the manual if a person reads the results, and the released lines otherwise.
+    fn choose_wording(self) {
+        wording::set_for_terminal(self == Self::Human && std::io::stdout().is_terminal());
+    }
 }
 
 /// The error of a failed command.
@@ -304,6 +312,8 @@ fn execute(Arguments { command, output, decimal_mark }: Arguments) -> ExitCode {
     if let Some(mark) = decimal_mark {
         mark.speak();
     }
+    output.choose_wording();
+
     let is_read_only = command.is_read_only();
     let result = match command {
         CliCommand::Node(node) => node.run(output).map(Finished::from),

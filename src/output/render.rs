@@ -6,6 +6,7 @@
 mod reasons;
 mod schedules;
 mod values;
+pub(crate) mod wording;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,6 +21,7 @@ pub use values::{
 #[cfg(feature = "cli")]
 pub(crate) use values::{chain_ends_json, set_totals, set_unit};
 
+use self::wording::{RESPONDED, UNREACHABLE};
 use crate::ledger::{AccountState, Action, Block, Change, Details, Entry, Genesis, Removal, Replay, Totals};
 use crate::output::json::{self, HeldMoney, OutcomeCode};
 pub use crate::types::nodes_text;
@@ -115,7 +117,7 @@ pub fn balance_text(
 pub fn settled_text(height: Height, not_heard: &BTreeSet<NodeId>, node: NodeId) -> String {
     let mut text = format!("settled up to height {height} (from node {node})");
     if !not_heard.is_empty() {
-        text.push_str(&format!("; not heard: {}", nodes_text(not_heard)));
+        text.push_str(&format!("; {UNREACHABLE}: {}", nodes_text(not_heard)));
     }
     text
 }
@@ -148,16 +150,21 @@ pub(crate) fn chain_ends_text(ends: &BTreeMap<NodeId, ChainEnd>) -> String {
         format!("{node}  {finding} height {height}, tip {}, {totals} in all", tip.short())
     };
     let mut lines: Vec<_> = ends.iter().map(line).collect();
-    lines.push(match ends.keys().next() {
+    lines.push(agreement_text(ends));
+    lines.join("\n")
+}
+
+/// Returns the conclusion of a comparison that has found no difference between the chains.
+pub(crate) fn agreement_text(ends: &BTreeMap<NodeId, ChainEnd>) -> String {
+    match ends.keys().next() {
         Some(node) if ends.len() == 1 => {
-            format!("Only {node} was heard: there is no other chain to compare this one with.")
+            format!("Only {node} {RESPONDED}: there is no other chain to compare this one with.")
         }
         _ => {
             let common = common_height(ends);
             format!("The chains agree, and all of them reach height {common}.")
         }
-    });
-    lines.join("\n")
+    }
 }
 
 fn common_height(ends: &BTreeMap<NodeId, ChainEnd>) -> Height {
@@ -311,7 +318,8 @@ pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
     let held = split.held.map(|held| format!("; {} held", unit.show(held)));
     let owed = split.owed.map(|owed| format!("; {} owed for advances, which are paid first", unit.show(owed)));
     let missed = Some(&outcome.reach.not_heard).filter(|sites| outcome.is_chosen && !sites.is_empty());
-    let missed = missed.map(|sites| format!("; not heard: {}, where more may have been paid in", nodes_text(sites)));
+    let missed =
+        missed.map(|sites| format!("; {UNREACHABLE}: {}, where more may have been paid in", nodes_text(sites)));
     [paid, rest, parts, out_of_reach, held, owed, missed].into_iter().flatten().collect()
 }
 

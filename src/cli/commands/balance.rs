@@ -1,23 +1,23 @@
 //! `paxbank balance`: shows the balance of an account.
 
-use std::io::{IsTerminal as _, stdout};
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use futures_util::future::join_all;
 
-use super::{DeadlineArgs, NodesArgs};
+use super::{DeadlineArgs, NodesArgs, columns};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{CommandFailure, Finished, Report, remark};
 use crate::client::{Client, ClientError, FromNode, PastBalance, ReadLevel, WholeBalance};
 use crate::ledger::Refill;
 use crate::output::json;
+use crate::output::render::wording::{UNREACHABLE, is_for_terminal};
 use crate::output::render::{balance_text, refill_text};
 use crate::types::{AccountId, Amount, ShortName, Unit, nodes_text};
 
 const EXAMPLES: &str = "Examples:
   paxbank balance A                   the funds that are available, held and owed, and each site balance
-  paxbank balance A --read settled    the settled balance first
+  paxbank balance A --read settled    the settled balance, from the chain of one node
   paxbank balance A --read fresh      like the default, after asking all nodes for unsettled entries
   paxbank balance A --at 2026-11-30   the settled balance at the end of that day";
 
@@ -89,21 +89,49 @@ pub(super) async fn ask(
     let form = json::BalanceJson::whole(&heard, read);
     let told = &heard.told;
     let schedule = schedule_text(told.expires_ms, told.is_expired, told.refill.as_ref(), zone);
-    let mut human = text(&heard, read) + &total_text(told, read, &form) + &schedule;
-
-    // Scripts read the line of details, so only a terminal gets the headline.
-    if stdout().is_terminal() && read != ReadLevel::Settled {
-        human = format!("{}\n{human}", headline(told, gaps.is_some()));
-    }
+    let human = match is_for_terminal() {
+        true => tables(&heard, &form, &schedule, gaps.is_some()),
+        false => text(&heard, read) + &total_text(told, read, &form) + &schedule,
+    };
     Ok(Report { human, json: json::value(&form) }.with_gaps(gaps).into())
 }
 
-/// Returns the figure to tell a customer, in the words of a receipt: `card-7@A has 45 available`.
-fn headline(balance: &WholeBalance, has_gaps: bool) -> String {
-    let is_incomplete =
-        has_gaps || !balance.not_heard.is_empty() || balance.current_parts().count() < balance.parts.len();
-    let caveat = if is_incomplete { ", as far as the reachable sites know" } else { "" };
-    format!("{} has {} available{caveat}", balance.account, Unit::of(balance.account).show(balance.available()))
+/// Formats a balance for a terminal: the account, its site balances if they add something, and notes.
+fn tables(heard: &FromNode<WholeBalance>, form: &json::BalanceJson, schedule: &str, has_gaps: bool) -> String {
+    let FromNode { node, told: balance } = heard;
+    let show = |amount: Amount| Unit::of(balance.account).show(amount).to_string();
+    let state = if balance.is_expired && balance.state.is_open() { "expired" } else { balance.state.name() };
+    let labels = ["account", "available", "held", "owed", "total", "settled", "state", "height", "from node"];
+    let row = [
+        balance.account.to_string(),
+        show(balance.available()),
+        show(balance.held),
+        show(balance.owed),
+        show(balance.total),
+        show(balance.settled()),
+        state.to_owned(),
+        balance.height.to_string(),
+        node.to_string(),
+    ];
+    let mut lines = vec![columns::table(labels, [row])];
+
+    let is_outdated = form.sites.iter().any(|site| site.as_of.is_some());
+    if form.sites.len() > 1 || is_outdated {
+        let rows = form.sites.iter().map(|site| {
+            let as_of = site.as_of.map_or_else(|| "now".to_owned(), |height| format!("block {height}"));
+            [site.site.to_string(), show(site.amount), show(site.owed), as_of]
+        });
+        lines.push(format!("\n{}", columns::table(["site", "site balance", "owed", "as of"], rows)));
+    }
+
+    lines.extend(schedule.strip_prefix("; ").map(|schedule| format!("Schedule: {schedule}.")));
+    if !balance.not_heard.is_empty() {
+        lines.push(format!("Unreachable: {}.", nodes_text(&balance.not_heard)));
+    }
+    if has_gaps || is_outdated || !balance.not_heard.is_empty() {
+        lines.push("These figures may lack recent payments at other sites.".to_owned());
+    }
+    lines.join("\n")
 }
 
 /// Returns the end and the refill of an account, each after a semicolon.
@@ -145,7 +173,7 @@ fn text(FromNode { node, told }: &FromNode<WholeBalance>, read: ReadLevel) -> St
         text.push_str(&format!("; {}", told.state.name()));
     }
     if !told.not_heard.is_empty() {
-        text.push_str(&format!("; not heard: {}", nodes_text(&told.not_heard)));
+        text.push_str(&format!("; {UNREACHABLE}: {}", nodes_text(&told.not_heard)));
     }
     text
 }
@@ -179,6 +207,11 @@ fn total_text(balance: &WholeBalance, read: ReadLevel, form: &json::BalanceJson)
 }
 
 fn past_report(heard: &FromNode<PastBalance>, at: &Moment) -> Report {
+    let human = if is_for_terminal() { past_table(heard, at) } else { past_text(heard, at) };
+    Report { human, json: json::value(&json::BalanceJson::past(heard, &at.text)) }
+}
+
+fn past_text(heard: &FromNode<PastBalance>, at: &Moment) -> String {
     let FromNode { node, told } = heard;
     let PastBalance { account, settled, uncovered, height, .. } = told;
     let mut human = format!(
@@ -192,5 +225,17 @@ fn past_report(heard: &FromNode<PastBalance>, at: &Moment) -> Report {
             Unit::of(*account).show(*uncovered)
         ));
     }
-    Report { human, json: json::value(&json::BalanceJson::past(heard, &at.text)) }
+    human
+}
+
+/// Formats a past balance for a terminal.
+fn past_table(heard: &FromNode<PastBalance>, at: &Moment) -> String {
+    let PastBalance { account, settled, uncovered, height, .. } = &heard.told;
+    let show = |amount: &Amount| Unit::of(*account).show(*amount).to_string();
+    let row = [account.to_string(), show(settled), at.text.clone(), height.to_string(), heard.node.to_string()];
+    let table = columns::table(["account", "settled", "at the end of", "height", "from node"], [row]);
+    match uncovered.units() {
+        0 => table,
+        _ => format!("{table}\nThe account had also spent {} from credits with a later time.", show(uncovered)),
+    }
 }

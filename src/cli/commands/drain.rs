@@ -9,6 +9,7 @@ use crate::cli::signals::unless_interrupted;
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::FromNode;
 use crate::output::render::settled_json;
+use crate::output::render::wording::UNREACHABLE;
 use crate::types::shell::paxbank;
 use crate::types::{NodeId, nodes_text};
 use crate::wire::remarks::UNDRAINED;
@@ -58,7 +59,7 @@ impl DrainCommand {
             false => {
                 let missing = nodes_text(&not_heard);
                 format!(
-                    "{human}; not heard: {missing}. Accounts that only these sites share with {node} keep their money there, and \
+                    "{human}; {UNREACHABLE}: {missing}. Accounts that only these sites share with {node} keep their money there, and \
                      what these sites had given may still arrive"
                 )
             }

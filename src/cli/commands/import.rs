@@ -19,6 +19,7 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::{Client, ClientError, ClientOptions};
 use crate::ledger::Voters;
+use crate::output::render::wording::UNREACHABLE;
 use crate::output::render::{balances_text, set_balances, set_totals};
 use crate::types::{Hash, Height, NodeId};
 
@@ -272,7 +273,7 @@ fn finished(name: &str, archive: &VerifiedArchive, checked: &[Anchor], compared:
     let mut status = 0;
     if let Some(compared) = compared {
         lines.extend(compared.nodes.iter().map(|(node, relation)| format!("{node}  {}", relation.sentence())));
-        lines.extend(compared.not_heard.iter().map(|(node, error)| format!("{node}  not heard: {error}")));
+        lines.extend(compared.not_heard.iter().map(|(node, error)| format!("{node}  {UNREACHABLE}: {error}")));
         let nodes = compared.nodes.iter().map(|(node, relation)| (node.to_string(), relation.json()));
         json["nodes"] = nodes.collect::<serde_json::Map<_, _>>().into();
         let not_heard = compared.not_heard.iter().map(|(node, error)| (node.to_string(), json!(error.to_string())));

@@ -3,14 +3,17 @@
 use std::time::Duration;
 
 use clap::Args;
-use serde_json::json;
+use serde_json::{Value, json};
 
+use super::columns::Columns;
 use super::listing::{ListFormat, Listing};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::Client;
+use crate::ledger::{Entry, Extras};
 use crate::output::json;
-use crate::output::render::{details_text, log_text};
+use crate::output::render::wording::is_for_terminal;
+use crate::output::render::{action_text, details_text, log_text};
 use crate::types::NodeId;
 
 const EXAMPLES: &str = "Examples:
@@ -47,17 +50,55 @@ pub(super) async fn show(
     let mut pages = client.log(node, within);
     // The first page is fetched before anything is printed, so that most errors appear alone.
     let mut page = pages.next_with_extras().await?;
-    let mut listing = Listing::begin(layout, &[("node", json!(node))], "entries");
-    while let Some((entries, extras)) = page.filter(|_| listing.is_read()) {
-        for (entry, time_ms) in entries.iter().zip(extras.times_ms()) {
-            let details = extras.details(entry.seq);
-            let json = || json::value(&json::EntryJson::new(entry, time_ms, details));
-            listing.item(|| log_text(entry) + &details_text(details), json);
-        }
+    let mut listing = LogListing::begin(node, layout);
+    while let Some((entries, extras)) = page.filter(|_| listing.lines.is_read()) {
+        listing.print_page(&entries, &extras);
         page = match pages.next_with_extras().await {
             Ok(page) => page,
-            Err(error) => return listing.fail(error.into()),
+            Err(error) => return listing.lines.fail(error.into()),
         };
     }
-    Ok(listing.end("Nothing is unsettled."))
+    Ok(listing.end())
+}
+
+/// Prints the entries of a log, as a table if a person reads them.
+struct LogListing {
+    lines: Listing,
+    is_table: bool,
+    /// The columns of the table, which fit its first page.
+    columns: Option<Columns<4>>,
+}
+
+impl LogListing {
+    const LABELS: [&'static str; 4] = ["entry", "action", "id", "details"];
+
+    fn begin(node: NodeId, layout: ListFormat) -> Self {
+        let lines = Listing::begin(layout, &[("node", json!(node))], "entries");
+        Self { lines, is_table: layout == ListFormat::Text && is_for_terminal(), columns: None }
+    }
+
+    fn print_page(&mut self, entries: &[Entry], extras: &Extras) {
+        let row = |entry: &Entry| {
+            let details = details_text(extras.details(entry.seq)).trim_start().to_owned();
+            [format!("{}:{}", entry.origin, entry.seq), action_text(entry), entry.operation.id.to_string(), details]
+        };
+        if self.is_table && self.columns.is_none() && !entries.is_empty() {
+            let columns = Columns::fitting(Self::LABELS, &entries.iter().map(row).collect::<Vec<_>>());
+            self.lines.item(|| columns.line(&Self::LABELS), || Value::Null);
+            self.columns = Some(columns);
+        }
+
+        for (entry, time_ms) in entries.iter().zip(extras.times_ms()) {
+            let details = extras.details(entry.seq);
+            let text = || match &self.columns {
+                Some(columns) => columns.line(&row(entry)),
+                None => log_text(entry) + &details_text(details),
+            };
+            self.lines.item(text, || json::value(&json::EntryJson::new(entry, time_ms, details)));
+        }
+    }
+
+    fn end(self) -> Finished {
+        self.lines.end("Nothing is unsettled.")
+    }
 }

@@ -1,5 +1,6 @@
 //! `paxbank members`: lists, adds, replaces and removes the nodes of a bank, and names its voters.
 
+mod list;
 mod lost;
 mod returning;
 mod stolen;
@@ -9,7 +10,6 @@ mod waiting;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use humantime::format_duration;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -20,8 +20,7 @@ use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::members::Departure;
 use crate::client::{Client, FromNode, StatusReport};
 use crate::ledger::voters::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
-use crate::output::json;
-use crate::types::shell::{option, paxbank};
+use crate::types::shell::option;
 use crate::types::{Height, NodeId};
 use crate::wire::client::MemberStatus;
 use crate::wire::remarks::NO_LIMITS;
@@ -311,55 +310,9 @@ impl MembersArgs {
             Some(MembersCommand::Remove(remove)) => remove.run().await,
             Some(MembersCommand::Voters(voters)) => voters.run().await,
             Some(MembersCommand::Lost(lost)) => lost.run().await,
-            None => list(&self.nodes.client()?, self.deadline.deadline).await,
+            None => list::show(&self.nodes.client()?, self.deadline.deadline).await,
         }
     }
-}
-
-async fn list(client: &Client, within: Duration) -> Result<Finished, CommandFailure> {
-    let FromNode { node, told } = client.members(within).await?;
-    let gaps = client.chain_gaps(Some(node)).await;
-    let human = told.iter().map(|member| line(member, node)).collect::<Vec<_>>().join("\n");
-    let members = told.iter().map(|member| (member.node.to_string(), json::value(&json::MemberJson::from(member))));
-    let members = members.collect::<serde_json::Map<_, _>>();
-    Ok(Report { human, json: json!({ "members": members, "node": node }) }.with_gaps(gaps).into())
-}
-
-fn line(member: &MemberStatus, responder: NodeId) -> String {
-    let node = member.node;
-    if let Some(successor) = member.heir {
-        return format!("{node}  has left; {successor} serves its customers");
-    }
-    if member.peer.returns {
-        return format!("{node}  has stopped, because the bank was restored: {}", paxbank("members replace").arg(node));
-    }
-    if member.outside {
-        return format!("{node}  does not belong to the bank, and is there: {}", paxbank("members add").arg(node));
-    }
-    let since = match (member.joined, member.since) {
-        (Height(0), Height(0)) => "since the beginning".to_owned(),
-        (joined, since) if joined == since => format!("since block {joined}"),
-        (_, since) => format!("with a new store since block {since}"),
-    };
-    let state = match (member.peer.away_ms, member.peer.newcomer) {
-        _ if node == responder => String::new(),
-        (away_ms, Some(_)) => {
-            let away = away_ms.map_or_else(String::new, |ms| format!("away for {}, and ", seconds(ms)));
-            let replace = paxbank("members replace").arg(node);
-            format!(
-                "; {away}a node with another store has come under its name: if the store of {node} is gone for good, \
-                 run {replace}; if not, stop the other one"
-            )
-        }
-        (Some(ms), None) => format!("; away for {}", seconds(ms)),
-        (None, None) => String::new(),
-    };
-    let role = member.votes.map_or("", |votes| if votes { "voter, " } else { "no vote, " });
-    format!("{node}  {role}{since}{state}")
-}
-
-fn seconds(ms: u64) -> impl std::fmt::Display {
-    format_duration(Duration::from_secs(ms / 1_000))
 }
 
 impl Replace {

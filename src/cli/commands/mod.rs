@@ -16,6 +16,7 @@ mod chain;
 mod check_history;
 mod clearing;
 mod clocks;
+mod columns;
 mod confirm;
 mod debts;
 mod doctor;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use clap::Args;
 use serde_json::json;
 
-use super::NodesArgs;
+use super::{NodesArgs, columns};
 use crate::actors::advice::join_reasons;
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::{Client, LastHeard, State, Status, StatusReport};
@@ -112,19 +112,11 @@ fn roles(report: &StatusReport, voters: &BTreeSet<NodeId>) -> String {
 /// Formats the state of all nodes as a table with aligned columns.
 fn table(report: &StatusReport) -> String {
     let head = ["node", "state", "height", "behind", "tip", "log", "ballot", "peers up", "store"];
-    let mut rows = vec![head.map(str::to_owned)];
     let off = report.sites_off();
     let mut shown: Vec<_> = report.nodes.iter().filter(|(node, _)| !off.contains(node)).collect();
     // The voters come first.
     shown.sort_by_cached_key(|(node, _)| report.is_site(**node));
-    rows.extend(shown.into_iter().map(|(node, status)| row(node, status.as_ref())));
-    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
-    let widths: Vec<_> = (0..head.len()).map(width).collect();
-    let line = |row: &[String; 9]| {
-        let cells: Vec<_> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
-        cells.join("  ").trim_end().to_owned()
-    };
-    rows.iter().map(line).collect::<Vec<_>>().join("\n")
+    columns::table(head, shown.into_iter().map(|(node, status)| row(node, status.as_ref())))
 }
 
 fn row(node: &NodeId, status: Option<&Status>) -> [String; 9] {

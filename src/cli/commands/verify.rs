@@ -12,11 +12,12 @@ use serde_json::json;
 use self::comparison::{Comparison, NodeChain, NodeResults};
 use super::anchor::Anchor;
 use super::unsettled::{ApprovalCounts, UnsettledCounts};
-use super::{DeadlineArgs, NodesArgs};
+use super::{DeadlineArgs, NodesArgs, columns};
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::{Client, ClientError, NodeError, StatusReport};
 use crate::ledger::Genesis;
-use crate::output::render::{chain_ends_json, chain_ends_text, two_histories_at};
+use crate::output::render::wording::{UNREACHABLE, is_for_terminal};
+use crate::output::render::{agreement_text, chain_ends_json, chain_ends_text, two_histories_at};
 use crate::store::DamagedBlocks;
 use crate::types::{Height, NodeId};
 
@@ -177,9 +178,9 @@ impl VerifyError {
 
 fn finished(client: &Client, results: &NodeResults, anchor: Anchor, unsettled: &UnsettledCounts) -> Report {
     let NodeResults { sound, not_heard, restores } = results;
-    let mut human = chain_ends_text(sound);
+    let mut human = if is_for_terminal() { table(results) } else { chain_ends_text(sound) };
     for (node, error) in not_heard {
-        human.push_str(&format!("\n{node}  not heard: {error}"));
+        human.push_str(&format!("\n{node}  {UNREACHABLE}: {error}"));
     }
     human.push_str(&unsettled.lines());
     for restore in restores {
@@ -195,4 +196,14 @@ fn finished(client: &Client, results: &NodeResults, anchor: Anchor, unsettled: &
     json["restores"] = json!(restores);
     json["anchor"] = json!(anchor.to_string());
     Report { human, json }
+}
+
+/// Formats the verified chains for a terminal.
+fn table(results: &NodeResults) -> String {
+    let rows = results.sound.iter().map(|(node, end)| {
+        let finding = if end.is_whole { "valid" } else { "last block matches" };
+        [node.to_string(), finding.to_owned(), end.height.to_string(), end.tip.short(), end.totals.to_string()]
+    });
+    let table = columns::table(["node", "chain", "height", "tip", "total funds"], rows);
+    format!("{table}\n{}", agreement_text(&results.sound))
 }

@@ -144,6 +144,7 @@ impl Session {
     /// # Errors
     /// If the session cannot begin.
     pub async fn run(self, executor: &mut impl Executor) -> Result<u8, CommandFailure> {
+        self.output.choose_wording();
         self.run_with(executor, &ClientCommands::default()).await
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::wording::AFTER_EXPIRY;
 use crate::ledger::{End, ExpiryRule, Refill, Schedule, ZoneName};
 use crate::output::json::time;
 use crate::types::Unit;
@@ -11,7 +12,7 @@ pub(crate) fn rule_text(rule: &ExpiryRule) -> String {
     let ExpiryRule { prefix, rest_to, .. } = rule;
     let when = rule.after.map_or("can expire".to_owned(), |term| format!("expire after {term}"));
     let grace = humantime::format_duration(Duration::from_millis(rule.grace_ms)).to_string().replace("day", " day");
-    format!("{prefix}* {when}{}; their money goes to {rest_to}, {grace} after their end", zone_text(&rule.zone))
+    format!("{prefix}* {when}{}; their money goes to {rest_to}, {grace} {AFTER_EXPIRY}", zone_text(&rule.zone))
 }
 
 /// Returns a refill as text: `to 100 from plans@A every month`.
