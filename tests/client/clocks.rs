@@ -55,7 +55,7 @@ fn text(bytes: &[u8]) -> &str {
 /// Returns the ids that stderr announces before they are used, in their order.
 fn announced_ids(output: &Output) -> Vec<TransferId> {
     let lines = text(&output.stderr).lines().filter(|line| line.starts_with("paxbank: sending "));
-    lines.map(|line| line.rsplit(' ').nth(1).unwrap().parse().unwrap()).collect()
+    lines.map(|line| line.rsplit(' ').next().unwrap().parse().unwrap()).collect()
 }
 
 #[tokio::test]

@@ -155,7 +155,7 @@ async fn commands_of_an_argument_are_run_in_order() {
     let (status, lines, stderr) = summary(&output);
     assert_eq!((status, lines.len(), stderr.as_str()), (0, 2, ""), "{lines:?}");
     let id = node.transfers().last().unwrap()[0].0;
-    let first = format!("paxbank: sending A→B 30 with the id {id}; to ask for it later: paxbank outcome {id} A\n");
+    let first = format!("paxbank: sending with the id {id}\n");
     assert_eq!(String::from_utf8(output.stderr).unwrap().split_inclusive('\n').next(), Some(first.as_str()));
     let (status, lines, stderr) = summary(&shell(&node, &["-c", "balance A; kill A"], "").await);
     assert_eq!((status, lines.len()), (2, 1), "what stands before the wrong command is run");

@@ -249,7 +249,7 @@ pub(super) async fn ask<T>(
 ) -> Result<Finished, CommandFailure> {
     let account = order.legs.account;
     let what = opening_text(account) + terms;
-    let (id, result) = send_change(client, order, &what, typed, stop).await?;
+    let (id, result) = send_change(client, order, typed, stop).await?;
 
     let mut finished = finished(&what, id, account, None, order.wait, result, typed)?;
     if let Some(report) = finished.report.as_mut().filter(|report| report.json["outcome"] == "approved")

@@ -196,7 +196,7 @@ impl ChangeArgs {
         let order = self.apply(order);
         let account = order.legs.account.whole();
         let mut signals = Signals::new()?;
-        let (id, result) = send_change(client, &order, what, Typed::CommandLine, signals.next()).await?;
+        let (id, result) = send_change(client, &order, Typed::CommandLine, signals.next()).await?;
 
         let sweeps = result.iter().flat_map(|receipt| &receipt.swept);
         let advice: String = sweeps.map(|sweep| "\n".to_owned() + &sweep_text(account, sweep)).collect();

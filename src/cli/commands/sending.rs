@@ -33,14 +33,13 @@ impl IdPrinter {
         Self { typed, last_id: Mutex::default() }
     }
 
-    /// Prints an event of the request `what` of `account`. The advice looks the id up for `payer`, or for all accounts.
-    pub(super) fn print(&self, event: SendEvent, what: &str, account: AccountId, payer: Option<AccountId>) {
+    /// Prints an event of a request of `account`.
+    pub(super) fn print(&self, event: SendEvent, account: AccountId) {
         match event {
             SendEvent::Sending(id) => {
                 *locked(&self.last_id) = Some(id);
                 if self.typed != Typed::Prompt {
-                    let outcome = look_up_command(id, payer);
-                    remark(format_args!("sending {what} with the id {id}; to ask for it later: {outcome}"));
+                    remark(format_args!("sending with the id {id}"));
                 }
             }
             SendEvent::IdRejected(id, clocks) => {
@@ -58,11 +57,10 @@ impl IdPrinter {
     }
 }
 
-/// Sends the change of an account that `what` describes, and stops waiting after `stop`.
+/// Sends the change of an account, and stops waiting after `stop`.
 pub(super) async fn send_change<T>(
     client: &Client,
     order: &Order<AccountChange>,
-    what: &str,
     typed: Typed,
     stop: impl Future<Output = T>,
 ) -> Result<Sent, CommandFailure> {
@@ -70,7 +68,7 @@ pub(super) async fn send_change<T>(
     let prepared = order.prepare(client).await?;
 
     let printer = IdPrinter::new(typed);
-    let print = |event| printer.print(event, what, account, Some(account));
+    let print = |event| printer.print(event, account);
     tokio::select! {
         biased;
         sent = prepared.send(&print) => Ok(sent),

@@ -152,7 +152,7 @@ impl StateArgs {
         let details = Details { successor: successor.map(Box::new), ..Details::default() };
         let what = action_text_of(&order.action()) + &details_text(Some(&details));
         let mut signals = Signals::new()?;
-        let (id, result) = send_change(client, &order, &what, Typed::CommandLine, signals.next()).await?;
+        let (id, result) = send_change(client, &order, Typed::CommandLine, signals.next()).await?;
 
         let reach = result.as_ref().map(|receipt| OutcomeJson::of(id, receipt, account).reach).unwrap_or_default();
         if let (Err(error @ ClientError::Conflict(_)), Some(reference), None) = (&result, &reference, change.id) {

@@ -243,9 +243,7 @@ pub(super) async fn ask<T>(
     let under_way = OnceLock::new();
     let print = |leg: &CheckedLeg, event| {
         under_way.get_or_init(|| leg.clone());
-        let from = leg.action().account();
-        // The first of several payers may have paid nothing, so an id is looked up without it.
-        printer.print(event, &describe(leg, leg.action()), from, asked.from.others().is_empty().then_some(from));
+        printer.print(event, leg.action().account());
     };
     let (ref order, (id, result)) = tokio::select! {
         biased;
@@ -417,6 +415,7 @@ fn finished_for(
     }
     // A void may have been repeated under another id.
     let id = if receipt.is_approved() { id } else { outcome.id };
+    // The first of several payers may have paid nothing, so an id is looked up without it.
     let has_one_payer = leg.is_none_or(|leg| leg.payers().count() == 1);
     let look_up = look_up_command(id, has_one_payer.then_some(from));
     let again = match (typed, site) {

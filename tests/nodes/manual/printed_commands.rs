@@ -3,6 +3,7 @@
 use std::process::Output;
 
 use crate::common::bank::{Bank, Stores};
+use crate::common::proxy::Way;
 
 /// Returns the command that follows `lead` in the output.
 fn printed(output: &Output, lead: &str) -> String {
@@ -24,8 +25,13 @@ async fn printed_commands_work_for_names_with_a_hyphen_and_for_any_reference() {
 
     run(printed(&pay("5").await, "To open that account: ")).await;
     run("paxbank transfer --wait settled -- A -x@A 20".to_owned()).await;
-    let outcome = run(printed(&pay("5").await, "to ask for it later: ")).await;
-    assert!(outcome.contains("-x@A→B 5"), "{outcome}");
+    assert!(pay("5").await.status.success());
     let found = run(printed(&pay("6").await, "To see that payment: ")).await;
     assert!(found.contains("-x@A→B 5"), "{found}");
+
+    // Without a quorum, the settlement is unknown, so the command explains how to look it up.
+    bank.set_around("A", Way::Cut);
+    let unsettled = bank.shell("paxbank transfer --wait settled --deadline 3s -- -x@A B 7").await;
+    let outcome = run(printed(&unsettled, "look it up with: ")).await;
+    assert!(outcome.contains("-x@A→B 7"), "{outcome}");
 }
