@@ -13,6 +13,7 @@
 //! - [`journal`]: turns the records of the core into one atomic write
 //! - [`plan`]: a write whose records are not encoded yet
 //! - [`mod@recover`] and `replay`: load a node and its chain from a store
+//! - `reader`: shows the chain and the log of a store, even while its node runs
 //! - `survivor` reads the store of a lost bank, and `loader` fills one of the restored bank
 //! - [`memory`], [`redb`] and [`redis`]: the stores
 //! - [`address`]: selects a store
@@ -45,6 +46,8 @@ pub(crate) mod loader;
 pub mod memory;
 #[doc(hidden)]
 pub mod plan;
+#[cfg(feature = "cli")]
+pub(crate) mod reader;
 #[doc(hidden)]
 pub mod record;
 #[doc(hidden)]

@@ -207,6 +207,20 @@ impl RedisStore {
         self.expect_array(reply?, StoreError::Unread)
     }
 
+    /// Reads a single field. A large bank has a field for each account, and reading all would stall the server.
+    fn read_one_field(&mut self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
+        let request = |connection: &mut RedisConnection, key: &str| {
+            let mut command = ::redis::cmd("HMGET");
+            command.arg(key).arg(name);
+            connection.query(command)
+        };
+        match self.read_key(FIELDS, request)?.as_slice() {
+            [Value::BulkString(value)] => Ok(Some(value.clone())),
+            [Value::Nil] => Ok(None),
+            _ => Err(self.invalid_reply(StoreError::Unread)),
+        }
+    }
+
     fn expect_array(&mut self, reply: Value, to_error: fn(String) -> StoreError) -> Result<Vec<Value>, StoreError> {
         match reply {
             Value::Array(values) => Ok(values),

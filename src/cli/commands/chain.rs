@@ -5,30 +5,34 @@ use std::time::Duration;
 use clap::Args;
 
 use super::listing::{ListFormat, Listing, report_gaps};
+use super::stored::{StoreArgs, read_failure};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::Client;
 use crate::output::render::{block_json, block_text, genesis_json, genesis_text};
+use crate::store::reader::StoreReader;
 use crate::types::{Height, NodeId};
 
 const EXAMPLES: &str = "Examples:
   paxbank chain                        the whole chain of the first node that answers
   paxbank chain B --from 3 --to 5      blocks 3 to 5 as node B holds them
+  paxbank chain A --store redb:A       the chain in the store of the stopped node A
   paxbank chain --output json";
 
 const NOTES: &str = "\
 Blocks are fetched and printed page by page, so the chain can have any length. JSON output is still one value, with
 one block per line. If a page cannot be fetched, the last field is \"error\", and the exit status is not 0.
 
-If the node is offline or behind, a warning on stderr says so (incomplete in JSON).
+If the node is offline or behind, a warning on stderr says so (incomplete in JSON). With --store, no node is asked,
+so there is no such warning.
 
-Exit status: 0 success, 2 usage error, 3 no node could answer.";
+Exit status: 0 success, 2 usage error, 3 no node could answer, 5 the store is damaged.";
 
-/// Shows the blocks of the chain.
+/// Shows the blocks of the chain (alias: blockchain).
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct ShowChain {
-    /// The node to ask [default: the first that responds].
+    /// The node to ask [default: the first that responds, or with --store the one with the longest chain].
     node: Option<NodeId>,
     /// The first block; 0 is the genesis.
     #[arg(long, value_name = "HEIGHT", default_value_t = 0)]
@@ -41,6 +45,8 @@ pub(in crate::cli) struct ShowChain {
     deadline: DeadlineArgs,
     #[command(flatten)]
     nodes: NodesArgs,
+    #[command(flatten)]
+    store: StoreArgs,
 }
 
 impl ShowChain {
@@ -52,7 +58,10 @@ impl ShowChain {
             )));
         }
         let blocks = BlocksToPrint { node, from: Height(from), to: to.map(Height), within: self.deadline.deadline };
-        blocks.show(&self.nodes.client()?, output.into()).await
+        match self.store.open(node)? {
+            Some(reader) => blocks.show_stored(reader, output.into()),
+            None => blocks.show(&self.nodes.client()?, output.into()).await,
+        }
     }
 }
 
@@ -90,11 +99,35 @@ impl BlocksToPrint {
             };
         }
         let empty_text = match (pages.node(), pages.height()) {
-            (Some(node), Some(height)) => {
-                format!("There is no block {from}: the chain of {node} has the height {height}.")
-            }
+            (Some(node), Some(height)) => no_block_text(from, node, height),
             _ => "There is no such block.".to_owned(),
         };
         Ok(listing.end(&empty_text))
     }
+
+    /// Like [`Self::show`], for the blocks in a store.
+    fn show_stored(self, mut reader: StoreReader, layout: ListFormat) -> Result<Finished, CommandFailure> {
+        let node = reader.node;
+        let to = self.to.unwrap_or(reader.height());
+        let mut page = reader.blocks(self.from, to).map_err(|error| read_failure(node, &error))?;
+
+        let mut listing = Listing::begin(layout, &[], "blocks");
+        if self.from == Height(0) {
+            listing.item(|| genesis_text(&reader.genesis), || genesis_json(&reader.genesis));
+        }
+        while let Some(last) = page.last().map(|block| block.height()).filter(|_| listing.is_read()) {
+            for block in &page {
+                listing.item(|| block_text(block), || block_json(block));
+            }
+            page = match reader.blocks(last.next(), to) {
+                Ok(page) => page,
+                Err(error) => return listing.fail(read_failure(node, &error)),
+            };
+        }
+        Ok(listing.end(&no_block_text(self.from, node, reader.height())))
+    }
+}
+
+fn no_block_text(wanted: Height, node: NodeId, height: Height) -> String {
+    format!("There is no block {wanted}: the chain of {node} has the height {height}.")
 }

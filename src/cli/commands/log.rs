@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::columns::Columns;
 use super::listing::{ListFormat, Listing};
+use super::stored::{StoreArgs, read_failure};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::Client;
@@ -18,9 +19,10 @@ use crate::types::NodeId;
 
 const EXAMPLES: &str = "Examples:
   paxbank log A
+  paxbank log A --store redis://127.0.0.1:6379/0
   paxbank log A --output json";
 
-const NOTES: &str = "Exit status: 0 success, 2 usage error, 3 no node could answer.";
+const NOTES: &str = "Exit status: 0 success, 2 usage error, 3 no node could answer, 5 the store is damaged.";
 
 /// Shows the entries that a node has approved but not settled yet.
 #[derive(Args)]
@@ -32,11 +34,20 @@ pub(in crate::cli) struct ShowLog {
     deadline: DeadlineArgs,
     #[command(flatten)]
     nodes: NodesArgs,
+    #[command(flatten)]
+    store: StoreArgs,
 }
 
 impl ShowLog {
     pub(super) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
-        show(&self.nodes.client()?, self.node, self.deadline.deadline, output.into()).await
+        let Some(mut reader) = self.store.open(Some(self.node))? else {
+            return show(&self.nodes.client()?, self.node, self.deadline.deadline, output.into()).await;
+        };
+
+        let (entries, extras) = reader.log().map_err(|error| read_failure(self.node, &error))?;
+        let mut listing = LogListing::begin(reader.node, output.into());
+        listing.print_page(&entries, &extras);
+        Ok(listing.end())
     }
 }
 

@@ -53,6 +53,7 @@ mod short;
 mod state;
 mod statement;
 mod status;
+mod stored;
 mod supply;
 mod survivors;
 mod transfer;
@@ -98,7 +99,7 @@ pub(super) enum BankCommand {
     /// Closes an empty account, so that it can neither pay nor receive money.
     #[command(before_long_help = state::CLOSE_EXAMPLES, after_long_help = state::CLOSE_NOTES)]
     Close(state::SetState),
-    /// Reopens a frozen or closed account.
+    /// Reopens a frozen or closed account (alias: unfreeze).
     #[command(alias = "unfreeze")]
     #[command(before_long_help = state::REOPEN_EXAMPLES, after_long_help = state::REOPEN_NOTES)]
     Reopen(state::SetState),
@@ -117,6 +118,7 @@ pub(super) enum BankCommand {
     Clearing(clearing::ShowClearing),
     Find(find::Find),
     Log(log::ShowLog),
+    #[command(alias = "blockchain")]
     Chain(chain::ShowChain),
     Follow(follow::Follow),
     Settle(settle::SettleCommand),

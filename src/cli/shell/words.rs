@@ -50,7 +50,7 @@ static WORDS: [Word; 15] = [
     word(
         "chain",
         "chain [FROM [TO]]",
-        "shows blocks, from one height to another",
+        "shows blocks, from one height to another (alias: blockchain)",
         &["chain           # all blocks", "chain 3         # from block 3 on", "chain 3 5       # blocks 3 to 5"],
     ),
     word(
@@ -84,8 +84,9 @@ impl Grammar {
         WORDS.iter().filter(move |word| self == Self::Cluster || !word.cluster)
     }
 
-    /// Returns the word with a name, if this grammar has it.
+    /// Returns the word with a name or an alias, if this grammar has it.
     pub(crate) fn word(self, name: &str) -> Option<&'static Word> {
+        let name = if name == "blockchain" { "chain" } else { name };
         self.words().find(|word| word.name == name)
     }
 }

@@ -142,7 +142,7 @@ impl ArchivedRedis {
 
     /// Returns the height of the lowest block in the Redis, or `None` if it has none.
     fn first_height(&mut self) -> Result<Option<u64>, StoreError> {
-        if self.first.is_none() {
+        if self.first.is_none() || self.redis.is_read_only {
             self.first = self.redis.read(Stream::Chain, 1, u64::MAX, 0)?.first().map(|(id, _)| *id);
         }
         Ok(self.first)
@@ -225,6 +225,14 @@ impl Store for ArchivedRedis {
         self.check_archive(&fields)?;
         self.update_state(fields.get(field::IDENTITY), fields.get(field::HEAD));
         Ok(fields)
+    }
+
+    fn read_field(&mut self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
+        // A node may be running beside such a handle. All others need the checks of `fields`.
+        if self.redis.is_read_only && self.archive.is_none() {
+            return self.redis.read_one_field(name);
+        }
+        Ok(self.fields()?.remove(name))
     }
 
     fn read(
