@@ -8,7 +8,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::{CommandFailure, RedisLogin, Report};
-use crate::actors::advice::store_error_text;
+use crate::actors::advice::{store_error_lines, store_error_text};
 use crate::input::genesis_file::{self, GenesisFileError};
 use crate::ledger::Genesis;
 use crate::output::render::set_balances;
@@ -139,7 +139,7 @@ fn is_read_only(refused: ErrorKind) -> bool {
 /// Returns the nodes whose stores are in a Redis, at least one.
 pub(super) fn redis_nodes(address: &RedisAddress) -> Result<Vec<NodeId>, CommandFailure> {
     let shown = address.to_string();
-    let nodes = RedisStore::nodes(address).map_err(|error| failure(&shown, &error, store_error_text(&error)))?;
+    let nodes = RedisStore::nodes(address).map_err(|error| failure(&shown, &error, store_error_lines(&error)))?;
     if nodes.is_empty() {
         RedisStore::check_unread(address, &nodes).map_err(|error| failure(&shown, &error, store_error_text(&error)))?;
         return Err(CommandFailure::usage(format!(

@@ -11,10 +11,10 @@ use std::time::Duration;
 use actix::prelude::SendError;
 use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message as ActixMessage, Recipient, SpawnHandle};
 use tokio::sync::oneshot;
-use tracing::error;
+use tracing::{error, warn};
 
 use super::links::Links;
-use crate::actors::advice::halt_text;
+use crate::actors::advice::halt_finding_and_advice;
 use crate::actors::liaison::ToShopNetwork;
 use crate::actors::message::{Halt, Happened, LinkChanged, NodeEvent, Stop};
 use crate::actors::network::Acquainted;
@@ -119,7 +119,12 @@ impl Root {
     /// links when an operator has let the new store in.
     fn report_halt(&mut self, ctx: &mut Context<Self>) {
         let Some(reason) = self.halting.take() else { return };
-        error!(node = %self.id, "stopped for good: {}", halt_text(&reason));
+        let (finding, advice) = halt_finding_and_advice(self.id, &reason);
+        error!(node = %self.id, "stopped for good: {finding}");
+        if let Some(advice) = advice {
+            warn!("{advice}");
+        }
+
         let waits_outside = matches!(reason, HaltReason::LostDisk { .. });
         self.emit(Happened::Halted(reason));
         if !waits_outside {

@@ -225,7 +225,12 @@ pub async fn patiently<T>(wait: Duration, mut attempt: impl FnMut() -> Result<T,
     loop {
         match attempt() {
             Err(error) if error.may_be_retried() && (began.elapsed() < wait || is_in_progress(&error)) => {
-                if logged.is_none_or(|logged| logged.elapsed() >= LOG_INTERVAL) {
+                if let Some((finding, _)) = error.unreachable() {
+                    // The advice follows with the error, unless the server turns up in time.
+                    if logged.replace(Instant::now()).is_none() {
+                        info!("waiting for the store for up to {} s: {finding}", wait.as_secs());
+                    }
+                } else if logged.is_none_or(|logged| logged.elapsed() >= LOG_INTERVAL) {
                     logged = Some(Instant::now());
                     info!(%error, "waiting for the store");
                 }

@@ -281,6 +281,9 @@ fn space_advice(what: &str) -> &'static str {
     }
 }
 
+/// The sentence with which the advice begins if no connection to a Redis can be made.
+const IS_IT_RUNNING: &str = "Is Redis running?";
+
 /// Errors of a store. Each message says what was found, and what to do.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
@@ -508,6 +511,13 @@ impl StoreError {
             self,
             Self::Corrupt { .. } | Self::Conflict { .. } | Self::WentBack { .. } | Self::Gap { archive: Some(_), .. }
         )
+    }
+
+    /// Returns the finding and the advice separately, if no connection to a Redis could be made.
+    pub(crate) fn unreachable(&self) -> Option<(&str, &str)> {
+        let Self::Unread(what) = self else { return None };
+        let (finding, advice) = what.split_at(what.find(IS_IT_RUNNING)?);
+        Some((finding.trim_end(), advice))
     }
 
     pub(crate) fn corrupt(key: impl Into<String>, what: impl Into<String>) -> Self {

@@ -87,7 +87,7 @@ impl Board {
             Happened::Applied(block) => self.record_block(block),
             Happened::Halted(reason) => {
                 status.state = State::Stopped;
-                status.reason = Some(halt_text(&reason));
+                status.reason = Some(halt_text(status.node, &reason));
                 status.peers_up.clear();
                 for waiting in self.waiting.drain(..) {
                     drop(waiting.send(reason.clone()));

@@ -6,6 +6,7 @@ use tracing::{debug, info, warn};
 
 use super::queue::{Queued, SendQueue};
 use super::{LinkConnection, TcpNetwork, connection};
+use crate::actors::advice::is_about_new_store;
 use crate::actors::board::{PeerTrouble, StoreShown};
 use crate::actors::liaison::IncomingShop;
 use crate::actors::links::LinkPort;
@@ -133,7 +134,10 @@ impl Handler<ConnectionReport> for TcpNetwork {
         if self.troubles.len() > 1_000 {
             self.troubles.clear();
         }
-        let is_new = self.troubles.get(&who) != Some(&what);
+        // If both nodes dial, the same problem is reported in turns with and without an address around it.
+        let is_repeated = self.troubles.get(&who).is_some_and(|last| last.contains(&what) || what.contains(last));
+        // A node with the wrong store stops, and explains that once.
+        let is_new = !is_repeated && !is_about_new_store(&what, self.me);
         // The outer `Option` says whether a line may be logged. The inner one, `unsaid`, counts the lines that the
         // limiter has left out. So `Some(None)` means: log it, with no such count.
         let admitted = || if dialled { Some(None) } else { self.lines.admit() };

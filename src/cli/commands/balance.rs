@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use futures_util::future::join_all;
 
-use super::{DeadlineArgs, NodesArgs, columns};
+use super::{ACCOUNT_FORM, DeadlineArgs, NodesArgs, columns};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{CommandFailure, Finished, Report, remark};
 use crate::client::{Client, ClientError, FromNode, PastBalance, ReadLevel, WholeBalance};
@@ -28,6 +28,9 @@ Exit status: 0 success, 1 unknown account, 2 usage error or (with --at) no node 
 
 /// Longest time that a command spends on a warning about unknown accounts.
 const WARN_WITHIN: Duration = Duration::from_secs(3);
+
+/// The most sites at which an account without a site is looked up.
+const SUGGESTED_SITES_MAX: usize = 16;
 
 /// Shows the balance of an account.
 #[derive(Args)]
@@ -85,7 +88,13 @@ pub(super) async fn ask(
     zone: &Zone,
     within: Duration,
 ) -> Result<Finished, CommandFailure> {
-    let (heard, gaps) = client.balance_with_gaps(account, read, within).await?;
+    let (heard, gaps) = match client.balance_with_gaps(account, read, within).await {
+        Err(error @ ClientError::UnknownNode(_)) if account.is_short() => {
+            return Err(CommandFailure { message: missing_site_text(client, account.name()).await, ..error.into() });
+        }
+        result => result?,
+    };
+
     let form = json::BalanceJson::whole(&heard, read);
     let told = &heard.told;
     let schedule = schedule_text(told.expires_ms, told.is_expired, told.refill.as_ref(), zone);
@@ -94,6 +103,22 @@ pub(super) async fn ask(
         false => text(&heard, read) + &total_text(told, read, &form) + &schedule,
     };
     Ok(Report { human, json: json::value(&form) }.with_gaps(gaps).into())
+}
+
+/// Returns the error for an account that was written without its site, and suggests the accounts of that name.
+async fn missing_site_text(client: &Client, name: &str) -> String {
+    let sites = client.nodes(WARN_WITHIN).await.unwrap_or_default();
+    let candidates = sites.keys().take(SUGGESTED_SITES_MAX).filter_map(|site| AccountId::new(name, *site).ok());
+    let look_up = async |account: AccountId| {
+        client.whole_balance(account, ReadLevel::Settled, WARN_WITHIN).await.ok().map(|_| account.to_string())
+    };
+    let found: Vec<_> = join_all(candidates.map(look_up)).await.into_iter().flatten().collect();
+
+    let advice = match found.is_empty() {
+        true => "To list the accounts: paxbank accounts".to_owned(),
+        false => format!("Did you mean {}?", found.join(" or ")),
+    };
+    format!("Unknown account: {name}.\n{ACCOUNT_FORM} {advice}")
 }
 
 /// Formats a balance for a terminal: the account, its site balances if they add something, and notes.

@@ -80,6 +80,9 @@ use super::{CommandFailure, Finished, Output};
 use crate::client::{ClientError, OrderError};
 use crate::ledger::AccountState;
 
+/// Advice for a name without `@`, which is read as the account of a site with that name.
+const ACCOUNT_FORM: &str = "An account is written NAME@SITE.";
+
 /// Commands that need nodes.
 #[derive(Subcommand)]
 pub(super) enum BankCommand {
@@ -176,6 +179,7 @@ impl BankCommand {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime =
             runtime.map_err(|error| CommandFailure::usage(format!("this process cannot use the network: {error}")))?;
+        let explains_accounts = output == Output::Human && self.takes_account();
         let finished = runtime.block_on(async {
             tokio::select! {
                 biased;
@@ -185,7 +189,22 @@ impl BankCommand {
         });
         // Does not wait for name lookups that are still in progress.
         runtime.shutdown_background();
-        finished
+
+        finished.map_err(|mut failure| {
+            if explains_accounts && failure.code == "unknown_node" && !failure.message.contains(ACCOUNT_FORM) {
+                failure.message = format!("{}\n{ACCOUNT_FORM}", failure.message);
+            }
+            failure
+        })
+    }
+
+    /// Returns true if the first argument of the command is an account.
+    fn takes_account(&self) -> bool {
+        use BankCommand::{
+            Balance, Close, Debts, Expire, Freeze, Hold, Holds, Open, Refill, Reopen, Statement, Transfer,
+        };
+        matches!(self, Balance(_) | Statement(_) | Holds(_) | Debts(_) | Transfer(_) | Hold(_))
+            || matches!(self, Open(_) | Freeze(_) | Close(_) | Reopen(_) | Expire(_) | Refill(_))
     }
 
     /// Returns the work of the command. Each has a future of its own: one for all would be a huge function, which is

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use crate::actors::advice::store_error_text;
+use crate::actors::advice::store_error_lines;
 use crate::cli::{CommandFailure, RedisLogin, check};
 use crate::store::reader::StoreReader;
 use crate::store::{ArchivedRedis, RedbStore, Store, StoreAddress, StoreError};
@@ -88,6 +88,6 @@ pub(super) fn read_failure(node: NodeId, error: &StoreError) -> CommandFailure {
         StoreError::Gap { archive: None, last, .. } => {
             CommandFailure::usage(format!("{error}.\nRedis still has the blocks from {} on.", last.next()))
         }
-        _ => check::failure(&format!("the store of {node}"), error, store_error_text(error)),
+        _ => check::failure(&format!("the store of {node}"), error, store_error_lines(error)),
     }
 }

@@ -23,7 +23,7 @@ impl NodeFlags {
         {
             let report = SiteReport {
                 certificate_end_s: access.as_ref().and_then(|access| access.now().identity().ends_s()),
-                ..SiteReport::new(State::Stopped, Some(format!("it cannot start: {reason}")))
+                ..SiteReport::new(State::Stopped, Some(format!("it cannot start: {}", reason.replace('\n', " "))))
             };
             let stop = StopReport { node: self.id, epoch: None, report: report.bounded(self.id).into() };
             let learnt = kept.addresses().into_iter().flat_map(|(voter, all)| repeat(voter).zip(all));

@@ -3,7 +3,7 @@
 use tracing::warn;
 
 use super::origin::is_a_restore_apart;
-use crate::actors::advice::store_error_text;
+use crate::actors::advice::store_error_lines;
 use crate::cli::CommandFailure;
 use crate::cli::check::files;
 use crate::store::{StoreAddress, StoreError};
@@ -48,6 +48,6 @@ pub(super) fn warn_of_another_store(address: &StoreAddress, id: NodeId) {
 }
 
 pub(in crate::cli) fn cannot_start(error: &StoreError) -> CommandFailure {
-    let text = store_error_text(error);
+    let text = store_error_lines(error);
     if error.is_damage() { CommandFailure::damage(text) } else { CommandFailure::usage(text) }
 }

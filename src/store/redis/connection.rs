@@ -12,7 +12,8 @@ use super::address::{RedisAddress, RedisPlace};
 use super::info::unsafe_role;
 use super::safety::RedisState;
 use super::tls;
-use crate::store::StoreError;
+use crate::store::{IS_IT_RUNNING, StoreError};
+use crate::types::shell::quoted;
 
 /// Long enough for a handshake over any network that is fast enough for a bank's writes.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -100,10 +101,15 @@ impl RedisConnection {
             Some(what) => StoreError::Untrusted { address: address.to_string(), what },
             None => {
                 let what = error_text(&error);
+                let option = match &address.place {
+                    RedisPlace::Tcp { port, .. } => format!(" --port {port}"),
+                    RedisPlace::Unix(path) => format!(" --unixsocket {}", quoted(path)),
+                    RedisPlace::Tls { .. } => String::new(),
+                };
                 StoreError::Unread(format!(
-                    "{address}: {what}; is it running? Restart an existing server exactly as it was started before, \
-                     because with another configuration it may not load its data. To start a new server, run \
-                     `redis-server redis.conf` in an empty directory"
+                    "cannot connect to {address}: {what}. {IS_IT_RUNNING} To start a new server, run `redis-server \
+                     redis.conf{option}` in a directory without Redis data. Restart an existing server exactly as \
+                     before, because with another configuration it may not load its data"
                 ))
             }
         })?;
