@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 use clap::Parser as _;
-use paxos_banking::cli::{LogWriter, without_secrets};
+use paxos_banking::cli::{LogWriter, check_stores_are_free, without_secrets};
 use paxos_banking::ledger::Genesis;
 use paxos_banking::store::StoreAddress;
 use paxos_banking::triplets::{Reader, Triplet};
@@ -69,6 +69,8 @@ async fn run(arguments: Arguments) -> Result<u8> {
         (None, None) => StoreAddress::Memory,
     };
     let store = arguments.redis.log_in(store).map_err(anyhow::Error::msg)?;
+    check_stores_are_free(&store, genesis.nodes()).await.map_err(|failure| anyhow::anyhow!(failure.message))?;
+
     if arguments.interactive || arguments.session.commands.is_some() {
         return interactive::converse(genesis, store, arguments.session, arguments.output).await;
     }

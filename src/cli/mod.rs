@@ -50,6 +50,7 @@ use crate::types::number::DecimalMark;
 pub use config::settings;
 pub use demo::show_page;
 pub use log::LogWriter;
+pub use node::check_stores_are_free;
 pub use redis_login::RedisLogin;
 
 const EXAMPLES: &str = "Examples:

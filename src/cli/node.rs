@@ -33,6 +33,7 @@ use self::sockets::ClientSockets;
 pub(super) use self::sockets::listen;
 use self::start::start;
 pub(super) use self::store_advice::cannot_start;
+pub use self::store_advice::check_stores_are_free;
 use self::supervisor::{KeepAlive, Supervisor};
 use super::signals::Signals;
 use super::{CommandFailure, Output, Report, log};

@@ -1,12 +1,14 @@
 //! Errors and warnings about the store with which a node starts.
 
+use std::collections::BTreeSet;
+
 use tracing::warn;
 
 use super::origin::is_a_restore_apart;
 use crate::actors::advice::store_error_lines;
 use crate::cli::CommandFailure;
 use crate::cli::check::files;
-use crate::store::{StoreAddress, StoreError};
+use crate::store::{RedisStore, STORE_WAIT, StoreAddress, StoreError, patiently};
 use crate::types::NodeId;
 
 /// Adds the configured bank to an error about a store of another bank.
@@ -45,6 +47,22 @@ pub(super) fn warn_of_another_store(address: &StoreAddress, id: NodeId) {
              {id}"
         );
     }
+}
+
+/// Checks that starting `nodes` takes no store away from a running process. Files need no check, because they are locked.
+///
+/// # Errors
+/// If the Redis is unreachable or unsafe, or if it has a store of one of these nodes and is in use.
+pub async fn check_stores_are_free(store: &StoreAddress, nodes: &BTreeSet<NodeId>) -> Result<(), CommandFailure> {
+    let StoreAddress::Redis(address) = store else { return Ok(()) };
+    let stored = patiently(STORE_WAIT, || RedisStore::nodes(address)).await.map_err(|error| cannot_start(&error))?;
+    let has_their_stores = stored.iter().any(|node| nodes.contains(node));
+    if has_their_stores && RedisStore::is_in_use(address).await.map_err(|error| cannot_start(&error))? {
+        return Err(CommandFailure::usage(format!(
+            "{address} is in use by running nodes.\nStop them first, or pass another database number in --store."
+        )));
+    }
+    Ok(())
 }
 
 pub(in crate::cli) fn cannot_start(error: &StoreError) -> CommandFailure {

@@ -69,7 +69,7 @@ impl<'a> Info<'a> {
 
     /// Returns the number of successful calls of a command since the server's start, or since its statistics were
     /// reset.
-    fn calls(&self, command: &str) -> u64 {
+    pub(super) fn calls(&self, command: &str) -> u64 {
         let statistics = self.0.get(format!("cmdstat_{command}").as_str()).copied().unwrap_or_default();
         let number = |name: &str| {
             let parts = statistics.split(',').filter_map(|part| part.split_once('='));
