@@ -23,7 +23,7 @@ use crate::wire::client::{STATEMENT_PAGE_MAX, StatementEntry, StatementQuery};
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewAccount {
-    /// Name of the account, including the node that becomes its home, such as `alice@A`.
+    /// Name of the account, including the node that becomes its home site, such as `alice@A`.
     account: ShortName,
     /// Id of the opening. Retries must repeat it [default: a new id].
     #[serde(default)]
@@ -42,7 +42,7 @@ pub(super) struct NewAccount {
 /// Opens an account with the balance 0.
 ///
 /// By default the request waits until a block has settled the opening, because all nodes know the account then. With
-/// `wait=local`, it needs only the account's home, which can use the account at once.
+/// `wait=local`, it needs only the account's home site, which can use the account at once.
 #[utoipa::path(
     tag = "accounts",
     params(SettleParams, AnyKey),
@@ -237,7 +237,7 @@ pub(super) async fn get_whole_statement(
     statement_page(&client, query, period.into_inner()).await
 }
 
-/// Lists the settled entries of an account at its home, the newest first.
+/// Lists the settled entries of an account at its home site, the newest first.
 ///
 /// These are the entries of its events. They include transfers to and from other sites, and no payments at those.
 #[utoipa::path(

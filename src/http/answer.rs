@@ -144,7 +144,7 @@ pub(super) fn wrong_path(error: PathError, _: &HttpRequest) -> actix_web::Error 
 pub(super) fn wrong_query(error: QueryPayloadError, _: &HttpRequest) -> actix_web::Error {
     match error {
         QueryPayloadError::Deserialize(error) => {
-            let advice = "numbers must be whole, and amounts in the smallest part of their unit";
+            let advice = "numbers must be whole, and amounts in the minor unit, such as cents";
             let what = error.to_string().replace("invalid digit found in string", advice);
             Problem::usage(format!("invalid query string: {what}")).into()
         }

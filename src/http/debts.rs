@@ -19,7 +19,7 @@ use crate::wire::client::LIST_PAGE_MAX;
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct DebtsParams {
-    /// The part after which the page begins: `next` of the previous page [default: the first page].
+    /// The site balance after which the page begins: `next` of the previous page [default: the first page].
     after: Option<AccountId>,
     /// Maximum number of debts.
     #[param(minimum = 1, maximum = 1000, default = 1000)]

@@ -25,7 +25,7 @@ use crate::types::{Amount, NodeId, ShortList, ShortName, TransferId};
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewCharge {
-    /// The amount, as a whole number of the unit's smallest part, and at most that of the hold.
+    /// The amount, as a whole number of the minor unit, and at most that of the hold.
     amount: json::Units,
     /// Name of the unit in which the amount is meant. The request fails if the hold has another one.
     unit: Option<String>,
@@ -74,7 +74,7 @@ pub(super) async fn charge_hold(
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewReplacement {
-    /// The amount, as a whole number of the unit's smallest part [default: that of the old hold].
+    /// The amount, as a whole number of the minor unit [default: that of the old hold].
     amount: Option<json::Units>,
     /// Name of the unit in which the amount is meant. The request fails if the hold has another one.
     unit: Option<String>,

@@ -38,7 +38,7 @@ pub(super) struct NewHold {
     at: Option<NodeId>,
     /// The payee. No other account can be paid out of the hold.
     to: ShortName,
-    /// The amount, as a whole number of the unit's smallest part.
+    /// The amount, as a whole number of the minor unit.
     amount: json::Units,
     /// Name of the unit in which the amount is meant. The request fails if the account counts in another one.
     #[serde(default)]

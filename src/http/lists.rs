@@ -79,7 +79,7 @@ pub(super) struct AccountListJson {
     /// limits.
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<GapsJson>,
-    /// The accounts, ordered by home, and then by name. With other conditions than `prefix`, a page may be short or
+    /// The accounts, ordered by home site and name. With filters other than `prefix`, a page may be short or
     /// empty, and still have `next`.
     accounts: Vec<ListedAccountJson>,
     /// The value of `after` for the next page; `null` on the last.
@@ -139,7 +139,7 @@ pub(super) struct PaymentConditions {
     /// Only payments whose note contains this text. Case does not matter.
     #[param(required = false)]
     note: Option<String>,
-    /// Only payments of this amount, in the unit's smallest part. Amounts are in the unit of `account`, `payer` or
+    /// Only payments of this amount, in the minor unit. Amounts are in the unit of `account`, `payer` or
     /// `payee`, and otherwise in the bank's own.
     #[param(value_type = u64, required = false)]
     amount: Option<NumberParam>,

@@ -38,7 +38,7 @@ pub(super) struct NewPayment {
     /// site, the payee can spend the money there immediately, even while the site is offline.
     #[serde(default)]
     pub(super) to_at: Option<NodeId>,
-    /// The amount, as a whole number of the unit's smallest part. Required, unless `fill_to` or `all` replaces it.
+    /// The amount, as a whole number of the minor unit. Required, unless `fill_to` or `all` replaces it.
     #[serde(default)]
     #[schema(nullable = false)]
     pub(super) amount: Option<json::Units>,

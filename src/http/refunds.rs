@@ -24,7 +24,7 @@ pub(super) struct NewRefund {
     /// The refund's own reference, up to 64 bytes. Required, unless the header `Idempotency-Key` replaces it.
     #[schema(max_length = 64)]
     reference: Option<String>,
-    /// The amount, as a whole number of the unit's smallest part [default: all that is not refunded yet].
+    /// The amount, as a whole number of the minor unit [default: all that is not refunded yet].
     amount: Option<json::Units>,
     /// Name of the unit in which the amount is meant. The request fails if the payment has another one.
     unit: Option<String>,

@@ -45,11 +45,11 @@ pub(super) struct ReportParams {
     #[serde(default)]
     #[param(inline, default = "account")]
     by: LinesBy,
-    /// Also counts the entries that this node has approved, and that no block has yet.
+    /// Also counts the entries that this node has approved, and that is not settled yet.
     #[serde(default)]
     #[param(default = false)]
     unsettled: bool,
-    /// Only the accounts of this home.
+    /// Only the accounts of this home site.
     #[param(required = false)]
     site: Option<NodeId>,
     /// Only the lines whose name contains this text. Case does not matter. With `by=site`, a text that is in no site's
@@ -78,7 +78,7 @@ pub(super) struct ReportResponse {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false)]
     sites_off: BTreeMap<String, SiteOffJson>,
-    /// The sites that had to guess the time of some sales, which may be missing, or belong to another period.
+    /// The sites that had to estimate the time of some sales, which may be missing, or belong to another period.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     guessed_time: Vec<NodeId>,

@@ -109,16 +109,16 @@ enum Changed {
     Unknown(OutcomeJson),
 }
 
-/// The new end of an account.
+/// The new expiry date of an account.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewEnd {
     /// Expiry time of the account, in milliseconds since 1970.
     expires_ms: Option<u64>,
-    /// Instead of `expires_ms`: removes the end.
+    /// Instead of `expires_ms`: removes the expiry date.
     #[serde(default)]
     never_expires: bool,
-    /// The only site to ask [default: the account's home, or another site if that does not respond].
+    /// The only site to ask [default: the account's home site, or another site if that does not respond].
     at: Option<NodeId>,
     /// Id of the change. Retries must repeat it [default: a new id].
     id: Option<TransferId>,
@@ -156,7 +156,7 @@ pub(super) async fn set_end(
 pub(super) struct NewRefill {
     /// The total to which the account is filled.
     total: Option<Units>,
-    /// The account that pays. It has the same home.
+    /// The account that pays. It has the same home site.
     from: Option<ShortName>,
     /// `day`, `week`, `month` or `year`.
     every: Option<String>,
@@ -170,7 +170,7 @@ pub(super) struct NewRefill {
     /// If the payer has insufficient funds, pay as much as it has.
     #[serde(default)]
     up_to: bool,
-    /// Instead of `total`, `from` and `every`: ends the refills.
+    /// Instead of `total`, `from` and `every`: stops the refills.
     #[serde(default)]
     stop: bool,
     /// Id of the change. Retries must repeat it [default: a new id].

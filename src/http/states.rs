@@ -27,7 +27,7 @@ pub(super) struct NewState {
     /// restrictions.
     state: AccountState,
     /// The only site to ask. A site freezes the whole account, and undoes only its own freeze [default: the account's
-    /// home, or another site if that does not respond; all sites to reopen].
+    /// home site, or another site if that does not respond; all sites to reopen].
     #[serde(default)]
     at: Option<NodeId>,
     /// Id of the change. Retries must repeat it [default: a new id].
@@ -44,7 +44,7 @@ pub(super) struct NewState {
 ///
 /// Approved payments and existing holds stay valid. Only an account without money and without holds can be closed.
 ///
-/// Any site can freeze an account, also while its home is down. `not_heard` has the sites that were not reached.
+/// Any site can freeze an account, even while its home site is offline. `not_heard` lists the unreachable sites.
 #[utoipa::path(
     tag = "accounts",
     params(("account" = AccountId, Path, description = "The account."), SettleParams, AnyKey),
@@ -74,7 +74,7 @@ pub(super) async fn set_state(
 pub(super) struct NewSuccessor {
     /// The new account, which must be open.
     to: ShortName,
-    /// The only site to ask [default: the home of the old account, or another site if that does not respond].
+    /// The only site to ask [default: the old account's home site, or another site if that does not respond].
     #[serde(default)]
     at: Option<NodeId>,
     /// Id of the request [default: a new id].

@@ -44,7 +44,7 @@ pub(super) struct TableParams {
     /// Time zone of the times in the table, such as `Europe/Berlin` [default: UTC].
     #[param(required = false)]
     zone: Option<String>,
-    /// Timeout for each part of the table, in milliseconds.
+    /// Timeout for each page of the CSV file, in milliseconds.
     #[serde(default)]
     #[param(value_type = u64, minimum = 500, maximum = 60000, default = 10000)]
     pub(super) within_ms: Within,

@@ -40,7 +40,7 @@ pub(super) struct TurnoverParams {
     /// End of the period, likewise. Payments of this time are excluded.
     #[param(value_type = u64, multiple_of = 900000)]
     to_ms: NumberParam,
-    /// A line for each hour or day, of which there are at most 1,000, or for each home of the accounts.
+    /// A line for each hour or day, of which there are at most 1,000, or for each home site.
     #[serde(default)]
     #[param(inline, default = "day")]
     by: TurnoverBy,
@@ -53,7 +53,7 @@ pub(super) struct TurnoverParams {
     /// Only the account with this name at each site, such as `sales`, as far as the caller may read them.
     #[param(required = false, pattern = "^[A-Za-z0-9_.:-]{1,46}$")]
     name: Option<String>,
-    /// Also counts the payments that this node has approved, and that no block has yet.
+    /// Also counts the payments that this node has approved, and that is not settled yet.
     #[serde(default)]
     #[param(default = false)]
     unsettled: bool,
@@ -77,13 +77,13 @@ pub(super) struct TurnoverResponse {
     totals: Vec<TurnoverLineJson>,
 }
 
-/// Sums in the smallest part of their unit.
+/// Sums in the minor unit, such as cents.
 #[derive(Serialize, ToSchema)]
 #[schema(as = TurnoverLine)]
 struct TurnoverLineJson {
     /// Beginning of the line's hour or day, or of the whole period. Hours count from the `from_ms` of the request.
     from_ms: u64,
-    /// In a line by site: the home of the accounts.
+    /// In a line by site: the home site of the accounts.
     #[serde(skip_serializing_if = "Option::is_none")]
     site: Option<NodeId>,
     /// The unit of the sums. Absent for the bank's own unit.
@@ -91,7 +91,7 @@ struct TurnoverLineJson {
     unit: Option<UnitJson>,
     /// Number of payments that came in. One with several payers counts once.
     payments: u64,
-    /// Number of these payments that no block has yet.
+    /// Number of these payments that is not settled yet.
     unsettled: u64,
     /// The sum of the payments.
     #[schema(value_type = u64)]

@@ -102,7 +102,7 @@ pub(super) async fn get_messages(
     Ok(web::Json(Messages { messages: sent.into_iter().map(|sent| MessageSummary::new(*node, sent)).collect() }))
 }
 
-/// The rights of a caller.
+/// The permissions of a caller.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Rights)]
 pub(super) struct CallerRights {
@@ -154,13 +154,13 @@ pub(super) struct CallerRights {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     further_units: Vec<FurtherUnitJson>,
-    /// Maximum amount of a payment in each further unit, as text, by its name. Absent if there is no limit.
+    /// Maximum amount of a payment in each additional unit, as text, by its name. Absent if there is no limit.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false)]
     most_in_further_units: BTreeMap<String, Digits>,
 }
 
-/// Returns the rights of the caller.
+/// Returns the permissions of the caller.
 #[utoipa::path(tag = "nodes", responses((status = 200, description = "The permissions.", body = CallerRights), Problems))]
 #[get("/rights")]
 pub(super) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRights>, Problem> {

@@ -95,11 +95,11 @@ pub(crate) struct BalanceJson {
     /// `can_spend` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) can_spend_text: Option<Digits>,
-    /// The money at each site, beginning with the account's home. The amounts add up to `total`.
+    /// The site balances, beginning with that of the home site. The amounts add up to `total`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "http", schema(required = false))]
     pub(crate) sites: Vec<SiteJson>,
-    /// The amount that the account's home has free for payments, whatever the `state`; `null` if it did not answer.
+    /// The funds that are free for payments at the home site, whatever the `state`; `null` if that is unreachable.
     #[cfg_attr(feature = "http", schema(required))]
     pub(crate) spendable: Option<Amount>,
     /// `spendable` as a text.
@@ -137,7 +137,7 @@ pub(crate) struct BalanceJson {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[cfg_attr(feature = "http", schema(required = false))]
     pub(crate) elsewhere_text: BTreeMap<NodeId, Digits>,
-    /// The day or time that was asked for, if this is a past balance. A day stands for its end.
+    /// The requested date or time, if this is a past balance. A date means the end of that day.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) at: Option<String>,
     /// Amount by which the debits until then exceed the credits, or 0. Credits with a later time have covered the

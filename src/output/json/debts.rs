@@ -18,7 +18,7 @@ pub(crate) struct FloatJson {
     node: NodeId,
     /// Height of its chain.
     height: Height,
-    /// Present if the home of the float did not answer: all amounts are those after the block with this height.
+    /// Present if the float's home site is unreachable, so that all amounts are as of the block with this height.
     #[serde(skip_serializing_if = "Option::is_none")]
     as_of: Option<Height>,
     /// The money that the float has left for advances.

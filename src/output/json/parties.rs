@@ -13,10 +13,10 @@ pub(crate) struct PartiesJson {
     /// If `from` is a site balance, such as `alice..A@B`: its account, `alice@A`.
     #[serde(skip_serializing_if = "Option::is_none")]
     from_account: Option<AccountId>,
-    /// If `from` is a part: the site that pays, `B`.
+    /// If `from` is a site balance: the site that pays, `B`.
     #[serde(skip_serializing_if = "Option::is_none")]
     at: Option<NodeId>,
-    /// If `to` is a part: its account.
+    /// If `to` is a site balance: its account.
     #[serde(skip_serializing_if = "Option::is_none")]
     to_account: Option<AccountId>,
     /// If `to` is a site balance: the site that receives the money.

@@ -75,7 +75,7 @@ pub(crate) struct OutcomeJson {
     /// The account that is opened.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) open: Option<AccountId>,
-    /// The amount of the payment, of all its payers. If the home has chosen it, the sum that is paid.
+    /// The amount of the payment, of all its payers. If the site has chosen it, the sum that is paid.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) amount: Option<Amount>,
     /// `amount` as a text.

@@ -6,14 +6,14 @@ use serde_json::Value;
 use super::{UnitJson, sum};
 use crate::client::{PeriodReport, ReportLine};
 
-/// The sums of a period, in the smallest part of their unit. They may be negative.
+/// The sums of a period, in the minor unit, such as cents. They may be negative.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = ReportLine))]
 pub(crate) struct ReportLineJson {
     /// In a report by account: the account with all its sites, or `(new money)`. Absent in a total.
     #[serde(skip_serializing_if = "Option::is_none")]
     account: Option<String>,
-    /// In a report by site: the home of the accounts, or `(new money)`. Absent in a total.
+    /// In a report by site: the home site of the accounts, or `(new money)`. Absent in a total.
     #[serde(skip_serializing_if = "Option::is_none")]
     site: Option<String>,
     /// The unit of the sums. Absent for the bank's own unit.
@@ -67,14 +67,14 @@ pub(crate) struct ReportLineJson {
     after: Value,
     /// `after` as a text.
     after_text: String,
-    /// With `unsettled`: the part of `credits` that no block has yet.
+    /// With `unsettled`: the part of `credits` that is not settled yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "http", schema(value_type = Option<i64>))]
     unsettled_credits: Option<Value>,
     /// `unsettled_credits` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     unsettled_credits_text: Option<String>,
-    /// With `unsettled`: the part of `debits` that no block has yet.
+    /// With `unsettled`: the part of `debits` that is not settled yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "http", schema(value_type = Option<i64>))]
     unsettled_debits: Option<Value>,

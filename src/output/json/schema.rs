@@ -90,8 +90,8 @@ macro_rules! schemas {
 schemas! {
     AccountId, "Account", text(
         "^[A-Za-z0-9_.:-]{1,64}(@[A-Za-z0-9_.-]{1,16})?$", "A",
-        "An account and its home. `A` stands for `A@A`, the account of node A. The name has up to 46 bytes; \
-         only that of a part is longer. A till may leave out the home of its site's accounts.",
+        "An account and its home site. `A` stands for `A@A`, the account of node A. The name has up to 46 bytes; \
+         only that of a site balance is longer. A till may omit the site from its own site's accounts.",
     );
     ShortName, "Account", AccountId::schema();
     ShortList, "OneOrSeveralAccounts", accounts();
@@ -110,5 +110,5 @@ schemas! {
     DebtMark, "DebtMark", debt_mark();
     DueMark, "DueMark", due_mark();
     Height, "Height", number("The position of a block in the chain.");
-    Seq, "Seq", number("The number of an entry at its home.");
+    Seq, "Seq", number("The number of an entry at the site that approved it.");
 }

@@ -130,7 +130,7 @@ pub(crate) struct ReceiptAccountJson {
     /// `frozen` or `closed`. Absent for open accounts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) state: Option<AccountState>,
-    /// Present if the end of the account has passed.
+    /// Present if the account has expired.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) expired: bool,
     /// Expiry time of the account, in milliseconds since 1970.

@@ -34,10 +34,10 @@ pub(crate) struct StatementEntryJson {
     /// If `other` is a site balance, such as `alice..A@B`: its account, `alice@A`.
     #[serde(skip_serializing_if = "Option::is_none")]
     other_account: Option<AccountId>,
-    /// If `other` is a part: its site, `B`.
+    /// If `other` is a site balance: its site, `B`.
     #[serde(skip_serializing_if = "Option::is_none")]
     other_at: Option<NodeId>,
-    /// In a statement of all sites: the site that paid or got the amount, unless that is the account's home.
+    /// In a statement of all sites: the site that paid or got the amount, unless that is the home site.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) at: Option<NodeId>,
     /// The amount that came in.

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::Digits;
 use crate::types::{AccountId, Amount, FurtherUnit, Unit, UnitTable};
 
-/// A unit. All amounts are whole numbers of the smallest part of their unit.
+/// A unit. All amounts are whole numbers of the minor unit, such as cents.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Unit))]
 pub(crate) struct UnitJson {
