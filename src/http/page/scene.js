@@ -11,6 +11,9 @@ const REST_MS = 500;
 /** How many entries of a log or a block are shown one by one. */
 export const SHOWN_MAX = 6;
 
+/** A link is labelled with its state. A label with the action of a click would be read as the opposite state. */
+const LINK_STATES = { up: 'connected', down: 'down', cut: 'partitioned' };
+
 const isCalm = () => matchMedia('(prefers-reduced-motion: reduce)').matches;
 
 /** Lets a reader stop the play, and go on step by step. */
@@ -99,7 +102,7 @@ export class Scene {
         const line = (name) => svg('line', { x1, y1, x2, y2, class: name });
         const state = cut ? 'cut' : up ? 'up' : 'down';
         if (!toggle) return svg('g', { class: `link ${state}` }, line('wire'));
-        const label = `${cut ? 'Heal' : 'Cut'} the link between ${ends[0]} and ${ends[1]}`;
+        const label = `${cut ? 'Heal' : 'Cut'} the link between ${ends[0]} and ${ends[1]} (${LINK_STATES[state]})`;
         const press = (event) => {
             if (event.type === 'click' || event.key === 'Enter' || event.key === ' ') {
                 event.preventDefault();
@@ -110,8 +113,8 @@ export class Scene {
             id: `link-${ends.join('-')}`, class: `link ${state} button`, role: 'button', tabindex: 0, 'aria-label': label,
             click: press, keydown: press,
         }, svg('title', {}, label), line('wire'), line('touch'),
-        svg('rect', { x: (x1 + x2) / 2 - 24, y: (y1 + y2) / 2 - 12, width: 48, height: 24, rx: 4 }),
-        svg('text', { x: (x1 + x2) / 2, y: (y1 + y2) / 2 }, cut ? 'Heal' : 'Cut'));
+        svg('rect', { x: (x1 + x2) / 2 - 44, y: (y1 + y2) / 2 - 12, width: 88, height: 24, rx: 4 }),
+        svg('text', { x: (x1 + x2) / 2, y: (y1 + y2) / 2 }, LINK_STATES[state]));
     }
 
     #node({ name, up, state, waiting }) {

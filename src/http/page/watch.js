@@ -108,7 +108,7 @@ export function watch(root, { rights, demo }) {
         root.append(
             el('h1', {}, 'The cluster, live'), el('p', { class: 'intro' }, 'Each circle is a node, the server of one site, which approves the payments of its own accounts locally. ',
                 'From time to time, or when an account needs more funds, the nodes agree on a block that settles all payments. ',
-                el('a', { href: '#/tour' }, 'Take the tour'), demo ? ', or pay, kill a node and cut a connection. No money is lost.' : '.'),
+                el('a', { href: '#/tour' }, 'Take the tour'), demo ? ', or pay, kill a node, and click a link to disconnect or reconnect it. No money is lost.' : '.'),
             el('div', { class: 'watch' }, scene.stage, scene.talk),
             ...(demo ? [outage()] : []), scene.homes, others, ...(rights.debit.length ? [payForm(payers(rights, bank.names), bank.names, demo)] : []), ...(readsAll(rights) ? [scene.chain] : []));
         again(LOOK_MS, look);

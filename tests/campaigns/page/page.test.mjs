@@ -84,6 +84,8 @@ test('a site that is cut off pays alone, and what it paid is settled once the ne
     await page.getByText('It is paid.').waitFor();
     await pay(page, 'C', 'A', 70);
     await page.getByText(/Only 60 is available here, because the home site cannot reach/).waitFor();
+    await says(page.locator('#link-A-B text'), 'connected');
+    await says(page.locator('#link-A-C text'), 'partitioned');
     await shoot(page, 'cut');
     // By keyboard.
     for (const other of ['A', 'B']) await page.getByRole('button', { name: `Heal the link between ${other} and C` }).press('Enter');
