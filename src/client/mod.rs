@@ -103,6 +103,7 @@ pub use reading::pages::{ChainPages, LogPages};
 pub use reading::reads::FromNode;
 pub use reading::report::{PeriodReport, ReportLine, ReportQuery};
 pub use reading::statements::{PastBalance, StatementPages, WholeStatement};
+pub use reading::totals::{PaymentTotals, TotalsError, TotalsLine};
 #[doc(hidden)]
 #[allow(deprecated)]
 pub use released::{BalancingPayment, Draft, DraftError, Heard, Payment, Traced, history};
@@ -114,8 +115,9 @@ pub use sites::payer::parts_at;
 
 pub use crate::ledger::refusal::Refusal;
 pub use crate::ledger::{
-    Debt, DebtMark, DebtsPage, Details, DetailsError, DueMark, End, ExpiryRule, HoldState, LeftBehind, Obstacle,
-    PartBalance, PayerBalance, PaymentPart, Period, ReceiptAccount, Refill, Term, WholeBalance, ZoneName,
+    Debt, DebtMark, DebtsPage, Details, DetailsError, DueMark, End, ExpiryRule, HoldState, LeftBehind, Metadata,
+    MetadataError, Obstacle, PartBalance, PayerBalance, PaymentPart, Period, ReceiptAccount, Refill, Term,
+    WholeBalance, ZoneName,
 };
 pub use crate::wire::client::{
     AccountsPage, AccountsQuery, Balance, CursorError, FloatReport, Gaps, Hold, HoldPage, LastHeard, ListedAccount,

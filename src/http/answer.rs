@@ -142,13 +142,17 @@ pub(super) fn wrong_path(error: PathError, _: &HttpRequest) -> actix_web::Error 
 
 /// Returns the error for an invalid query string.
 pub(super) fn wrong_query(error: QueryPayloadError, _: &HttpRequest) -> actix_web::Error {
+    query_problem(error).into()
+}
+
+pub(super) fn query_problem(error: QueryPayloadError) -> Problem {
     match error {
         QueryPayloadError::Deserialize(error) => {
             let advice = "numbers must be whole, and amounts in the minor unit, such as cents";
             let what = error.to_string().replace("invalid digit found in string", advice);
-            Problem::usage(format!("invalid query string: {what}")).into()
+            Problem::usage(format!("invalid query string: {what}"))
         }
-        error => Problem::usage(error.to_string()).into(),
+        error => Problem::usage(error.to_string()),
     }
 }
 

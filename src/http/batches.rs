@@ -29,8 +29,8 @@ use crate::wire::client::{DESCRIBED_MAX, TRANSFERS_MAX};
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewPayments {
-    /// The payments, which are decided in this order: up to 8,192, or 2,048 if any has a reference, a note, a refund or
-    /// a hold.
+    /// The payments, which are decided in this order: up to 8,192, or 2,048 if any has a reference, a note, metadata,
+    /// a refund or a hold.
     #[schema(value_type = Vec<BatchPayment>, min_items = 1, max_items = 8192)]
     transfers: Vec<Object<Box<NewPayment>>>,
     /// Make all payments atomically, or none. They can have up to 1,000 payers, at one site. Each payment can spend
@@ -112,7 +112,9 @@ pub(super) async fn make_transfers(
 /// Checks the number of payments, and the lengths of their texts.
 fn check_limits(transfers: &Payments, together: bool) -> Result<(), Problem> {
     let is_described = |new: &NewPayment| {
-        new.reference.is_some() || new.note.is_some() || new.refund_of.or(new.from_hold).is_some() || new.of.is_some()
+        let has_metadata = new.metadata.as_ref().is_some_and(|metadata| !metadata.0.is_empty());
+        let has_text = new.reference.is_some() || new.note.is_some() || has_metadata;
+        has_text || new.refund_of.or(new.from_hold).is_some() || new.of.is_some()
     };
     let limit = match together {
         true => TOGETHER_MAX,

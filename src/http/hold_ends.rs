@@ -39,6 +39,8 @@ pub(super) struct NewCharge {
     id: Option<TransferId>,
     /// The site of the hold, which is then the only one that is asked [default: that of a till, or else all].
     at: Option<NodeId>,
+    /// Your own keys and values, by which payments are filtered and totalled.
+    metadata: Option<json::NewMetadata>,
 }
 
 /// Charges a hold, which ends it for all its payers.
@@ -65,8 +67,8 @@ pub(super) async fn charge_hold(
     waiting: web::Query<WaitParams>,
     charge: Body<NewCharge>,
 ) -> Result<HttpResponse, Problem> {
-    let NewCharge { amount, unit, reference, note, id, at } = charge.0;
-    let charge = NewPayment { amount: Some(amount), unit, reference, note, id, at, ..NewPayment::default() };
+    let NewCharge { amount, unit, reference, note, id, at, metadata } = charge.0;
+    let charge = NewPayment { amount: Some(amount), unit, reference, note, id, at, metadata, ..NewPayment::default() };
     pay(caller, &request, waiting.terms(&request), Box::new(NewPayment { from_hold: Some(*hold), ..charge })).await
 }
 

@@ -2,7 +2,7 @@
 
 use actix_web::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use actix_web::web::Bytes;
-use actix_web::{HttpResponse, get};
+use actix_web::{HttpRequest, HttpResponse, get};
 use futures_util::StreamExt as _;
 use futures_util::stream::{iter, try_unfold};
 use serde::Deserialize;
@@ -12,7 +12,8 @@ use utoipa::IntoParams;
 
 use super::answer::{NumberParam, Problem, Problems};
 use super::clients::HttpCaller;
-use super::queries::{Queries, period};
+use super::metadata::MetadataColumns;
+use super::queries::{QueryParams, period};
 use super::tables::{TableParams, attachment};
 use crate::output::journal::{Journal, JournalFormat, JournalQuery, JournalWriter, Prefix};
 
@@ -60,18 +61,22 @@ impl JournalParams {
 /// the end of the body. The header `Paxbank-Incomplete` is present if entries of some site may be missing.
 #[utoipa::path(
     tag = "accounts",
-    params(JournalParams, TableParams),
+    params(JournalParams, TableParams, MetadataColumns),
     responses(
         (status = 200, description = "The journal.", content((String = "text/csv"), (String = "text/plain"))),
         Problems
     )
 )]
 #[get("/journal")]
-pub(super) async fn download_journal(
-    caller: HttpCaller,
-    params: Queries<JournalParams, TableParams>,
-) -> Result<HttpResponse, Problem> {
-    let Queries(params, table) = params;
+pub(super) async fn download_journal(caller: HttpCaller, request: HttpRequest) -> Result<HttpResponse, Problem> {
+    let mut params = QueryParams::of(&request);
+    let table: TableParams = params.take()?;
+    let columns = MetadataColumns::take(&mut params)?;
+    let params: JournalParams = params.rest()?;
+    if columns.is_some() && (params.summary || params.format != JournalFormat::Csv) {
+        return Err(Problem::usage("metadata_columns applies only to CSV, and not to a summary."));
+    }
+
     let (dialect, zone) = table.form()?;
     let query = JournalQuery { period_ms: period(params.from_ms, params.to_ms)?, zone, summary: params.summary()? };
     let Ok(Ok(permit)) = timeout(table.within_ms.0, JOURNALS.acquire()).await else {
@@ -88,7 +93,7 @@ pub(super) async fn download_journal(
         response.insert_header((CONTENT_TYPE, "text/plain; charset=utf-8"));
         response.insert_header((CONTENT_DISPOSITION, format!("attachment; filename=\"journal.{extension}\"")));
     }
-    let writer = JournalWriter::new(params.format, dialect);
+    let writer = JournalWriter::new(params.format, dialect, columns.unwrap_or_default());
     let header = Bytes::from(writer.header(&journal));
     let download = Download { caller, journal, writer, _permit: permit };
     Ok(response.streaming(iter([Ok(header)]).chain(try_unfold(download, Download::next_part))))

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use actix_web::{get, web};
+use actix_web::{HttpRequest, get, web};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{NumberParam, Problem, Problems};
 use super::clients::HttpCaller;
-use super::queries::Queries;
+use super::metadata::MetadataFilter;
+use super::queries::{Queries, QueryParams};
 use super::waiting::Within;
 use crate::client::{AccountsQuery, Client, CursorError, FromNode, PaymentCursor, PaymentsQuery};
 use crate::ledger::AccountState;
@@ -176,7 +177,14 @@ pub(super) struct PaymentPaging {
 }
 
 impl PaymentConditions {
-    pub(super) async fn query(self, caller: &HttpCaller) -> Result<PaymentsQuery, Problem> {
+    /// Reads the remaining parameters as the conditions of a list, including its filter by metadata.
+    pub(super) async fn read(mut params: QueryParams<'_>, caller: &HttpCaller) -> Result<PaymentsQuery, Problem> {
+        let MetadataFilter(metadata) = MetadataFilter::take(&mut params)?;
+        let others = params.rest::<Self>()?.query(caller).await?;
+        Ok(PaymentsQuery { metadata, ..others })
+    }
+
+    async fn query(self, caller: &HttpCaller) -> Result<PaymentsQuery, Problem> {
         let names: Result<Vec<ShortName>, _> =
             self.accounts.iter().flat_map(|all| all.split(',')).map(str::parse).collect();
         let names = names.map_err(|error| Problem::usage(format!("accounts: {error}")))?;
@@ -236,19 +244,17 @@ pub(super) struct PaymentList {
 /// repeats a payment, even while payments are made or if other nodes answer later pages.
 #[utoipa::path(
     tag = "payments",
-    params(PaymentConditions, PaymentPaging),
+    params(PaymentConditions, PaymentPaging, MetadataFilter),
     responses((status = 200, description = "A page of payments.", body = PaymentList), Problems)
 )]
 #[get("/payments")]
-pub(super) async fn list_payments(
-    caller: HttpCaller,
-    params: Queries<PaymentConditions, PaymentPaging>,
-) -> Result<web::Json<PaymentList>, Problem> {
-    let Queries(conditions, PaymentPaging { before, count, within_ms }) = params;
+pub(super) async fn list_payments(caller: HttpCaller, request: HttpRequest) -> Result<web::Json<PaymentList>, Problem> {
+    let mut params = QueryParams::of(&request);
+    let PaymentPaging { before, count, within_ms } = params.take()?;
     let before = before.map(|before| before.parse()).transpose();
     let before = before.map_err(|error: CursorError| Problem::usage(format!("before: {error}")))?;
     let within = within_ms.0;
-    let all = conditions.query(&caller).await?;
+    let all = PaymentConditions::read(params, &caller).await?;
     let query = PaymentsQuery { before, count: check_count(count.unwrap_or(all.count))?, ..all };
     let client = caller.client().await?;
     if let Some(PaymentCursor { height, .. }) = query.before {

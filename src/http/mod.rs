@@ -27,6 +27,7 @@ mod journal;
 mod key;
 mod key_readings;
 mod lists;
+mod metadata;
 mod metrics;
 mod new_payment;
 mod nodes;
@@ -47,6 +48,7 @@ mod short_bodies;
 mod states;
 mod tables;
 mod till;
+mod totals;
 mod tour;
 mod turnover;
 mod turns;
@@ -194,6 +196,7 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(cancel::cancel_transfer)
                 .service(lists::list_payments)
                 .service(tables::download_payments)
+                .service(totals::get_payment_totals)
                 .service(holds::hold_money)
                 .service(hold_ends::charge_hold)
                 .service(hold_ends::replace_hold)

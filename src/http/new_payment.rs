@@ -89,6 +89,9 @@ pub(super) struct NewPayment {
     /// retry, or the account is an unused card whose sale was refused or voided.
     #[serde(default)]
     pub(super) open: bool,
+    /// Your own keys and values, by which payments are filtered and totalled. A retry does not change them.
+    #[serde(default)]
+    pub(super) metadata: Option<json::NewMetadata>,
 }
 
 /// A payment is large, and would be copied by each step of the parser.
@@ -167,7 +170,8 @@ impl NewPayment {
         let Self { at: site, to_at: payee_site, refund_of, from_hold, open: opens_payee, .. } = *self;
         let manner = Manner { pays_part: self.up_to, is_alone: self.alone == Some(true) };
         let declines_alone = self.alone == Some(false);
-        let details = Details { reference, note, refund_of, from_hold, ..Details::default() };
+        let metadata = self.metadata.take().map(|new| new.0).unwrap_or_default();
+        let details = Details { reference, note, refund_of, from_hold, metadata, ..Details::default() };
         let parties = self.take_parties();
         Ok(OneLeg { id, site, payee_site, price, manner, details, fault, opens_payee, declines_alone, ..parties })
     }

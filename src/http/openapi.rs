@@ -55,12 +55,13 @@ pub(super) fn document() -> OpenApi {
             parameters.sort_by_key(|parameter| later.iter().position(|name| parameter.name == *name));
         }
     }
-    // For the same reason, the header follows them, and `give_up` follows the header.
+    // For the same reason, the header follows them, and the parameters of still later releases follow the header.
     let items = api.paths.paths.iter_mut().filter(|(path, _)| TILL_PATHS.iter().any(|first| path.starts_with(first)));
     for operation in items.flat_map(|(_, item)| [&mut item.get, &mut item.post]).flatten() {
         let parameters = operation.parameters.get_or_insert_default();
         parameters.extend(TillHeader::into_params(|| None));
-        parameters.sort_by_key(|parameter| parameter.name == "give_up");
+        parameters
+            .sort_by_key(|parameter| matches!(parameter.name.as_str(), "give_up" | "metadata" | "metadata_columns"));
     }
     let release = api.paths.paths.get_mut("/v1/holds/{id}/release").and_then(|item| item.post.as_mut());
     if let Some(body) = release.and_then(|operation| operation.request_body.as_mut()) {

@@ -1,34 +1,56 @@
-//! Reads a query string into two types, so that requests can share a part of their parameters. Serde's `flatten` would
+//! Reads a query string into several types, so that requests can share a part of their parameters. Serde's `flatten` would
 //! neither read numbers nor reject unknown names.
 
 use std::future::{Ready, ready};
 use std::ops::Range;
 
 use actix_web::dev::Payload;
-use actix_web::{Error, FromRequest, HttpRequest, web};
+use actix_web::{FromRequest, HttpRequest, web};
 use serde::de::DeserializeOwned;
 use utoipa::IntoParams;
 
-use super::answer::{NumberParam, Problem, wrong_query};
+use super::answer::{NumberParam, Problem, query_problem};
 
 /// The parameters of a request. `First` gets all that `Second` does not name.
 pub(super) struct Queries<First, Second>(pub(super) First, pub(super) Second);
 
 impl<First: DeserializeOwned, Second: DeserializeOwned + IntoParams> FromRequest for Queries<First, Second> {
-    type Error = Error;
-    type Future = Ready<Result<Self, Error>>;
+    type Error = Problem;
+    type Future = Ready<Result<Self, Problem>>;
 
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
-        let known = Second::into_params(|| None);
-        let is_second = |pair: &&str| known.iter().any(|parameter| pair.split('=').next() == Some(&parameter.name));
-        let (second, first): (Vec<_>, Vec<_>) = request.query_string().split('&').partition(is_second);
-        ready(read(&first, request).and_then(|first| Ok(Self(first, read(&second, request)?))))
+        let mut params = QueryParams::of(request);
+        let second = params.take();
+        ready(params.rest().and_then(|first| Ok(Self(first, second?))))
     }
 }
 
-fn read<T: DeserializeOwned>(pairs: &[&str], request: &HttpRequest) -> Result<T, Error> {
-    let query = web::Query::<T>::from_query(&pairs.join("&"));
-    query.map(web::Query::into_inner).map_err(|error| wrong_query(error, request))
+/// The pairs of a query string that no type has taken yet, still percent-encoded.
+pub(super) struct QueryParams<'a>(Vec<&'a str>);
+
+impl<'a> QueryParams<'a> {
+    pub(super) fn of(request: &'a HttpRequest) -> Self {
+        Self(request.query_string().split('&').collect())
+    }
+
+    /// Takes the parameters that `T` names.
+    pub(super) fn take<T: DeserializeOwned + IntoParams>(&mut self) -> Result<T, Problem> {
+        let known = T::into_params(|| None);
+        self.take_named(|name| known.iter().any(|parameter| parameter.name == name))
+    }
+
+    /// Takes the parameters whose encoded names meet a condition.
+    pub(super) fn take_named<T: DeserializeOwned>(&mut self, is_wanted: impl Fn(&str) -> bool) -> Result<T, Problem> {
+        let pairs = std::mem::take(&mut self.0).into_iter();
+        let (wanted, others) = pairs.partition(|pair| is_wanted(pair.split('=').next().unwrap_or_default()));
+        self.0 = others;
+        Self(wanted).rest()
+    }
+
+    /// Reads all remaining parameters, so that `T` can reject the unknown ones.
+    pub(super) fn rest<T: DeserializeOwned>(self) -> Result<T, Problem> {
+        web::Query::<T>::from_query(&self.0.join("&")).map(web::Query::into_inner).map_err(query_problem)
+    }
 }
 
 /// Returns the period of the parameters `from_ms` and `to_ms`.

@@ -43,6 +43,8 @@ pub(super) struct NewRefund {
     /// The account that made the payment. Send it whenever `of` is a reference, because other payers may have used the
     /// same one. If there were several payers, send the list or any one of them.
     from: Option<ShortList>,
+    /// The refund's own keys and values. It inherits none from its payment.
+    metadata: Option<json::NewMetadata>,
 }
 
 /// Refunds a payment, in full or in part.
@@ -68,8 +70,20 @@ pub(super) async fn refund_payment(
     waiting: web::Query<WaitParams>,
     refund: Body<NewRefund>,
 ) -> Result<HttpResponse, Problem> {
-    let NewRefund { of, reference, amount, unit, note, id, at, to_at, up_to, from } = refund.0;
-    let refund =
-        NewPayment { of: Some(of), reference, amount, unit, note, id, at, to_at, up_to, from, ..NewPayment::default() };
+    let NewRefund { of, reference, amount, unit, note, id, at, to_at, up_to, from, metadata } = refund.0;
+    let refund = NewPayment {
+        of: Some(of),
+        reference,
+        amount,
+        unit,
+        note,
+        id,
+        at,
+        to_at,
+        up_to,
+        from,
+        metadata,
+        ..NewPayment::default()
+    };
     pay(caller, &request, waiting.terms(&request), Box::new(refund)).await
 }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use actix_web::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use actix_web::web::Bytes;
-use actix_web::{HttpResponse, HttpResponseBuilder, get};
+use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder, get};
 use futures_util::StreamExt as _;
 use futures_util::stream::{iter, try_unfold};
 use jiff::tz::{TimeZone, TimeZoneDatabase};
@@ -14,7 +14,8 @@ use utoipa::{IntoParams, ToSchema};
 use super::answer::{Problem, Problems};
 use super::clients::HttpCaller;
 use super::lists::{AccountConditions, PaymentConditions};
-use super::queries::Queries;
+use super::metadata::{MetadataColumns, MetadataFilter};
+use super::queries::{Queries, QueryParams};
 use super::waiting::Within;
 use crate::client::{AccountsQuery, FromNode, Gaps, PaymentsQuery};
 use crate::output::csv::Dialect;
@@ -106,26 +107,27 @@ pub(super) async fn download_accounts(
 /// is present if entries of some site may be missing.
 #[utoipa::path(
     tag = "payments",
-    params(PaymentConditions, TableParams),
+    params(PaymentConditions, TableParams, MetadataFilter, MetadataColumns),
     responses((status = 200, description = "The table.", body = String, content_type = "text/csv"), Problems)
 )]
 #[get("/payments.csv")]
-pub(super) async fn download_payments(
-    caller: HttpCaller,
-    params: Queries<PaymentConditions, TableParams>,
-) -> Result<HttpResponse, Problem> {
-    let Queries(conditions, table) = params;
-    let all = conditions.query(&caller).await?;
+pub(super) async fn download_payments(caller: HttpCaller, request: HttpRequest) -> Result<HttpResponse, Problem> {
+    let mut params = QueryParams::of(&request);
+    let table: TableParams = params.take()?;
+    let columns = MetadataColumns::take(&mut params)?.unwrap_or_default();
+    let all = PaymentConditions::read(params, &caller).await?;
+
     let caller = Rc::new(caller);
     let (dialect, zone) = table.form()?;
     let within = table.within_ms.0;
-    let header = dialect.payments_header(&zone);
+    let header = dialect.payments_header(&zone, &columns);
     let fetch = move |query: PaymentsQuery| {
         let caller = caller.clone();
         let zone = zone.clone();
+        let columns = columns.clone();
         async move {
             let FromNode { node, told: page } = caller.client().await?.list_payments(&query, within).await?;
-            let rows = lines(page.payments.iter().map(|payment| dialect.payment_row(payment, &zone)));
+            let rows = lines(page.payments.iter().map(|payment| dialect.payment_row(payment, &zone, &columns)));
             let next = page.next.map(|before| PaymentsQuery { before: Some(before), ..query });
             Ok(TablePart { node, gaps: page.gaps, rows, next })
         }

@@ -11,7 +11,8 @@ use std::time::{Duration, UNIX_EPOCH};
 pub(crate) use self::reader::{peek, read};
 use crate::input::read_back::to_read_back;
 use crate::ledger::{AccountState, Details, End, PaymentPart, Refill, Schedule};
-use crate::output::csv::Dialect;
+use crate::output::csv::{Dialect, marked};
+use crate::output::json::{self, MetadataJson};
 use crate::types::{AccountId, Amount, Height, TransferId, Unit, sum};
 
 /// The last time that can be written, at the end of the year 9999. An id can have a later one.
@@ -128,6 +129,7 @@ enum Field {
     Until,
     PaidTo,
     Time,
+    Metadata,
 }
 
 impl LostApproval {
@@ -175,8 +177,15 @@ impl LostApproval {
             Field::Until => until_ms.map(time_text).unwrap_or_default().into(),
             Field::PaidTo => paid_to.as_ref().map(ToString::to_string).unwrap_or_default().into(),
             Field::Time => time_text(self.time_ms.min(TIME_MAX_MS)).into(),
+            Field::Metadata => self.metadata_cell().into(),
             Field::To | Field::Amount | Field::Parts => "".into(),
         }
+    }
+
+    /// Returns the metadata as a JSON object, which keeps each value exactly, or an empty cell.
+    fn metadata_cell(&self) -> String {
+        let object = MetadataJson::of(&self.details.metadata).map(|metadata| json::value(&metadata).to_string());
+        marked(&object.unwrap_or_default(), false).into_owned()
     }
 
     /// Returns the cell of one side of the parts: an account, or a list.
@@ -198,9 +207,12 @@ fn time_text(unix_ms: u64) -> String {
     humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(unix_ms)).to_string().replace(".000", "")
 }
 
-/// Formats the table, without a last line feed.
+/// Formats the table, without a last line feed. It has the column `metadata` only if a row needs it.
 pub(crate) fn write(approvals: &[LostApproval]) -> String {
-    let columns = &reader::COLUMNS;
+    let has_metadata = approvals.iter().any(|approval| !approval.details.metadata.is_empty());
+    let columns: Vec<_> =
+        reader::COLUMNS.iter().filter(|column| has_metadata || column.kind != Field::Metadata).collect();
+
     let header = Dialect::Programs.header(columns.iter().map(|column| column.names[0]));
     let row = |approval: &LostApproval| Dialect::Programs.row(columns.iter().map(|column| approval.cell(column.kind)));
     std::iter::once(header).chain(approvals.iter().map(row)).collect::<Vec<_>>().join("\n")

@@ -89,8 +89,8 @@ pub struct TripletLine {
     pub number: u64,
     /// The transfer.
     pub triplet: Triplet,
-    /// Details from the columns `reference`, `note` and `for`, or the reason why they cannot be recorded. That error
-    /// can be ignored if the details are not needed.
+    /// Details from the columns `reference`, `note`, `for` and `metadata.KEY`, or the reason why they cannot be
+    /// recorded. That error can be ignored if the details are not needed.
     pub details: Result<Details, DetailsError>,
     /// The lists of accounts, if the reader allows them and the line has one. `triplet` has the first of each.
     pub(crate) lists: Option<Box<[crate::types::AccountList; 2]>>,

@@ -25,7 +25,7 @@ pub(crate) use self::chart::Prefix;
 use self::chart::{Chart, JournalAccount};
 use self::summary::DaySummary;
 pub(crate) use self::writer::{JournalFormat, JournalWriter};
-use crate::client::{Client, ClientError, Coverage, MovementPages};
+use crate::client::{Client, ClientError, Coverage, Metadata, MovementPages};
 use crate::types::Unit;
 use crate::wire::client::Movement;
 
@@ -58,8 +58,16 @@ pub(crate) struct JournalEntry {
     /// `opening`, or the kind of the movements.
     pub(crate) kind: &'static str,
     pub(crate) postings: Vec<Posting>,
-    /// The movement with its local time. `None` for opening balances and in a summary.
-    pub(crate) source: Option<(DateTime, Movement)>,
+    /// `None` for opening balances and in a summary.
+    pub(crate) source: Option<EntrySource>,
+}
+
+/// The movement that an entry records.
+pub(crate) struct EntrySource {
+    /// The local time of the movement.
+    time: DateTime,
+    pub(crate) movement: Movement,
+    pub(crate) metadata: Metadata,
 }
 
 /// A debit, or a credit if the amount is negative.
@@ -161,9 +169,9 @@ impl Journal {
     }
 
     /// Returns an entry for each movement. A summary returns the entries of the days that these movements complete.
-    fn entries_of(&mut self, movements: Vec<Movement>) -> Vec<JournalEntry> {
+    fn entries_of(&mut self, movements: Vec<(Movement, Metadata)>) -> Vec<JournalEntry> {
         let mut entries = Vec::new();
-        for movement in movements {
+        for (movement, metadata) in movements {
             let time = self.local_time(movement.time_ms);
             let unit = self.pages.units.of(movement.to);
             let amount = i128::from(movement.amount.units());
@@ -176,7 +184,8 @@ impl Journal {
                 Some(summary) => entries.extend(summary.add(time.date(), movement.kind, postings)),
                 None => {
                     let kind = movement.kind.name();
-                    entries.push(JournalEntry { date: time.date(), kind, postings, source: Some((time, movement)) });
+                    let source = Some(EntrySource { time, movement, metadata });
+                    entries.push(JournalEntry { date: time.date(), kind, postings, source });
                 }
             }
         }

@@ -22,7 +22,7 @@ pub use values::{
 pub(crate) use values::{chain_ends_json, set_totals, set_unit};
 
 use self::wording::{RESPONDED, UNREACHABLE};
-use crate::ledger::{AccountState, Action, Block, Change, Details, Entry, Genesis, Removal, Replay, Totals};
+use crate::ledger::{AccountState, Action, Block, Change, Details, Entry, Genesis, Metadata, Removal, Replay, Totals};
 use crate::output::json::{self, HeldMoney, OutcomeCode};
 pub use crate::types::nodes_text;
 use crate::types::text::printable;
@@ -36,6 +36,7 @@ pub fn details_text(details: Option<&Details>) -> String {
     let reference = details.reference.as_deref().map(|text| format!(" for {}", printable(text)));
     let refund = details.refund_of.map(|id| format!(" refund of {id}"));
     let note = details.note.as_deref().map(|text| format!(" ({})", printable(text)));
+    let metadata = metadata_text(&details.metadata).map(|text| format!(" {text}"));
     let until = details.until_ms.map(|until_ms| format!(" until {}", json::time(until_ms)));
     let hold = details.from_hold.map(|id| format!(" out of the hold {id}"));
     let debt = details.debt.map(|mark| format!(" [{}]", mark.name()));
@@ -45,7 +46,21 @@ pub fn details_text(details: Option<&Details>) -> String {
     let due = details.due.map(|mark| format!(" [{}]", mark.name()));
     let schedule = details.schedule.as_ref().map(|schedule| format!(" [{}]", schedules::schedule_text(schedule)));
     let marks = [debt, due, schedule, replaces, successor, paid_to];
-    [reference, refund, until, hold].into_iter().chain(marks).chain([note]).flatten().collect()
+    [reference, refund, until, hold].into_iter().chain(marks).chain([note, metadata]).flatten().collect()
+}
+
+/// Returns metadata for people, or `None` if there is none: `{model=large team="R and D"}`.
+pub(crate) fn metadata_text(metadata: &Metadata) -> Option<String> {
+    let pairs: Vec<_> = metadata.iter().map(|(key, value)| format!("{key}={}", metadata_value_text(value))).collect();
+    (!pairs.is_empty()).then(|| format!("{{{}}}", pairs.join(" ")))
+}
+
+/// Escapes a value of metadata. Anything but a single word gets quotes, so that it cannot pass for further pairs.
+pub(crate) fn metadata_value_text(value: &str) -> String {
+    if value.chars().all(|c| c.is_alphanumeric() || "-_.:/@+".contains(c)) {
+        return printable(value);
+    }
+    format!("\"{}\"", printable(&value.replace('\\', "\\\\").replace('"', "\\\"")))
 }
 
 /// Returns the genesis as one line of text.

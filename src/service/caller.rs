@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::units::uses_unit_of;
 use super::{bad_call, failure};
-use crate::ledger::{Details, Found, LEVEL_FIRST, LEVEL_NEWEST, ReceiptAccount, Verdict};
+use crate::ledger::{Details, Found, LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_METADATA, ReceiptAccount, Verdict};
 use crate::types::{AccountId, ClientName, NodeId};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::{Denial, Grants, PLAIN};
@@ -181,6 +181,7 @@ impl Reads {
             ReplyBody::Statement(page) => page.entries.iter_mut().for_each(|entry| strip_terms(entry.details.as_mut())),
             ReplyBody::Payments(page) => page.payments.iter_mut().for_each(|one| strip_terms(Some(&mut one.details))),
             ReplyBody::Referred(found) => found.iter_mut().for_each(|one| strip_terms(Some(&mut one.details))),
+            ReplyBody::Journal(page) if level < LEVEL_WITH_METADATA => page.metadata.clear(),
             _ => {}
         }
     }

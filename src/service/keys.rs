@@ -14,7 +14,10 @@ use super::{Service, failure, stopped};
 use crate::actors::index::Statements;
 use crate::actors::message::FindUse;
 use crate::ledger::home::PATIENCE_MS;
-use crate::ledger::{AccountOrder, Deadline, Described, Details, LEVEL_WITH_KEYS, Leg, OrderKey, Past, ReferenceKind};
+use crate::ledger::{
+    AccountOrder, Deadline, Described, Details, LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, Leg, OrderKey, Past,
+    ReferenceKind,
+};
 use crate::store::index::PastQuery;
 use crate::types::{AccountId, Height};
 use crate::wire::client::{Failure, FailureCode, ReadLevel, ReplyBody};
@@ -42,13 +45,13 @@ impl Service {
     }
 
     /// Raises the format level for the keys of these legs. If it cannot rise, removes the keys that a leg can do
-    /// without: all but the reference of a hold (K5).
+    /// without: all but the reference of a hold (K5). A leg with metadata keeps all its details.
     pub(super) async fn allow_keys(&self, legs: &mut [Leg]) -> Result<(), Failure> {
         let has_keys = legs.iter().any(|leg| leg.level() >= LEVEL_WITH_KEYS);
         if has_keys && !self.allow_level_if_possible(LEVEL_WITH_KEYS, "keys of orders").await? {
             let details = legs.iter_mut().flat_map(Leg::parts_mut).map(|part| &mut part.details);
             details
-                .filter(|one| one.reference_kind != ReferenceKind::Hold)
+                .filter(|one| one.reference_kind != ReferenceKind::Hold && one.level() < LEVEL_WITH_METADATA)
                 .for_each(|one| one.leave_out_above(LEVEL_WITH_KEYS - 1));
         }
         Ok(())

@@ -17,8 +17,8 @@ use crate::actors::ledger::TurnsAway;
 use crate::ledger::home::PATIENCE_MS;
 use crate::ledger::{
     AccountState, Deadline, Described, Details, LEVEL_FIRST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_EXTRAS,
-    LEVEL_WITH_KEYS, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_REFERENCES_ELSEWHERE, LEVEL_WITH_SCHEDULES,
-    LEVEL_WITH_SUCCESSORS, LEVEL_WITH_UNIT, Leg, Order, Past, Schedule,
+    LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_REFERENCES_ELSEWHERE,
+    LEVEL_WITH_SCHEDULES, LEVEL_WITH_SUCCESSORS, LEVEL_WITH_UNIT, Leg, Order, Past, Schedule,
 };
 use crate::store::index::{PastQuery, Question};
 use crate::types::{AccountId, Height};
@@ -96,6 +96,10 @@ impl Service {
         }
         let settlement = match (order.new_state(), &mut order) {
             (_, Order::Legs { legs, together }) => {
+                // The highest level comes first, so that a rejected order raises no lower one.
+                if legs.iter().any(|leg| !leg.payment.details.metadata.is_empty()) {
+                    Box::pin(self.allow_level(LEVEL_WITH_METADATA, "metadata")).await?;
+                }
                 legs.iter_mut().for_each(|leg| self.ask_about_key(leg));
                 self.allow_keys(legs).await?;
                 self.allow_levels_for(legs, *together, version).await?;
@@ -195,6 +199,7 @@ impl Service {
             LEVEL_FIRST | LEVEL_WITH_EXTRAS => "references, notes and refunds",
             LEVEL_WITH_UNIT if leg.others.is_empty() => "holds, and payments that are made together",
             LEVEL_WITH_UNIT => SEVERAL_PAYERS,
+            LEVEL_WITH_METADATA => "metadata",
             LEVEL_WITH_KEYS => "references of holds",
             _ if leg.is_record => "references without a payment",
             _ => "payments that fill an account, or empty one",

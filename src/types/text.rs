@@ -29,6 +29,13 @@ pub(super) fn is_visible(c: char, before: Option<char>) -> bool {
     }
 }
 
+/// Returns true if a text has no control character, and no replacement character, which makes different texts equal.
+#[inline]
+pub(crate) fn is_readable_line(text: &str) -> bool {
+    let is_plain = text.bytes().fold(true, |is_plain, byte| is_plain & (b' '..=b'~').contains(&byte));
+    is_plain || !text.contains(|c: char| c.is_control() || c == char::REPLACEMENT_CHARACTER)
+}
+
 /// Escapes a text like [`printable`], and cuts it to a number of characters.
 pub fn brief(text: &str, characters: usize) -> String {
     let cut: String = text.chars().take(characters).collect();

@@ -9,7 +9,9 @@ use std::fmt::Display;
 use super::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, KNOWS_ALL_SITES, ORDERS, READS_EXTENDED, RECALLS, Sellers, Transfer,
 };
-use super::version::{FINDS_UNREFUNDED, JOURNALS, LISTS_UNSETTLED, RECEIPTS, SCHEDULES, SUMS_UP, TRACES_HOLDS};
+use super::version::{
+    FINDS_UNREFUNDED, JOURNALS, KEEPS_METADATA, LISTS_UNSETTLED, RECEIPTS, SCHEDULES, SUMS_UP, TRACES_HOLDS,
+};
 use crate::ledger::{Details, LEVEL_WITH_KEYS, ReferenceKind};
 use crate::types::{AccountId, FurtherUnit, TransferId};
 
@@ -157,6 +159,10 @@ impl CallBody {
             }
             Self::Unrefunded { .. } => ("unrefunded", FINDS_UNREFUNDED, Right::Known, Name, Lookup),
             Self::Accounts(query) => ("accounts", 6, Right::Known, About(&query.prefix), Lookup),
+            // An older node would ignore this condition, and list all payments.
+            Self::Payments(query) if !query.metadata.is_empty() => {
+                ("payments", KEEPS_METADATA, Right::Known, Name, Lookup)
+            }
             Self::Payments(query) if !query.accounts.is_empty() => ("payments", SUMS_UP, Right::Known, Name, Lookup),
             Self::Payments(query) if query.reads_log() => ("payments", LISTS_UNSETTLED, Right::Known, Name, Lookup),
             Self::Payments(_) => ("payments", 6, Right::Known, Name, Lookup),
@@ -219,9 +225,20 @@ impl CallBody {
         others.iter().flatten().any(AccountId::is_extended) || self.find_account(AccountId::is_extended).is_some()
     }
 
-    /// Returns the lowest version of the protocol that has this call, with its names.
+    /// Returns true if the details of any payment in the call meet a condition.
+    pub(crate) fn has_details(&self, matches: impl Fn(&Details) -> bool) -> bool {
+        match self.as_order().as_ref().unwrap_or(self).row().right {
+            Right::Debit(_, details) => details.iter().any(|(_, details)| matches(details)),
+            Right::Legs(legs) => legs.iter().any(|leg| matches(&leg.details)),
+            _ => false,
+        }
+    }
+
+    /// Returns the lowest version of the protocol that has this call, with its names and its metadata.
     pub fn version(&self) -> u32 {
-        self.row().version.max(if self.is_extended() { READS_EXTENDED } else { 0 })
+        let of_names = if self.is_extended() { READS_EXTENDED } else { 0 };
+        let of_metadata = if self.has_details(|details| !details.metadata.is_empty()) { KEEPS_METADATA } else { 0 };
+        self.row().version.max(of_names).max(of_metadata)
     }
 }
 

@@ -1,7 +1,10 @@
 //! The pages of a journal: every movement of value in a period, in the order of time.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
+use crate::ledger::Metadata;
 use crate::types::{AccountId, Amount, Height, TransferId};
 
 /// Maximum number of movements on a page.
@@ -44,6 +47,26 @@ pub struct JournalPage {
     pub movements: Vec<Movement>,
     /// The beginning of the next page; `None` on the last page.
     pub next: Option<JournalCursor>,
+    /// The metadata of the movements that have any, each with its index in `movements`. Version 12.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub metadata: Vec<(usize, Metadata)>,
+}
+
+impl JournalPage {
+    /// Appends a movement with its metadata.
+    pub(crate) fn push(&mut self, movement: Movement, metadata: Metadata) {
+        if !metadata.is_empty() {
+            self.metadata.push((self.movements.len(), metadata));
+        }
+        self.movements.push(movement);
+    }
+
+    /// Returns each movement with its metadata.
+    pub(crate) fn into_movements(self) -> Vec<(Movement, Metadata)> {
+        let mut by_index: BTreeMap<_, _> = self.metadata.into_iter().collect();
+        let movements = self.movements.into_iter().enumerate();
+        movements.map(|(index, movement)| (movement, by_index.remove(&index).unwrap_or_default())).collect()
+    }
 }
 
 /// A settled movement of value between two accounts. Moves between the parts of one account are no movements.

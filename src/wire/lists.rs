@@ -10,7 +10,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use super::gaps::Gaps;
-use crate::ledger::{AccountState, Details, Refill};
+use crate::ledger::{AccountState, Details, Metadata, Refill};
 use crate::types::{AccountId, Amount, Height, NameError, NodeId, Seq, TransferId};
 
 /// Maximum number of accounts or payments in a reply.
@@ -158,6 +158,9 @@ pub struct PaymentsQuery {
     pub reference: Option<Box<str>>,
     /// Text within the note. Case does not matter.
     pub note: Option<Box<str>>,
+    /// Keys and values that a payment must all have. Whole values are compared, and case matters. Version 12.
+    #[serde(skip_serializing_if = "Metadata::is_empty")]
+    pub metadata: Metadata,
     /// The smallest amount.
     pub min_amount: Amount,
     /// The largest amount.
@@ -192,6 +195,7 @@ impl Default for PaymentsQuery {
             payee: None,
             reference: None,
             note: None,
+            metadata: Metadata::default(),
             min_amount: Amount::ZERO,
             max_amount: Amount::new(u64::MAX),
             before: None,
@@ -235,7 +239,7 @@ pub struct ListedPayment {
     pub height: Height,
     /// Time of approval, in milliseconds since 1970.
     pub time_ms: u64,
-    /// Reference, note, and the payment that this one refunds.
+    /// Reference, note, metadata, and the payment that this one refunds.
     pub details: Details,
     /// The sum of its settled refunds. `None` if there is none, or if the node runs 0.4.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -28,7 +28,7 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 /// - 9: the calls of release 0.7.0.
 /// - 10: the accounts of a receipt, the state of a hold, and the other optional fields of release 0.8.0.
 /// - 11: the call `journal`.
-/// - 12: `sale` in a leg of an order, the deadline "at once", and the call `unrefunded`.
+/// - 12: chains of format level 8, with metadata; `sale` in a leg; the deadline "at once"; the call `unrefunded`.
 pub const CLIENT_PROTOCOL_NEWEST: u32 = 12;
 
 /// Lowest version with which a node refuses payments after their deadline.
@@ -100,6 +100,9 @@ pub(crate) const JOURNALS: u32 = 11;
 
 /// Lowest version with which a home checks that nobody owns the card that a payment sells.
 pub(crate) const CARD_SALES: u32 = 12;
+
+/// Lowest version with which a node stores metadata, and filters a list by it.
+pub(crate) const KEEPS_METADATA: u32 = 12;
 
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {

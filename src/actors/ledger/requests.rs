@@ -14,7 +14,7 @@ use super::batches::UnansweredBatch;
 use super::turns::Undecided;
 use crate::actors::message::{StopWaiting, Submit, SubmitOrder};
 use crate::actors::task::{after_mailbox, next_turn};
-use crate::ledger::{Answer, Deadline, Leg, Order, Request, Ticket};
+use crate::ledger::{Answer, Deadline, Leg, Metadata, Order, Request, Ticket};
 use crate::types::TransferId;
 
 /// Maximum number of answers that wait for a store that does not answer. Further requests get `busy`.
@@ -163,13 +163,16 @@ fn log_requests(order: &Order) -> Vec<TransferId> {
     ids
 }
 
-/// Logs one request of an order. Notes are left out, because they may contain personal data.
+/// Logs one request of an order. Notes and metadata are left out, because they may contain personal data.
 fn log_request(order: &Order, index: usize) {
     match order {
         Order::Transfers(requests, _) => debug!(request = ?requests[index], "asked"),
         Order::Legs { legs, .. } => {
             let mut leg = legs[index].clone();
-            leg.questions_mut().for_each(|part| part.details.note = None);
+            for part in leg.questions_mut() {
+                part.details.note = None;
+                part.details.metadata = Metadata::default();
+            }
             debug!(request = ?leg, "asked");
         }
         Order::Repeated { order, .. } => log_request(order, index),

@@ -66,7 +66,7 @@ impl CheckAccess {
         for (name, grants) in &rights.clients {
             let who = if name.as_str() == PLAIN { "everybody without TLS".to_owned() } else { name.to_string() };
             let at = restrictions.bound_to.get(name).map(|site| format!("; at other nodes than {site}, only read"));
-            let notes = if restrictions.without_notes.contains(name) { "; write no notes" } else { "" };
+            let notes = if restrictions.without_notes.contains(name) { "; write no notes or metadata" } else { "" };
             lines.push(format!("{who} may {}{notes}{}", sentence(grants), at.unwrap_or_default()));
         }
         let mut sites = serde_json::Map::new();

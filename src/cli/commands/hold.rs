@@ -7,6 +7,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::listing::Listing;
+use super::metadata::MetadataArgs;
 use super::sending::{Typed, TypedAmount, parse_amount};
 use super::transfer::{AttemptArgs, parse_text};
 use super::{DeadlineArgs, NodesArgs, WaitArg, transfer};
@@ -61,6 +62,8 @@ const PAGE: usize = 1_000;
 /// Reserves funds for a payee, who can charge them later.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+// A hold has no metadata. The hidden flag lets the error advise sending it with the charge.
+#[command(mut_arg("metadata", |flag| flag.hide(true)))]
 pub(in crate::cli) struct HoldMoney {
     /// The account whose funds are held. Several accounts, separated by commas, are used in that order.
     from: ShortList,
@@ -97,6 +100,8 @@ pub(in crate::cli) struct HoldMoney {
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     #[arg(allow_hyphen_values = true, value_parser = parse_text)]
     note: String,
+    #[command(flatten)]
+    metadata: MetadataArgs,
     /// How long to wait. A node that loses its disk loses its unsettled holds [default: settled, but local with --alone
     /// and for a till].
     #[arg(long, value_enum)]
@@ -126,6 +131,7 @@ impl HoldMoney {
         let mut hold = OneLeg { id, site, manner, details, kind: LegKind::hold(instead_of), ..hold };
 
         hold.add_texts(Details::new(&self.reference, &self.note, None));
+        hold.details.metadata = self.metadata.for_payment()?;
         transfer::send_typed(&client, self.attempt.order(hold), Some(self.amount), self.wait).await
     }
 }

@@ -8,6 +8,7 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{CommandFailure, Finished, Output};
+use crate::ledger::metadata::MetadataKeys;
 use crate::output::journal::{Journal, JournalFormat, JournalQuery, JournalWriter, Prefix, Record};
 use crate::output::json;
 
@@ -47,6 +48,9 @@ pub(in crate::cli) struct WriteJournal {
     prefix: Vec<Prefix>,
     #[command(flatten)]
     csv: CsvArgs,
+    /// In CSV, add a column metadata.KEY for each of these keys.
+    #[arg(long, value_name = "KEY,...", conflicts_with = "summary")]
+    metadata_columns: Option<MetadataKeys>,
     #[command(flatten)]
     zone: Zone,
     /// How long to keep trying for each page of the journal, such as 500ms, 10s or 2m.
@@ -98,7 +102,14 @@ impl WriteJournal {
         if dialect.is_some() && format != JournalFormat::Csv {
             return Err(CommandFailure::usage("--csv and --format choose different formats; give one of them"));
         }
-        Ok(JournalWriter::new(format, dialect.unwrap_or(Dialect::Programs)))
+        if self.metadata_columns.is_some() && (format != JournalFormat::Csv || output == Output::Json) {
+            return Err(CommandFailure::usage(
+                "--metadata-columns is only for CSV. The other formats have all metadata.",
+            ));
+        }
+
+        let metadata_columns = self.metadata_columns.clone().unwrap_or_default();
+        Ok(JournalWriter::new(format, dialect.unwrap_or(Dialect::Programs), metadata_columns))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use clap::Args;
 
+use super::metadata::MetadataArgs;
 use super::sending::{TypedAmount, parse_amount};
 use super::transfer::{AttemptArgs, parse_text, send_typed};
 use super::{NodesArgs, WaitArg};
@@ -50,6 +51,8 @@ struct OrderArgs {
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     #[arg(allow_hyphen_values = true, value_parser = parse_text)]
     note: String,
+    #[command(flatten)]
+    metadata: MetadataArgs,
     /// How long to wait [default: local].
     #[arg(long, value_enum)]
     wait: Option<WaitArg>,
@@ -63,6 +66,7 @@ impl OrderArgs {
     async fn send(self, leg: OneLeg, amount: Option<TypedAmount>) -> Result<Finished, CommandFailure> {
         let mut leg = OneLeg { id: self.id, site: self.at, ..leg };
         leg.add_texts(Details::new(&self.reference, &self.note, None));
+        leg.details.metadata = self.metadata.for_payment()?;
         send_typed(&self.nodes.client()?, self.attempt.order(leg), amount, self.wait).await
     }
 }
@@ -122,6 +126,8 @@ impl Charge {
 #[derive(Args)]
 #[command(before_long_help = ADJUST_EXAMPLES, after_long_help = HOLD_NOTES)]
 #[command(mut_arg("wait", |wait| wait.help("How long to wait [default: settled, but local for a till]")))]
+// A hold has no metadata. The hidden flag lets the error advise sending it with the charge.
+#[command(mut_arg("metadata", |flag| flag.hide(true)))]
 pub(in crate::cli) struct Adjust {
     /// The id of the hold.
     hold: TransferId,

@@ -3,6 +3,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use super::metadata::MetadataArgs;
 use super::sending::{
     IdPrinter, Typed, TypedAmount, interrupted_early, look_up_command, nothing_sent, parse_amount, unit_of,
 };
@@ -13,7 +14,7 @@ use crate::client::payments::Payment;
 use crate::client::{
     CheckedLeg, Client, ClientError, HoldState, OneLeg, Order, Outcome, PreparedLeg, Receipt, Refusal, Unknown, Why,
 };
-use crate::ledger::{Action, Cause, Details, Manner, Price, Wait};
+use crate::ledger::{Action, Cause, Details, Manner, Metadata, Price, Wait};
 use crate::output::json;
 use crate::output::render::{
     details_text, held_text, outcome_text, receipt_lines, refunded_text, request_text_of, rest_text,
@@ -28,6 +29,7 @@ const EXAMPLES: &str = "Examples:
   paxbank transfer A B 250
   paxbank transfer A B 20 --wait settled --deadline 30s
   paxbank transfer A B 20 --reference R-1042       pays invoice R-1042 once, however often it is repeated
+  paxbank transfer ann@A api@B 12 --metadata model=large      attaches a pair by which payments filters and totals
   paxbank transfer cash card-7 50 --till B --open --reference N-1      a till of B sells a new card
   paxbank transfer B A 5 --for ID      refunds 5 of the payment with this id
   paxbank transfer card@A shop@B --up-to 50      pays up to 50, and prints the amount still due
@@ -118,6 +120,8 @@ pub(in crate::cli) struct MakeTransfer {
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     #[arg(allow_hyphen_values = true, value_parser = parse_text)]
     note: String,
+    #[command(flatten)]
+    metadata: MetadataArgs,
     /// The id of the payment to refund, in full or in part. paxbank refund does this without account names.
     #[arg(long = "for", value_name = "ULID")]
     refund_of: Option<TransferId>,
@@ -172,7 +176,7 @@ impl MakeTransfer {
             (None, None) => Price::All,
         };
         let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
-        let details = Details { refund_of, from_hold, ..Details::default() };
+        let details = Details { refund_of, from_hold, metadata: self.metadata.for_payment()?, ..Details::default() };
         let leg = OneLeg::new(self.from.0, self.to.0, Amount::new(u64::MAX));
         let mut leg = OneLeg { id, site, payee_site, price, manner, details, opens_payee: self.open, ..leg };
         leg.add_texts(Details::new(&self.reference, &self.note, None));
@@ -319,7 +323,9 @@ pub(super) async fn ask<T>(
 /// Describes a leg for people.
 fn describe(leg: &CheckedLeg, action: Action) -> String {
     let replaced = leg.kind.replaced_hold().map(|old| format!(" instead of {old}")).unwrap_or_default();
-    request_text_of(leg, &action) + &details_text(Some(&leg.payment.details)) + &replaced
+    // A retry keeps the metadata of the first attempt, so this request cannot tell what is stored.
+    let details = Details { metadata: Metadata::default(), ..leg.payment.details.clone() };
+    request_text_of(leg, &action) + &details_text(Some(&details)) + &replaced
 }
 
 /// Returns a line of advice for a request whose deadline passed without an answer.

@@ -10,13 +10,18 @@ use super::cancelling::LOOKUP_WITHIN;
 use super::checked_leg::CheckedLeg;
 use super::delivery::Delivery;
 use super::sending::LegResult;
-use crate::client::{Client, ClientError, Outcome, Receipt, Unknown, Why};
+use crate::client::{Client, ClientError, Metadata, Outcome, Receipt, Unknown, Why};
 use crate::wire::client::ReferOptions;
 
 impl Client {
     /// Ends the earlier attempts of these legs, and returns their results.
     pub(super) fn give_up<'a>(&'a self, legs: &'a [CheckedLeg], delivery: Delivery) -> BoxFuture<'a, Vec<LegResult>> {
         Box::pin(async move {
+            // Nothing is stored now, so a site that would reject the metadata can still give its final answer.
+            let mut legs = legs.to_vec();
+            legs.iter_mut().for_each(|leg| leg.payment.details.metadata = Metadata::default());
+            let legs = legs.as_slice();
+
             let too_late = Delivery { until: Instant::now(), ..delivery };
             let mut results = self.dispatch(legs, too_late).await;
             self.ask_by_reference(legs, &mut results, too_late).await;

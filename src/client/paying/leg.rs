@@ -10,7 +10,7 @@ use crate::client::short::Planned;
 use crate::client::{ClientError, Lookup};
 use crate::ledger::exclusions::LegOptions;
 use crate::ledger::extras::TOGETHER_MAX;
-use crate::ledger::{Details, DetailsError, Manner, Price, ReferenceKind, SiteError};
+use crate::ledger::{Details, DetailsError, Manner, Metadata, MetadataError, Price, ReferenceKind, SiteError};
 use crate::types::{AccountId, AccountList, Amount, ListError, NodeId, TransferId, unreachable_text};
 
 /// The operation of a leg.
@@ -146,6 +146,9 @@ pub enum OrderError {
     /// An order that is given up has neither a reference nor an id.
     #[error("To give up on an order, send its reference or its id, which identifies the earlier attempts.")]
     NothingToGiveUp,
+    /// The metadata is invalid.
+    #[error(transparent)]
+    Metadata(#[from] MetadataError),
 }
 
 impl OrderError {
@@ -153,7 +156,7 @@ impl OrderError {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Client(error) => error.code(),
-            Self::Name(_) | Self::NoReference | Self::NothingToGiveUp => "usage",
+            Self::Name(_) | Self::Metadata(_) | Self::NoReference | Self::NothingToGiveUp => "usage",
             Self::Site(SiteError::SameAccount) => "same_account",
             Self::Site(_) | Self::NoSite => "at",
             Self::Details(_) | Self::Excluded(_) | Self::Homes(..) | Self::GroupTooLarge => "details",
@@ -215,6 +218,15 @@ impl OneLeg {
         }
     }
 
+    /// Adds a pair to the metadata, unless its value is empty.
+    pub(super) fn add_metadata(&mut self, key: &str, value: &str) {
+        let extended = Metadata::of_payment(self.details.metadata.iter().chain([(key, value)]));
+        match extended {
+            Ok(metadata) => self.details.metadata = metadata,
+            Err(error) => self.record_fault(Err(error.into())),
+        }
+    }
+
     /// Checks the options, and chooses the parts of the accounts. `new_id` makes an id for the first payer, if the leg has
     /// none.
     pub(crate) fn check(&self, new_id: impl FnOnce(AccountId) -> TransferId) -> Result<CheckedLeg, OrderError> {
@@ -228,7 +240,8 @@ impl OneLeg {
         let price = *price;
         let manner = *manner;
         let checked = as_hold.as_ref().unwrap_or(details);
-        let options = LegOptions { details: checked, price, manner, has_several_payers, has_several_payees };
+        let options =
+            LegOptions { details: checked, amount: *amount, price, manner, has_several_payers, has_several_payees };
         options.check().map_err(|exclusion| OrderError::Excluded(exclusion.to_string()))?;
         if manner.is_alone && site.is_none() {
             return Err(OrderError::NoSite);

@@ -168,6 +168,15 @@ impl Order {
         self.with(|leg| leg.add_texts(Details::new("", text, None)))
     }
 
+    /// Adds a key and its value to the [`Metadata`](crate::client::Metadata) of a payment, a charge or a refund. An
+    /// empty value is omitted. **Metadata can never be erased,** so use opaque ids instead of personal data.
+    ///
+    /// A retry with other metadata returns the first payment, which keeps its own. If the metadata is invalid, or the
+    /// cluster's format level cannot store it, the order fails and pays nothing.
+    pub fn metadata(self, key: &str, value: &str) -> Self {
+        self.with(|leg| leg.add_metadata(key, value))
+    }
+
     /// Sets the id, so that you can save it before the first attempt and retry with it. By default, each call of `send`
     /// generates a new id.
     pub fn id(self, id: TransferId) -> Self {

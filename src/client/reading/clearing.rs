@@ -68,7 +68,7 @@ impl Client {
 
         let mut by_sites = BTreeMap::<_, ClearingSums>::new();
         while let Some(movements) = pages.next(self).await? {
-            for Movement { kind, from, to, amount, .. } in movements {
+            for (Movement { kind, from, to, amount, .. }, _) in movements {
                 let (payer, payee) = match (kind, from) {
                     (MovementKind::Payment | MovementKind::Replacement, Some(from)) => (from, to),
                     (MovementKind::Refund, Some(from)) => (to, from),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::client::{Client, ClientError, Gaps, LastHeard, PeriodSums, Status};
+use crate::client::{Client, ClientError, Gaps, LastHeard, Metadata, PeriodSums, Status};
 use crate::types::{AccountId, Height, NodeId, UnitTable};
 use crate::wire::client::{CallBody, JournalCall, JournalPage, Movement, ReplyBody, ReportCall, ReportCursor};
 
@@ -42,7 +42,7 @@ pub(crate) struct MovementPages {
     pub(crate) coverage: Coverage,
     pub(crate) units: UnitTable,
     /// The first page, until the caller takes it.
-    first: Option<Vec<Movement>>,
+    first: Option<Vec<(Movement, Metadata)>>,
     next: Option<JournalCall>,
     page_within: Duration,
 }
@@ -84,7 +84,7 @@ impl Client {
         };
         let next = page.next.map(|next| JournalCall { after: Some(next), ..call });
         let units = self.directory.units.table();
-        Ok(MovementPages { coverage, units, first: Some(page.movements), next, page_within })
+        Ok(MovementPages { coverage, units, first: Some(page.into_movements()), next, page_within })
     }
 
     async fn journal_page(
@@ -103,14 +103,14 @@ impl Client {
 
 impl MovementPages {
     /// Returns the next page, or `None` after the last one.
-    pub(crate) async fn next(&mut self, client: &Client) -> Result<Option<Vec<Movement>>, ClientError> {
+    pub(crate) async fn next(&mut self, client: &Client) -> Result<Option<Vec<(Movement, Metadata)>>, ClientError> {
         if let Some(first) = self.first.take() {
             return Ok(Some(first));
         }
         let Some(call) = self.next else { return Ok(None) };
         let page = client.journal_page(self.coverage.node, call, self.page_within).await?;
         self.next = page.next.map(|next| JournalCall { after: Some(next), ..call });
-        Ok(Some(page.movements))
+        Ok(Some(page.into_movements()))
     }
 
     /// Passes the lines of the period's report to `visit`, at the height of the movements. An account may have several

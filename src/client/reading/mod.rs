@@ -15,6 +15,7 @@ mod references;
 mod lists;
 pub(super) mod report;
 pub(super) mod statements;
+pub(super) mod totals;
 mod turnover;
 
 #[cfg(feature = "cli")]

@@ -45,8 +45,8 @@ impl BalancingPayment {
     }
 
     #[must_use]
-    pub fn with(mut self, Details { reference, note, .. }: Details) -> Self {
-        self.0.payment.details = Details { reference, note, ..self.0.payment.details };
+    pub fn with(mut self, Details { reference, note, metadata, .. }: Details) -> Self {
+        self.0.payment.details = Details { reference, note, metadata, ..self.0.payment.details };
         self
     }
 

@@ -17,6 +17,12 @@ pub(super) fn describe(error: &serde_json::Error, text: &[u8]) -> String {
     if !error.is_data() {
         return format!("the body is not valid JSON (byte {column} of line {line}): {what}");
     }
+    if what.starts_with("unknown field `metadata`") {
+        return "only a single payment, charge or refund has `metadata`. For a hold, send it with the charge, and in a \
+                batch, with each payment"
+            .to_owned();
+    }
+
     let lines_before = text.split_inclusive(|byte| *byte == b'\n').take(line.saturating_sub(1));
     let read = lines_before.map(<[u8]>::len).sum::<usize>() + column;
     let read = text.get(..read).unwrap_or(text);

@@ -11,7 +11,8 @@ use crate::input::table::{
     RowReader, RowText, SheetReader, SkippedRows, TableOptions, Totals, TotalsCandidate, is_empty, note_without_mark,
     without_mark,
 };
-use crate::ledger::{Details, End, PaymentPart, Period, Refill, Schedule, ZoneName};
+use crate::ledger::{Details, End, Metadata, PaymentPart, Period, Refill, Schedule, ZoneName};
+use crate::output::json::MetadataJson;
 use crate::types::text_file::TextError;
 use crate::types::{AccountId, AccountList, Amount, Height, TransferId, Unit, sum};
 
@@ -27,7 +28,7 @@ const fn column(
     Column { kind, names, fallback: Fallback::NONE, number, content }
 }
 
-pub(super) static COLUMNS: [Column<Field>; 15] = {
+pub(super) static COLUMNS: [Column<Field>; 16] = {
     use CellContent::{Amount, Name, Text};
     use ColumnCount::{AtMostOne, One};
     [
@@ -46,6 +47,7 @@ pub(super) static COLUMNS: [Column<Field>; 15] = {
         column(Field::Until, &["until"], AtMostOne, Name),
         column(Field::PaidTo, &["seller"], AtMostOne, Name),
         column(Field::Time, &["time"], AtMostOne, Name),
+        column(Field::Metadata, &["metadata"], AtMostOne, Text),
     ]
 };
 
@@ -54,7 +56,7 @@ impl ColumnKind for Field {
         match self {
             Self::Amount => CellRole::Amount,
             Self::Until | Self::Time => CellRole::Date,
-            Self::Note => CellRole::Note,
+            Self::Note | Self::Metadata => CellRole::Note,
             _ => CellRole::Identifier,
         }
     }
@@ -190,6 +192,8 @@ impl ApprovalCells<'_> {
         let reference = without_mark(self.text(Field::Reference));
         let note = note_without_mark(self.text(Field::Note));
         let details = Details::new(reference, note, None).map_err(|error| error.to_string())?;
+        let details = Details { metadata: self.metadata(kind)?, ..details };
+
         match kind {
             ApprovalKind::Pay | ApprovalKind::PayOut | ApprovalKind::Fill if details.reference.is_none() => {
                 Err("the reference is empty, so each run could pay the row again".to_owned())
@@ -211,6 +215,17 @@ impl ApprovalCells<'_> {
             | ApprovalKind::Set(_)
             | ApprovalKind::Replace
             | ApprovalKind::Supply => Ok(details),
+        }
+    }
+
+    fn metadata(&self, kind: ApprovalKind) -> Result<Metadata, String> {
+        match (self.text(Field::Metadata), kind) {
+            ("", _) => Ok(Metadata::default()),
+            (object, ApprovalKind::Pay | ApprovalKind::PayOut) => {
+                let metadata = serde_json::from_str::<MetadataJson>(object);
+                metadata.map(|json| json.0).map_err(|error| format!("the cell metadata is invalid: {error}"))
+            }
+            _ => Err("only a payment has metadata: empty that cell".to_owned()),
         }
     }
 

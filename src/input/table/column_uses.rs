@@ -10,7 +10,7 @@ use crate::types::text::brief;
 
 /// The titles in the headers of a file, each with the name of the column that it is read as, or `None`.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ColumnUses(Vec<(String, Option<&'static str>)>);
+pub(crate) struct ColumnUses(Vec<(String, Option<String>)>);
 
 impl ColumnUses {
     /// Largest number of titles. A file that was joined from others may have any number of headers.
@@ -27,7 +27,9 @@ impl ColumnUses {
 
     /// Notes that a known column is not read after all.
     pub(crate) fn leave_out(&mut self, column: &str) {
-        self.0.iter_mut().for_each(|(_, name)| *name = name.filter(|name| *name != column));
+        for (_, name) in &mut self.0 {
+            name.take_if(|name| name.as_str() == column);
+        }
     }
 
     /// Returns true if the file has no header.
@@ -51,6 +53,8 @@ impl fmt::Display for ColumnUses {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let titles: Vec<_> = self.0.iter().map(|(title, name)| (brief(title, 40), name)).collect();
         let width = titles.iter().map(|(title, _)| title.chars().count()).max().unwrap_or(0);
-        titles.iter().try_for_each(|(title, name)| writeln!(f, "{title:width$}  {}", name.unwrap_or("(left out)")))
+        titles
+            .iter()
+            .try_for_each(|(title, name)| writeln!(f, "{title:width$}  {}", name.as_deref().unwrap_or("(left out)")))
     }
 }

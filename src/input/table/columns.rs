@@ -88,6 +88,8 @@ pub(crate) enum ColumnCount {
     AtMostOne,
     /// Any number, of which the first is read.
     First,
+    /// Any number, which are all read. Each has a title such as `metadata.model`, with a key of its own.
+    PerKey,
     /// Any number, of which none is read.
     Ignored,
 }
@@ -111,6 +113,10 @@ pub(super) struct Matches<'a, K: 'static> {
 
 impl<K> Column<K> {
     fn rank_of(&self, title: &str) -> Option<Rank> {
+        if self.number == ColumnCount::PerKey {
+            return metadata_key(title).map(|_| Rank::Named);
+        }
+
         let name = key(match self.content {
             CellContent::Amount => Denomination::split(title).0,
             CellContent::Date => split_date_title(title).0,
@@ -209,7 +215,7 @@ impl<'a, K: Copy + PartialEq> Matches<'a, K> {
                 self.layout.names()
             ));
         }
-        for column in self.layout.columns {
+        for column in self.layout.columns.iter().filter(|column| column.number != ColumnCount::PerKey) {
             self.keep_best(column, &unknown)?;
         }
         Ok(self.found.into_iter().map(|found| found.map(|(column, _)| column)).collect())
@@ -256,6 +262,12 @@ impl<'a, K: Copy + PartialEq> Matches<'a, K> {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns the key in a title such as `metadata.model`. Unlike in other titles, its case and punctuation matter.
+pub(super) fn metadata_key(title: &str) -> Option<&str> {
+    let (prefix, key) = title.trim().split_once('.')?;
+    prefix.eq_ignore_ascii_case("metadata").then_some(key)
 }
 
 /// Returns the form in which titles are compared.

@@ -4,12 +4,13 @@
 
 use std::io::Read;
 
-use super::columns::{Matches, listed};
+use super::columns::{Matches, is_title, listed, metadata_key};
 use super::titles::filled;
 use super::{
     Cell, CellContent, Column, ColumnCount, ColumnKind, Denomination, Layout, OPEN_QUOTE, RowReader, Separator,
     TableOptions, cells, check_readable, split_number,
 };
+use crate::ledger::metadata::MetadataKeys;
 use crate::types::Unit;
 use crate::types::currency::is_currency;
 
@@ -32,6 +33,8 @@ pub(crate) struct Header<K: 'static> {
     denomination: Option<Denomination>,
     /// The positions of the unknown columns that may have better amounts than the column that is read.
     rivals: Vec<usize>,
+    /// The metadata key of each column that has one, with its position.
+    metadata_keys: Vec<(usize, String)>,
 }
 
 impl<K: Copy + PartialEq> Header<K> {
@@ -78,11 +81,31 @@ impl<K: Copy + PartialEq> Header<K> {
         let mut rivals = matches.rivals_of_amount();
         rivals.retain(|at| titles[*at] != INDEX_TITLE);
         let columns = matches.assign(allows_others);
-        Some(columns.map(|columns| {
-            let mut header = Self { separator, titles, columns, denomination: None, rivals };
+        Some(columns.and_then(|columns| {
+            let mut header = Self { separator, titles, columns, denomination: None, rivals, metadata_keys: Vec::new() };
             header.denomination = header.amount_position().and_then(|at| Denomination::split(&header.titles[at]).1);
-            header
+            header.metadata_keys = header.find_metadata_keys(options)?;
+            Ok(header)
         }))
+    }
+
+    /// Returns the keys of the metadata columns, each from `--column` or from its title. They must be valid and differ.
+    fn find_metadata_keys(&self, options: &TableOptions) -> Result<Vec<(usize, String)>, String> {
+        let mut keys = Vec::new();
+        for (at, _) in self.read_columns().filter(|(_, column)| column.number == ColumnCount::PerKey) {
+            let title = &self.titles[at];
+            let choice = options.chosen.iter().find(|choice| is_title(&choice.title, title));
+            let name = choice.map_or(title, |choice| &choice.name);
+            keys.push((at, metadata_key(name).unwrap_or_default().to_owned()));
+        }
+
+        MetadataKeys::new(keys.iter().map(|(_, key)| key.as_str())).map_err(|error| error.to_string())?;
+        Ok(keys)
+    }
+
+    /// Returns the metadata key of each column that has one, with its position.
+    pub(crate) fn metadata_keys(&self) -> &[(usize, String)] {
+        &self.metadata_keys
     }
 
     /// Returns the denomination that the title of the amounts names.
@@ -91,11 +114,15 @@ impl<K: Copy + PartialEq> Header<K> {
     }
 
     /// Returns each title, with the name of the column that it is read as.
-    pub(super) fn uses(&self) -> impl Iterator<Item = (&str, Option<&'static str>)> {
+    pub(super) fn uses(&self) -> impl Iterator<Item = (&str, Option<String>)> {
         self.titles.iter().enumerate().filter(|(_, title)| !title.is_empty()).map(|(at, title)| {
-            let is_read =
-                |column: &&Column<K>| column.number != ColumnCount::Ignored && self.position(column.kind) == Some(at);
-            (title.as_str(), self.column(at).filter(is_read).map(|column| column.names[0]))
+            let name = match self.metadata_keys.iter().find(|(position, _)| *position == at) {
+                Some((_, key)) => Some(format!("metadata.{key}")),
+                None => {
+                    self.column(at).filter(|column| self.is_read(at, column)).map(|column| column.names[0].to_owned())
+                }
+            };
+            (title.as_str(), name)
         })
     }
 
@@ -264,7 +291,15 @@ impl<K: Copy + PartialEq> Header<K> {
     /// Returns the columns whose cells are read, with their positions.
     pub(super) fn read_columns(&self) -> impl Iterator<Item = (usize, &'static Column<K>)> {
         let columns = self.columns.iter().enumerate().filter_map(|(at, column)| Some((at, (*column)?)));
-        columns.filter(|(at, column)| column.number != ColumnCount::Ignored && self.position(column.kind) == Some(*at))
+        columns.filter(|(at, column)| self.is_read(*at, column))
+    }
+
+    fn is_read(&self, at: usize, column: &Column<K>) -> bool {
+        match column.number {
+            ColumnCount::Ignored => false,
+            ColumnCount::PerKey => true,
+            ColumnCount::One | ColumnCount::AtMostOne | ColumnCount::First => self.position(column.kind) == Some(at),
+        }
     }
 
     /// Returns the positions of the columns that name the accounts of a row.

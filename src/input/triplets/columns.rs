@@ -14,6 +14,7 @@ pub(super) enum TransferColumnKind {
     Refund,
     At,
     Remark,
+    Metadata,
 }
 
 impl ColumnKind for TransferColumnKind {
@@ -22,7 +23,7 @@ impl ColumnKind for TransferColumnKind {
             Self::From | Self::To | Self::Reference | Self::Refund | Self::At => CellRole::Identifier,
             Self::Amount => CellRole::Amount,
             Self::Currency => CellRole::Setting,
-            Self::Note | Self::Remark => CellRole::Note,
+            Self::Note | Self::Remark | Self::Metadata => CellRole::Note,
         }
     }
 }
@@ -33,13 +34,13 @@ pub(super) static LAYOUT: Layout<TransferColumnKind> = Layout { columns: &COLUMN
 /// The layout of a table whose amounts a flag replaces. A column of amounts is an error, because it would be ignored.
 pub(super) static WITHOUT_AMOUNTS: Layout<TransferColumnKind> = Layout {
     columns: &{
-        let [from, to, _, _, reference, note, _, at, remark] = COLUMNS;
-        [from, to, reference, note, at, remark]
+        let [from, to, _, _, reference, note, _, at, remark, metadata] = COLUMNS;
+        [from, to, reference, note, at, remark, metadata]
     },
     allows_others: false,
 };
 
-const COLUMNS: [Column<TransferColumnKind>; 9] = [
+const COLUMNS: [Column<TransferColumnKind>; 10] = [
     Column {
         kind: TransferColumnKind::From,
         names: &["from", "fromaccount", "debit", "debitaccount", "sender", "payer", "source"],
@@ -102,6 +103,13 @@ const COLUMNS: [Column<TransferColumnKind>; 9] = [
         names: &["comment", "comments", "description", "purpose", "memo", "remark", "remarks", "text"],
         fallback: Fallback::NONE,
         number: ColumnCount::Ignored,
+        content: CellContent::Text,
+    },
+    Column {
+        kind: TransferColumnKind::Metadata,
+        names: &["metadata.KEY"],
+        fallback: Fallback::NONE,
+        number: ColumnCount::PerKey,
         content: CellContent::Text,
     },
 ];

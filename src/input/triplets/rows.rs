@@ -10,7 +10,7 @@ use crate::input::table::{
     TableOptions, Totals, TotalsCandidate, cells, is_empty, names_account, note_without_mark, without_margins,
     without_mark,
 };
-use crate::ledger::Details;
+use crate::ledger::{Details, Metadata};
 use crate::types::{AccountList, Amount, ListError, Unit};
 
 /// A column without a title may have invoice numbers if all its numbers are at least this large.
@@ -256,6 +256,7 @@ impl EarlierRows {
             use TransferColumnKind::{At, Currency, Note, Reference, Refund};
             [Currency, Refund, Reference, Note, At].map(text)
         };
+        let metadata = read_metadata(header, &cells)?;
         let TripletLine { mut triplet, mut lists, .. } = self.read_transfer(line, [from, to], amount, currency)?;
         let refund_of = match refund_of {
             "" => None,
@@ -265,6 +266,7 @@ impl EarlierRows {
         };
         self.references.add(line, reference_cell).map_err(form)?;
         let details = Details::new(without_mark(reference), note_without_mark(note), refund_of);
+        let details = details.map(|details| Details { metadata, ..details });
         // With a site in the column `at`, each payer becomes its part at that site.
         if let Ok(parsed) = &details
             && !site.is_empty()
@@ -280,6 +282,17 @@ impl EarlierRows {
         let former = former_names.map_or_else(Vec::new, |names| former_readings(triplet, names, [from, to, reference]));
         Ok(Some(TripletLine { number: line, triplet, details, lists, former }))
     }
+}
+
+/// Reads the cells of the metadata columns like notes. An empty cell adds no pair.
+fn read_metadata(header: &Header<TransferColumnKind>, cells: &[Cell<'_>]) -> Result<Metadata, TripletFault> {
+    if header.metadata_keys().is_empty() {
+        return Ok(Metadata::default());
+    }
+
+    let value_at = |at: usize| cells.get(at).map_or("", |cell| note_without_mark(cell.text.trim()));
+    let pairs = header.metadata_keys().iter().map(|(at, key)| (key, value_at(*at)));
+    Metadata::of_payment(pairs).map_err(|error| TripletFault::Form(error.to_string()))
 }
 
 /// Returns the other transfers that earlier releases made of a row. Each array has the payer, the payee and the

@@ -1,7 +1,7 @@
-//! The details of an entry: its reference, its note, and its relation to other entries.
+//! The details of an entry: its reference, its note, its metadata, and its relation to other entries.
 //!
 //! *Terms* are the details that need format level 3: those of holds and groups. The mark of an advance or
-//! a repayment is stored with them, and needs level 5. `keys.rs` has the details that need level 6 or 7.
+//! a repayment is stored with them, and needs level 5. `keys.rs` has the details that need level 6 or higher.
 
 pub(crate) mod keys;
 
@@ -11,9 +11,13 @@ use serde::{Deserialize, Serialize, Serializer};
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::debts::DebtMark;
-use super::level::{LEVEL_WITH_ADVANCES, LEVEL_WITH_EXTRAS, LEVEL_WITH_KEYS, LEVEL_WITH_SCHEDULES, LEVEL_WITH_UNIT};
+use super::level::{
+    LEVEL_WITH_ADVANCES, LEVEL_WITH_EXTRAS, LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, LEVEL_WITH_SCHEDULES, LEVEL_WITH_UNIT,
+};
+use super::metadata::Metadata;
 use super::schedule::{DueMark, Schedule};
 use crate::types::codec::ValueReader;
+use crate::types::text::is_readable_line;
 use crate::types::{AccountId, Amount, Hasher, NoPart, NodeId, TransferId};
 use keys::{OrderKey, ReferenceKind, RelatedAccount, StoredKeys};
 
@@ -57,6 +61,8 @@ pub struct Details {
     pub due: Option<DueMark>,
     /// The change of an account's end or refill that the entry makes. A node rejects a payment that has it.
     pub schedule: Option<Box<Schedule>>,
+    /// The caller's own keys and values. A node rejects a hold or a release that has any.
+    pub metadata: Metadata,
 }
 
 /// The reason why texts cannot be details.
@@ -186,6 +192,9 @@ impl Details {
 
     /// Removes all details that need a higher format level than this one, for a program that does not know them.
     pub(crate) fn leave_out_above(&mut self, level: u8) {
+        if level < LEVEL_WITH_METADATA {
+            self.metadata = Metadata::default();
+        }
         if level < LEVEL_WITH_SCHEDULES {
             self.due = None;
             self.schedule = None;
@@ -209,6 +218,7 @@ impl Details {
     /// Returns the lowest level of a chain that may contain the details.
     pub(crate) fn level(&self) -> u8 {
         match NodeMark::of(self) {
+            _ if !self.metadata.is_empty() => LEVEL_WITH_METADATA,
             _ if self.is_scheduled() => LEVEL_WITH_SCHEDULES,
             _ if StoredKeys::of(self).is_some() => LEVEL_WITH_KEYS,
             Some(_) => LEVEL_WITH_ADVANCES,
@@ -230,12 +240,13 @@ impl Details {
 
     /// Returns true if a retry with these details asks for the same as the `first` request with its id (R10).
     ///
-    /// Notes are not compared, and references may be spelled differently. A retry may omit the reference, or all
-    /// details, because its client then only asks for the outcome.
+    /// Notes and metadata are not compared, and references may be spelled differently. A retry may omit the reference,
+    /// or all details, because its client then only asks for the outcome.
     pub(in crate::ledger) fn repeats(&self, first: &Self) -> bool {
         let terms = |details: &Self| (details.refund_of, StoredTerms::of(details));
         let has_same_reference = self.reference.is_none() || self.reference_key() == first.reference_key();
-        has_same_reference && terms(self) == terms(first) || Self { note: None, ..self.clone() }.is_empty()
+        has_same_reference && terms(self) == terms(first)
+            || Self { note: None, metadata: Metadata::default(), ..self.clone() }.is_empty()
     }
 
     /// Returns an upper bound of the encoded length.
@@ -326,9 +337,7 @@ fn check_text(name: &'static str, text: &str, max: usize) -> Result<Option<Box<s
     if text.len() > max {
         return Err(DetailsError::TooLong { name, bytes: text.len(), max });
     }
-    let is_plain = text.bytes().fold(true, |is_plain, byte| is_plain & (b' '..=b'~').contains(&byte));
-    // The replacement character would make different references equal.
-    if !is_plain && text.contains(|c: char| c.is_control() || c == char::REPLACEMENT_CHARACTER) {
+    if !is_readable_line(text) {
         return Err(DetailsError::Control(name));
     }
     Ok((!text.is_empty()).then(|| text.into()))
@@ -400,7 +409,7 @@ impl<Text: AsRef<str>> TryFrom<StoredDetails<Text>> for Details {
             _ => return Err(DetailsError::Refund),
         };
         let StoredTerms(until_ms, from_hold, together, mark) = terms.unwrap_or_default();
-        let StoredKeys(kind, order_key, related, due, schedule) = keys.unwrap_or_default();
+        let StoredKeys(kind, order_key, related, due, schedule, metadata) = keys.unwrap_or_default();
         let (successor, paid_to) = match related {
             Some(RelatedAccount::Successor(account)) => (Some(account), None),
             Some(RelatedAccount::PaidTo(account)) => (None, Some(account)),
@@ -424,6 +433,7 @@ impl<Text: AsRef<str>> TryFrom<StoredDetails<Text>> for Details {
             paid_to,
             due,
             schedule,
+            metadata,
             ..texts
         })
     }

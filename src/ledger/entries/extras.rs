@@ -19,6 +19,9 @@ use crate::types::{Hasher, Seq};
 /// The room that details need in a block, as a number of entries.
 pub const DETAILS_IN_ENTRIES: usize = 2;
 
+/// The room that metadata needs in addition to that of the details.
+const METADATA_IN_ENTRIES: usize = 2;
+
 /// The largest number of payments in a group.
 pub const TOGETHER_MAX: usize = 1_000;
 
@@ -241,13 +244,14 @@ impl Extras {
     /// any room.
     pub fn within(&self, first: Seq, count: usize, room: usize) -> usize {
         let mut fitting = count.min(room);
-        for (index, (seq, _)) in self.details.range(self.count_before(first)..).enumerate() {
+        let mut left = room;
+        for (seq, details) in self.details.range(self.count_before(first)..) {
             let place = usize::try_from(seq.0 - first.0).unwrap_or(usize::MAX);
             // Each entry with details up to this one takes additional room, so that fewer entries fit.
             if place >= fitting {
                 break;
             }
-            let left = room.saturating_sub((index + 1) * DETAILS_IN_ENTRIES);
+            left = left.saturating_sub(room_of(details));
             fitting = fitting.min(left.max(place));
         }
         let fitting = fitting.max(count.min(room).min(1));
@@ -263,12 +267,10 @@ impl Extras {
 
     /// Returns the room that `count` entries from `first` on need.
     pub fn room(&self, first: Seq, count: usize) -> usize {
-        let with_details = if count == 0 || self.details.is_empty() {
-            0
-        } else {
-            self.details_in(first..first.plus(count as u64)).len()
-        };
-        count + with_details * DETAILS_IN_ENTRIES
+        if count == 0 || self.details.is_empty() {
+            return count;
+        }
+        count + self.details_in(first..first.plus(count as u64)).map(|(_, details)| room_of(details)).sum::<usize>()
     }
 
     /// Returns true if this is the proper form for `count` entries from `first` on.
@@ -322,6 +324,11 @@ impl Extras {
             details.hash_into(hasher);
         }
     }
+}
+
+/// Returns the room that these details need in a block, as a number of entries.
+fn room_of(details: &Details) -> usize {
+    if details.metadata.is_empty() { DETAILS_IN_ENTRIES } else { DETAILS_IN_ENTRIES + METADATA_IN_ENTRIES }
 }
 
 #[cfg(test)]

@@ -58,6 +58,9 @@ pub const LEVEL_WITH_MANY_SITES: u8 = 6;
 /// Adds expiry rules, the ends of accounts, and refills (E1, F1).
 pub const LEVEL_WITH_SCHEDULES: u8 = 7;
 
+/// Adds the metadata of payments (R21).
+pub const LEVEL_WITH_METADATA: u8 = 8;
+
 /// The highest level that this program can read.
 pub const LEVEL_NEWEST: u8 = LEVELS.len() as u8;
 
@@ -84,6 +87,7 @@ pub(crate) const LEVELS: &[Versions] = &[
     Versions { program: "0.5.0", protocol: 7, export: 8, growing_export: 9 },
     Versions { program: "0.6.0", protocol: 8, export: 10, growing_export: 11 },
     Versions { program: "0.7.0", protocol: 9, export: 12, growing_export: 13 },
+    Versions { program: "0.10.0", protocol: 12, export: 14, growing_export: 15 },
 ];
 
 /// Returns the versions of a level, or those of the nearest one that this program knows.

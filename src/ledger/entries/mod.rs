@@ -11,5 +11,6 @@ pub mod entry;
 pub mod extras;
 #[doc(hidden)]
 pub mod level;
+pub(crate) mod metadata;
 pub(super) mod schedule;
 pub(super) mod schedule_text;

@@ -6,11 +6,13 @@
 use super::leg::Manner;
 use super::split::Price;
 use crate::ledger::entries::details::Details;
+use crate::types::Amount;
 
 /// The options of one leg.
 #[derive(Clone, Copy)]
 pub(crate) struct LegOptions<'a> {
     pub(crate) details: &'a Details,
+    pub(crate) amount: Amount,
     pub(crate) price: Price,
     pub(crate) manner: Manner,
     pub(crate) has_several_payers: bool,
@@ -59,6 +61,12 @@ const EXCLUSIONS: &[Exclusion] = &[
         excluded: "`from_hold`",
         reason: "the money would be reserved twice; replace the hold with `instead_of`",
         applies_to: |leg| leg.details.until_ms.is_some() && leg.details.from_hold.is_some(),
+    },
+    Exclusion {
+        subject: "a hold or its release",
+        excluded: "`metadata`",
+        reason: "lists and totals omit holds; send the metadata with the charge",
+        applies_to: |leg| !leg.details.metadata.is_empty() && leg.details.is_hold(leg.amount),
     },
     Exclusion {
         subject: "a payment or a hold",

@@ -337,6 +337,7 @@ fn check_leg(leg: &Leg, is_group_alone: bool) -> Result<(), FormError> {
     };
     let options = LegOptions {
         details,
+        amount: first.amount,
         price: leg.price,
         manner: if is_group_alone { leg.manner.alone() } else { leg.manner },
         has_several_payers: is_list && !is_refund,

@@ -6,7 +6,8 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::Dialect;
-use crate::client::{ListedAccount, ListedPayment, PeriodReport, PeriodSums, ReportLine};
+use crate::client::{ListedAccount, ListedPayment, Metadata, PeriodReport, PeriodSums, ReportLine, TotalsLine};
+use crate::ledger::metadata::MetadataKeys;
 use crate::types::{AccountId, Unit};
 
 /// Formats a time for people and spreadsheets: `2026-11-30 17:00:00`.
@@ -67,17 +68,23 @@ impl Dialect {
         self.row(cells.into_iter().chain(end))
     }
 
-    pub(crate) fn payments_header(self, zone: &TimeZone) -> String {
+    pub(crate) fn payments_header(self, zone: &TimeZone, metadata_columns: &MetadataKeys) -> String {
         let time = if zone.iana_name() == Some("UTC") { "time_utc" } else { "time" };
         let others = "from at to amount unit reference note refund_of refunded id height status";
-        self.header(std::iter::once(time).chain(others.split(' ')))
+        let titles: Vec<_> = std::iter::once(time).chain(others.split(' ')).collect();
+        self.header_with_metadata(&titles, metadata_columns)
     }
 
-    pub(crate) fn payment_row(self, payment: &ListedPayment, zone: &TimeZone) -> String {
+    pub(crate) fn payment_row(
+        self,
+        payment: &ListedPayment,
+        zone: &TimeZone,
+        metadata_columns: &MetadataKeys,
+    ) -> String {
         let ListedPayment { id, from, at, to, amount, height, time_ms, details, refunded, is_unsettled, .. } = payment;
         let unit = Unit::of(*from);
         let text = |text: Option<String>| Cow::from(self.text(&text.unwrap_or_default()).into_owned());
-        self.row([
+        let cells: [Cow<'_, str>; 13] = [
             time_in(zone, *time_ms).into(),
             self.account(*from),
             text(Some(at.unwrap_or(from.home()).to_string())),
@@ -91,7 +98,39 @@ impl Dialect {
             text(Some(id.to_string())),
             if *is_unsettled { "".into() } else { height.to_string().into() },
             if *is_unsettled { "unsettled" } else { "settled" }.into(),
-        ])
+        ];
+        self.row(cells.into_iter().chain(self.metadata_cells(&details.metadata, metadata_columns)))
+    }
+
+    pub(crate) fn totals_header(self, group_by: &MetadataKeys) -> String {
+        let keys = metadata_titles(group_by);
+        self.header(keys.iter().map(String::as_str).chain(["payments", "paid", "refunded", "net", "unit"]))
+    }
+
+    pub(crate) fn totals_row(self, line: &TotalsLine) -> String {
+        let mut cells: Vec<_> =
+            line.values.iter().map(|value| self.text(value.as_deref().unwrap_or_default())).collect();
+        cells.push(line.payments.to_string().into());
+        for sum in [line.paid, line.refunded, line.net()] {
+            cells.push(self.sum(line.unit, sum));
+        }
+        cells.push(self.text(line.unit.name()));
+        self.row(cells)
+    }
+
+    /// Returns a header with these titles, followed by `metadata.KEY` for each key.
+    pub(crate) fn header_with_metadata(self, titles: &[&str], keys: &MetadataKeys) -> String {
+        let added = metadata_titles(keys);
+        self.header(titles.iter().copied().chain(added.iter().map(String::as_str)))
+    }
+
+    /// Returns a cell for each key, which is empty if the metadata lacks that key.
+    pub(crate) fn metadata_cells<'a>(
+        self,
+        metadata: &'a Metadata,
+        keys: &'a MetadataKeys,
+    ) -> impl Iterator<Item = Cow<'a, str>> {
+        keys.iter().map(move |key| self.text(metadata.get(key).unwrap_or_default()))
     }
 
     pub(crate) fn report_header(self, report: &PeriodReport) -> String {
@@ -108,4 +147,8 @@ impl Dialect {
     fn account(self, account: AccountId) -> Cow<'static, str> {
         self.text(&format!("{}@{}", account.name(), account.home())).into_owned().into()
     }
+}
+
+fn metadata_titles(keys: &MetadataKeys) -> Vec<String> {
+    keys.iter().map(|key| format!("metadata.{key}")).collect()
 }

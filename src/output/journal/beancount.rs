@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write as _};
 
-use super::{JournalAccount, JournalEntry, Posting, Record};
+use super::{EntrySource, JournalAccount, JournalEntry, Posting, Record};
 use crate::types::Unit;
 
 /// Opens each account at its first use, so that the journal need not list all accounts first.
@@ -26,21 +26,28 @@ pub(super) fn write_record(out: &mut String, record: &Record) -> fmt::Result {
 
 fn write_entry(out: &mut String, JournalEntry { date, kind, postings, source }: &JournalEntry) -> fmt::Result {
     writeln!(out, "\n{date} * \"{kind}\"")?;
-    if let Some((time, movement)) = source {
+    if let Some(EntrySource { time, movement, metadata }) = source {
         writeln!(out, "  id: \"{}\"\n  time: \"{:.0}\"", movement.id, time.time())?;
         for (key, text) in [("reference", &movement.reference), ("note", &movement.note)] {
             if let Some(text) = text {
-                writeln!(out, "  {key}: \"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))?;
+                writeln!(out, "  {key}: {}", quote(text))?;
             }
         }
         if let Some(id) = movement.refund_of {
             writeln!(out, "  refund_of: \"{id}\"")?;
+        }
+        for (key, value) in metadata.iter() {
+            writeln!(out, "  meta_{key}: {}", quote(value))?;
         }
     }
     for Posting { account, unit, amount } in postings {
         writeln!(out, "  {}  {} {}", account_name(account), unit.signed_digits(*amount), currency(*unit))?;
     }
     Ok(())
+}
+
+fn quote(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
 /// Returns the name of an account. Each component must begin with a capital, but `ann` and `Ann` are different accounts

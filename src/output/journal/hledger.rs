@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write as _};
 
-use super::{JournalAccount, JournalEntry, Posting, Record};
+use super::{EntrySource, JournalAccount, JournalEntry, Posting, Record};
 use crate::types::text::printable;
 
 /// Keeps hledger from reading `1.000 KWD` as a thousand, whatever file includes the journal.
@@ -21,9 +21,9 @@ pub(super) fn write_record(out: &mut String, record: &Record) -> fmt::Result {
     }
 }
 
-/// Writes the first line of an entry. Users' texts go into the description, because hledger finds tags in comments.
+/// Writes the first line of an entry. Reference and note go into the description, because a comment can have tags.
 fn write_title(out: &mut String, JournalEntry { date, kind, source, .. }: &JournalEntry) -> fmt::Result {
-    let Some((time, movement)) = source else { return writeln!(out, "\n{date} {kind}") };
+    let Some(EntrySource { time, movement, metadata }) = source else { return writeln!(out, "\n{date} {kind}") };
     write!(out, "\n{date} ({}) {kind}", movement.id)?;
     if let Some(reference) = &movement.reference {
         // The first bar separates the note.
@@ -32,11 +32,16 @@ fn write_title(out: &mut String, JournalEntry { date, kind, source, .. }: &Journ
     if let Some(note) = &movement.note {
         write!(out, " | {}", escape(note))?;
     }
+
     write!(out, "  ; time:{:.0}", time.time())?;
-    match movement.refund_of {
-        Some(id) => writeln!(out, ", refund_of:{id}"),
-        None => writeln!(out),
+    if let Some(id) = movement.refund_of {
+        write!(out, ", refund_of:{id}")?;
     }
+    for (key, value) in metadata.iter() {
+        // A comma would end the value, and let the rest of it pass for another tag.
+        write!(out, ", meta_{key}:{}", printable(value).replace(',', "\\u{2c}"))?;
+    }
+    writeln!(out)
 }
 
 /// Escapes invisible characters and the semicolon, which would begin a comment. The format has no escapes of its own.

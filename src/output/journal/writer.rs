@@ -6,7 +6,8 @@ use std::fmt::{self, Write as _};
 use clap::ValueEnum;
 use serde::Deserialize;
 
-use super::{Journal, JournalEntry, Posting, Record, beancount, hledger};
+use super::{EntrySource, Journal, JournalEntry, Posting, Record, beancount, hledger};
+use crate::ledger::metadata::MetadataKeys;
 use crate::output::csv::Dialect;
 use crate::types::TransferId;
 
@@ -43,19 +44,23 @@ pub(crate) enum JournalFormat {
 pub(crate) struct JournalWriter {
     format: JournalFormat,
     dialect: Dialect,
+    /// The keys that get a column each in CSV.
+    metadata_columns: MetadataKeys,
     /// Number of entries so far. In CSV, the rows of an entry share its number.
     entries: u64,
 }
 
 impl JournalWriter {
-    pub(crate) fn new(format: JournalFormat, dialect: Dialect) -> Self {
-        Self { format, dialect, entries: 0 }
+    pub(crate) fn new(format: JournalFormat, dialect: Dialect, metadata_columns: MetadataKeys) -> Self {
+        Self { format, dialect, metadata_columns, entries: 0 }
     }
 
     /// Returns the lines before the first record. Formats with comments say there what the journal covers and may lack.
     pub(crate) fn header(&self, journal: &Journal) -> String {
         let directive = match self.format {
-            JournalFormat::Csv => return self.dialect.header(CSV_COLUMNS) + "\n",
+            JournalFormat::Csv => {
+                return self.dialect.header_with_metadata(&CSV_COLUMNS, &self.metadata_columns) + "\n";
+            }
             JournalFormat::Hledger => hledger::DIRECTIVE,
             JournalFormat::Beancount => beancount::DIRECTIVE,
         };
@@ -92,16 +97,20 @@ impl JournalWriter {
         let dialect = self.dialect;
         let number = self.entries.to_string();
         let date = entry.date.to_string();
-        let time = entry.source.as_ref().map(|(time, _)| format!("{:.0}", time.time())).unwrap_or_default();
-        let texts: [Cow<'_, str>; 4] = entry.source.as_ref().map_or_else(Default::default, |(_, movement)| {
-            let id = |id: TransferId| Cow::from(dialect.text(&id.to_string()).into_owned());
-            [
-                dialect.text(movement.reference.as_deref().unwrap_or_default()),
-                dialect.text(movement.note.as_deref().unwrap_or_default()),
-                id(movement.id),
-                movement.refund_of.map(id).unwrap_or_default(),
-            ]
-        });
+        let time = entry.source.as_ref().map(|source| format!("{:.0}", source.time.time())).unwrap_or_default();
+        let texts: [Cow<'_, str>; 4] =
+            entry.source.as_ref().map_or_else(Default::default, |EntrySource { movement, .. }| {
+                let id = |id: TransferId| Cow::from(dialect.text(&id.to_string()).into_owned());
+                [
+                    dialect.text(movement.reference.as_deref().unwrap_or_default()),
+                    dialect.text(movement.note.as_deref().unwrap_or_default()),
+                    id(movement.id),
+                    movement.refund_of.map(id).unwrap_or_default(),
+                ]
+            });
+        let metadata = entry.source.as_ref().map(|source| source.metadata.clone()).unwrap_or_default();
+        let values: Vec<_> = dialect.metadata_cells(&metadata, &self.metadata_columns).collect();
+
         for Posting { account, unit, amount } in &entry.postings {
             let name = dialect.text(&account.name()).into_owned();
             let site = dialect.text(account.site().map_or("", |site| site.as_str()));
@@ -109,7 +118,7 @@ impl JournalWriter {
             let [debit, credit] = if *amount < 0 { ["", &*sum] } else { [&*sum, ""] };
             let unit = dialect.text(unit.name());
             let cells: [&str; 9] = [&number, &date, &time, entry.kind, &name, &site, debit, credit, &unit];
-            let cells = cells.into_iter().chain(texts.iter().map(AsRef::as_ref));
+            let cells = cells.into_iter().chain(texts.iter().chain(&values).map(AsRef::as_ref));
             writeln!(out, "{}", dialect.row(cells.map(Cow::Borrowed)))?;
         }
         Ok(())

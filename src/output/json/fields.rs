@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 
-use super::{Digits, UnitJson};
+use super::{Digits, MetadataJson, UnitJson};
 use crate::client::Receipt;
 use crate::ledger::{AccountState, Action, DebtMark, Details, DueMark, Schedule};
 use crate::types::{AccountId, Amount, TransferId};
@@ -63,17 +63,20 @@ pub(crate) struct DetailsJson {
     /// The payment that this one refunds, wholly or in part.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) refund_of: Option<TransferId>,
+    /// The keys and values that the caller attached. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) metadata: Option<MetadataJson>,
 }
 
 impl DetailsJson {
     pub(super) fn of(details: Option<&Details>) -> Self {
-        let Details { reference, note, refund_of, .. } = details.cloned().unwrap_or_default();
-        Self { reference, note, refund_of }
+        let Details { reference, note, refund_of, metadata, .. } = details.cloned().unwrap_or_default();
+        Self { reference, note, refund_of, metadata: MetadataJson::of(&metadata) }
     }
 
     /// Returns these details together with the terms of a hold.
     pub(super) fn with(&self, terms: &TermsJson) -> Details {
-        let Self { reference, note, refund_of } = self.clone();
+        let Self { reference, note, refund_of, metadata } = self.clone();
         let TermsJson { until_ms, from_hold, debt, .. } = *terms;
         Details {
             reference,
@@ -87,6 +90,7 @@ impl DetailsJson {
             paid_to: terms.paid_to.clone(),
             due: terms.due,
             schedule: terms.schedule.clone(),
+            metadata: metadata.map(|json| json.0).unwrap_or_default(),
             ..Details::default()
         }
     }

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{UnitJson, sum};
+use super::{MetadataJson, UnitJson, sum};
 use crate::client::ClearingLine;
-use crate::output::journal::{JournalEntry, Posting};
+use crate::output::journal::{EntrySource, JournalEntry, Posting};
 
 pub(crate) fn clearing_line(line: &ClearingLine) -> Value {
     let mut json = json!({ "from": line.from, "to": line.to, "unit": UnitJson::new(line.unit) });
@@ -25,12 +25,15 @@ pub(crate) fn journal_entry(JournalEntry { date, kind, postings, source }: &Jour
     };
     let postings: Vec<_> = postings.iter().map(posting).collect();
     let mut entry = json!({ "date": date.to_string(), "kind": kind, "postings": postings });
-    if let Some((_, movement)) = source {
+    if let Some(EntrySource { movement, metadata, .. }) = source {
         entry["id"] = json!(movement.id);
         entry["time_ms"] = json!(movement.time_ms);
         entry["reference"] = json!(movement.reference);
         entry["note"] = json!(movement.note);
         entry["refund_of"] = json!(movement.refund_of);
+        if let Some(metadata) = MetadataJson::of(metadata) {
+            entry["metadata"] = json!(metadata);
+        }
     }
     entry
 }

@@ -23,6 +23,7 @@ mod journal;
 #[cfg(feature = "cli")]
 mod lists;
 mod lookup;
+mod metadata;
 mod node;
 mod parties;
 mod payment;
@@ -35,6 +36,8 @@ mod schedules;
 mod schema;
 mod split;
 mod statement;
+#[cfg(feature = "cli")]
+mod totals;
 mod unit;
 
 use std::time::{Duration, UNIX_EPOCH};
@@ -50,6 +53,9 @@ pub(crate) use gaps::GapsJson;
 pub(crate) use journal::{clearing_line, journal_entry};
 #[cfg(feature = "cli")]
 pub(crate) use lists::{ListedAccountJson, ListedPaymentJson};
+pub(crate) use metadata::MetadataJson;
+#[cfg(feature = "http")]
+pub(crate) use metadata::NewMetadata;
 pub(crate) use node::{MemberJson, SettledJson, SiteOffJson, StatusJson};
 pub(crate) use payment::{HeldMoney, OutcomeCode, OutcomeJson};
 pub(crate) use reach::ReachJson;
@@ -59,6 +65,8 @@ pub(crate) use report::ReportLineJson;
 pub(crate) use schedules::{AccountScheduleJson, RuleJson, ScheduleNotesJson, SweepJson};
 pub(crate) use split::PartJson;
 pub(crate) use statement::{PaymentsJson, StatementEntryJson};
+#[cfg(feature = "cli")]
+pub(crate) use totals::{PaymentTotalsJson, REFUNDS_NOTICE};
 pub(crate) use unit::{FurtherUnitJson, UnitJson};
 
 use crate::types::Amount;

@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 
 use utoipa::openapi::extensions::Extensions;
-use utoipa::openapi::schema::{KnownFormat, SchemaFormat, Type};
+use utoipa::openapi::schema::{KnownFormat, SchemaFormat, SchemaType, Type};
 use utoipa::openapi::{ArrayBuilder, Object, ObjectBuilder, OneOfBuilder, Ref, RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
 
-use super::{Digits, Units};
+use super::{Digits, MetadataJson, NewMetadata, Units};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{AccountState, DebtMark, DueMark};
 use crate::types::{
@@ -71,6 +71,23 @@ fn accounts() -> RefOr<Schema> {
     Schema::OneOf(either.build()).into()
 }
 
+/// Returns the schema of an object with any keys, whose values have this type.
+fn pairs(values: SchemaType, description: &str) -> Object {
+    let values = ObjectBuilder::new().schema_type(values);
+    ObjectBuilder::new().additional_properties(Some(values)).description(Some(description)).build()
+}
+
+fn new_metadata() -> RefOr<Schema> {
+    let meaning = "Your own keys and values, which can never be erased: up to 16 pairs, with 256 bytes in total. A key \
+                   has 1 to 40 ASCII letters, digits, `_` or `-`. Empty and `null` values are omitted.";
+    pairs(SchemaType::from_iter([Type::String, Type::Null]), meaning).into()
+}
+
+pub(super) fn group_values() -> Object {
+    let meaning = "The value of each key in `group_by`, or `null` if these payments lack that key.";
+    pairs(SchemaType::from_iter([Type::String, Type::Null]), meaning)
+}
+
 macro_rules! schemas {
     ($($type:ty, $name:literal, $schema:expr;)*) => {$(
         impl PartialSchema for $type {
@@ -109,6 +126,8 @@ schemas! {
     AccountState, "AccountState", state();
     DebtMark, "DebtMark", debt_mark();
     DueMark, "DueMark", due_mark();
+    MetadataJson, "Metadata", pairs(Type::String.into(), "The keys and values that a caller gave a payment.").into();
+    NewMetadata, "NewMetadata", new_metadata();
     Height, "Height", number("The position of a block in the chain.");
     Seq, "Seq", number("The number of an entry at the site that approved it.");
 }

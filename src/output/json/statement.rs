@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::fields::DetailsJson;
 use super::parties::{PartiesJson, split_part};
-use super::{Digits, UnitJson, time};
+use super::{Digits, MetadataJson, UnitJson, time};
 use crate::client::{self, Findings, Referred};
 use crate::ledger::{DebtMark, DueMark, ReferenceKind};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
@@ -61,6 +61,9 @@ pub(crate) struct StatementEntryJson {
     /// A note of the payer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) note: Option<Box<str>>,
+    /// The keys and values that the caller attached. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    metadata: Option<MetadataJson>,
     /// The payment that this entry refunds, wholly or in part.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) refund_of: Option<TransferId>,
@@ -82,7 +85,7 @@ pub(crate) struct StatementEntryJson {
 
 impl StatementEntryJson {
     pub(crate) fn new(account: AccountId, entry: &client::StatementEntry) -> Self {
-        let DetailsJson { reference, note, refund_of } = DetailsJson::of(entry.details.as_ref());
+        let DetailsJson { reference, note, refund_of, metadata } = DetailsJson::of(entry.details.as_ref());
         let (other_account, other_at) = split_part(entry.other);
         Self {
             number: entry.number,
@@ -103,6 +106,7 @@ impl StatementEntryJson {
             unit: UnitJson::further_of(account),
             reference,
             note,
+            metadata,
             refund_of,
             debt: entry.details.as_ref().and_then(|details| details.debt),
             due: entry.details.as_ref().and_then(|details| details.due),

@@ -7,7 +7,9 @@
 use std::io;
 
 use super::book::ChainIndex;
-use super::row::{DETAILS_ROWS_MAX, DetailsRow, ENTRY_ROWS_MAX, ROW_BYTES, Row, Span, decode_details};
+use super::row::{
+    DETAILS_ROWS_MAX, DetailsRow, ENTRY_ROWS_MAX, ROW_BYTES, Row, Span, USUAL_DETAILS_ROWS_MAX, decode_details,
+};
 use crate::ledger::Details;
 use crate::ledger::split::refund_part_id;
 use crate::types::{PAYERS_MAX, TransferId};
@@ -27,8 +29,16 @@ struct RefundLabel {
 impl ChainIndex {
     /// Reads an entry with its details. Also reads the spans that end with it if `with_spans` is true.
     pub(super) fn read_entry(&self, position: u64, with_spans: bool) -> io::Result<EntryRows> {
-        let rows = self.rows_at(position, if with_spans { ENTRY_ROWS_MAX } else { 1 + DETAILS_ROWS_MAX })?;
+        let rows = self.rows_of_entry(position, with_spans)?;
         Ok(EntryRows { continued: self.find_continued_refund(&rows)?, rows })
+    }
+
+    /// Reads at least the rows of an entry. Only long metadata takes a second read, so other entries do not pay for it.
+    fn rows_of_entry(&self, position: u64, with_spans: bool) -> io::Result<Vec<Row>> {
+        let other_rows = if with_spans { ENTRY_ROWS_MAX - DETAILS_ROWS_MAX } else { 1 };
+        let rows = self.rows_at(position, other_rows + USUAL_DETAILS_ROWS_MAX)?;
+        let has_more = matches!(rows.get(1), Some(Row::Details(details)) if details.rows() > USUAL_DETAILS_ROWS_MAX);
+        if has_more { self.rows_at(position, other_rows + DETAILS_ROWS_MAX) } else { Ok(rows) }
     }
 
     /// Reads an entry and the rows after it, `count` at most.
@@ -52,7 +62,7 @@ impl ChainIndex {
         let mut parts = 0;
         // A repayment may follow each part.
         for _ in 0..2 * PAYERS_MAX {
-            let rows = self.rows_at(position, 1 + DETAILS_ROWS_MAX)?;
+            let rows = self.rows_of_entry(position, false)?;
             let (Row::Transfer { id: first, sides, .. }, Some((_, details))) = (rows[0], decode_details(&rows[1..]))
             else {
                 break;

@@ -46,6 +46,7 @@ impl<'a> PaymentFilter<'a> {
         details.debt.is_none()
             && self.reference.as_deref().is_none_or(has_reference)
             && self.note.as_ref().is_none_or(has_note)
+            && details.metadata.matches(&self.query.metadata)
     }
 
     /// Returns a transfer as a payment without details if its accounts meet the query, and the client may see it.

@@ -8,7 +8,8 @@ use std::io::Write as _;
 
 use super::sums::SumsRow;
 use crate::ledger::details::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
-use crate::ledger::{DebtMark, Details, DueMark, Source};
+use crate::ledger::metadata::STORED_METADATA_BYTES_MAX;
+use crate::ledger::{DebtMark, Details, DueMark, Metadata, Source};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, PART_NAME_BYTES_MAX, Seq, TransferId};
 
 pub(super) const ROW_BYTES: usize = 72;
@@ -23,7 +24,10 @@ const LEVELS_MAX: usize = 10;
 pub(super) const ENTRY_ROWS_MAX: usize = 1 + DETAILS_ROWS_MAX + 2 * LEVELS_MAX;
 
 /// The largest number of rows for details. The first one has the beginning of the texts.
-pub(super) const DETAILS_ROWS_MAX: usize = 4;
+pub(super) const DETAILS_ROWS_MAX: usize = rows_for(REFERENCE_BYTES_MAX + NOTE_BYTES_MAX + STORED_METADATA_BYTES_MAX);
+
+/// The largest number of rows for details without metadata.
+pub(super) const USUAL_DETAILS_ROWS_MAX: usize = rows_for(REFERENCE_BYTES_MAX + NOTE_BYTES_MAX);
 
 /// The longest name that fits into the row of its account.
 const NAME_BYTES: usize = 32;
@@ -33,7 +37,11 @@ const NODE_HIGH_BYTE: usize = ROW_BYTES - 1;
 
 const FIRST_TEXT_BYTES: usize = 29;
 pub(super) const TEXT_BYTES: usize = ROW_BYTES - 1;
-const _: () = assert!(FIRST_TEXT_BYTES + (DETAILS_ROWS_MAX - 1) * TEXT_BYTES >= REFERENCE_BYTES_MAX + NOTE_BYTES_MAX);
+
+/// Returns the number of rows for details whose texts have this many bytes.
+const fn rows_for(text_bytes: usize) -> usize {
+    1 + text_bytes.saturating_sub(FIRST_TEXT_BYTES).div_ceil(TEXT_BYTES)
+}
 
 /// The version of the format. A file with another version is built again. Version 2 compared references as they were
 /// written.
@@ -58,7 +66,7 @@ pub(super) enum Row {
     Supply { id: TransferId, height: Height, amount: Amount, side: TransferSide, time_ms: u64 },
     /// The details of the transfer before it.
     Details(DetailsRow),
-    /// The continuation of the reference and the note in these details.
+    /// The continuation of the reference, the note and the metadata in these details.
     Text([u8; TEXT_BYTES]),
     /// The use of a key, after all rows of its entry.
     Key(KeyRow),
@@ -143,10 +151,18 @@ pub(super) struct DetailsRow {
     pub(super) sale: SaleAccounts,
     /// The lengths of reference and note in `text`.
     pub(super) lengths: [u8; 2],
+    /// The length of the metadata, which follows the note. Releases up to 0.9.0 left these bytes 0.
+    metadata_length: u16,
     text: [u8; FIRST_TEXT_BYTES],
 }
 
 impl DetailsRow {
+    /// Returns the number of rows of these details, including this one.
+    pub(super) fn rows(&self) -> usize {
+        let [reference, note] = self.lengths.map(usize::from);
+        rows_for(reference + note + usize::from(self.metadata_length))
+    }
+
     /// Returns true for the refund of a sweep.
     pub(super) fn returns_sweep(&self) -> bool {
         self.refund_of.is_some() && self.due == Some(DueMark::Expired)
@@ -176,8 +192,12 @@ pub(super) fn account_rows(
 
 /// Returns the rows of the details of a transfer.
 pub(super) fn details_rows(details: &Details, seq: Seq, sale: SaleAccounts) -> impl Iterator<Item = Row> {
-    let texts = [&details.reference, &details.note].map(|text| text.as_deref().unwrap_or_default());
-    let lengths = texts.map(|text| u8::try_from(text.len()).unwrap_or(u8::MAX));
+    let [reference, note] = [&details.reference, &details.note].map(|text| text.as_deref().unwrap_or_default());
+    let metadata = details.metadata.as_stored();
+    let texts = [reference, note, metadata];
+    let lengths = [reference, note].map(|text| u8::try_from(text.len()).unwrap_or(u8::MAX));
+    let metadata_length = u16::try_from(metadata.len()).unwrap_or(u16::MAX);
+
     let Details { refund_of, from_hold, debt, due, .. } = *details;
     let source = match (from_hold, refund_of) {
         (None, _) => Source::Balance,
@@ -185,14 +205,26 @@ pub(super) fn details_rows(details: &Details, seq: Seq, sale: SaleAccounts) -> i
         (Some(_), Some(_)) => Source::Unrecorded,
     };
     let replaces = details.replaces.is_some();
-    let head =
-        move || DetailsRow { seq, refund_of, source, debt, due, replaces, sale, lengths, text: part_of(texts, 0) };
-    let more = (FIRST_TEXT_BYTES..texts[0].len() + texts[1].len()).step_by(TEXT_BYTES).take(DETAILS_ROWS_MAX - 1);
+    let head = move || DetailsRow {
+        seq,
+        refund_of,
+        source,
+        debt,
+        due,
+        replaces,
+        sale,
+        lengths,
+        metadata_length,
+        text: part_of(texts, 0),
+    };
+
+    let text_bytes = reference.len() + note.len() + metadata.len();
+    let more = (FIRST_TEXT_BYTES..text_bytes).step_by(TEXT_BYTES).take(DETAILS_ROWS_MAX - 1);
     std::iter::once_with(head).map(Row::Details).chain(more.map(move |start| Row::Text(part_of(texts, start))))
 }
 
 /// Returns the bytes of the joined texts from `start` on, padded with zeros.
-fn part_of<const BYTES: usize>(texts: [&str; 2], mut start: usize) -> [u8; BYTES] {
+fn part_of<const BYTES: usize>(texts: [&str; 3], mut start: usize) -> [u8; BYTES] {
     let mut part = [0; BYTES];
     let mut room = &mut part[..];
     for text in texts {
@@ -206,15 +238,21 @@ fn part_of<const BYTES: usize>(texts: [&str; 2], mut start: usize) -> [u8; BYTES
 /// Reads the details of a transfer from the rows after its own.
 pub(super) fn decode_details(rows: &[Row]) -> Option<(DetailsRow, Details)> {
     let Some(Row::Details(head)) = rows.first().copied() else { return None };
-    let mut all = Vec::with_capacity(DETAILS_ROWS_MAX * TEXT_BYTES);
+    let mut all = Vec::with_capacity(head.rows() * TEXT_BYTES);
     all.extend_from_slice(&head.text);
     let more = rows[1..].iter().map_while(|row| if let Row::Text(text) = row { Some(text) } else { None });
     more.for_each(|text| all.extend_from_slice(text));
+
     let (reference, rest) = all.split_at_checked(head.lengths[0].into())?;
-    let note = rest.get(..head.lengths[1].into())?;
+    let (note, rest) = rest.split_at_checked(head.lengths[1].into())?;
     let text = |bytes| std::str::from_utf8(bytes).ok();
+    let metadata = match usize::from(head.metadata_length) {
+        0 => Metadata::default(),
+        length => Metadata::from_stored(text(rest.get(..length)?)?)?,
+    };
+
     let details = Details::as_stored(text(reference)?, text(note)?, head.refund_of).ok()?;
-    Some((head, Details { debt: head.debt, due: head.due.filter(|_| !head.returns_sweep()), ..details }))
+    Some((head, Details { debt: head.debt, due: head.due.filter(|_| !head.returns_sweep()), metadata, ..details }))
 }
 
 // The first byte of each kind of row.
@@ -231,8 +269,9 @@ const KEY: u64 = 10;
 const SUMS: u64 = 11;
 const DETAILS: u64 = 12;
 
-/// The room for [`SaleAccounts`]. In [`LINKED_DETAILS`], releases up to 0.5.0 have linked lists of references there.
-/// They cut off a file at the first row of an unknown kind, and so never miss a reference.
+/// The room for [`SaleAccounts`] and the length of the metadata. In [`LINKED_DETAILS`], releases up to 0.5.0 have linked
+/// lists of references there. They cut off a file at the first row of an unknown kind, and so never miss a
+/// reference.
 const LINK_BYTES: usize = 15;
 
 /// The place of the flags in a row of details: after its kind, its accounts and its seq.
@@ -325,11 +364,23 @@ impl Row {
                 bytes[..1].copy_from_slice(&SUPPLY.to_le_bytes()[..1]);
                 return bytes;
             }
-            Self::Details(DetailsRow { seq, refund_of, source, debt, due, replaces, sale, lengths, text }) => {
+            Self::Details(DetailsRow {
+                seq,
+                refund_of,
+                source,
+                debt,
+                due,
+                replaces,
+                sale,
+                lengths,
+                metadata_length,
+                text,
+            }) => {
                 to.number::<1>(DETAILS);
                 for account in [sale.payer, sale.payee] {
                     to.number::<5>(account.map_or(0, |number| u64::from(number) + 1));
                 }
+                to.bytes(&metadata_length.to_le_bytes());
                 to.at = 1 + LINK_BYTES;
                 to.number::<8>(seq.0);
                 let mark = debt.map_or(0, |mark| if mark == DebtMark::Advance { IS_ADVANCE } else { IS_REPAYMENT });
@@ -420,6 +471,7 @@ impl Row {
                     u32::try_from(number).ok()
                 };
                 let sale = SaleAccounts { payer: account(), payee: account() };
+                let metadata_length = if kind == DETAILS { u16::from_le_bytes(from.bytes()) } else { 0 };
                 from.at = 1 + LINK_BYTES;
                 let seq = Seq(from.number::<8>());
                 let flags = from.number::<1>();
@@ -441,6 +493,7 @@ impl Row {
                     replaces,
                     sale,
                     lengths: from.bytes(),
+                    metadata_length,
                     text: from.bytes(),
                 })
             }
@@ -668,10 +721,13 @@ mod tests {
         }
         assert_eq!(Row::decode(&[0; ROW_BYTES], &nodes), None, "what a disk lost is no row");
         for (reference, note) in [("R-1042", ""), ("", "x"), (&"r".repeat(64), &"ü".repeat(70))] {
-            let details = Details::new(reference, note, Some(id)).unwrap();
-            let rows = details_rows(&details, Seq(u64::MAX), SaleAccounts { payer: Some(0), payee: Some(u32::MAX) });
-            let back: Vec<_> = rows.map(|row| Row::decode(&row.encode(&nodes), &nodes).unwrap()).collect();
-            assert_eq!(decode_details(&back).unwrap().1, details);
+            for metadata in [Metadata::default(), Metadata::largest()] {
+                let details = Details { metadata, ..Details::new(reference, note, Some(id)).unwrap() };
+                let rows =
+                    details_rows(&details, Seq(u64::MAX), SaleAccounts { payer: Some(0), payee: Some(u32::MAX) });
+                let back: Vec<_> = rows.map(|row| Row::decode(&row.encode(&nodes), &nodes).unwrap()).collect();
+                assert_eq!(decode_details(&back).unwrap().1, details);
+            }
         }
     }
 }

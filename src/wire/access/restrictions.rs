@@ -20,7 +20,7 @@ pub(crate) struct Restrictions {
     pub(crate) bound_to: BTreeMap<ClientName, NodeId>,
     /// The clients in `bound_to` that are tills of their site (Q1).
     pub(crate) tills: BTreeSet<ClientName>,
-    /// The clients that may write no notes.
+    /// The clients that may write neither notes nor metadata.
     pub(crate) without_notes: BTreeSet<ClientName>,
 }
 
@@ -70,7 +70,7 @@ impl Restrictions {
         match self.bound_to.get(&client).copied() {
             Some(site) if bank.has_left(site) => Err(Denial::SiteHasLeft(site)),
             Some(site) if site != here && !only_reads(ask) => Err(Denial::OtherSite(site)),
-            _ if self.without_notes.contains(&client) && has_note(ask) => Err(Denial::Note),
+            _ if self.without_notes.contains(&client) && has_free_text(ask) => Err(Denial::Note),
             _ => Ok(()),
         }
     }
@@ -81,10 +81,6 @@ fn only_reads(ask: &CallBody) -> bool {
     matches!(row.right, Right::Known | Right::Read(_) | Right::ReadAll) || matches!(row.route, CallHandler::Lookup)
 }
 
-fn has_note(ask: &CallBody) -> bool {
-    match ask.as_order().as_ref().unwrap_or(ask).row().right {
-        Right::Debit(_, details) => details.iter().any(|(_, details)| details.note.is_some()),
-        Right::Legs(legs) => legs.iter().any(|leg| leg.details.note.is_some()),
-        _ => false,
-    }
+fn has_free_text(ask: &CallBody) -> bool {
+    ask.has_details(|details| details.note.is_some() || !details.metadata.is_empty())
 }

@@ -9,7 +9,10 @@ use crate::actors::advice::RESTORED;
 use crate::cli::commands::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{Client, Concern, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
 use crate::ledger::members::ENDED_STORE;
-use crate::ledger::{LEVEL_NEWEST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_SUCCESSORS, LEVEL_WITH_UNIT};
+use crate::ledger::{
+    LEVEL_NEWEST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_METADATA, LEVEL_WITH_SCHEDULES, LEVEL_WITH_SUCCESSORS,
+    LEVEL_WITH_UNIT,
+};
 use crate::types::shell::paxbank;
 use crate::types::{Height, NodeId, nodes_text};
 
@@ -289,6 +292,10 @@ fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
     let message = format!("its chain has the format level {level}");
     if level < LEVEL_NEWEST && levels().all(|levels| levels.rises_to < LEVEL_NEWEST) {
         let advice = match level {
+            _ if levels().any(|levels| levels.may_hold(LEVEL_WITH_SCHEDULES)) => {
+                "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, payments \
+                 with metadata are rejected."
+            }
             ..LEVEL_WITH_UNIT => {
                 "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, freezes \
                  and holds are unavailable."
@@ -311,6 +318,13 @@ fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
             }
         };
         return findings.warning("bank", message, advice);
+    }
+
+    // Shops, and other nodes that joined later, never raise the level. That matters only to users of metadata.
+    let has_shops = statuses.iter().any(|status| status.homes.keys().any(|node| status.is_site(*node)));
+    if level < LEVEL_WITH_METADATA && (has_shops || levels().any(|levels| levels.rises_to < LEVEL_WITH_METADATA)) {
+        let advice = "Before tills send metadata, run paxbank upgrade, and let every shop catch up.";
+        return findings.ok("bank", format!("{message}. {advice}"));
     }
     findings.ok("bank", message);
 }

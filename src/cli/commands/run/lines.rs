@@ -11,6 +11,7 @@ use tempfile::SpooledTempFile;
 
 use super::balancing::LineFlags;
 use super::ids::{Ids, LineKey, content};
+use super::metadata::LinesWithMetadata;
 use super::references::{LineReferences, use_of};
 use super::repeats::{LineNumbers, Repeats};
 use super::respelled::RespelledLines;
@@ -44,6 +45,7 @@ pub(super) struct Checked {
     /// First line that refunds a payment.
     refund: Option<u64>,
     references: LineReferences,
+    pub(super) with_metadata: LinesWithMetadata,
     /// The first payments whose references a spreadsheet may have rounded.
     doubtful: Vec<(RoundNumber, Triplet)>,
     pub(super) respelled: RespelledLines,
@@ -107,6 +109,7 @@ impl Checked {
             invalid_details: None,
             refund: None,
             references: LineReferences::default(),
+            with_metadata: LinesWithMetadata::default(),
             doubtful: Vec::new(),
             respelled: RespelledLines::default(),
             columns: ColumnUses::default(),
@@ -170,6 +173,7 @@ impl Checked {
         }
         self.repeats.add(content(triplet))?;
         self.references.add(number, *from, details)?;
+        self.with_metadata.add(number, *from, details);
         rmp_serde::encode::write(&mut self.spool, &(number, from, to, amount, details, others))
             .map_err(io::Error::other)
     }

@@ -13,6 +13,7 @@ mod forgotten;
 mod ids;
 mod kept_id;
 mod lines;
+mod metadata;
 mod paid;
 mod past;
 mod pay_outs;
@@ -90,6 +91,8 @@ again.
 In a CSV file or spreadsheet, the columns reference, note and for work like the flags of paxbank transfer. An account
 can use a reference only once, so a file with a reference in every line is safe to repeat even without --run-id. A
 bank that was created by an older release may need paxbank upgrade before it accepts references.
+
+A column such as metadata.model gives each payment that metadata key. A line with metadata needs a reference.
 
 A cell may list several payers, as in paxbank transfer: \"promo-ann@A,ann@A\" in quotes, or separated by spaces.
 
@@ -178,6 +181,7 @@ impl RunFile {
         let mut checked = Checked::read(input, &shown, options, self.flags.clone())?;
         checked.check_homes(&nodes).map_err(|error| CommandFailure::usage(format!("{shown}, {error}")))?;
         let records_details = may_hold_details(&client).await?;
+        checked.with_metadata.check(&client, &shown).await?;
         checked.check_recordable(records_details, &shown)?;
         // A spreadsheet rounds long numbers. With a rounded reference, an earlier payment would be made again.
         checked.check_round_numbers(&client, within, &shown).await?;

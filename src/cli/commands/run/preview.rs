@@ -13,7 +13,8 @@ use crate::cli::{CommandFailure, Finished, Output, Printed, Report, print};
 use crate::input::table::{ColumnUses, SkippedRows};
 use crate::input::triplets::Triplet;
 use crate::ledger::Price;
-use crate::output::render::{set_amount, set_unit};
+use crate::output::json::MetadataJson;
+use crate::output::render::{metadata_text, set_amount, set_unit};
 use crate::types::text::printable;
 use crate::types::{Amount, Unit};
 
@@ -117,6 +118,7 @@ fn line_text(TransferLine { triplet, details, balancing, .. }: &TransferLine) ->
         details.reference.as_deref().map(|reference| format!("for {}", printable(reference))),
         details.refund_of.map(|id| format!("refund of {id}")),
         details.note.as_deref().map(|note| format!("({})", printable(note))),
+        metadata_text(&details.metadata),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(" ") + "\n"
 }
@@ -128,6 +130,9 @@ fn line_json(TransferLine { triplet, details, balancing, .. }: &TransferLine, am
     });
     if let Some(order) = balancing.as_ref().filter(|order| !order.others.is_empty()) {
         json["others"] = json!(order.others);
+    }
+    if let Some(metadata) = MetadataJson::of(&details.metadata) {
+        json["metadata"] = json!(metadata);
     }
     set_amount(&mut json, "amount", amount);
     set_unit(&mut json, triplet.from);

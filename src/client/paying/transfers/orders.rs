@@ -12,7 +12,7 @@
 //! | 7 | `DECIDES_ALONE`, `BALANCES`, `READS_EXTENDED` | a payment that it decides alone; several payers; long names |
 //! | 8 | `ORDERS` | legs with any options in one call; a reference with any request |
 //! | 9 | `SCHEDULES` | ends and refills |
-//! | 12 | `CARD_SALES` | the resale of a card |
+//! | 12 | `CARD_SALES`, `KEEPS_METADATA` | the resale of a card; metadata |
 //!
 //! A leg is *simple* if it has one payer and a fixed price, and *ordinary* if it has no other option either.
 
@@ -26,7 +26,7 @@ use crate::wire::client::{
     BALANCES, CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, DECIDES_ALONE, DESCRIBED_MAX, ORDERS, READS_EXTENDED,
     TRANSFERS_MAX, Transfer,
 };
-use crate::wire::version::{CARD_SALES, RECEIPTS, SCHEDULES, SETS_NEXT_REFILL};
+use crate::wire::version::{CARD_SALES, KEEPS_METADATA, RECEIPTS, SCHEDULES, SETS_NEXT_REFILL};
 
 /// Lowest version with which a home takes references, notes and refunds.
 const TAKES_DETAILS: u32 = 4;
@@ -167,6 +167,9 @@ impl ClientOrder for LegRequest<'_> {
 
     fn version_of_call(&self) -> (u32, &'static str) {
         let leg = self.leg;
+        if !leg.payment.details.metadata.is_empty() {
+            return (KEEPS_METADATA, "it cannot store metadata. Upgrade paxbank on that node");
+        }
         if leg.sale() == Some(SaleKind::Resale) {
             return (CARD_SALES, "it cannot sell a card again. Upgrade paxbank on that node");
         }

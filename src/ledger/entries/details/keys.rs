@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Details, REFERENCE_BYTES_MAX, canonical};
+use crate::ledger::entries::metadata::Metadata;
 use crate::ledger::entries::schedule::{DueMark, Schedule};
 use crate::types::{AccountId, Amount, Hasher};
 
@@ -97,7 +98,7 @@ pub(crate) fn reference_for(key: &str, purpose: &str) -> String {
     format!("{hash:.40}#{purpose}")
 }
 
-/// The stored form of the details that need format level 6, and then of those that need 7. Missing ones at the end are omitted.
+/// The stored form of the details that need format level 6, 7 and 8, in that order. Missing ones at the end are omitted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 pub(super) struct StoredKeys(
     pub(super) ReferenceKind,
@@ -105,6 +106,7 @@ pub(super) struct StoredKeys(
     #[serde(default)] pub(super) Option<RelatedAccount>,
     #[serde(default)] pub(super) Option<DueMark>,
     #[serde(default)] pub(super) Option<Box<Schedule>>,
+    #[serde(default)] pub(super) Metadata,
 );
 
 /// The stored form of [`Details::successor`] and [`Details::paid_to`]. No entry has both.
@@ -118,10 +120,13 @@ pub(super) enum RelatedAccount {
 impl Serialize for StoredKeys {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            Self(kind, None, None, None, None) => (kind,).serialize(serializer),
-            Self(kind, order_key, None, None, None) => (kind, order_key).serialize(serializer),
-            Self(kind, order_key, related, None, None) => (kind, order_key, related).serialize(serializer),
-            Self(kind, order_key, related, due, schedule) => {
+            Self(kind, order_key, related, due, schedule, metadata) if !metadata.is_empty() => {
+                (kind, order_key, related, due, schedule, metadata).serialize(serializer)
+            }
+            Self(kind, None, None, None, None, _) => (kind,).serialize(serializer),
+            Self(kind, order_key, None, None, None, _) => (kind, order_key).serialize(serializer),
+            Self(kind, order_key, related, None, None, _) => (kind, order_key, related).serialize(serializer),
+            Self(kind, order_key, related, due, schedule, _) => {
                 (kind, order_key, related, due, schedule).serialize(serializer)
             }
         }
@@ -131,7 +136,7 @@ impl Serialize for StoredKeys {
 impl StoredKeys {
     #[inline]
     pub(super) fn of(details: &Details) -> Option<Self> {
-        let Details { reference_kind, order_key, successor, paid_to, due, schedule, .. } = details;
+        let Details { reference_kind, order_key, successor, paid_to, due, schedule, metadata, .. } = details;
         let related = || {
             let successor = successor.clone().map(RelatedAccount::Successor);
             successor.or_else(|| paid_to.clone().map(RelatedAccount::PaidTo))
@@ -141,20 +146,23 @@ impl StoredKeys {
             || successor.is_some()
             || paid_to.is_some()
             || due.is_some()
-            || schedule.is_some();
-        has_any.then(|| Self(*reference_kind, *order_key, related(), *due, schedule.clone()))
+            || schedule.is_some()
+            || !metadata.is_empty();
+        has_any.then(|| Self(*reference_kind, *order_key, related(), *due, schedule.clone(), metadata.clone()))
     }
 
     pub(super) fn bytes_bound(&self) -> usize {
-        let Self(_, _, related, due, schedule) = self;
+        let Self(_, _, related, due, schedule, metadata) = self;
         let keys = if related.is_some() { 128 } else { 32 };
-        keys + due.map_or(0, |_| 12) + schedule.as_deref().map_or(0, Schedule::bytes_bound)
+        let metadata = if metadata.is_empty() { 0 } else { 8 + metadata.as_stored().len() };
+        keys + due.map_or(0, |_| 12) + schedule.as_deref().map_or(0, Schedule::bytes_bound) + metadata
     }
 
     pub(super) fn hash_into(self, hasher: &mut Hasher) {
-        let Self(kind, order_key, related, due, schedule) = self;
-        let present = [order_key.is_some(), related.is_some(), due.is_some(), schedule.is_some()];
+        let Self(kind, order_key, related, due, schedule, metadata) = self;
+        let present = [order_key.is_some(), related.is_some(), due.is_some(), schedule.is_some(), !metadata.is_empty()];
         hasher.text(kind.name()).number((0..).zip(present).map(|(bit, is_set)| u64::from(is_set) << bit).sum());
+
         if let Some(OrderKey(key, legs)) = order_key {
             hasher.number(key).number(legs);
         }
@@ -167,6 +175,9 @@ impl StoredKeys {
             hasher.text(due.name());
         }
         schedule.into_iter().for_each(|schedule| schedule.hash_into(hasher));
+        if !metadata.is_empty() {
+            hasher.text(metadata.as_stored());
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::StoreId;
 use crate::ledger::{AccountState, DebtMark, Details, DueMark, Entry, Operation, OrderKey, ReferenceKind, Schedule};
+use crate::output::json::MetadataJson;
 use crate::output::json::fields::ActionFields;
 use crate::types::{AccountId, Amount, Incarnation, NodeId, Seq, TransferId};
 
@@ -27,6 +28,8 @@ pub(super) struct EntryLine {
     reference: Option<Box<str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     note: Option<Box<str>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    metadata: Option<MetadataJson>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     refund_of: Option<TransferId>,
     /// Amount of a hold, which replaces `amount`. 0 if the entry ends a hold.
@@ -79,6 +82,7 @@ impl EntryLine {
             schedule,
             reference_kind,
             order_key,
+            metadata,
         } = details.cloned().unwrap_or_default();
         let together = (together > 0).then_some(together);
         Self {
@@ -92,6 +96,7 @@ impl EntryLine {
             time_ms,
             reference,
             note,
+            metadata: MetadataJson::of(&metadata),
             refund_of,
             hold,
             until_ms,
@@ -128,8 +133,16 @@ impl EntryLine {
             return Err("an entry has `successor` or `paid_to`, and not both".to_owned());
         }
         let schedule = self.schedule.clone();
-        let details =
-            Details { order_key, successor, paid_to, due: self.due, schedule, ..details.naming(self.reference_kind) };
+        let metadata = self.metadata.clone().map(|json| json.0).unwrap_or_default();
+        let details = Details {
+            order_key,
+            successor,
+            paid_to,
+            due: self.due,
+            schedule,
+            metadata,
+            ..details.naming(self.reference_kind)
+        };
         Ok(Details { until_ms: self.until_ms, from_hold: self.from_hold, together, debt, replaces, ..details })
     }
 

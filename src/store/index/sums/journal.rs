@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use super::unreadable;
-use crate::ledger::{DebtMark, Details, DueMark};
+use crate::ledger::{DebtMark, Details, DueMark, Metadata};
 use crate::store::index::book::ChainIndex;
 use crate::store::index::row::{DETAILS_ROWS_MAX, DetailsRow, Row, TransferSide, decode_details};
 use crate::store::index::zones::ZONE_ROWS;
@@ -36,7 +36,7 @@ pub(super) struct JournalScan {
     /// The earliest time and the first position of each unread zone, in descending order.
     zones: Vec<SortKey>,
     /// The oldest movements so far, each with its block. One more than fits into the page becomes the next cursor.
-    found: BTreeMap<SortKey, (Height, Box<Movement>)>,
+    found: BTreeMap<SortKey, (Height, Box<Movement>, Metadata)>,
 }
 
 impl JournalScan {
@@ -83,8 +83,8 @@ impl JournalScan {
             let (Row::Transfer { time_ms, height, .. } | Row::Supply { time_ms, height, .. }) = *row else { continue };
             let key = SortKey { time_ms, position };
             let is_wanted = key >= self.first && time_ms < self.call.to_ms && self.has_room_for(key);
-            if is_wanted && let Some(movement) = index.movement(position, *row, &rows[offset + 1..])? {
-                self.found.insert(key, (height, Box::new(movement)));
+            if is_wanted && let Some((movement, metadata)) = index.movement(position, *row, &rows[offset + 1..])? {
+                self.found.insert(key, (height, Box::new(movement), metadata));
                 if self.found.len() > JOURNAL_PAGE_MAX + 1 {
                     self.found.pop_last();
                 }
@@ -95,9 +95,9 @@ impl JournalScan {
 
     fn end_page(&mut self, index: &ChainIndex) -> io::Result<JournalPage> {
         let mut page = JournalPage { height: self.height, ..JournalPage::default() };
-        for (SortKey { time_ms, position }, (block, movement)) in std::mem::take(&mut self.found) {
+        for (SortKey { time_ms, position }, (block, movement, metadata)) in std::mem::take(&mut self.found) {
             if page.movements.len() < JOURNAL_PAGE_MAX {
-                page.movements.push(*movement);
+                page.push(*movement, metadata);
             } else {
                 let row = position.saturating_sub(index.first_row_of(block)?);
                 page.next = Some(JournalCursor { height: self.height, time_ms, block, row });
@@ -109,7 +109,7 @@ impl JournalScan {
 
 impl ChainIndex {
     /// Returns the movement in the row at `position`, or `None` if no value changes hands. `following` are the next rows.
-    fn movement(&self, position: u64, row: Row, following: &[Row]) -> io::Result<Option<Movement>> {
+    fn movement(&self, position: u64, row: Row, following: &[Row]) -> io::Result<Option<(Movement, Metadata)>> {
         let (row, details) = match following.first() {
             // A refund to several payers has its id and its reference in its first entry only.
             Some(Row::Details(marks)) if marks.refund_of.is_some() => {
@@ -131,9 +131,10 @@ impl ChainIndex {
             }
             _ => return Ok(None),
         };
-        let Details { reference, note, refund_of, .. } = details.map(|(_, details)| details).unwrap_or_default();
+        let Details { reference, note, refund_of, metadata, .. } =
+            details.map(|(_, details)| details).unwrap_or_default();
         let movement = Movement { time_ms, id, kind, from, to, amount, reference, note, refund_of };
-        Ok((amount > Amount::ZERO && from != Some(to)).then_some(movement))
+        Ok((amount > Amount::ZERO && from != Some(to)).then_some((movement, metadata)))
     }
 }
 

@@ -56,6 +56,6 @@ pub enum Denial {
     #[error("belongs to {0}, which has left the bank.")]
     SiteHasLeft(NodeId),
     /// The client has `notes = false`.
-    #[error("may not write notes. Nothing was executed.")]
+    #[error("may not write notes or metadata. Nothing was executed.")]
     Note,
 }

@@ -12,7 +12,7 @@ use super::rules::{GroupTrial, Judge, Objection};
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::payment_parts::position_note;
-use crate::ledger::{AccountState, Described, Details, Grounds, Leg, Price, Request};
+use crate::ledger::{AccountState, Described, Details, Grounds, Leg, Metadata, Price, Request};
 use crate::types::{AccountId, Amount, TransferId, sum};
 
 /// A payer of a bill.
@@ -119,8 +119,10 @@ impl Bill<'_> {
         // The holds that a charge does not need end with releases, after its payments.
         entries.sort_by_key(|(request, _)| request.amount == Amount::ZERO);
         if !is_nothing {
-            let releases = entries.iter_mut().filter(|(request, _)| request.amount == Amount::ZERO);
-            releases.for_each(|(_, details)| details.reference = None);
+            for (_, release) in entries.iter_mut().filter(|(request, _)| request.amount == Amount::ZERO) {
+                release.reference = None;
+                release.metadata = Metadata::default();
+            }
         }
         for (position, Described { request, details, .. }) in self.leg.parts().enumerate().filter(|_| names_all) {
             if entries.iter().all(|(entry, _)| entry.from != request.from) {

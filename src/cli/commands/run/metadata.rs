@@ -1,0 +1,68 @@
+//! Checks that the metadata of a file can be stored, before its first line is sent.
+
+use std::collections::BTreeMap;
+
+use crate::cli::CommandFailure;
+use crate::client::{Client, Status};
+use crate::ledger::level::program_for;
+use crate::ledger::voters::NODES_EVER_MAX;
+use crate::ledger::{Details, LEVEL_WITH_METADATA};
+use crate::types::{AccountId, NodeId};
+
+/// The lines of a file that have metadata.
+#[derive(Default)]
+pub(super) struct LinesWithMetadata {
+    /// The first such line that each site pays.
+    by_site: BTreeMap<NodeId, u64>,
+    first_without_reference: Option<u64>,
+}
+
+impl LinesWithMetadata {
+    pub(super) fn add(&mut self, line: u64, payer: AccountId, details: &Details) {
+        if details.metadata.is_empty() {
+            return;
+        }
+        if self.by_site.len() <= NODES_EVER_MAX {
+            self.by_site.entry(payer.home()).or_insert(line);
+        }
+        if details.reference.is_none() {
+            self.first_without_reference.get_or_insert(line);
+        }
+    }
+
+    /// Fails if the metadata of a line could be lost, or would be rejected. Error messages call the file `shown`.
+    pub(super) async fn check(&self, client: &Client, shown: &str) -> Result<(), CommandFailure> {
+        // The id of a line ignores its texts. If an edited file is resumed, only a reference keeps a line from being
+        // taken for a neighbour with the same accounts and amount.
+        if let Some(line) = self.first_without_reference {
+            return Err(CommandFailure::usage(format!(
+                "{shown}, line {line}: a payment with metadata needs a reference, so that a resumed run cannot mistake \
+                 it for a similar one. Fill the column reference, or pass --reference. Nothing was sent."
+            )));
+        }
+        if self.by_site.is_empty() {
+            return Ok(());
+        }
+
+        let report = client.status().await?;
+        let heirs = client.heirs();
+        for (site, line) in &self.by_site {
+            let site = heirs.get(site).unwrap_or(site);
+            if report.nodes.get(site).and_then(Option::as_ref).is_some_and(rejects_metadata) {
+                let program = program_for(LEVEL_WITH_METADATA);
+                return Err(CommandFailure::usage(format!(
+                    "{shown}, line {line}: the format level of {site} does not support metadata yet. Once all nodes \
+                     run paxbank {program} or later, run paxbank upgrade. Nothing was sent."
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns true if a node lacks the format level for metadata, and would not raise it at the first use.
+fn rejects_metadata(status: &Status) -> bool {
+    let Some(levels) = status.levels.as_ref().filter(|levels| levels.chain < LEVEL_WITH_METADATA) else { return false };
+    let mut members = status.homes.keys().filter(|node| !status.heirs.contains_key(*node));
+    !levels.may_hold(LEVEL_WITH_METADATA) || members.any(|node| levels.read.get(node) < Some(&LEVEL_WITH_METADATA))
+}
