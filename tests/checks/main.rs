@@ -2,6 +2,7 @@
 //! the fuzz targets. They take seconds.
 #![allow(clippy::unwrap_used)]
 
+mod actor_tutorial;
 mod figures;
 mod fuzz_corpora;
 mod layers;

@@ -151,6 +151,14 @@ fn the_python_sample_in_the_readme_is_the_tested_one() {
 }
 
 #[test]
+fn the_steps_of_the_actor_tutorial_add_up_to_the_tested_file() {
+    let page = read("docs/actor-tests.md");
+    let steps: Vec<_> = page.split("```rust\n").skip(1).map(|rest| rest.split_once("```").unwrap().0).collect();
+    let tested = read("tests/checks/actor_tutorial.rs");
+    assert_eq!(steps.join("\n"), tested.split_once("\n\n").unwrap().1);
+}
+
+#[test]
 fn the_book_has_each_page() {
     let linked: Vec<_> = links(CONTENTS).iter().map(|link| Path::new("docs").join(link)).collect();
     let missing: Vec<_> = pages().into_iter().filter(|page| !linked.contains(page)).collect();
