@@ -39,8 +39,8 @@ tests/scripts/need curl curl
 tests/scripts/need jq jq
 # Compares the manual with the help and the OpenAPI document, and runs the recipe of a till.
 tests/scripts/need python3 python3
-# The Python client, and so examples/till.py, needs httpx.
-for library in requests httpx; do
+# The Python client, and so examples/till.py, needs httpx. The decoder in docs/redis.md needs the last two.
+for library in requests httpx msgpack redis; do
     if ! python3 -c "import $library" 2> /dev/null; then
         tests/scripts/need "python3-$library" "python3-$library"
         # The python3 in PATH may not be Debian's.

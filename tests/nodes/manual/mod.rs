@@ -4,6 +4,7 @@ pub mod demo;
 mod first_examples;
 mod openapi;
 mod printed_commands;
+mod processes;
 mod readme;
 pub mod recipes;
 mod trial;

@@ -6,20 +6,39 @@ use tokio::process::Command;
 use tokio::time::Instant;
 
 use crate::common::process::PATIENCE;
+use crate::common::terminal::output_at_terminal;
 use crate::manual::demo::Demo;
-use crate::manual::recipes::{blocks_of, shell, words};
+use crate::manual::recipes::{blocks_of, words};
 
-const README: &str = include_str!("../../../README.md");
+pub const README: &str = include_str!("../../../README.md");
 
-/// Runs the commands of a `console` block. One that only reads is repeated until the bank has got as far as the README.
-async fn run_commands(block: &str, directory: &Path, nodes: &str) {
+/// Returns a shell that runs a script with the program of this build.
+pub fn user_shell(script: &str, directory: &Path) -> Command {
+    let programs = Path::new(env!("CARGO_BIN_EXE_paxbank")).parent().unwrap();
+    let mut shell = Command::new("sh");
+    shell.args(["-c", script]).current_dir(directory).env_remove("RUST_LOG").kill_on_drop(true);
+    shell.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
+    shell
+}
+
+/// Returns the words of a line that are the same in every run, without hashes, ballots and the heights in a table.
+pub fn stable_words(line: &str) -> Vec<&str> {
+    let words = words(line).0;
+    let is_hash = |word: &str| word.len() == 8 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let varies = |at: usize| is_hash(words[at]) || at > 0 && ["valid", "ballot"].contains(&words[at - 1]);
+    (0..words.len()).filter(|at| !varies(*at)).map(|at| words[at]).collect()
+}
+
+/// Runs the commands of a `console` block at a terminal. One that only reads is repeated until the bank has got as far as
+/// the page.
+pub async fn run_commands(block: &str, directory: &Path, environment: &[(&str, &str)]) {
     for example in block.split("$ ").skip(1).filter(|example| !example.starts_with("export ")) {
         let (command, shown) = example.split_once('\n').unwrap();
         let deadline = Instant::now() + PATIENCE;
         loop {
-            let output = shell(command, directory, &[("PAXBANK_NODES", nodes)]).await;
+            let output = output_at_terminal(user_shell(command, directory).envs(environment.iter().copied())).await;
             let reply = String::from_utf8_lossy(&output.stdout);
-            if reply.lines().map(|line| words(line).0).eq(shown.lines().map(|line| words(line).0)) {
+            if reply.lines().map(stable_words).eq(shown.lines().map(stable_words)) {
                 break;
             }
             let may_repeat = !command.starts_with("paxbank transfer") && Instant::now() < deadline;
@@ -39,40 +58,8 @@ async fn an_offline_site_accepts_a_payment_and_settles_it_after_reconnecting() {
             demo.send(block.trim()).await;
             demo.line().await;
         } else {
-            run_commands(block, directory.path(), &demo.nodes).await;
+            run_commands(block, directory.path(), &[("PAXBANK_NODES", &demo.nodes)]).await;
         }
     }
     assert_eq!(languages, ["demo", "console", "demo", "console"]);
-}
-
-#[tokio::test]
-async fn a_killed_process_returns_as_a_zombie_from_its_redis() {
-    let directory = tempfile::tempdir().unwrap();
-    let directory = directory.path();
-    std::fs::copy("redis.conf", directory.join("redis.conf")).unwrap();
-    // The ports are fixed, so each run takes a loopback address of its own.
-    let [.., high, low] = std::process::id().to_be_bytes();
-    let host = format!("127.{high}.{low}.79");
-    let blocks = blocks_of(README, "Three nodes as processes").map(|(_, block)| block.replace("127.0.0.1", &host));
-    let [starts, without_c, with_c] = blocks.collect::<Vec<_>>().try_into().unwrap();
-    let [export, redis, a, b, c] = starts.lines().collect::<Vec<_>>().try_into().unwrap();
-    let programs = Path::new(env!("CARGO_BIN_EXE_paxbank")).parent().unwrap();
-    let start = |line: &str| {
-        let mut terminal = Command::new("sh");
-        terminal.args(["-c", &format!("{export}\nexec {line} > log.$$ 2>&1")]).current_dir(directory);
-        terminal.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
-        terminal.env_remove("RUST_LOG").kill_on_drop(true).spawn().unwrap()
-    };
-    let _running = [&format!("{redis} --bind {host}"), a, b].map(start);
-    let mut first_c = start(c);
-    let nodes = without_c.lines().find_map(|line| line.strip_prefix("$ export PAXBANK_NODES=")).unwrap();
-    let until_ready = r#"until [ "$(paxbank status | grep -cE '^[ABC] +ready')" = 3 ]; do sleep 0.1; done"#;
-    shell(until_ready, directory, &[("PAXBANK_NODES", nodes)]).await;
-
-    first_c.kill().await.unwrap();
-    run_commands(&without_c, directory, nodes).await;
-    let second_c = start(c);
-    run_commands(&with_c, directory, nodes).await;
-    let log = std::fs::read_to_string(directory.join(format!("log.{}", second_c.id().unwrap()))).unwrap();
-    assert!(log.contains(r#"kind="zombie" fresh=false height=0"#), "{log}");
 }

@@ -1,0 +1,154 @@
+//! Follows the pages that run three nodes as processes: the README, the tutorial and the page on Redis.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tempfile::TempDir;
+use tokio::process::Child;
+use tokio::time::{Instant, sleep};
+
+use crate::common::process::PATIENCE;
+use crate::manual::readme::{README, run_commands, stable_words, user_shell};
+use crate::manual::recipes::{blocks_of, shell};
+
+const TUTORIAL: &str = include_str!("../../../docs/tutorial.md");
+const REDIS: &str = include_str!("../../../docs/redis.md");
+
+/// The processes in the order of their commands.
+const NAMES: [&str; 4] = ["redis", "A", "B", "C"];
+
+/// The terminals of a reader, with one process in each.
+struct Terminals {
+    running: BTreeMap<&'static str, Child>,
+    /// An `export` for all terminals, and then the command of each.
+    starts: &'static str,
+    host: String,
+    directory: TempDir,
+}
+
+impl Terminals {
+    /// Starts all processes. The ports are fixed, so each test takes a loopback address of its own, ending in `number`.
+    async fn open(starts: &'static str, number: u8) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::copy("redis.conf", directory.path().join("redis.conf")).unwrap();
+        let [.., high, low] = std::process::id().to_be_bytes();
+        let host = format!("127.{high}.{low}.{number}");
+        let mut terminals = Self { running: BTreeMap::new(), starts, host, directory };
+        terminals.start_all().await;
+        terminals
+    }
+
+    fn with_own_host(&self, text: &str) -> String {
+        let text =
+            text.replace("redis-cli", "redis-cli -h 127.0.0.1").replace("redis.conf", "redis.conf --bind 127.0.0.1");
+        text.replace("127.0.0.1", &self.host)
+    }
+
+    async fn start_all(&mut self) {
+        for name in NAMES {
+            self.start(name);
+        }
+        for name in &NAMES[1..] {
+            self.shows(name, &format!("{name} is ready at height 0.")).await;
+        }
+    }
+
+    fn start(&mut self, name: &'static str) {
+        let (export, commands) = self.starts.split_once('\n').unwrap();
+        let (command, _) = commands.lines().zip(NAMES).find(|(_, other)| *other == name).unwrap();
+        let script = self.with_own_host(&format!("{export}\nexec {command} 2> {name}.err"));
+        let screen = std::fs::File::create(self.directory.path().join(format!("{name}.out"))).unwrap();
+        self.running.insert(name, user_shell(&script, self.directory.path()).stdout(screen).spawn().unwrap());
+    }
+
+    async fn kill(&mut self, name: &str) {
+        self.running.remove(name).unwrap().kill().await.unwrap();
+    }
+
+    /// Waits until a process has printed all these lines, in any order.
+    async fn shows(&self, name: &str, lines: &str) {
+        let deadline = Instant::now() + PATIENCE;
+        let read =
+            |stream: &str| std::fs::read_to_string(self.directory.path().join(format!("{name}.{stream}"))).unwrap();
+        for line in lines.lines() {
+            while !read("out").lines().any(|printed| stable_words(printed) == stable_words(line)) {
+                assert!(Instant::now() < deadline, "{line:?} is not in:\n{}{}", read("out"), read("err"));
+                sleep(Duration::from_millis(50)).await;
+            }
+        }
+    }
+
+    async fn type_in(&self, console: &str) {
+        let nodes = self.with_own_host("127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003");
+        let redis = self.with_own_host("redis://127.0.0.1:7777");
+        let environment = [("PAXBANK_NODES", nodes.as_str()), ("R", redis.as_str())];
+        run_commands(&self.with_own_host(console), self.directory.path(), &environment).await;
+    }
+
+    /// Runs a script that must succeed, and returns its stdout.
+    async fn run(&self, script: &str) -> String {
+        let output = shell(&format!("set -e\n{}", self.with_own_host(script)), self.directory.path(), &[]).await;
+        assert!(output.status.success(), "{script}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+}
+
+fn blocks<const N: usize>(page: &'static str, heading: &str) -> [&'static str; N] {
+    blocks_of(page, heading).map(|(_, block)| block).collect::<Vec<_>>().try_into().unwrap()
+}
+
+#[tokio::test]
+async fn a_killed_process_returns_as_a_zombie_from_its_redis() {
+    let [starts, without_c, with_c] = blocks(README, "Three nodes as processes");
+    let mut terminals = Terminals::open(starts, 79).await;
+
+    terminals.kill("C").await;
+    terminals.type_in(without_c).await;
+    terminals.shows("A", "A→C 20 for order-1 approved as entry A:1, A can still spend 80").await;
+
+    terminals.start("C");
+    terminals.type_in(with_c).await;
+    terminals.shows("C", "C→B 120 approved as entry C:1, C can still spend 0").await;
+
+    // The page on Redis continues from here.
+    let first_example = REDIS.split("```").nth(1).unwrap().strip_prefix("sh\n").unwrap();
+    let stored = terminals.run(first_example).await;
+    assert!(stored.contains("A:1 A→C 20 for order-1") && stored.contains("SERVER-BLOCKCHAIN-C"), "{stored}");
+
+    terminals.run("paxbank transfer A B 500 --nodes 127.0.0.1:8001 || test $? = 1").await;
+    terminals.shows("A", "A→B 500 A can see only 80: it runs Paxos for block 3").await;
+    terminals.run("until grep -q 'A→B 500 *refused: Insufficient funds: 80 available' A.out; do sleep 0.1; done").await;
+}
+
+#[tokio::test]
+async fn the_tutorial_shows_a_round_the_stores_a_zombie_and_a_reset() {
+    let [starts, baby, payment, round, stores, zombie, agreement, reset] =
+        blocks(TUTORIAL, "Run the nodes as separate processes");
+    let mut terminals = Terminals::open(starts, 80).await;
+    terminals.shows("A", baby).await;
+
+    terminals.kill("C").await;
+    terminals.type_in(payment).await;
+    terminals.shows("A", round).await;
+
+    terminals.kill("B").await;
+    terminals.type_in(stores).await;
+    let [decoder] = blocks(REDIS, "Keys and records");
+    let decoded = terminals.run(&format!("python3 <<'END'\n{decoder}END")).await;
+    for (key, payment) in [("SERVER-BLOCKCHAIN-A 1-0", "'A', 'C', 20]"), ("SERVER-LOG-A 2-0", "'A', 'B', 5]")] {
+        assert!(decoded.lines().any(|line| line.starts_with(key) && line.contains(payment)), "{decoded}");
+    }
+
+    terminals.start("C");
+    terminals.shows("C", zombie).await;
+    terminals.shows("A", "C > A RECONCILE_REQUEST\nC > A R_BLOCKS_REQ 1 to 1").await;
+    terminals.start("B");
+    terminals.type_in(agreement).await;
+
+    for name in NAMES.into_iter().rev() {
+        terminals.kill(name).await;
+    }
+    terminals.run(reset).await;
+    terminals.start_all().await;
+    terminals.shows("A", baby).await;
+}
