@@ -4,6 +4,7 @@ use std::process::{Command, Output};
 
 use serde_json::{Value, json};
 
+use crate::common::bank::Bank;
 use crate::common::redis::RedisServer;
 use crate::{assert_sound, blocks, example, file, json_of, kill_at_any_moment, refused, run};
 
@@ -109,4 +110,18 @@ fn a_redis_that_is_unsafe_or_not_there_is_refused_with_what_to_do() {
     assert_eq!(stderr.matches(&address).count(), 1, "named once: {stderr}");
     let stderr = refused(&["--store", "redis://me:secret@127.0.0.1"]);
     assert!(stderr.contains("must not contain a user or password"), "{stderr}");
+}
+
+#[tokio::test]
+async fn the_stores_of_running_nodes_are_not_taken_over() {
+    let mut bank = Bank::prepared_on(&["A"], 100).await;
+    bank.run("A").await;
+    let server = &bank.redis["A"];
+    let epoch = || server.cli(&["--no-raw", "HGET", "SERVER-PAXOS-A", "epoch"]);
+    let before = epoch();
+
+    let stderr = refused(&["--store", &server.address_tcp()]);
+    assert!(stderr.contains("is in use by running nodes.\nStop them first"), "{stderr}");
+    assert_eq!(epoch(), before);
+    assert!(run(&["--store", &format!("{}?db=1", server.address_unix())]).status.success(), "another database is free");
 }

@@ -3,6 +3,8 @@
 mod configuration;
 mod forwarded;
 mod index_folders;
+mod mistakes;
 mod operators;
 mod released;
 pub mod supervised;
+mod watching;
