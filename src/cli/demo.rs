@@ -20,6 +20,7 @@ use crate::client::{Client, ClientOptions};
 use crate::ledger::{Float, Genesis};
 use crate::node::abort_on_panic;
 use crate::node::demo::{Demo, DemoError, DemoOrder, Orders, cut_into};
+use crate::platform::process::{export_command, raise_files_limit};
 use crate::store::StoreError;
 use crate::types::{AccountId, Amount, NodeId, nodes_text};
 
@@ -92,6 +93,7 @@ pub fn show_page(opening: Amount, session: SessionArgs, output: Output) -> Resul
 impl RunDemo {
     pub(super) fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         abort_on_panic();
+        raise_files_limit();
         log::to_stderr(false, Level::ERROR)?;
         let temporary = match &self.keep {
             Some(_) => None,
@@ -151,9 +153,10 @@ impl RunDemo {
                 format!(
                     "The nodes {} are running, with their stores {place}.{}\n\
                      Type help to list the commands, or make a first payment:\n  transfer A B 5 --reference demo-1\n\
-                     For other terminals:\n  export PAXBANK_NODES={nodes}",
+                     For other terminals:\n  {}",
                     NODES.join(", "),
-                    page.unwrap_or_default()
+                    page.unwrap_or_default(),
+                    export_command("PAXBANK_NODES", &nodes)
                 )
             }
             Output::Json => {
