@@ -185,6 +185,7 @@ impl Client {
     /// Waits until `node` serves clients, and all nodes that this client can dial have this height.
     async fn wait_until_serving(&self, node: NodeId, height: Height, until: Instant) -> Result<(), ClientError> {
         self.record_height(height);
+
         let nodes = self.directory.direct_nodes().into_iter().chain([node]).collect::<BTreeSet<_>>();
         let check_node = |other| async move {
             let silent = || (ClientError::Late(Arc::new(NodeError::Silent { node: other })), Retry::Later);
@@ -204,6 +205,7 @@ impl Client {
                 Ok(_) => Err(silent()),
             }
         };
+
         let mut missing = self.ask_each(nodes.into_iter(), until, check_node, |_, ()| Ok(MoreAnswers::Needed)).await;
         match missing.remove(&node) {
             None => Ok(()),
@@ -265,11 +267,11 @@ impl Client {
             let report = self.status().await?;
             let others = || report.believed().filter(|status| status.node != node);
             let shown = |status: &Status| status.peers.get(&node).and_then(|peer| peer.newcomer);
+
             if let Some(status) = others().find(|status| status.heirs.contains_key(&node)) {
                 return Err(failed(status.node, FailureCode::BadCall, name_is_used_up(node)));
             }
-            let witnesses = others().filter(|status| status.state == State::Ready && shown(status).is_some());
-            let contact = witnesses.min_by_key(|status| status.is_site(status.node));
+
             // A connected node has a store that the bank accepts. If it got that store after it joined, the replacement
             // is done. Otherwise it has never lost its store.
             if let Some(status) = others().find(|status| status.peers_up.contains(&node)) {
@@ -280,9 +282,12 @@ impl Client {
                 let message = format!("{node} is running and has its store, so there is nothing to replace.");
                 return Err(failed(status.node, FailureCode::BadCall, message));
             }
-            if let Some(status) = contact {
+
+            let witnesses = others().filter(|status| status.state == State::Ready && shown(status).is_some());
+            if let Some(status) = witnesses.min_by_key(|status| status.is_site(status.node)) {
                 return Ok((status.node, shown(status)));
             }
+
             // No new store was seen yet. Before waiting for one, check once that the change is allowed at all.
             if std::mem::take(&mut is_first)
                 && let Some(other) = others().find(|status| status.state == State::Ready)
@@ -290,6 +295,7 @@ impl Client {
                 let ask = CallBody::Replace { node, store: NO_STORE, within_ms: 0 };
                 self.check_objections(other.node, ask).await?;
             }
+
             if Instant::now() + POLL_INTERVAL >= until {
                 let Some(status) = others().next() else {
                     return Err(ClientError::Late(Arc::new(NodeError::Silent { node })));

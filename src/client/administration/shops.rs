@@ -70,6 +70,7 @@ impl StatusReport {
     fn concerns_of(&self, site: NodeId) -> Vec<Concern> {
         let mut concerns = Vec::new();
         let mut add = |is_problem, text| concerns.push(Concern { site, is_problem, text });
+
         if let Some(seen_ms) = self.news_of(site).filter_map(|news| news.second_box_ms).max() {
             let text = format!(
                 "a second server used its key {} ago, with a copy of its store or its invitation. Switch that server \
@@ -79,7 +80,9 @@ impl StatusReport {
             );
             add(self.last_heard(site).is_some_and(|last| !last.is_closed), text);
         }
+
         let Some(report) = self.report_of(site) else { return concerns };
+        // If the shop has not answered this client, its last report stands in for its status.
         if self.nodes.get(&site).is_none_or(Option::is_none) {
             let verb = if report.state == State::Stopped { "has stopped, and reports" } else { "reports" };
             if report.state == State::Stopped || report.reason.is_some() {
@@ -95,6 +98,7 @@ impl StatusReport {
                 add(true, "its certificate has expired. Renew it with paxbank certs renew --same-key".to_owned());
             }
         }
+
         for (float, _) in report.floats.iter().filter(|(_, float)| float.limit > Some(float.balance)) {
             add(false, format!("{float} has less than one customer may borrow. Top it up"));
         }

@@ -162,6 +162,28 @@ impl Client {
     }
 
     async fn status_where(&self, is_asked: fn(&str) -> bool) -> Result<StatusReport, ClientError> {
+        let mut report = self.collect_statuses(is_asked).await;
+        if report.nodes.is_empty() {
+            let mut failed: Vec<_> = report.failed.into_values().collect();
+            let one = if failed.len() == 1 { failed.pop() } else { None };
+            return Err(ClientError::of(one.unwrap_or(NodeError::Nobody { failed }).into()));
+        }
+
+        report.correct_limited(|node| self.directory.believes(node));
+
+        // A new node with the name of one that has left only knows that its peers reject it.
+        let left: BTreeSet<_> =
+            report.nodes.values().flatten().flat_map(|status| status.heirs.keys().copied()).collect();
+        for status in report.nodes.values_mut().flatten() {
+            if status.state == State::Stopped && left.contains(&status.node) {
+                status.reason = Some(name_is_used_up(status.node));
+            }
+        }
+        Ok(report)
+    }
+
+    /// Asks the given addresses for their status, and then the addresses in the answers for which `is_asked` is true.
+    async fn collect_statuses(&self, is_asked: fn(&str) -> bool) -> StatusReport {
         let until = Instant::now() + LOOKUP_WITHIN + FAR_WITHIN;
         let mut report = StatusReport::default();
         let mut asked = BTreeSet::new();
@@ -171,11 +193,13 @@ impl Client {
             let response = self.status_at(&address, expected).await;
             (address, response)
         };
+
         for address in self.directory.given() {
             if asked.insert(address.clone()) {
                 asking.push(ask(address.clone(), None));
             }
         }
+
         while let Ok(Some((address, response))) = timeout_at(until, asking.next()).await {
             answered.insert(address.clone());
             let (status, clock) = match response {
@@ -186,6 +210,7 @@ impl Client {
                 }
             };
             self.record_height_of(status.node, status.height);
+
             let is_believed = self.directory.believes(status.node);
             for (node, address) in status.homes.iter().filter(|_| is_believed) {
                 let has_answered = report.nodes.entry(*node).or_default().is_some();
@@ -194,30 +219,18 @@ impl Client {
                     asking.push(ask(address, Some(*node)));
                 }
             }
+
             report.clocks.extend(clock.map(|clock| (status.node, clock)));
             report.nodes.insert(status.node, Some(status));
         }
         drop(asking);
+
         for address in asked.difference(&answered) {
             let why = format!("no answer within {STATUS_WITHIN:.1?}");
             let error = NodeError::Unreachable { address: address.clone(), why };
             report.failed.insert(address.clone(), error);
         }
-        if report.nodes.is_empty() {
-            let mut failed: Vec<_> = report.failed.into_values().collect();
-            let one = if failed.len() == 1 { failed.pop() } else { None };
-            return Err(ClientError::of(one.unwrap_or(NodeError::Nobody { failed }).into()));
-        }
-        report.correct_limited(|node| self.directory.believes(node));
-        // A new node with the name of one that has left only knows that its peers reject it.
-        let left: BTreeSet<_> =
-            report.nodes.values().flatten().flat_map(|status| status.heirs.keys().copied()).collect();
-        for status in report.nodes.values_mut().flatten() {
-            if status.state == State::Stopped && left.contains(&status.node) {
-                status.reason = Some(name_is_used_up(status.node));
-            }
-        }
-        Ok(report)
+        report
     }
 
     /// Returns the time by which `home` accepts ids now, if it reports that.

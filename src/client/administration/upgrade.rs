@@ -117,6 +117,7 @@ impl Client {
         if self.directory.has_no_connection() {
             self.directory.connection(None, until).await.map_err(|missing| ClientError::of(missing.error))?;
         }
+
         let mut wanted = None;
         let mut delays = self.delays();
         let mut not_ready = None;
@@ -124,6 +125,7 @@ impl Client {
             if let Some(unit) = self.directory.units.own() {
                 return Ok(unit);
             }
+
             let left = until.saturating_duration_since(Instant::now());
             let (node, response) = match (self.ask(wanted, true, left, |_| greeting(None)).await, not_ready) {
                 // An earlier answer explains more than an unreachable node, or a last try that the deadline cuts off.
@@ -137,6 +139,8 @@ impl Client {
             if let Some(unit) = welcome.unit {
                 return Ok(unit);
             }
+
+            // This node has not caught up, but another one may have.
             let resume = Instant::now() + delays.next().unwrap_or(self.options.retry_delay_max);
             if resume >= until {
                 return Err(self.not_ready(node).await);

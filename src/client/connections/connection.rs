@@ -89,12 +89,14 @@ impl NodeConnection {
     /// The further units in the greeting are returned, because the node may belong to another bank.
     pub(in crate::client) async fn open(
         address: &str,
-        (found, hop): (&[SocketAddr], Hop),
+        found: &[SocketAddr],
+        hop: Hop,
         within: Duration,
         greeter: &Greeter,
         units: &Arc<KnownUnits>,
     ) -> Result<(Self, Greeting), NodeError> {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
+
         let began = Instant::now();
         let connected = match greeter.pipes.get() {
             Some(open_pipe) => open_pipe(address).map(Socket::Simulated),
@@ -105,6 +107,7 @@ impl NodeConnection {
             Socket::Plain(tcp) => SocketEnds::new(tcp.local_addr(), tcp.peer_addr()),
             _ => None,
         };
+
         // A node that is far away, or behind a link that loses packets, also needs longer for its answer.
         let connecting = began.elapsed();
         let is_called = hop.forward_to.is_some() && is_dial_out(address);
@@ -113,6 +116,7 @@ impl NodeConnection {
         let greeted = timeout(within, greeter.greet(address, stream, hop)).await;
         let (reader, writer, greeting) =
             greeted.map_err(|_| unreachable(format!("no answer within {within:.1?}")))??;
+
         let welcome = &greeting.welcome;
         // A node that is not in the bank also lists itself.
         if !welcome.homes.contains_key(&welcome.node) || welcome.homes.len() > SITES_MAX + 1 {
@@ -121,23 +125,22 @@ impl NodeConnection {
                 welcome.node
             )));
         }
+
+        // A distrusted node gets a table of its own, so that it cannot change the units that the client knows.
         let units = if greeting.is_distrusted { Arc::default() } else { units.clone() };
         let calls = Arc::new(Calls::new(welcome.node));
         let (queue, frames) = mpsc::channel(QUEUE_FRAMES);
         let write = tokio::spawn(write(writer, frames, calls.clone())).abort_handle();
         let read = tokio::spawn(read(reader, calls.clone(), units.clone(), write.clone())).abort_handle();
-        let permits = Semaphore::new(CALLS_MAX);
-        let protocol_version = common_version(welcome.version, welcome.newest).unwrap_or(CLIENT_PROTOCOL_VERSION);
+
         let steady = Mutex::new(SteadyReading::new(welcome.steady_ms, greeted_at));
         // Rounded up, because a proxy on the way may save one of the four round trips.
         let round_trip = if is_called { greeted_at.elapsed() / 3 } else { connecting };
         let line_delay = if round_trip > ROUND_TRIP_MAX { round_trip.min(LINE_DELAY_MAX) } else { Duration::ZERO };
-        let address = address.to_owned();
-        let tasks = [read, write];
-        let shortcut = OnceCell::new();
+
         let connection = Self {
-            address,
-            protocol_version,
+            address: address.to_owned(),
+            protocol_version: common_version(welcome.version, welcome.newest).unwrap_or(CLIENT_PROTOCOL_VERSION),
             line_delay,
             steady,
             clock_refresh: Default::default(),
@@ -145,9 +148,9 @@ impl NodeConnection {
             units,
             queue,
             ends,
-            shortcut,
-            permits,
-            tasks,
+            shortcut: OnceCell::new(),
+            permits: Semaphore::new(CALLS_MAX),
+            tasks: [read, write],
             is_distrusted: greeting.is_distrusted,
         };
         Ok((connection, greeting))

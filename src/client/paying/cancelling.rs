@@ -251,38 +251,40 @@ impl Client {
                 receipts.push((*part, self.never_executed().by(*part)));
                 continue;
             }
+
             let response = response.map_err(|(error, retry)| match error.node_error() {
                 Some(last) if last.code() == FailureCode::Version.name() => (ClientError::WrongPlace(last), retry),
                 _ => (error, retry),
             })?;
-            let ReplyBody::Outcomes(mut outcomes) = response else {
-                return Err(self.unexpected_response(node, "an outcome").into());
-            };
-            let outcome = outcomes.pop().and_then(|mut outcome| {
-                let cause = outcome.take_cause();
-                Some((outcome.answer(node)?, cause))
-            });
-            let Some((answer, cause)) = outcome else {
-                return Err(self.unexpected_response(node, "an outcome").into());
-            };
-            let later = |code, why| (ClientError::Late(NodeError::undecided(node, code, why)), Retry::Later);
-            // The node may not know yet that it is the heir of another one.
-            let is_not_home = matches!(answer.refusal(cause.as_ref()), Some(Refusal::NotHome { .. }));
-            let outcome = match answer {
-                Answer::Approved(approval) => Outcome::Approved(approval),
-                Answer::Refused(reason) if !is_not_home => Outcome::Refused(reason),
-                Answer::Refused(_) | Answer::NotReady => {
-                    return Err(later(FailureCode::NotReady, "The node is not ready yet. Nothing was cancelled."));
-                }
-                Answer::Expired => Outcome::Unknown(Unknown { id, why: Why::Expired }),
-                Answer::Conflict => return Err(ClientError::Conflict(id).into()),
-                Answer::Busy | Answer::Pending => {
-                    return Err(later(FailureCode::Busy, "The node is overloaded. Nothing was cancelled."));
-                }
-            };
-            receipts.push((*part, Receipt::new(outcome, cause).for_request(id).by(*part)));
+            receipts.push((*part, self.read_cancellation(node, id, response)?.by(*part)));
         }
         Ok(receipts)
+    }
+
+    /// Returns the receipt in a node's response to a cancellation. Fails if the response is no decision.
+    fn read_cancellation(&self, node: NodeId, id: TransferId, response: ReplyBody) -> Result<Receipt, Missed> {
+        let unexpected = || self.unexpected_response(node, "an outcome");
+        let ReplyBody::Outcomes(mut outcomes) = response else { return Err(unexpected().into()) };
+        let mut outcome = outcomes.pop().ok_or_else(unexpected)?;
+        let cause = outcome.take_cause();
+        let answer = outcome.answer(node).ok_or_else(unexpected)?;
+
+        let later = |code, why| (ClientError::Late(NodeError::undecided(node, code, why)), Retry::Later);
+        // The node may not know yet that it is the heir of another one.
+        let is_not_home = matches!(answer.refusal(cause.as_ref()), Some(Refusal::NotHome { .. }));
+        let outcome = match answer {
+            Answer::Approved(approval) => Outcome::Approved(approval),
+            Answer::Refused(reason) if !is_not_home => Outcome::Refused(reason),
+            Answer::Refused(_) | Answer::NotReady => {
+                return Err(later(FailureCode::NotReady, "The node is not ready yet. Nothing was cancelled."));
+            }
+            Answer::Expired => Outcome::Unknown(Unknown { id, why: Why::Expired }),
+            Answer::Conflict => return Err(ClientError::Conflict(id).into()),
+            Answer::Busy | Answer::Pending => {
+                return Err(later(FailureCode::Busy, "The node is overloaded. Nothing was cancelled."));
+            }
+        };
+        Ok(Receipt::new(outcome, cause).for_request(id))
     }
 
     /// Finds the approval of a payment whose site does not respond. Any node may have the block.

@@ -66,9 +66,12 @@ impl Client {
             }
             _ => leg.check(|payer| self.new_id_for(payer)),
         };
+
+        // The fast path: no leg needs facts from the bank.
         if !legs.iter().any(needs_bank) {
             return CheckedLegs::new(legs.iter().map(check));
         }
+
         let mut checked: Vec<_> = legs.iter().map(check).collect();
         let incomplete = legs.iter().zip(&mut checked).filter(|(leg, _)| needs_bank(leg));
         let completions = incomplete.map(|(leg, result)| async move {

@@ -59,6 +59,7 @@ impl Client {
             let Payment { from, amount, .. } = leg.payment;
             let unknown = |last| Receipt::from(Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last } }));
             let ids_from_ms = self.ids_from_ms(from.home()).await;
+
             let mut entries = Vec::new();
             // The entries of a refund have one payer, and an id each.
             let ids = if leg.is_refund() { leg.transfers().count() } else { 1 };
@@ -68,15 +69,18 @@ impl Client {
                     Err(error) => return Ok(unknown(error.node_error())),
                 };
                 let found = approved_entries(leg, &findings);
+                // A missing entry proves nothing unless the payer's home has searched its whole chain.
                 if found.is_empty() && !self.is_absent(&findings, from) {
                     return Ok(Receipt { ids_from_ms, ..unknown(findings.not_heard.into_values().next()) });
                 }
+
                 let is_over = found.is_empty();
                 entries.extend(found);
                 if is_over || sum(entries.iter().map(|found| found.amount)) >= amount {
                     break;
                 }
             }
+
             let Some(&Verdict::Approved(approval)) = entries.first().map(|found| &found.verdict) else {
                 return Ok(Receipt { ids_from_ms, ..self.never_executed() });
             };
@@ -84,6 +88,7 @@ impl Client {
             if !is_same_kind(&leg.payment.details, &entries[0]) || !leg.is_paid_by(&parts) {
                 return Err(ClientError::Conflict(id));
             }
+
             let paid = sum(parts.iter().map(|part| part.amount));
             // Entries of 0 only name a payer. The first one is kept all the same.
             let paying =
@@ -91,6 +96,7 @@ impl Client {
             let parts = paying.map(|(_, part)| part).filter(|_| !leg.others.is_empty()).collect();
             let refunded = entries.iter().filter_map(|found| found.refunded).reduce(|one, other| sum([one, other]));
             let payer = Some(entries[0].from).filter(|payer| !leg.payers().any(|named| named == *payer));
+
             let receipt = Receipt::from(Outcome::Approved(approval)).for_request(id);
             Ok(Receipt { payer, paid: Some(paid), parts, refunded, lacks_refunds: refunded.is_none(), ..receipt })
         })

@@ -38,6 +38,7 @@ impl Client {
             let is_hold =
                 |first: &&&Found| matches!(first.action(), Action::Hold { amount, .. } if amount > Amount::ZERO);
             let site = self.directory.serving_node(entries.first().filter(is_hold)?.from.home());
+
             match self.ask_for_state(site, &entries, within).await {
                 Ok(state) => return state,
                 Err(error) if is_too_old(&error) => {
@@ -51,6 +52,7 @@ impl Client {
                 }
                 Err(_) => {}
             }
+
             // Any other node knows an end that is settled.
             for node in self.directory.central_nodes().into_iter().filter(|node| *node != site) {
                 if let Ok(state) = self.ask_for_state(node, &entries, within).await {

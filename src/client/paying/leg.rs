@@ -234,24 +234,28 @@ impl OneLeg {
         if let Some(error) = self.fault.as_deref() {
             return Err(error.clone());
         }
+
         let as_hold = self.kind.is_hold().then(|| details.clone().held_until(u64::MAX));
-        let has_several_payers = !from.others().is_empty();
-        let has_several_payees = !to.others().is_empty();
-        let price = *price;
-        let manner = *manner;
-        let checked = as_hold.as_ref().unwrap_or(details);
-        let options =
-            LegOptions { details: checked, amount: *amount, price, manner, has_several_payers, has_several_payees };
+        let options = LegOptions {
+            details: as_hold.as_ref().unwrap_or(details),
+            amount: *amount,
+            price: *price,
+            manner: *manner,
+            has_several_payers: !from.others().is_empty(),
+            has_several_payees: !to.others().is_empty(),
+        };
         options.check().map_err(|exclusion| OrderError::Excluded(exclusion.to_string()))?;
         if manner.is_alone && site.is_none() {
             return Err(OrderError::NoSite);
         }
+
         let payee = |account: AccountId| self.payee_site.map_or(Ok(account), |site| Ok(account.at(site)?));
         let first_payee = payee(to.first())?;
         let payer = |account: AccountId| self.part_of(account, first_payee);
         let first_payer = payer(from.first())?;
         let others = from.others().iter().copied().map(payer).chain(to.others().iter().copied().map(payee));
         let others = others.collect::<Result<_, SiteError>>()?;
+
         let id = self.id.unwrap_or_else(|| new_id(first_payer));
         let kind = reference_kind(self.kind.is_hold(), details, *amount);
         let details = details.clone().naming(kind);
@@ -265,12 +269,13 @@ impl OneLeg {
             Some(_) => Some(TopUp::ExistingAccount),
             None => None,
         };
+
         Ok(CheckedLeg {
             kind: self.kind,
             payment: Payment { id, from: first_payer, to: first_payee, amount: *amount, details },
             others,
-            price,
-            manner,
+            price: *price,
+            manner: *manner,
             site_choice,
             top_up,
             old_payers: None,

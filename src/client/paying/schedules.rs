@@ -60,6 +60,7 @@ impl Client {
         let Some(&Schedule::End(end)) = request.schedule.filter(|_| !request.opens) else {
             return send(account, delivery.left()).await;
         };
+
         let receipt = match part.or(self.part_at_bound_site(account, Instant::now() + READ_WITHIN).await) {
             Some(part) => send(part, delivery.left()).await?,
             None => {
@@ -70,6 +71,7 @@ impl Client {
                 self.decide_at_one_site(request, delivery.left(), send).await?
             }
         };
+
         let mut receipt = Receipt { payer: None, ..receipt };
         if let Outcome::Approved(approval) = receipt.outcome {
             // An account that stays expired can get nothing back.

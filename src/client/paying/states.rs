@@ -107,6 +107,7 @@ impl Client {
                 None if state != AccountState::Closed => self.part_at_bound_site(account, change.skip_at()).await,
                 part => part,
             };
+
             let mut receipt = match (part, state) {
                 (Some(part), _) => {
                     // The home refuses an account that does not exist.
@@ -117,6 +118,8 @@ impl Client {
                 (None, AccountState::Open) if !account.is_remote_part() => self.reopen(account, change).await?,
                 (None, _) => self.set_part(account, change).await?,
             };
+
+            // A retry gets the first approval, although the account's state may have changed since.
             if let Outcome::Approved(Approval { origin, .. }) = receipt.outcome
                 && (may_repeat_id || receipt.id.is_some_and(|first| first != id))
             {
@@ -213,10 +216,11 @@ impl Client {
             true => Some((part, Some(self.send_state(part, change).await))),
             false => Some((part, None)),
         };
+        let results = join_all(self.parts_of(Payer::Account(account)).into_iter().map(ask)).await;
+
         let mut approvals = Vec::new();
         let mut not_heard = BTreeSet::new();
         let mut repeated = None;
-        let results = join_all(self.parts_of(Payer::Account(account)).into_iter().map(ask)).await;
         for (part, result) in results.into_iter().flatten() {
             match result {
                 Some(Ok(Receipt { outcome: Outcome::Approved(approval), cause, .. })) => {
@@ -229,6 +233,7 @@ impl Client {
                 _ => drop(not_heard.insert(self.directory.serving_node(part.home()))),
             }
         }
+
         // The account is open for all sites only when the last approval is settled.
         approvals.sort_by_key(|(part, approval)| (approval.height.is_some(), *part != account));
         let Some((_, approval)) = approvals.first().copied() else {
@@ -236,6 +241,7 @@ impl Client {
             not_heard.retain(|site| receipt.is_approved() && *site != self.directory.serving_node(account.home()));
             return Ok(Receipt { not_heard, ..receipt });
         };
+
         // No site knows the unsettled approvals of the others, so it would report their freezes.
         let is_known = approvals.iter().all(|(_, other)| other.origin == approval.origin) || approval.height.is_some();
         let cause = match is_known {

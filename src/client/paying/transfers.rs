@@ -112,9 +112,9 @@ impl Client {
         orders.iter().for_each(|order| clocks.begin(order.id()));
         let began = Instant::now();
         let results = if orders.iter().all(|order| order.home() == home) {
-            RequestQueue::new(self, orders, wait, (began, deadline), wants_enforcement).run().await
+            RequestQueue::new(self, orders, wait, began, deadline, wants_enforcement).run().await
         } else {
-            Box::pin(self.orders_of_homes(orders, wait, (began, deadline), wants_enforcement)).await
+            Box::pin(self.orders_of_homes(orders, wait, began, deadline, wants_enforcement)).await
         };
         orders.iter().for_each(|order| clocks.end(order.id()));
         results
@@ -136,15 +136,18 @@ impl Client {
         &self,
         orders: &[T],
         wait: Wait,
-        period: (Instant, Duration),
+        began: Instant,
+        deadline: Duration,
         wants_enforcement: bool,
     ) -> Vec<Result<Receipt, ClientError>> {
         let mut by_home: BTreeMap<NodeId, Vec<T>> = BTreeMap::new();
         orders.iter().for_each(|order| by_home.entry(order.home()).or_default().push(*order));
-        let mut queues: Vec<_> =
-            by_home.values().map(|orders| RequestQueue::new(self, orders, wait, period, wants_enforcement)).collect();
+
+        let new_queue = |orders| RequestQueue::new(self, orders, wait, began, deadline, wants_enforcement);
+        let mut queues: Vec<_> = by_home.values().map(Vec::as_slice).map(new_queue).collect();
         let runs: Vec<_> = queues.iter_mut().map(RequestQueue::run).collect();
         let of_homes = join_all(runs).await.into_iter().map(Vec::into_iter);
+
         let mut results: BTreeMap<_, _> = by_home.keys().zip(of_homes).collect();
         let next_result = |order: &T| results.get_mut(&order.home()).and_then(Iterator::next);
         orders.iter().map(next_result).map(|result| result.expect("each request ends with one result")).collect()
@@ -157,7 +160,8 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         client: &'a Client,
         orders: &'a [T],
         wait: Wait,
-        (began, deadline): (Instant, Duration),
+        began: Instant,
+        deadline: Duration,
         wants_enforcement: bool,
     ) -> Self {
         Self {
@@ -259,23 +263,25 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             if Instant::now() >= self.until {
                 self.drop_late();
             }
+
             // Send as many calls as may be in flight.
             while in_flight.len() < self.client.options.calls_in_flight && self.may_send() {
                 let Some(connection) = self.connection().await else { break };
                 if connection.protocol_version() < needed {
-                    self.give_up(
-                        NodeError::Version { address: connection.address().to_owned(), why: too_old.into() }.into(),
-                    );
+                    let error = NodeError::Version { address: connection.address().to_owned(), why: too_old.into() };
+                    self.give_up(error.into());
                     break;
                 }
                 let count = self.chunk_len(connection.protocol_version());
                 let chunk = self.waiting.drain(..count).collect();
                 in_flight.push(self.submit(connection, chunk));
             }
+
             let is_over = Instant::now() >= self.asking_ends_at();
             if in_flight.is_empty() && (is_over || self.waiting.is_empty()) {
                 break;
             }
+
             // Wait for the result of a call, or for the end of the pause before a retry.
             let has_room = in_flight.len() < self.client.options.calls_in_flight;
             let resume = self.resume.min(self.asking_ends_at());

@@ -112,6 +112,8 @@ impl Client {
                 Err(error) => return Err(error),
             };
         self.record_height_of(node, first.height);
+
+        // Only a site itself knows the unsettled payments out of its part.
         let sites = first.parts.iter().map(|part| part.site).chain(self.sites_with_new_parts(node, &peers_up));
         // A till reaches its own site even if the other nodes do not.
         let till_site = self.known_till().map(|till| till.site).filter(|site| *site != node);
@@ -121,6 +123,7 @@ impl Client {
         let mut answers = SiteBalances { first: FromNode { node, told: first }, others: BTreeMap::new(), home };
         answers.add(self, self.ask_sites(sites, deadline, &ask).await);
         let mut balance = answers.combine();
+
         // A block may have changed the account between two answers.
         let until = Instant::now() + deadline.min(SITES_WITHIN);
         for _ in 0..REPETITIONS_MAX {
@@ -134,6 +137,7 @@ impl Client {
                 balance = again;
             }
         }
+
         self.record_height_of(answers.first.node, balance.height);
         Ok((FromNode { node: answers.first.node, told: balance }, self.misses_a_site(node, &peers_up)))
     }
@@ -216,6 +220,8 @@ impl Client {
             Err(error) => return Err(error),
         };
         self.record_height_of(node, first.height);
+
+        // Only a site itself knows its unsettled holds.
         let height = first.height;
         let mut not_heard = first.not_heard.clone();
         let mut pages = BTreeMap::from([(node, first)]);
@@ -228,10 +234,12 @@ impl Client {
                 pages.insert(site, page);
             }
         }
+
         // Holds beyond the end of any page may have gaps between them.
         let end = pages.values().filter_map(|page| page.next).min();
         let source = |hold: &Hold| {
-            Some(self.directory.serving_node(hold.from.home())).filter(|site| pages.contains_key(site)).unwrap_or(node)
+            let site = self.directory.serving_node(hold.from.home());
+            if pages.contains_key(&site) { site } else { node }
         };
         let holds = pages.iter().flat_map(|(site, page)| page.holds.iter().filter(|hold| source(hold) == *site));
         let holds = holds.filter(|hold| end.is_none_or(|end| hold.key() <= end)).cloned().collect();

@@ -209,6 +209,7 @@ impl Client {
         let mut wanted = node;
         let mut previous = None;
         let mut skipped = BTreeSet::new();
+
         loop {
             let error = match self.directory.connection(wanted, until).await {
                 Ok(connection) if connection.protocol_version() < ask(Duration::ZERO).version() => {
@@ -234,6 +235,7 @@ impl Client {
                 }
                 Err(missing) => missing.error,
             };
+
             // The deadline may have left no time for the last attempt. Other calls than lookups may still take effect.
             let is_cut_short = matches!(*error, NodeError::Silent { .. })
                 && Instant::now() >= until
@@ -247,6 +249,7 @@ impl Client {
             if matches!(last, ClientError::Failed(_)) {
                 return Err(last);
             }
+
             let resume = Instant::now() + delays.next().unwrap_or(self.options.retry_delay_max);
             if resume >= until {
                 return Err(last);

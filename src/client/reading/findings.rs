@@ -264,9 +264,7 @@ impl Client {
     ) -> Result<Findings, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let nodes = self.nodes_to_ask(site, deadline).await?;
-        let mut found: BTreeMap<AccountId, Found> = BTreeMap::new();
-        let mut heard = BTreeSet::new();
-        let deciders = self.deciders(payer).unwrap_or_default();
+
         // Use the whole deadline for one attempt, because a retry would begin the search of a long chain again.
         let ask = move |node| async move {
             match self.try_for(node, until, until, question.clone()).await {
@@ -276,12 +274,17 @@ impl Client {
                 response => response,
             }
         };
+
+        let mut found: BTreeMap<AccountId, Found> = BTreeMap::new();
+        let mut heard = BTreeSet::new();
+        let deciders = self.deciders(payer).unwrap_or_default();
         let take = |node, response| {
             let ReplyBody::Traces { height, traces } = response else {
                 return Err(self.unexpected_response(node, "traces"));
             };
             self.record_height_of(node, height);
             heard.insert(node);
+
             let mut is_certain = deciders.len() == 1 && deciders.contains(&node);
             for trace in traces {
                 // A refusal is not certain: another site, or another account, may have paid with this id.
@@ -291,6 +294,7 @@ impl Client {
                 {
                     is_certain |= approval.height.is_some() || self.directory.serving_node(trace.from.home()) == node;
                 }
+
                 // Nodes of earlier releases report no parts, and the index of a later block knows more refunds.
                 let weight = |found: &Found| (weight(found), found.parts.len(), found.refunded);
                 if found.get(&trace.from).is_none_or(|other| weight(other) < weight(&trace)) {
@@ -299,9 +303,12 @@ impl Client {
             }
             Ok(if is_certain { MoreAnswers::Optional } else { MoreAnswers::Needed })
         };
+
         let not_heard = self.ask_each(nodes.into_iter(), until, ask, take).await;
         let failure = not_heard.values().next().filter(|_| site.is_some()).cloned();
         self.ask_undecided_again(id, &mut found).await;
+
+        // A site that was asked by name must answer, unless it reports that its store was lost.
         let findings = Findings::new(found.into_values().collect(), heard, not_heard);
         let failure = failure.filter(|_| findings.lost_stores().next().is_none());
         failure.map_or(Ok(findings), Err)

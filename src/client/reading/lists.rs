@@ -132,6 +132,7 @@ impl Client {
         let full = |name: Option<AccountId>| name.map(|name| self.name_at(till.as_ref(), name).unwrap_or(name));
         let [account, payer, payee] = [query.account, query.payer, query.payee].map(full);
         let query = &PaymentsQuery { account, payer, payee, ..query.clone() };
+
         let seen = || if query.unsettled { query.seen } else { self.seen().max(query.seen) };
         let ask = || CallBody::Payments(Box::new(PaymentsQuery { seen: seen(), ..query.clone() }));
         let needed = query.before.map_or(query.seen, |before| before.height.max(query.seen));
@@ -147,6 +148,7 @@ impl Client {
         } else {
             self.ask_for_list(ask, needed, until).await?
         };
+
         match answer {
             FromNode { node, told: ReplyBody::Payments(mut page) } if makes_progress(query.before, page.next) => {
                 self.record_height_of(node, page.height);

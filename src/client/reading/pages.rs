@@ -133,6 +133,7 @@ impl ChainPages {
             if from > to {
                 return Ok(None);
             }
+
             let ask = CallBody::Chain { from, to };
             let (node, response) = match self.node {
                 Some(node) => self.client.ask(Some(node), false, self.page_within, |_| ask.clone()).await?,
@@ -144,6 +145,8 @@ impl ChainPages {
             self.node = Some(node);
             self.height = Some(height);
             self.client.record_height_of(node, height);
+
+            // Callers rely on a chain without gaps, so the node's page is checked before they get it.
             let mut next = from;
             for block in &blocks {
                 if block.height() != next || next > to {
@@ -154,6 +157,7 @@ impl ChainPages {
             if blocks.is_empty() && from <= height.min(to) {
                 return Err(self.client.unexpected_response(node, "blocks that it has"));
             }
+
             self.next = (next <= to && !blocks.is_empty()).then_some(next);
             Ok(Some(blocks).filter(|blocks| !blocks.is_empty()))
         })

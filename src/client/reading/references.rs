@@ -126,6 +126,7 @@ impl Client {
             Ok(MoreAnswers::Needed)
         };
         let not_heard = self.ask_each(nodes.into_iter(), until, ask, take).await;
+
         // Nodes without an index accept no references, so none of their payments are missing.
         let (mut without_index, mut not_heard): (BTreeMap<_, _>, BTreeMap<_, _>) =
             not_heard.into_iter().partition(|(_, error)| lacks_index(error).is_some());
@@ -133,12 +134,10 @@ impl Client {
         let is_repeated = |page: &mut Page| options.before.is_some() && matches!(page.end, PageEnd::Unknown { .. });
         without_index.extend(pages.extract_if(.., is_repeated).map(|page| (page.node, too_old(page.node))));
         if pages.is_empty() {
-            return Err(not_heard
-                .into_values()
-                .chain(without_index.into_values())
-                .next()
-                .unwrap_or_else(nobody_answered));
+            let mut errors = not_heard.into_values().chain(without_index.into_values());
+            return Err(errors.next().unwrap_or_else(nobody_answered));
         }
+
         let heard: BTreeSet<_> = pages.iter().map(|page| page.node).collect();
         for node in &heard {
             let connection = self.directory.connection(Some(*node), until).await;
@@ -146,6 +145,7 @@ impl Client {
                 not_heard.insert(*node, too_old(*node));
             }
         }
+
         let may_have_more = pages.iter().any(|page| page.end == PageEnd::Unknown { is_full: true })
             && pages.iter().all(|page| page.end != PageEnd::Known(None));
         let (found, next) = merge(pages);

@@ -117,6 +117,7 @@ impl Client {
             true => self.own_site(page_within).await?,
             false => self.node_with_longest_chain(page_within).await?,
         };
+
         // A site that has stopped with everything settled is no gap. The status is read first, so that the sums have
         // all entries of such a site.
         let status = self.status_of(node, page_within).await?;
@@ -129,6 +130,7 @@ impl Client {
                 .await
                 .map_err(|other| if other.code() == "bad_call" { error } else { other })?,
         };
+
         let gaps = Gaps::during(&status, &query.period_ms);
         let sites_off = status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect();
         let units = self.directory.units.table();

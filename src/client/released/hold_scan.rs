@@ -53,6 +53,7 @@ impl Client {
             let page = Some(page).filter(|page| page.node == site)?;
             heights.extend(page.entries.iter().filter(|entry| entry.other == Some(hold.to)).map(|entry| entry.height));
         }
+
         // Most holds are charged soon.
         for height in heights.into_iter().take(BLOCKS_MAX) {
             for block in self.chain(Some(site), height, Some(height), within).next().await.ok()?? {

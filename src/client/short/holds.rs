@@ -23,6 +23,8 @@ impl Client {
         if may_go_on && findings.holds().next().is_none() {
             findings = self.search_hold(None, id, Payer::Any, search_time(None, delivery)).await?;
         }
+
+        // Several sites may have a hold with this id. The one at the leg's site is preferred.
         let is_at_site = |hold: &&Found| Some(hold.from.home()) == leg.site;
         let mut holds: Vec<_> = findings.holds().collect();
         if holds.iter().any(is_at_site) {
@@ -37,6 +39,7 @@ impl Client {
         if hold.has_hidden_payers {
             return Err(OrderError::HiddenPayers);
         }
+
         if leg.kind.is_hold() {
             let old = hold.details.clone().unwrap_or_default();
             leg.details.until_ms = leg.details.until_ms.or(old.until_ms);
@@ -45,6 +48,7 @@ impl Client {
         if lacks_amount {
             leg.amount = findings.receipt_with(hold).and_then(|whole| whole.amount).unwrap_or(hold.amount);
         }
+
         leg.from = AccountList::new(listed_payers(&findings, hold).into_iter().map(|part| part.whole()))?;
         leg.to = hold.to.into();
         leg.site = Some(hold.from.home());

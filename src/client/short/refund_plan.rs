@@ -148,12 +148,14 @@ impl<'a> Planner<'a> {
     fn find_sales(&self) -> Result<(&'a [Sale], BTreeSet<NodeId>), Stop> {
         let name = self.lookup.name();
         Details::new(name, "", None)?;
+
         // A ULID counts as an id first, because anybody can use it as a reference. A UUID is a reference more often.
         let ids = match name.parse().ok() {
             Some(id) if name.contains('-') => vec![None, Some(id)],
             Some(id) => vec![Some(id), None],
             None => vec![None],
         };
+
         let mut not_heard = BTreeSet::new();
         for site in self.leg.site.map(Some).into_iter().chain([None]) {
             for search in ids.iter().map(|id| (site, *id)) {
@@ -164,6 +166,7 @@ impl<'a> Planner<'a> {
                 not_heard.extend(silent);
             }
         }
+
         // A site does not wait for unreachable nodes a second time.
         let question = Question::OtherUses(self.leg.site.filter(|_| !not_heard.is_empty()));
         let other_uses = self.answers.other_uses.as_ref().ok_or(Stop::Ask(question))?;

@@ -59,6 +59,7 @@ impl Client {
                 let error = NodeError::undecided(legs[at].payment.from.home(), FailureCode::NotReady, why);
                 return results.fill(Err(ClientError::NotReady(error)));
             }
+
             let is_changed = match self.plan_again(legs, results, delivery).await {
                 Ok(next) => {
                     let is_changed = next.iter().zip(&*legs).any(|(next, last)| next.payment != last.payment);
@@ -72,6 +73,7 @@ impl Client {
                 Err(OrderError::Client(_) | OrderError::NotAllHeard(_)) => false,
                 Err(_) => return,
             };
+
             if is_changed {
                 legs.iter_mut().for_each(|leg| leg.payment.id = self.new_id_for(leg.payment.from));
                 results.clone_from_slice(&self.dispatch(legs, delivery).await);

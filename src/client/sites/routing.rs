@@ -55,6 +55,7 @@ impl Client {
     ) -> BoxFuture<'a, Vec<Result<Receipt, ClientError>>> {
         Box::pin(async move {
             let patience = self.patience(delivery.left());
+
             // 1. Ask the sites what they know of the legs that have a choice of site.
             let requests_of = |leg: &CheckedLeg| self.site_requests(leg, leg.site_request_kind(), delivery);
             let by_payer: Vec<_> = legs.iter().map(requests_of).collect();
@@ -64,6 +65,7 @@ impl Client {
             let survey = &self.survey_for(&by_payer.concat(), patience).await;
             let router = Router::new(self, survey, patience);
             let requests: &Vec<_> = &by_payer.iter().map(|requests| router.best_known(requests)).collect();
+
             // 2. Choose the site of each leg. Thousands may need further questions. Legs whose turn comes after
             // `routed_by` are routed by the survey alone.
             let router_until = |end: Instant| Router::new(self, survey, patience.min(end - Instant::now()));
@@ -75,6 +77,7 @@ impl Client {
                 }
             };
             let routes: Vec<_> = iter(0..legs.len()).map(route).buffered(INQUIRIES_MAX).collect().await;
+
             // 3. Send the legs, except those whose result is known already (`Route::Ended`).
             let mut routed = Vec::new();
             for ((leg, request), route) in legs.iter().zip(requests).zip(&routes) {
@@ -83,6 +86,7 @@ impl Client {
                 }
             }
             let mut results = self.deliver(&routed, delivery).await.into_iter();
+
             // 4. Check each result against what other sites may have done with an earlier try.
             let concluded_by = Instant::now() + patience;
             let conclude = move |(index, route): (usize, Route)| {
@@ -122,10 +126,12 @@ impl Client {
             if requests.is_empty() {
                 return self.deliver(legs, delivery).await;
             }
+
             let patience = self.patience(delivery.left());
             let survey = self.survey_for(&requests, patience).await;
             let router = Router::new(self, &survey, patience);
             let request = router.best_known(&requests).unwrap_or(requests[0]);
+
             let of_lead = match router.route(request).await {
                 Route::To(part) => {
                     let routed: Vec<_> = legs.iter().map(|leg| leg.at_site_of(part)).collect();
@@ -140,6 +146,7 @@ impl Client {
                 }
                 Route::Ended(result) => *result,
             };
+
             let mut results = Vec::new();
             for leg in legs {
                 results.push(self.follow_lead(leg, &of_lead, delivery.left()).await);

@@ -281,6 +281,7 @@ impl Client {
         let Questions { preferred, patience, .. } = questions;
         let began = self.connect_for(questions).await;
         let mut survey = Survey::default();
+
         let ask = |site| async move { (site, self.ask_site(site, questions).await) };
         let mut asking: FuturesUnordered<_> = preferred.iter().copied().map(ask).collect();
         let mut asked = preferred.clone();
@@ -289,8 +290,10 @@ impl Client {
         // A site may need the patience twice: for the connection, and for its answer.
         let last = Instant::now() + *patience * 2;
         let mut end = last;
+
         while !is_enough(&survey) {
             let is_skipped = |site: &NodeId| questions.skip(self.directory.serving_node(*site), &survey);
+            // The other sites are asked once the preferred ones have answered, or have used up their head start.
             head_start = head_start.filter(|_| !awaited.is_empty());
             if head_start.is_none() {
                 for site in self.sites(&survey).into_iter().filter(|site| !is_skipped(site) && asked.insert(*site)) {
@@ -301,6 +304,7 @@ impl Client {
             if awaited.iter().all(is_skipped) {
                 return survey;
             }
+
             end =
                 self.time_for_unlinked(&awaited, &survey, began).map_or(last, |grace| end.min(Instant::now() + grace));
             match timeout_at(head_start.unwrap_or(end), asking.next()).await {
@@ -318,6 +322,8 @@ impl Client {
                 }
             }
         }
+
+        // The survey suffices, but answers that are about to arrive still count.
         let end = Instant::now() + LINGER;
         while let Ok(Some((site, answer))) = timeout_at(end, asking.next()).await {
             survey.record(site, answer);
@@ -373,6 +379,7 @@ impl Client {
         let connection = self.directory.connection(Some(site), Instant::now() + *patience).await;
         let connection = connection.map_err(|missing| ClientError::of(missing.error))?;
         let ids: Vec<_> = ids.iter().filter_map(|(id, account)| Some((*id, account.at(site).ok()?))).collect();
+
         let until = Instant::now() + *patience;
         let mut delays = self.delays();
         loop {
@@ -384,6 +391,7 @@ impl Client {
                 Ok(report) => report.condition == Condition::Starting && preferred.contains(&site),
                 Err(error) => error.code() == FailureCode::Busy.name(),
             };
+
             let delay = delays.next().unwrap_or(self.options.retry_delay_max);
             if !is_temporary || Instant::now() + delay >= until {
                 let node = connection.node();

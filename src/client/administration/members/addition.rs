@@ -62,6 +62,7 @@ impl Client {
         until: Instant,
     ) -> Result<AdditionProgress, ClientError> {
         let waits = |text| Ok(AdditionProgress::Waits(failed(contact, FailureCode::NotReady, text)));
+
         // The contact has not seen the node. The change is sent anyway, so that a client without the right fails now.
         let Some(MemberStatus { heir, joined, outside, peer, .. }) = member else {
             self.check_objections(contact, CallBody::Add { node, store: NO_STORE, within_ms: 0 }).await?;
@@ -71,6 +72,7 @@ impl Client {
                  what is wrong."
             ));
         };
+
         let exists = || {
             let text =
                 format!("The bank already has a node {node}. If it has lost its store, use paxbank members replace.");

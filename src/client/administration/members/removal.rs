@@ -85,12 +85,14 @@ impl Client {
         self.check_clocks().await?;
         let until = moment_after(Instant::now(), deadline);
         let time_left = || until.saturating_duration_since(Instant::now());
+
         let mut departure = Departure::Earlier;
         let removed_at = loop {
             let is_last_poll = time_left() <= POLL_INTERVAL;
             // All nodes restart after the change, so none may answer for a moment.
             let report = self.status().await.unwrap_or_default();
             runs |= report.is_running(node);
+
             match self.member_seen_by_peer(node, &report, time_left()).await {
                 // Done: another node reports that the node has left, with this heir.
                 Ok((contact, Some(MemberStatus { heir: Some(its_heir), .. }))) if its_heir == heir => {
@@ -115,8 +117,11 @@ impl Client {
                     self.ask_for_removal(contact, node, heir, until).await?;
                 }
             }
+
             sleep(POLL_INTERVAL.min(time_left())).await;
         };
+
+        // The removal is settled, but the node's customers can pay again only when the heir serves them.
         match departure {
             Departure::InOrder => self.wait_until_serving(heir, removed_at.told, until).await?,
             Departure::Lost | Departure::Earlier => {

@@ -40,6 +40,7 @@ impl Directory {
         until: Instant,
     ) -> BoxFuture<'_, Result<Arc<NodeConnection>, NotFound>> {
         Box::pin(async move {
+            // Searches for one node take turns, so that later callers find the connection that the first has opened.
             let search = locked(&self.searches).entry(wanted).or_default().clone();
             let Ok(_guard) = timeout_at(until, search.lock()).await else {
                 let error = wanted.map_or_else(no_address, |node| NodeError::Silent { node });
@@ -48,6 +49,7 @@ impl Directory {
             if let Some(connection) = self.live(wanted) {
                 return Ok(connection);
             }
+
             let homes = self.homes();
             let Some(node) = wanted else { return self.search(None, BTreeSet::new(), None, until).await };
             let found = match homes.get(&node) {
@@ -64,11 +66,13 @@ impl Directory {
                 },
                 _ => self.search(wanted, BTreeSet::new(), None, until).await,
             };
+
             // During the search, another node may have reported that `node` has left the bank.
             let heir = self.serving_node(node);
             if heir != node {
                 return self.connection(Some(heir), until).await;
             }
+
             // Call a node unknown only after the search has asked all nodes: one that is behind may not know a new
             // node.
             let homes = self.homes();
@@ -114,46 +118,64 @@ impl Directory {
         expected: Option<NodeId>,
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NodeError> {
-        self.open_by(address, expected, (found, Hop { forward_to: None, is_given: self.is_given(address) }), until)
-            .await
+        let hop = Hop { forward_to: None, is_given: self.is_given(address) };
+        self.open_by(address, expected, found, hop, until).await
     }
 
-    /// Like [`Self::open_at`]. If `route` names a node, its socket addresses are those of a gateway to that node.
+    /// Like [`Self::open_at`]. If `hop` names a node, `found` has the socket addresses of a gateway to that node.
     pub(super) async fn open_by(
         &self,
         address: &str,
         expected: Option<NodeId>,
-        route: (&[SocketAddr], Hop),
+        found: &[SocketAddr],
+        hop: Hop,
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NodeError> {
-        if locked(&self.known).is_confined && (route.1.forward_to.is_some() || !self.is_given(address)) {
+        if locked(&self.known).is_confined && (hop.forward_to.is_some() || !self.is_given(address)) {
             let why = "this client asks only its own node".to_owned();
             return Err(NodeError::Unreachable { address: address.to_owned(), why });
         }
+
         let left = until.saturating_duration_since(Instant::now());
         let within = self.connect_within.min(left);
-        let opened = timeout_at(until, NodeConnection::open(address, route, within, &self.greeter, &self.units)).await;
-        let (connection, Greeting { welcome, further, earlier, voters, bound_to, till, is_limited, is_distrusted }) =
-            opened.unwrap_or_else(|_| {
-                let why = format!("no answer within {left:.1?}");
-                Err(NodeError::Unreachable { address: address.to_owned(), why })
-            })?;
-        let Welcome { node, cluster: found, homes, heirs, unit, .. } = welcome;
+        let opening = NodeConnection::open(address, found, hop, within, &self.greeter, &self.units);
+        let (connection, greeting) = timeout_at(until, opening).await.unwrap_or_else(|_| {
+            let why = format!("no answer within {left:.1?}");
+            Err(NodeError::Unreachable { address: address.to_owned(), why })
+        })?;
+
+        let node = greeting.welcome.node;
         if let Some(expected) = expected.filter(|expected| *expected != node) {
             return Err(NodeError::WrongNode { address: address.to_owned(), expected, found: node });
         }
+        self.register_connection(address, connection, greeting)
+    }
+
+    /// Keeps a new connection, and learns what its greeting says about the bank. Fails for a node of another bank.
+    fn register_connection(
+        &self,
+        address: &str,
+        connection: NodeConnection,
+        greeting: Greeting,
+    ) -> Result<Arc<NodeConnection>, NodeError> {
+        let Greeting { welcome, further, earlier, voters, bound_to, till, is_limited, is_distrusted } = greeting;
+        let Welcome { node, cluster: found, homes, heirs, unit, .. } = welcome;
+
         let connection = {
             let mut known = locked(&self.known);
             let expected = *known.cluster.get_or_insert(found);
             if expected != found {
                 return Err(NodeError::WrongCluster { address: address.to_owned(), expected, found });
             }
+
             let connection = Arc::new(connection);
             known.silent.remove(&node);
             if !known.live.get(&node).is_some_and(|live| live.is_live()) {
                 known.live.insert(node, connection.clone());
             }
             known.limited.extend(is_limited.then_some(node));
+
+            // The rest of the greeting describes the whole bank, so it counts only if the node is trusted.
             if is_distrusted {
                 return Ok(connection);
             }
@@ -173,6 +195,7 @@ impl Directory {
             }
             connection
         };
+
         self.learn(node, homes);
         self.units.learn_own(unit);
         // Never remove an heir, because a node that is behind may not know all of them.

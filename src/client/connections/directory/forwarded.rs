@@ -111,7 +111,7 @@ impl Directory {
             let mut attempts = FuturesUnordered::new();
             let mut failure = None;
             loop {
-                attempts.extend(gateways.next().map(|gateway| self.through(gateway, node, address, until)));
+                attempts.extend(gateways.next().map(|(at, gateway)| self.through(at, gateway, node, address, until)));
                 match timeout(HEAD_START, attempts.next()).await {
                     Ok(Some(Some(Ok(connection)))) => return Some(Ok(connection)),
                     Ok(Some(Some(Err(error @ NodeError::Version { .. })))) if is_dial_out(address) => {
@@ -128,7 +128,8 @@ impl Directory {
     /// Tries to reach `node` through the gateway at the address `at`. Returns `None` if that is not worth trying.
     async fn through(
         &self,
-        (at, gateway): (String, NodeId),
+        at: String,
+        gateway: NodeId,
         node: NodeId,
         address: &str,
         until: Instant,
@@ -141,9 +142,10 @@ impl Directory {
                 return None;
             }
         }
+
         let found = self.look_up(&at, until).await.ok()?;
         let hop = Hop { forward_to: Some(node), is_given: self.is_given(&at) };
-        let opened = self.open_by(address, Some(node), (&found, hop), until).await;
+        let opened = self.open_by(address, Some(node), &found, hop, until).await;
         Some(opened.map_err(|error| naming_gateway(error, gateway)))
     }
 

@@ -41,6 +41,7 @@ impl Directory {
                     probes.push(async move { (expected, self.probe(&address, expected, until).await) });
                 }
             }
+
             let Some((expected, probed)) = probes.next().await else { break };
             match probed {
                 Ok(connection) if wanted.is_none_or(|node| node == connection.node()) => return Ok(connection),
@@ -58,6 +59,18 @@ impl Directory {
                 }
             }
         }
+
+        Err(self.explain_failed_search(wanted, &tried, unreachable, best_error))
+    }
+
+    /// Returns the error of a search. `unreachable` has the reason for each address that did not answer.
+    fn explain_failed_search(
+        &self,
+        wanted: Option<NodeId>,
+        tried: &BTreeSet<String>,
+        unreachable: BTreeMap<String, String>,
+        mut best_error: Option<(u8, Arc<NodeError>)>,
+    ) -> NotFound {
         let knows_no_node = self.homes().is_empty();
         if let Some((_, error)) = best_error.as_mut().filter(|_| knows_no_node && tried.len() > 1)
             && let NodeError::Unreachable { why, .. } = &**error
@@ -73,6 +86,7 @@ impl Directory {
             // Errors of addresses that belong to other nodes do not explain why this node is missing.
             *error = Arc::new(self.unreachable_error(node, unreachable));
         }
+
         // A retry is useless if the wanted node itself is incompatible, or if an incompatible node is all that was
         // found.
         let is_permanent = best_error
@@ -83,7 +97,7 @@ impl Directory {
             (None, Some(node)) => Arc::new(NodeError::NoAddress { node }),
             (None, None) => Arc::new(no_address()),
         };
-        Err(NotFound { error, is_permanent })
+        NotFound { error, is_permanent }
     }
 
     /// Returns the error for a node that none of the reachable addresses leads to.

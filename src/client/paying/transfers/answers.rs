@@ -126,10 +126,12 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 );
             }
         };
+
         match outcome {
             Ok(outcome) => self.record_outcome(index, outcome, home_answer),
             Err(error) => self.fail(index, error),
         }
+
         // The caller waits for the block. Keep the approval in case the deadline comes first, and ask again.
         if self.wait == Wait::Settled && matches!(home_answer.answer, Answer::Approved(Approval { height: None, .. })) {
             self.states[index] = RequestState { sent: true, undecided: true, is_unsettled: true, ..Default::default() };

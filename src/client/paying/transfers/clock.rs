@@ -25,6 +25,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         if Instant::now() >= self.until {
             return;
         }
+
         let clocks = &self.client.directory.clocks;
         let within = self.until.min(Instant::now() + CLOCK_WITHIN);
         match self.client.try_once(self.home, within, CallBody::Status).await {
@@ -36,6 +37,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             }
             _ => return,
         }
+
         let was_ready = std::mem::replace(&mut self.was_ready, true);
         let left_ms = millis(self.until.saturating_duration_since(Instant::now()));
         let too_far_ahead = |index: &usize| {
@@ -48,11 +50,15 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         };
         let rejected: BTreeMap<usize, bool> = self.waiting.iter().filter_map(too_far_ahead).collect();
         let Some((&first_index, &is_first)) = rejected.first_key_value() else { return };
+
         clocks.record_rejection(self.home);
         if self.is_group() {
             // The rest of a group must not be sent without this order.
             let error = self.clock_error(first_index, is_first);
-            return std::mem::take(&mut self.waiting).into_iter().for_each(|index| self.fail(index, error.clone()));
+            for index in std::mem::take(&mut self.waiting) {
+                self.fail(index, error.clone());
+            }
+            return;
         }
         self.waiting.retain(|index| !rejected.contains_key(index));
         for (index, is_first) in rejected {

@@ -26,6 +26,7 @@ impl Client {
             return Err(self.unexpected_response(connection.node(), "its status"));
         };
         let condition = status.condition_of_older_node();
+
         let mut by_id = BTreeMap::new();
         for &(id, part) in ids.iter().filter(|_| matches!(condition, Condition::Ready | Condition::Drained)) {
             let mut known = Known::New;
@@ -38,6 +39,7 @@ impl Client {
             }
             by_id.insert((id, part), known);
         }
+
         Ok(SiteReport {
             condition,
             version: connection.protocol_version(),
