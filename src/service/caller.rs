@@ -12,7 +12,7 @@ use crate::wire::access::rights::{Denial, Grants, PLAIN};
 use crate::wire::access::tls::Shown;
 use crate::wire::access::{Access, BankFacts, Credentials, Party, Rights};
 use crate::wire::client::{
-    CallBody, Failure, FailureCode, Hold, READS_EXTENDED, ReplyBody, Status, client_protocol_for,
+    AccessStatus, CallBody, Failure, FailureCode, Hold, Levels, READS_EXTENDED, ReplyBody, Status, client_protocol_for,
 };
 
 /// The client of a connection.
@@ -145,6 +145,7 @@ impl Reads {
         let strip_terms = |details: Option<&mut Details>| {
             details.into_iter().for_each(|details| details.leave_out_above(level));
         };
+
         match response {
             ReplyBody::Holds(holds) => holds.retain(|hold| self.may_read_hold(hold)),
             // The right to read a remote part does not cover the other sites.
@@ -160,22 +161,10 @@ impl Reads {
                 left.debts.retain(|debt| self.may_read(debt.float));
             }
             ReplyBody::Status(Status { levels: Some(levels), access, .. }) => {
-                if let Some(access) = access.as_mut().filter(|_| !self.is_granted(|grants, _| grants.may_read_all())) {
-                    for allowance in access.allowances.values_mut() {
-                        allowance.daily.clear();
-                        allowance.unforwarded.clear();
-                    }
+                if let Some(access) = access {
+                    self.filter_access(access);
                 }
-                let news = access.iter_mut().flat_map(|access| access.site_news.values_mut());
-                for report in news.filter_map(|news| news.report.as_mut()) {
-                    report.floats.retain(|float, _| self.may_read(*float));
-                }
-                levels.floats.retain(|float| self.may_read(*float));
-                levels.due.retain_names(|account| self.may_read(account));
-                if !self.is_granted(|grants, _| grants.may_read_all() || grants.supply) {
-                    levels.total = None;
-                    levels.further_units.iter_mut().for_each(|(_, total)| *total = None);
-                }
+                self.filter_levels(levels);
             }
             ReplyBody::Traces { traces, .. } => traces.iter_mut().for_each(|found| strip_terms(found.details.as_mut())),
             ReplyBody::Statement(page) => page.entries.iter_mut().for_each(|entry| strip_terms(entry.details.as_mut())),
@@ -183,6 +172,30 @@ impl Reads {
             ReplyBody::Referred(found) => found.iter_mut().for_each(|one| strip_terms(Some(&mut one.details))),
             ReplyBody::Journal(page) if level < LEVEL_WITH_METADATA => page.metadata.clear(),
             _ => {}
+        }
+    }
+
+    /// Removes the allowances and the floats of shops that the client must not see.
+    fn filter_access(&self, access: &mut AccessStatus) {
+        if !self.is_granted(|grants, _| grants.may_read_all()) {
+            for allowance in access.allowances.values_mut() {
+                allowance.daily.clear();
+                allowance.unforwarded.clear();
+            }
+        }
+
+        for report in access.site_news.values_mut().filter_map(|news| news.report.as_mut()) {
+            report.floats.retain(|float, _| self.may_read(*float));
+        }
+    }
+
+    /// Removes the accounts and the totals that the client must not see.
+    fn filter_levels(&self, levels: &mut Levels) {
+        levels.floats.retain(|float| self.may_read(*float));
+        levels.due.retain_names(|account| self.may_read(account));
+        if !self.is_granted(|grants, _| grants.may_read_all() || grants.supply) {
+            levels.total = None;
+            levels.further_units.iter_mut().for_each(|(_, total)| *total = None);
         }
     }
 }
@@ -292,6 +305,7 @@ fn identify<'a>(
     let rights = credentials.rights();
     let rights = rights
         .map_err(|reason| failure(FailureCode::NotReady, format!("this node serves no clients yet: {reason}")))?;
+
     let rejection = |reason: String| failure(FailureCode::Version, reason);
     match authentication {
         Authentication::Shown(shown) if credentials.withdraws(shown) => {

@@ -97,6 +97,7 @@ impl ClientConnection {
         let can_be_repeated = || ask.row().route.requests_len().is_some() && !matches!(ask, CallBody::Cancel { .. });
         let repeated_ms = repeated_ms.filter(|_| can_be_repeated());
         let known_units = CallerUnits::of_call(self.pulse.newest_version(), units_known);
+
         if !self.pulse.greeted() {
             self.caller.set_token(self.pulse.token());
             if self.service.ports.own_client.as_ref().is_some_and(|own| own.has_token(self.pulse.token())) {
@@ -104,6 +105,8 @@ impl ClientConnection {
             }
             self.introduced = IntroducedClient::of(&self.caller, self.from);
         }
+
+        // The audit record comes before the checks, so that refused calls are logged too.
         self.audit = self.introduced.clone().and_then(|identity| CallAudit::of(identity, &ask));
         if self.pulse.greeted()
             && let Err(denied) = self.admit(&ask, known_units, repeated_ms.is_some())
@@ -115,6 +118,7 @@ impl ClientConnection {
             self.refuse(path, reason, ctx);
             return false;
         }
+
         match ask.row().route.requests_len() {
             None => return self.queue(path, ask, known_units),
             Some(count) if count > TRANSFERS_MAX => {
@@ -122,16 +126,10 @@ impl ClientConnection {
                 self.refuse(path, failure(FailureCode::BadCall, message), ctx);
             }
             Some(count) => {
-                let payments_wait = match ask {
-                    CallBody::Transfers { wait, .. }
-                    | CallBody::Pay { wait, .. }
-                    | CallBody::Order { wait, .. }
-                    | CallBody::PayBalancing { wait, .. } => Some(wait),
-                    CallBody::PayUpTo { .. } | CallBody::PayAlone { .. } => Some(Wait::Local),
-                    _ => None,
-                };
+                let payments_wait = wait_of_payments(&ask);
                 let repetition = repeated_ms.map(|time_ms| self.repetition(&ask, time_ms, repeats_refill));
                 let (order, within) = read_order(ask);
+
                 let slot = self.open(path, count, within, ctx);
                 if let Some(wait) = payments_wait {
                     self.count_payments(slot, wait);
@@ -238,5 +236,17 @@ impl ClientConnection {
         let slot = self.open(path, 0, WITHIN_MAX, ctx);
         self.fail(slot, failure);
         self.flush();
+    }
+}
+
+/// Returns the event that the payments of a call wait for, or `None` if the call makes no payments.
+fn wait_of_payments(ask: &CallBody) -> Option<Wait> {
+    match ask {
+        CallBody::Transfers { wait, .. }
+        | CallBody::Pay { wait, .. }
+        | CallBody::Order { wait, .. }
+        | CallBody::PayBalancing { wait, .. } => Some(*wait),
+        CallBody::PayUpTo { .. } | CallBody::PayAlone { .. } => Some(Wait::Local),
+        _ => None,
     }
 }

@@ -206,6 +206,7 @@ impl Handler<AcceptedStream> for ListenerActor {
 
     fn handle(&mut self, AcceptedStream(stream, from): AcceptedStream, ctx: &mut Context<Self>) {
         drop(stream.set_nodelay(true));
+
         self.make_room_to_forward();
         if self.served() >= self.clients_max && !self.make_room() {
             debug!("a client is turned away: too many are connected");
@@ -216,6 +217,7 @@ impl Handler<AcceptedStream> for ListenerActor {
             drop(stream.try_write(&frame_of(&Reply { tag: 0, told })));
             return;
         }
+
         self.last += 1;
         let ends = SocketEnds::new(stream.peer_addr(), stream.local_addr());
         let gone = ctx.address().recipient();
@@ -228,6 +230,7 @@ impl Handler<AcceptedStream> for ListenerActor {
             .with_counts(self.counts.clone());
         let pulse = connection.pulse();
         let connection = connection.start();
+
         // `Drain` has already told the other clients to close.
         if self.accepting.is_empty() {
             connection.do_send(Close);

@@ -52,6 +52,7 @@ impl Service {
     pub(super) async fn members(&self) -> Result<ReplyBody, Failure> {
         let members = self.read_members().await?;
         let status = self.status().await?;
+
         let member = |node: &NodeId| {
             let since = members.nodes().get(node).map_or(Height(0), |member| member.since);
             let mut peer = status.peers.get(node).copied().unwrap_or_default();
@@ -64,6 +65,7 @@ impl Service {
             row.votes = members.voters().map(|voters| voters.contains(node));
             row
         };
+
         let nodes = self.nodes(&members);
         let gone = members.heirs().iter().map(|(node, heir)| {
             let mut row = member(node);
@@ -77,6 +79,7 @@ impl Service {
             row.outside = true;
             row
         });
+
         Ok(ReplyBody::Members(nodes.iter().map(member).chain(gone).chain(outside).collect()))
     }
 

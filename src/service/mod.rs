@@ -342,6 +342,7 @@ impl ClientConnection {
                 self.reply_directly(slot);
                 continue;
             }
+
             let response = match call.failure.take() {
                 Some(failure) if call.decided.is_empty() => ReplyBody::Failed(failure),
                 failure => {
@@ -353,6 +354,7 @@ impl ClientConnection {
             if is_over && let Some(audit) = call.audit.take() {
                 audit.write_line(if let ReplyBody::Failed(failure) = &response { Some(failure) } else { None });
             }
+
             outcomes.send(self.encoder.reply(call.path.tag, response, self.pulse.newest_version()).frame());
             if is_over {
                 self.finish(slot);
@@ -394,6 +396,7 @@ impl ClientConnection {
         }
         call.open = call.open.saturating_sub(answers.len());
         call.decided.reserve(answers.len());
+
         if let Some(audit) = &mut call.audit {
             answers
                 .with_causes()
@@ -402,9 +405,12 @@ impl ClientConnection {
         if let Some(counted) = &call.counted {
             counted.hear(answers);
         }
+
         let outcome = |(number, answer, cause)| TransferOutcome::with_cause(slot_and_index(number).1, answer, cause);
         let before = call.decided.len();
         answers.with_causes().map(outcome).for_each(|outcome| call.decided.push(outcome));
+
+        // Only some answers have facts. Both lists have the same order, so one pass matches them.
         let mut outcomes = call.decided[before..].iter_mut();
         for (number, Facts { paid, split, .. }) in answers.facts() {
             let Some(outcome) = outcomes.find(|outcome| outcome.index() == slot_and_index(*number).1) else { break };
@@ -417,6 +423,7 @@ impl ClientConnection {
                 outcome.set_split(split);
             }
         }
+
         refunds.add_to(slot, &mut call.decided[before..]);
     }
 

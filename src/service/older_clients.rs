@@ -68,6 +68,7 @@ impl Service {
         if let ReplyBody::Welcome(welcome) = &response {
             check_node_count(welcome, client_version)?;
         }
+
         if client_version < SCHEDULES {
             hide_schedules(&mut response);
         }
@@ -76,6 +77,7 @@ impl Service {
         {
             lenders.retain(|(_, limit)| *limit != UNKNOWN_LIMIT);
         }
+
         if client_version >= READS_EXTENDED {
             return Ok(response);
         }

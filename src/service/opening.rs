@@ -33,6 +33,7 @@ impl ClientConnection {
         let Socket::Plain(stream) = socket else { return self.begin(socket, ctx) };
         self.from = self.from.or(stream.peer_addr().ok());
         let Some(access) = self.access.clone() else { return self.begin(stream.into(), ctx) };
+
         let opened = async move { (timeout(HELLO_WITHIN, access.accept(stream, Whose::Client)).await, access) };
         ctx.spawn(opened.into_actor(self).map(|(opened, access), actor, ctx| match opened {
             Ok(Ok((socket, shown))) => {
@@ -42,6 +43,7 @@ impl ClientConnection {
                     (_, None) => Authentication::Plain,
                 };
                 actor.caller = Caller::Known(access.clone(), authentication);
+
                 // A client with a withdrawn certificate gets that answer to its `hello`.
                 if shown.as_ref().is_none_or(|shown| access.lets_in(shown)) {
                     let ended = access.ended(shown, Whose::Client);

@@ -67,6 +67,7 @@ pub(super) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
         CallBody::Cancel { id, account } => (Ok(Order::Cancel { id, account }), WITHIN_MAX),
         _ => (Err(bad_call("a query is not an order")), WITHIN_MAX),
     };
+
     let checked = order.and_then(|order| {
         order.check_form().map_err(|error| bad_call(error.to_string()))?;
         Ok(order)
@@ -113,6 +114,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
         });
         let payment = parts.next().filter(|_| transfers.len() <= PAYERS_MAX);
         let payment = payment.ok_or_else(|| bad_call(format!("a payment has 1 to {PAYERS_MAX} payers")))?;
+
         let manner = Manner { pays_part: up_to, is_alone: alone };
         Ok(Leg {
             payment,
@@ -128,6 +130,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
             sale: sale.map(|kind| CardSale::new(kind).into()),
         })
     };
+
     // `collect` would make room for four of these large values.
     let mut read = Vec::with_capacity(legs.len());
     for leg in legs {
@@ -195,9 +198,13 @@ impl ClientConnection {
             Ok(order) => order,
             failed => return self.submit(slot, failed, ctx),
         };
+
         if !matches!(order, Order::Transfers(..)) {
             self.caller.reads().grant_order(&mut order);
         }
+
+        // Orders reach the Ledger in the order of their calls, so one that is being prepared keeps its place in the
+        // queue. A cancellation does not wait behind it.
         if self.service.needs_preparation(&order) {
             self.queued.push_back(QueuedOrder { slot, order: None });
             let service = self.service.clone();
@@ -242,6 +249,7 @@ impl ClientConnection {
                 self.submit(slot, Err(failure), ctx);
             }
         }
+
         while let Some(order) = self.queued.front_mut().and_then(|first| first.order.take())
             && let Some(QueuedOrder { slot, .. }) = self.queued.pop_front()
         {

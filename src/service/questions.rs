@@ -82,49 +82,19 @@ impl Answerer {
             self.asked.recv().await
         {
             let subject = ask.find_account(|_| true);
-            let response = match ask {
-                // The answer would be about an empty store, or about another bank.
-                _ if self.service.is_lookup_before_admission(&ask).await => {
-                    Err(self.service.check_ready().await.err().unwrap_or_else(stopped))
-                }
-                CallBody::Statement(query) => self.statement(query, &reads).await,
-                CallBody::HoldPage { account, after, count, seen } => {
-                    self.service.hold_page(account, after, count, seen, &reads).await
-                }
-                CallBody::Refer { reference } => self.referred(&reference, &reads, client_version).await,
-                CallBody::ReferPage { reference, options } => self.referred_page(&reference, options, &reads).await,
-                CallBody::Unrefunded { payments } => self.unrefunded(&payments, &reads).await,
-                CallBody::Accounts(query) => self.accounts(query, reads.clone()).await,
-                CallBody::Payments(query) => self.payments(query, reads.clone()).await,
-                CallBody::Report(call) => self.report(call, &reads).await,
-                CallBody::Turnover(query) => self.turnover(query, &reads).await,
-                CallBody::Journal(call) => self.journal(call).await,
-                CallBody::Trace { id } => self.trace(id, TraceScope::All, &reads, client_version).await,
-                CallBody::TraceHold { id, in_chain, state: true } => {
-                    self.trace_with_states(id, TraceScope::Holds { in_chain }, &reads, client_version).await
-                }
-                CallBody::TraceHold { id, in_chain, .. } => {
-                    self.trace(id, TraceScope::Holds { in_chain }, &reads, client_version).await
-                }
-                CallBody::Recall { ids } => self.service.recall(ids, &reads).await,
-                CallBody::Used { account, key } => self.used(account, key).await,
-                ask @ (CallBody::Log { .. } | CallBody::Chain { .. } | CallBody::Genesis { .. }) => {
-                    self.service.answer_if_readable(ask, client_version).await
-                }
-                CallBody::Supply { to, total, within_ms } => {
-                    self.service.supply(to, total, known_units, within(within_ms)).await
-                }
-                ask => self.service.answer_client(ask, client_version).await,
-            };
+            let response = self.answer_question(ask, client_version, known_units, &reads).await;
+
             // The unit and the account may have arrived since the call was admitted.
             let checked = subject.map(|account| known_units.check(&self.service.ports.facts().units(), account));
             let mut response = checked.unwrap_or(Ok(())).and(response).unwrap_or_else(ReplyBody::Failed);
+
             reads.filter_response(&mut response, client_version);
             response = self.service.fit_to_client(response, client_version).await.unwrap_or_else(ReplyBody::Failed);
             self.add_gaps(&mut response, client_version).await;
             if let ReplyBody::Status(status) = &mut response {
                 self.add_clock(status, has_sent_orders || client_version < TELLS_WALL_CLOCK).await;
             }
+
             let mut reply = encoder.reply(tag, response, client_version);
             if matches!(reply.told, ReplyBody::Welcome(_)) {
                 reply.bound_to = reads.bound_to();
@@ -133,6 +103,50 @@ impl Answerer {
             if self.replies.send(reply.frame()).await.is_err() {
                 return;
             }
+        }
+    }
+
+    /// Returns the answer to a question, before it is filtered for the client.
+    async fn answer_question(
+        &self,
+        ask: CallBody,
+        client_version: u32,
+        known_units: CallerUnits,
+        reads: &Reads,
+    ) -> Result<ReplyBody, Failure> {
+        match ask {
+            // The answer would be about an empty store, or about another bank.
+            _ if self.service.is_lookup_before_admission(&ask).await => {
+                Err(self.service.check_ready().await.err().unwrap_or_else(stopped))
+            }
+            CallBody::Statement(query) => self.statement(query, reads).await,
+            CallBody::HoldPage { account, after, count, seen } => {
+                self.service.hold_page(account, after, count, seen, reads).await
+            }
+            CallBody::Refer { reference } => self.referred(&reference, reads, client_version).await,
+            CallBody::ReferPage { reference, options } => self.referred_page(&reference, options, reads).await,
+            CallBody::Unrefunded { payments } => self.unrefunded(&payments, reads).await,
+            CallBody::Accounts(query) => self.accounts(query, reads.clone()).await,
+            CallBody::Payments(query) => self.payments(query, reads.clone()).await,
+            CallBody::Report(call) => self.report(call, reads).await,
+            CallBody::Turnover(query) => self.turnover(query, reads).await,
+            CallBody::Journal(call) => self.journal(call).await,
+            CallBody::Trace { id } => self.trace(id, TraceScope::All, reads, client_version).await,
+            CallBody::TraceHold { id, in_chain, state: true } => {
+                self.trace_with_states(id, TraceScope::Holds { in_chain }, reads, client_version).await
+            }
+            CallBody::TraceHold { id, in_chain, .. } => {
+                self.trace(id, TraceScope::Holds { in_chain }, reads, client_version).await
+            }
+            CallBody::Recall { ids } => self.service.recall(ids, reads).await,
+            CallBody::Used { account, key } => self.used(account, key).await,
+            ask @ (CallBody::Log { .. } | CallBody::Chain { .. } | CallBody::Genesis { .. }) => {
+                self.service.answer_if_readable(ask, client_version).await
+            }
+            CallBody::Supply { to, total, within_ms } => {
+                self.service.supply(to, total, known_units, within(within_ms)).await
+            }
+            ask => self.service.answer_client(ask, client_version).await,
         }
     }
 

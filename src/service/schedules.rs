@@ -20,6 +20,7 @@ impl Service {
         if !rule.zone.is_known() {
             return Err(bad_call(format!("Unknown time zone: {}. Use a name such as Europe/Berlin.", rule.zone)));
         }
+
         let until = Instant::now() + within;
         // The account for the rest may have been opened a moment ago.
         if self.account(rule.rest_to).await?.settled.is_none() {
@@ -29,6 +30,7 @@ impl Service {
             }
         }
         self.ensure_level(LEVEL_WITH_SCHEDULES, "accounts that expire").await?;
+
         // Another client may have requested another change, and only one is made at a time.
         loop {
             let within = until.saturating_duration_since(Instant::now());
@@ -36,6 +38,7 @@ impl Service {
             let requested = self.ports.expiry_rule.send(SetExpiryRule { rule: rule.clone(), within, reply_to }).await;
             requested.map_err(|_| stopped())?.map_err(|error| bad_call(error.to_string()))?;
             let Collected { height, not_heard } = self.explain_timeout(await_reply(changed, within).await).await?;
+
             let (rules, _) = self.ports.schedules.send(ReadSchedules).await.map_err(|_| stopped())?;
             if rules.contains(&rule) {
                 return Ok(ReplyBody::Settled { height, not_heard });

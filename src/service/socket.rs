@@ -150,6 +150,7 @@ impl FrameWriter {
             if received == 0 {
                 continue;
             }
+
             queue.busy.set(true);
             if queue.full.take() {
                 connection.do_send(Written);

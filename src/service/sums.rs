@@ -108,11 +108,9 @@ impl Service {
         first: Seq,
         reads: &Reads,
     ) -> Result<ReportPage, Failure> {
-        let mut lines = BTreeMap::<_, PeriodSums>::new();
-        let mut has_advances = false;
-        let mut next = ReportCursor { height, ..ReportCursor::default() };
         // The entries of a page are consecutive, and each has two lines at most.
         let mut entries = BTreeMap::new();
+        let mut next = ReportCursor { height, ..ReportCursor::default() };
         let count = REPORT_PAGE_MAX / 2;
         let visit = |seq, operation: Operation, time_ms, details: Option<&Details>| {
             let booking = call.booking(Booking::special(details), Booking::Unsettled);
@@ -125,6 +123,9 @@ impl Service {
             }
         };
         self.visit_own_entries(height, first..Seq(u64::MAX), visit).await?;
+
+        let mut lines = BTreeMap::<_, PeriodSums>::new();
+        let mut has_advances = false;
         for (action, time_ms, booking) in entries.into_values() {
             let Action::Transfer { from, to, amount } = action else { continue };
             let [payer, payee] = [from, to].map(|part| self.ports.facts().whole_of(part));
@@ -136,6 +137,7 @@ impl Service {
                 }
             }
         }
+
         Ok(ReportPage {
             height,
             lines: lines.into_iter().collect(),

@@ -59,6 +59,7 @@ impl Service {
     async fn trace(&self, id: TransferId, scope: TraceScope, reads: &Reads) -> Result<ReplyBody, Failure> {
         // Read first, because a repetition may end during the search.
         let repeated_all_at = self.repeated_all_at();
+
         let (reply_to, traces) = oneshot::channel();
         let question = ReadTrace { id, reply_to };
         let sent = match scope {
@@ -72,6 +73,7 @@ impl Service {
         if traces.is_empty() && scope == (TraceScope::Holds { in_chain: false }) {
             return Ok(ReplyBody::Traces { height, traces });
         }
+
         // An entry is approved once. If it is unsettled, or its height is known, the chain need not be searched.
         let lacks_height = |found: &Found| match found.verdict {
             Verdict::Approved(Approval { seq, height: None, .. }) => seq < log_first,
@@ -83,6 +85,8 @@ impl Service {
             traces.retain(|trace| found.iter().all(|settled| settled.from != trace.from));
             traces.extend(found);
         }
+
+        // Callers take an unknown id as unpaid, so the node first checks that it would know the id.
         if traces.is_empty() {
             // The id may be in a block that this node lacks.
             self.check_ready().await?;
@@ -90,6 +94,7 @@ impl Service {
         if traces.iter().all(Found::was_never_seen) {
             self.check_not_lost(id, repeated_all_at).await?;
         }
+
         if level >= LEVEL_WITH_EXTRAS {
             self.describe_settled(id, &mut traces, reads).await?;
         }

@@ -54,6 +54,7 @@ impl Answerer {
             }
             None => (self.service.chain_height().await?, Seq(u64::MAX)),
         };
+
         let filter = PaymentFilter::new(query);
         let count = page_len(query.count);
         let pick = |Operation { id, action }: Operation, time_ms, details: Option<&Details>| {
@@ -65,10 +66,12 @@ impl Answerer {
             Some(ListedPayment { details, ..payment.unsettled() })
         };
         let found = self.service.newest_own_entries(LogWindow { height, before, count }, pick).await?;
+
         let seq = *found.keys().next().unwrap_or(&before);
         let cursor = PaymentCursor { height, point: CursorPoint::InLog { node, seq } };
         let mut payments: Vec<_> = found.into_values().rev().collect();
         let mut next = Some(cursor);
+
         if payments.len() < count {
             let count = (count - payments.len()) as u64;
             let rest = PaymentsQuery { before: Some(cursor), count, ..query.clone() };
@@ -107,6 +110,7 @@ impl Service {
             let details = details.cloned();
             Some(StatementEntry { time_ms: Some(time_ms), id: Some(id), details, site, is_unsettled: true, ..entry })
         };
+
         let before = Seq(query.before.unwrap_or(u64::MAX));
         let count = page_len(query.count);
         let found = self.newest_own_entries(LogWindow { height, before, count }, pick).await?;
@@ -149,6 +153,7 @@ impl Service {
                 }
             }
         };
+
         // The log is read first. An entry that leaves it in the meantime is in one of the blocks.
         let mut from = wanted.start;
         let mut in_log = Vec::new();
@@ -161,6 +166,7 @@ impl Service {
                 visit(*entry, time_ms, extras.details(entry.seq));
             }
         }
+
         let mut passed = height;
         let end = self.chain_height().await?;
         check_distance(height, end)?;

@@ -55,12 +55,14 @@ impl Service {
         if levels.chain >= level {
             return Ok(ReplyBody::Upgraded { level: levels.chain, height: status.height });
         }
+
         let nodes = self.nodes(&self.read_members().await?);
         self.check_nodes_read(level, &nodes, levels, without).map_err(|(code, why)| {
             let advice =
                 if code == FailureCode::NotReady { ", or name it in --without if it is permanently down" } else { "" };
             failure(code, format!("the format level stays {}: {why}{advice}", levels.chain))
         })?;
+
         let until = Instant::now() + within;
         loop {
             let height = match self.change(AdminCommand::Level(level), within).await {
@@ -71,6 +73,7 @@ impl Service {
                 }
                 Err(failure) => return Err(failure),
             };
+
             // Another client may have requested another change, and only one is made at a time.
             if self.levels_at(height).await?.chain >= level {
                 return Ok(ReplyBody::Upgraded { level, height });
@@ -229,6 +232,7 @@ impl Service {
         self.check_ready().await?;
         self.ensure_room_for_decimals(further.unit).await?;
         self.ensure_level(LEVEL_WITH_FURTHER_UNITS, "further units").await?;
+
         let until = Instant::now() + within;
         let mut collected = Collected { height: self.status().await?.height, not_heard: BTreeSet::new() };
         // Another operator may take the word, or a client may open an account with it, while this node proposes.
@@ -240,11 +244,13 @@ impl Service {
                 let height = self.board_status().await?.height;
                 return Ok(ReplyBody::Settled { height, not_heard });
             }
+
             units.with([further]).map_err(|error| impossible_unit(&error))?;
             let within = until.saturating_duration_since(Instant::now());
             if within.is_zero() {
                 return Err(self.settlement_timeout().await?);
             }
+
             let (reply_to, changed) = oneshot::channel();
             let existing = self.ports.add_unit.send(AddUnit { further, within, reply_to }).await;
             if let Some(account) = existing.map_err(|_| stopped())? {
@@ -276,8 +282,10 @@ impl Service {
                 format!("Unknown account: {to}. If it was just opened, wait until that is settled."),
             ));
         }
+
         // The unit of an account is certain only when the account exists (U5).
         known_units.check(&self.ports.facts().units(), to)?;
+
         self.ensure_level(LEVEL_WITH_UNIT, "more money").await?;
         let Collected { height, not_heard } = self.change_or_drain(AdminCommand::Supply(to, total), within).await?;
         let levels = self.levels_at(height).await?;

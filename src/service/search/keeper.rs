@@ -33,6 +33,7 @@ impl Service {
                 Err(_) => sleep(INTERVAL).await,
             }
         };
+
         // The first height that the file lacks.
         let mut unsaved = known.next();
         loop {
@@ -40,6 +41,7 @@ impl Service {
             if let Err(failure) = self.complete_id_ranges(&mut known, round_end).await {
                 debug!(failure.message, "the ranges of ids are not complete");
             }
+
             if known >= unsaved
                 && let Some(mut open) = file.take()
             {
@@ -51,6 +53,7 @@ impl Service {
                 }
                 file = written.map(|(_, open)| open);
             }
+
             if known < round_end {
                 sleep(INTERVAL).await;
             }
