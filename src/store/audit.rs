@@ -42,16 +42,19 @@ pub fn audit(store: &mut dyn Store) -> Result<Audit, StoreError> {
     let genesis = stored_genesis(store, &identity, &head)?;
     let StoreIdentity { node, incarnation, .. } = identity;
     let options = RecoverOptions { me: node, genesis, token: 0, incarnation, ids_remembered_max: usize::MAX };
+
     let mut memory = horizons.to_memory(usize::MAX);
     let chain = ChainReplay::from_genesis(store, &options, &head, &mut memory)?;
     let Replayed { bank, settled_at, saved, read_from, read_bytes } = chain.run(store, &head, &mut BTreeMap::new())?;
     load_refused(store, &head, &bank, &mut memory)?;
     let (log, extras) = load_log(store, &head)?;
+
     let mut hashes = vec![options.genesis.id()];
     while (hashes.len() as u64) <= head.height.0 {
         let next = Height(hashes.len() as u64);
         hashes.extend(read_blocks(store, next, head.height, CHUNK_BYTES)?.iter().map(|block| block.hash()));
     }
+
     Ok(Audit {
         node,
         genesis: options.genesis,

@@ -308,6 +308,7 @@ impl Journal {
     fn add_block(&mut self, block: Arc<Block>, draft: &mut WriteDraft) {
         assert_eq!(block.height(), self.head.height.next(), "blocks are applied in height order (R5)");
         assert_eq!(block.parent(), self.head.tip, "a block follows on the tip (R5)");
+
         if let Some(run) = block.run_of(self.me) {
             assert_eq!(run.first, self.head.log_first, "a run starts at the watermark + 1 (R5)");
             self.head.log_first = run.first.plus(run.operations.len() as u64);
@@ -317,6 +318,7 @@ impl Journal {
             }
             assert!(self.head.log_first.0 <= self.head.log_last.0 + 1, "a block settles only what the log holds (R13)");
         }
+
         self.head.height = block.height();
         self.head.tip = block.hash();
         match block.change() {
@@ -328,6 +330,7 @@ impl Journal {
             }
             _ => {}
         }
+
         // A vote for a later height stays.
         if self.head.accepted.is_some_and(|accepted| accepted.height <= block.height()) {
             self.head.accepted = None;
@@ -350,13 +353,13 @@ impl Journal {
     /// head that the store has until this write.
     fn build_plan(&mut self, before: &Head, draft: WriteDraft) -> Plan {
         let WriteDraft { blocks, log, mut extras, refused, vote, horizons, mut fields } = draft;
+
         let mut appends = Vec::new();
         for block in blocks {
             let id = block.height().0;
-            let after = Some(id - 1);
-            let bytes = Payload::Block(block);
-            appends.push(Append { stream: Stream::Chain, after, id, bytes });
+            appends.push(Append { stream: Stream::Chain, after: Some(id - 1), id, bytes: Payload::Block(block) });
         }
+
         // Entries and refusals that the same write would trim are not written.
         if let (Some((first, groups)), Some(id)) = (log, self.head.last_log_record()) {
             extras.pad_to(groups.iter().map(Vec::len).sum());
@@ -375,6 +378,8 @@ impl Journal {
                 after = Some(id);
             }
         }
+
+        // The previous checkpoint is trimmed only by the write that completes the next, so one is always whole.
         let mut trims = Vec::new();
         if let Some(part) = self.unwritten.take_part() {
             let height = part.at.height;
@@ -391,6 +396,7 @@ impl Journal {
         if self.head.refused_first != before.refused_first {
             trims.push((Stream::Refused, self.head.refused_first));
         }
+
         fields.extend(match vote {
             VoteChange::Keep => None,
             VoteChange::Store(slot) => Some((field::SLOT.to_owned(), Some(Payload::Slot(slot)))),
@@ -399,6 +405,8 @@ impl Journal {
         if !horizons.is_empty() {
             fields.insert(field::HORIZON.to_owned(), Some(Payload::Horizons(horizons)));
         }
+
+        // The head is encoded last, because the part of a checkpoint changes it.
         self.head.write += 1;
         let head_bytes = record::head(&self.head);
         fields.insert(field::HEAD.to_owned(), Some(Payload::Encoded(head_bytes.clone())));

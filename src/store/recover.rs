@@ -330,19 +330,17 @@ pub(super) fn load_log(store: &mut dyn Store, head: &Head) -> Result<(Vec<Operat
             return Err(untrimmed_error(key));
         }
         if id > head.log_last.0 {
-            return Err(StoreError::corrupt(
-                key,
-                format!("the head record lists entries only up to {}", head.log_last),
-            ));
+            let what = format!("the head record lists entries only up to {}", head.log_last);
+            return Err(StoreError::corrupt(key, what));
         }
+
         let LogBatch { first, operations, mut extras } = record::decode(&key, Kind::Log, bytes)?;
         let count = operations.len() as u64;
         if count == 0 || first.0.checked_add(count - 1) != Some(id) {
-            return Err(StoreError::corrupt(
-                key,
-                format!("its {count} entries, starting at {first}, do not end at this key"),
-            ));
+            let what = format!("its {count} entries, starting at {first}, do not end at this key");
+            return Err(StoreError::corrupt(key, what));
         }
+
         // A block may have settled the beginning of the first remaining batch. Later batches are never split.
         let settled = if log.is_empty() { next.saturating_sub(first.0) } else { 0 };
         if first.0 + settled != next {
@@ -351,6 +349,7 @@ pub(super) fn load_log(store: &mut dyn Store, head: &Head) -> Result<(Vec<Operat
         if !extras.fits(first, operations.len()) {
             return Err(StoreError::corrupt(key, "its metadata does not match its entries"));
         }
+
         let settled = usize::try_from(settled).unwrap_or(usize::MAX);
         extras.drop_front(settled, Seq(next));
         log_extras.append(log.len(), operations.len().saturating_sub(settled), extras);
@@ -358,6 +357,8 @@ pub(super) fn load_log(store: &mut dyn Store, head: &Head) -> Result<(Vec<Operat
         next = id + 1;
         Ok(())
     })?;
+
+    // Records that are missing at the end leave no gap, so only the head reveals them (R13).
     if next != head.log_last.0.saturating_add(1) {
         return Err(StoreError::missing(Stream::Log.key(head.log_last.0)));
     }
@@ -380,16 +381,16 @@ pub(super) fn load_refused(
             return Err(StoreError::missing(Stream::Refused.key(next)));
         }
         if id > head.refused_last {
-            return Err(StoreError::corrupt(
-                key,
-                format!("the head record lists records only up to {}", head.refused_last),
-            ));
+            let what = format!("the head record lists records only up to {}", head.refused_last);
+            return Err(StoreError::corrupt(key, what));
         }
+
         let RefusedBatch { refusals } = record::decode(&key, Kind::Refused, bytes)?;
         memory.load_record(id, &refusals, |account| bank.balance(account).is_some());
         next = id + 1;
         Ok(())
     })?;
+
     if next != head.refused_last.saturating_add(1) {
         return Err(StoreError::missing(Stream::Refused.key(next)));
     }

@@ -141,19 +141,8 @@ impl RedbStore {
         half_pages: u64,
         folds_in_background: bool,
     ) -> Result<Self, StoreError> {
-        let state = database.run(StoreError::Unread, |open| open.snapshot()?.wal_state())?;
-        let state = match state {
-            Some(state) => state,
-            None => {
-                let store = random_identity().map_err(|error| cannot_open(&name, &error))?;
-                let state = WalState { store, open: false, folded: 0 };
-                // Store the identity before the log exists, so that each log belongs to a known store.
-                database
-                    .run(StoreError::NotWritten, |open| open.change(|tables| tables.set_wal_state(&state)))
-                    .map_err(|error| if error.may_be_retried() { cannot_open(&name, &error) } else { error })?;
-                state
-            }
-        };
+        let state = Self::load_or_create_wal_state(&name, &mut database)?;
+
         let (settled, has_blocks_in_database) = database.run(StoreError::Unread, |open| {
             let snapshot = open.snapshot()?;
             let settled = snapshot.blocks_file_end()?;
@@ -164,6 +153,7 @@ impl RedbStore {
         if blocks.is_none() && settled.height > 0 {
             return Err(StoreError::corrupt(name, "its settled blocks are in another file, which was not specified"));
         }
+
         let mut store = Self {
             name,
             path: None,
@@ -187,6 +177,21 @@ impl RedbStore {
         Ok(store)
     }
 
+    /// Returns the state of the write-ahead log. A new store gets its identity here.
+    fn load_or_create_wal_state(name: &str, database: &mut DatabaseHandle) -> Result<WalState, StoreError> {
+        if let Some(state) = database.run(StoreError::Unread, |open| open.snapshot()?.wal_state())? {
+            return Ok(state);
+        }
+
+        let store = random_identity().map_err(|error| cannot_open(name, &error))?;
+        let state = WalState { store, open: false, folded: 0 };
+        // Store the identity before the log exists, so that each log belongs to a known store.
+        database
+            .run(StoreError::NotWritten, |open| open.change(|tables| tables.set_wal_state(&state)))
+            .map_err(|error| if error.may_be_retried() { cannot_open(name, &error) } else { error })?;
+        Ok(state)
+    }
+
     /// Folds the log of a process that was killed.
     fn open_wal(&mut self) -> Result<(), StoreError> {
         let key = self.wal_name();
@@ -198,6 +203,7 @@ impl RedbStore {
             );
             return if self.state.open { Err(StoreError::corrupt(key, missing)) } else { Ok(()) };
         };
+
         if !self.state.open {
             match wal::owner(&*file).map_err(cannot_open)? {
                 Some(owner) if owner == self.state.store => {}
@@ -206,12 +212,14 @@ impl RedbStore {
                 None => return Ok(()),
             }
         }
+
         // If the store was closed, but its log was not deleted, all records of the log should be in the database.
         // Otherwise the database is older than the log.
         let (wal, records) = Wal::open(file, self.state.store, self.state.folded + 1).map_err(|error| match error {
             WalError::Io(error) => cannot_open(error),
             WalError::Damaged(what) => StoreError::corrupt(&key, what),
         })?;
+
         if !records.is_empty() {
             // When the store was closed, the outcome of the last write may have been unknown. That write can contain a
             // block without its bytes, which are in the vote. The database has the vote by now.
@@ -223,6 +231,7 @@ impl RedbStore {
             added.map_err(|what| StoreError::corrupt(&key, format!("write {number}: {what}")))?;
             self.last_record = number;
         }
+
         let has_old_format = wal.has_old_format();
         // If the database does not know of this log, the next write creates a new one.
         self.wal = self.state.open.then_some(wal);
@@ -303,6 +312,7 @@ impl RedbStore {
             // Fold at full speed from now on. Otherwise writes would have to wait for the room.
             self.database.priority.set_low(false);
         }
+
         let number = self.last_record + 1;
         let name = self.wal_name();
         let Some(wal) = &mut self.wal else { return Err(StoreError::NotWritten(name)) };

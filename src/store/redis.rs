@@ -276,6 +276,7 @@ impl Store for RedisStore {
         {
             return Ok(next);
         }
+
         loop {
             let ScriptReply { status, first: found, second: used } = self.run(EPOCH_SCRIPT, &[])?;
             if status != "found" {
@@ -289,6 +290,7 @@ impl Store for RedisStore {
             {
                 connection.check_unloaded_files(&self.address, Some(self.node), &[])?;
             }
+
             let next = epoch_after(found.as_deref(), !is_new, token)?;
             // Another process may have taken the next epoch in between. Then try the one after it.
             if self.set_epoch(found.as_deref(), next)? {
@@ -349,10 +351,12 @@ impl Store for RedisStore {
         if from > to {
             return Ok(Vec::new());
         }
+
         let arguments = [from.to_string(), to.to_string(), bytes_max.to_string()].map(String::into_bytes);
         let request =
             |connection: &mut RedisConnection, key: &str| connection.run(READ_SCRIPT, &[key.to_owned()], &arguments);
         let mut parts = self.read_key(stream_key_index(stream), request)?.into_iter().map(bytes);
+
         let mut records = Vec::new();
         while let Some(entry) = parts.next() {
             let (Some(entry), Some(record)) = (entry, parts.next()) else {

@@ -137,14 +137,14 @@ impl<'a> ChainReplay<'a> {
             }
             self.replay_block(&decode_block(id, bytes)?, raised)
         })?;
+
+        // The chain must end exactly where the head record says, or the store has lost data (R13).
         if self.next != head.height.next() {
             return Err(StoreError::missing(Stream::Chain.key(self.next.0)));
         }
         if self.bank.tip() != head.tip {
-            return Err(StoreError::corrupt(
-                Stream::Chain.key(head.height.0),
-                "it does not match the tip in the head record",
-            ));
+            let what = "it does not match the tip in the head record";
+            return Err(StoreError::corrupt(Stream::Chain.key(head.height.0), what));
         }
         if self.bank.level() != head.level {
             let what = format!("it has the format level {}, but the chain has {}", head.level, self.bank.level());
@@ -155,6 +155,7 @@ impl<'a> ChainReplay<'a> {
                 format!("it gives {} as the first unsettled entry, which does not match the chain", head.log_first);
             return Err(StoreError::corrupt(field::HEAD, what));
         }
+
         let Self { bank, settled_at, saved, read_from, .. } = self;
         Ok(Replayed { bank, settled_at, saved, read_from, read_bytes })
     }
@@ -162,6 +163,8 @@ impl<'a> ChainReplay<'a> {
     fn replay_block(&mut self, block: &Block, raised: &mut RaisedHorizons) -> Result<(), StoreError> {
         let height = block.height();
         let fault = |what: String| StoreError::corrupt(Stream::Chain.key(height.0), what);
+
+        // The checkpoint already includes the blocks up to its height, so those are only checked, and not applied.
         if height > self.checkpoint_height {
             let delta = self.bank.check(block);
             let delta = delta.map_err(|what| fault(format!("it does not follow the preceding chain: {what}")))?;
@@ -178,17 +181,18 @@ impl<'a> ChainReplay<'a> {
         self.bank.learn_ids(block);
         self.parent = Some(block.hash());
         self.next = height.next();
+
         if let Some(run) = block.run_of(self.me).filter(|run| run.first > self.read_from.own) {
             // Above the checkpoint, `Bank::check` has verified this.
             let last = run.last();
             if last > self.bank.watermark(self.me) {
-                return Err(fault(format!(
-                    "it contains entry {last} of this node, which the checkpoint does not include"
-                )));
+                let what = format!("it contains entry {last} of this node, which the checkpoint does not include");
+                return Err(fault(what));
             }
             self.remember(run, block.extras_of(self.me), raised);
             self.settled_at.note(last, height);
         }
+
         match &self.stored {
             Some(stored) if height > self.checkpoint_height && height == stored.bank.height() => self.compare(stored),
             _ => Ok(()),
@@ -259,11 +263,10 @@ fn load_checkpoint(
             return Err(StoreError::missing(Stream::State.key(next)));
         }
         if id > head.state_last {
-            return Err(StoreError::corrupt(
-                key,
-                format!("the head record lists parts only up to {}", head.state_last),
-            ));
+            let what = format!("the head record lists parts only up to {}", head.state_last);
+            return Err(StoreError::corrupt(key, what));
         }
+
         let mut part: Checkpoint = record::decode(&key, Kind::Checkpoint, bytes)?;
         if head.saved.is_some_and(|saved| id <= saved.last) {
             balances.extend(std::mem::take(&mut part.balances));
@@ -275,6 +278,7 @@ fn load_checkpoint(
     if next != head.state_last.saturating_add(1) {
         return Err(StoreError::missing(Stream::State.key(next)));
     }
+
     let Some(Saved { height, first, .. }) = head.saved else { return Ok(None) };
     let checkpoint = Checkpoint::joined(parts).map_err(|what| damaged_checkpoint(first, what))?;
     let bank = checkpoint.bank_with(balances, genesis).map_err(|what| damaged_checkpoint(first, what))?;

@@ -82,7 +82,7 @@ impl ChainIndex {
     ) -> io::Result<Self> {
         // Added nodes come last, so that all numbers stay valid.
         let nodes = genesis.nodes().iter().copied().chain(added).collect();
-        let begin = Height(0);
+
         let rows = Rows::open(path)?;
         let mut index = Self {
             keys: KeyTable::new(path),
@@ -98,9 +98,10 @@ impl ChainIndex {
             sorted: SortedAccounts::default(),
             summaries: Summaries::default(),
             paid_twice: Vec::new(),
-            height: begin,
+            height: Height(0),
             tip,
         };
+
         // If a damaged end had changed the accounts, read the intact part again.
         while !index.load(height, &on_progress)? {}
         let matches_chain = index.height < height || index.tip == tip;
@@ -142,6 +143,7 @@ impl ChainIndex {
         let mut transfer_rows: Vec<Row> = Vec::new();
         let mut window = vec![0; WINDOW_BYTES];
         let mut long_name = None;
+
         'file: loop {
             let length = self.rows.read(position, &mut window)?;
             let (rows, _) = window[..length].as_chunks::<ROW_BYTES>();
@@ -157,6 +159,7 @@ impl ChainIndex {
                     _ => {}
                 }
                 position += 1;
+
                 if let Row::Seal { height: sealed, tip, checksum } = row {
                     let is_linked = self.link_details(&mut transfer_rows, position - 1);
                     // The store may have lost the last of these blocks.
@@ -173,6 +176,7 @@ impl ChainIndex {
                     }
                     continue;
                 }
+
                 running_checksum.add(bytes);
                 if matches!(row, Row::Details(_) | Row::Text(_)) {
                     transfer_rows.push(row);
@@ -186,6 +190,7 @@ impl ChainIndex {
                 }
             }
         }
+
         self.rows.truncate(valid_rows)?;
         let applied_only_valid_rows = position == valid_rows && self.keys.covered_rows() <= valid_rows;
         // Without any valid row, the caller resets the index.
@@ -363,6 +368,7 @@ impl ChainIndex {
         if block.parent() != self.tip {
             return Err(mismatch_error(format!("block {height} does not follow block {} of the index", self.height)));
         }
+
         if let Some(Change::Add(Addition { node, .. })) = block.change()
             && !self.nodes.contains(node)
         {
@@ -371,6 +377,7 @@ impl ChainIndex {
         if let Some(Change::Supply(supply)) = block.change() {
             self.add_supply(height, supply)?;
         }
+
         let mut found = Vec::with_capacity(LOOKUP_BATCH);
         for run in block.runs() {
             let extras = block.extras_of(run.origin);
@@ -392,6 +399,7 @@ impl ChainIndex {
                 self.rows.write_if_full()?;
             }
         }
+
         self.height = height;
         self.tip = block.hash();
         Ok(())
@@ -437,6 +445,7 @@ impl ChainIndex {
             // These operations move no money.
             Action::Hold { .. } | Action::Set { .. } => return Ok(()),
         };
+
         let mut side = |name: &AccountId, place: Option<Place>, balance: fn(Amount, Amount) -> Option<Amount>| {
             let number = place.map(Place::number).or_else(|| self.accounts.number(*name))?;
             let account = self.accounts.nth_mut(number)?;
@@ -444,10 +453,12 @@ impl ChainIndex {
         };
         let debit = side(from, places[0], Amount::checked_sub).ok_or_else(mismatch)?;
         let credit = side(to, places[1], Amount::checked_add).ok_or_else(mismatch)?;
+
         let position = self.rows.len();
         self.rows.push(&encode_transfer(id, time_ms, height, amount, &[debit, credit]));
         self.zones.add(position, time_ms);
         self.keys.add(SearchKey::Payment(credit.account, id).hash(), position);
+
         // The reference of a new end or refill is only a key.
         let details = details.filter(|details| details.reference_kind.is_payment());
         let sweep_refund = details.map(|details| self.mark_sweep_refund(*from, details)).transpose()?.flatten();
@@ -463,6 +474,8 @@ impl ChainIndex {
             self.check_paid_twice(id, *from, details)?;
             self.add_keys_of_details(position, debit.account, *from, details)?;
         }
+
+        // Spans end last, because the rows of the details must directly follow their transfer.
         let is_plain = Booking::special(details).is_none() && !may_be_move(from, to);
         for side in [debit, credit] {
             let Some(account) = self.accounts.nth_mut(side.account) else { return Err(mismatch()) };
@@ -489,10 +502,12 @@ impl ChainIndex {
         if ends_second {
             account.end_span(2);
         }
+
         self.push(&Row::Span(narrow));
         if ends_second {
             self.push(&Row::Span(span));
         }
+
         // The account keeps only the open spans of levels 1 and 2. A wider span is built from the last `SPAN` spans of
         // the level below, which are read back from the file.
         while entries.is_multiple_of(span.entries().saturating_mul(SPAN)) {

@@ -58,6 +58,7 @@ impl ChainIndex {
         if own.refund_of.is_none() {
             return Ok(None);
         }
+
         let mut position = debit.previous;
         let mut parts = 0;
         // A repayment may follow each part.
@@ -75,6 +76,7 @@ impl ChainIndex {
             } else if details.debt.is_none() {
                 break;
             }
+
             let [payer_side, payee_side] = sides;
             position = if payer_side.account == debit.account { payer_side.previous } else { payee_side.previous };
         }

@@ -59,6 +59,7 @@ impl ChainIndex {
     pub(super) fn find_key(&self, account: AccountId, key: &str) -> io::Result<Option<Used>> {
         let hash = hash_of(account, key);
         let parts = self.parts_of(account);
+
         let mut uses = Vec::new();
         let name = |number: u32| self.accounts.nth(number as usize).map(|(name, _)| name);
         let _ = self.keys.search(SearchKey::Row(hash).hash(), u64::MAX, &mut |position| {
@@ -82,6 +83,7 @@ impl ChainIndex {
             }
             Ok(ControlFlow::Continue(()))
         })?;
+
         // The search has found the newest first, and `min_by_key` returns the first of equals.
         let uses_of_parts = uses.into_iter().rev().filter(|used| parts.contains(&used.from));
         Ok(uses_of_parts.min_by_key(|used| used.from != account))

@@ -47,6 +47,7 @@ impl ChainIndex {
         let prefix = &*query.prefix;
         // A text with other characters is left to the client, which knows their spellings.
         let fragment = query.contains.as_deref().and_then(|text| text.parse::<NameFragment>().ok());
+
         let mut accounts = Vec::new();
         let mut last_read = None;
         let mut names_left = PAGE_NAMES;

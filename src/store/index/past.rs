@@ -110,12 +110,14 @@ impl ChainIndex {
         let (payer, id) = hold.id;
         let mut rows = HoldRows::default();
         let Some(Cursor { account, mut at }) = self.newest_of(payer) else { return Ok(rows) };
+
         for _ in 0..PAGE_READS {
             let found = if at.number > 0 { Some(self.find(account, at)?) } else { None };
             let Some(FoundEntry { entry, previous, spans }) = found.filter(|one| one.entry.height >= hold.from_height)
             else {
                 return Ok(HoldRows { state: Some(HoldState::Ended), ..rows });
             };
+
             if let Some(payment) = entry.id.filter(|_| entry.other == Some(hold.payee) && entry.debit > Amount::ZERO) {
                 let details = self.read_entry(at.position, false)?.details_with_row();
                 match details.map_or(Source::Unrecorded, |(row, _)| row.source) {
@@ -129,6 +131,7 @@ impl ChainIndex {
                     _ => {}
                 }
             }
+
             at = spans.iter().find(|span| span.earliest_ms > hold.until_ms).map_or(previous, |span| at.before(span));
         }
         Ok(rows)
@@ -189,8 +192,8 @@ impl ChainIndex {
         scan: Option<&BalanceScan>,
         mut reads: u64,
     ) -> io::Result<Option<StatementPage>> {
-        let (height, newest) =
-            scan.map_or_else(|| (self.height, self.newest(query)), |scan| (scan.height, scan.newest.clone()));
+        let height = scan.map_or(self.height, |scan| scan.height);
+        let newest = scan.map_or_else(|| self.newest(query), |scan| scan.newest.clone());
         let mut page = StatementPage::new(query.account, height);
         let count = usize::try_from(query.count).unwrap_or(usize::MAX).min(STATEMENT_PAGE_MAX);
         let Cursor { account, mut at } = match newest[..] {
@@ -198,6 +201,7 @@ impl ChainIndex {
             [only] => only,
             _ => return self.fill_whole_page(page, query, newest, count, reads).map(Some),
         };
+
         let before = query.before.unwrap_or(u64::MAX);
         while at.number > 0 && count > 0 {
             if page.entries.len() == count || reads == 0 {
@@ -205,6 +209,7 @@ impl ChainIndex {
                 break;
             }
             reads -= 1;
+
             let found = self.find(account, at)?;
             let can_skip = |span: &&Span| {
                 let first = at.number - span.entries() + 1;
@@ -214,6 +219,7 @@ impl ChainIndex {
                 at = at.before(span);
                 continue;
             }
+
             at = found.previous;
             if found.entry.number < before
                 && (query.from_ms..query.to_ms).contains(&found.time_ms())
@@ -251,6 +257,7 @@ impl ChainIndex {
                 scan.left.pop();
                 continue;
             };
+
             let is_on_one_side = |span: &&Span| span.latest_ms < query.to_ms || span.earliest_ms >= query.to_ms;
             let counts = match found.spans.iter().find(is_on_one_side) {
                 Some(span) => {

@@ -65,6 +65,7 @@ impl ChainIndex {
             }
             None => self.rows.len(),
         };
+
         let filter = PaymentFilter::new(query);
         let mut search = PageSearch {
             index: self,
@@ -80,6 +81,7 @@ impl ChainIndex {
             (ControlFlow::Break(()), Some((height, position))) => Some(self.cursor_before(height, position)?),
             _ => None,
         };
+
         for payment in &mut search.found {
             let refunded = self.refunded_by(payment.to, payment.from, payment.id)?;
             payment.refunded = Some(refunded).filter(|refunded| *refunded > Amount::ZERO);

@@ -156,19 +156,11 @@ impl ChainIndex {
             }
             _ => u64::MAX,
         };
-        let mut candidates = BTreeSet::new();
         if !search.options.payers.is_empty() {
-            for payer in &search.options.payers {
-                for position in self.positions(SearchKey::Use(*payer, &search.reference), end)? {
-                    // This adds the entries of the payment's other payers.
-                    if let Row::Transfer { id, sides: [_, credit], .. } = self.rows_at(position, 1)?[0] {
-                        candidates.extend(self.positions(SearchKey::Payment(credit.account, id), end)?);
-                    }
-                }
-            }
-            return Ok(candidates);
+            return self.candidates_of_payers(search, end);
         }
-        candidates.extend(self.positions(SearchKey::Reference(&search.reference), end)?);
+
+        let mut candidates = BTreeSet::from_iter(self.positions(SearchKey::Reference(&search.reference), end)?);
         let in_batch = |number, end| self.positions(SearchKey::Reference(&search.reference_in_batch(number)), end);
         let mut is_batch = search.options.any_request && !in_batch(0, u64::MAX)?.is_empty();
         for (key, how) in &search.keys {
@@ -178,6 +170,7 @@ impl ChainIndex {
                 candidates.insert(position);
             }
         }
+
         // Refused payments, and those with references of their own, leave gaps in the numbers.
         let mut numbers = 0..if is_batch { TRANSFERS_MAX } else { 0 };
         while let Some(number) = numbers.next() {
@@ -186,6 +179,20 @@ impl ChainIndex {
                 numbers.end = number + TRANSFERS_MAX;
             }
             candidates.extend(positions.into_iter().filter(|position| *position < end));
+        }
+        Ok(candidates)
+    }
+
+    /// Returns the positions before `end` of the payments for which a payer of the search may have used the reference.
+    fn candidates_of_payers(&self, search: &ReferenceSearch, end: u64) -> io::Result<BTreeSet<u64>> {
+        let mut candidates = BTreeSet::new();
+        for payer in &search.options.payers {
+            for position in self.positions(SearchKey::Use(*payer, &search.reference), end)? {
+                // This adds the entries of the payment's other payers.
+                if let Row::Transfer { id, sides: [_, credit], .. } = self.rows_at(position, 1)?[0] {
+                    candidates.extend(self.positions(SearchKey::Payment(credit.account, id), end)?);
+                }
+            }
         }
         Ok(candidates)
     }

@@ -173,55 +173,60 @@ struct Worker {
 impl Worker {
     fn run(mut self, queue: &mpsc::Receiver<Job>) {
         loop {
+            // While balances are being computed, the thread must not sleep until the next job.
             let job = if self.scans.is_empty() {
                 queue.recv().map_err(|_| mpsc::TryRecvError::Disconnected)
             } else {
                 queue.try_recv()
             };
+
             match job {
                 Ok(Job::Open((height, tip), added, reply_to)) => drop(reply_to.send(self.open(height, tip, added))),
                 Ok(Job::Add(blocks, reply_to)) => drop(reply_to.send(self.add(&blocks))),
-                Ok(Job::Answer(Question::Statement(statement))) => self.begin_statement(statement),
-                Ok(Job::Answer(Question::Past(queries, reply_to))) => {
-                    let result = self.look_up(|index| queries.iter().map(|query| find_past(index, query)).collect());
-                    drop(reply_to.send(result));
-                }
-                Ok(Job::Answer(Question::Payers(queries, unsettled, reply_to))) => {
-                    let result =
-                        self.look_up(|index| queries.iter().map(|one| index.find_payers(one, &unsettled)).collect());
-                    drop(reply_to.send(result));
-                }
-                Ok(Job::Answer(Question::Charge(hold, reply_to))) => {
-                    drop(reply_to.send(self.look_up(|index| index.find_charge(&hold))));
-                }
-                Ok(Job::Answer(Question::Refunded(entries, reply_to))) => {
-                    drop(
-                        reply_to.send(self.look_up(|index| entries.iter().map(|one| index.refunded_of(one)).collect())),
-                    );
-                }
-                Ok(Job::Answer(Question::Referred(search, count, may_read, reply_to))) => {
-                    drop(reply_to.send(self.look_up(|index| index.find_by_reference(&search, count, &may_read))));
-                }
-                Ok(Job::Answer(Question::Refunds(payments, reply_to))) => {
-                    drop(reply_to.send(self.look_up(|index| index.add_settled_refunds(payments))));
-                }
-                Ok(Job::Answer(Question::HaveRefunds(payments, reply_to))) => {
-                    drop(reply_to.send(self.look_up(|index| index.have_refunds(&payments))));
-                }
-                Ok(Job::Answer(Question::Accounts(query, access, reply_to))) => {
-                    drop(reply_to.send(self.look_up(|index| Ok(index.names(&query, &*access)))));
-                }
-                Ok(Job::Answer(Question::Payments(query, access, reply_to))) => {
-                    drop(reply_to.send(self.look_up(|index| index.payments(&query, &*access, PAGE_READS))));
-                }
-                Ok(Job::Answer(Question::Scan(scan, reply_to))) => {
-                    drop(reply_to.send(self.look_up(|index| scan.take_turn(index))));
-                }
+                Ok(Job::Answer(question)) => self.answer(question),
                 Err(mpsc::TryRecvError::Empty) => {}
                 Err(mpsc::TryRecvError::Disconnected) => return,
             }
+
             self.continue_next_balance();
         }
+    }
+
+    fn answer(&mut self, question: Question) {
+        match question {
+            Question::Statement(statement) => self.begin_statement(statement),
+            Question::Past(queries, reply_to) => {
+                self.reply(reply_to, |index| queries.iter().map(|query| find_past(index, query)).collect())
+            }
+            Question::Payers(queries, unsettled, reply_to) => {
+                self.reply(reply_to, |index| queries.iter().map(|one| index.find_payers(one, &unsettled)).collect())
+            }
+            Question::Charge(hold, reply_to) => self.reply(reply_to, |index| index.find_charge(&hold)),
+            Question::Refunded(entries, reply_to) => {
+                self.reply(reply_to, |index| entries.iter().map(|one| index.refunded_of(one)).collect())
+            }
+            Question::Referred(search, count, may_read, reply_to) => {
+                self.reply(reply_to, |index| index.find_by_reference(&search, count, &may_read))
+            }
+            Question::Refunds(payments, reply_to) => self.reply(reply_to, |index| index.add_settled_refunds(payments)),
+            Question::HaveRefunds(payments, reply_to) => self.reply(reply_to, |index| index.have_refunds(&payments)),
+            Question::Accounts(query, access, reply_to) => {
+                self.reply(reply_to, |index| Ok(index.names(&query, &*access)))
+            }
+            Question::Payments(query, access, reply_to) => {
+                self.reply(reply_to, |index| index.payments(&query, &*access, PAGE_READS))
+            }
+            Question::Scan(scan, reply_to) => self.reply(reply_to, |index| scan.take_turn(index)),
+        }
+    }
+
+    /// Sends the result of a lookup, unless the caller has stopped waiting.
+    fn reply<T>(
+        &mut self,
+        reply_to: oneshot::Sender<Result<T, Failure>>,
+        find: impl FnOnce(&mut ChainIndex) -> io::Result<T>,
+    ) {
+        drop(reply_to.send(self.look_up(find)));
     }
 
     fn open(&mut self, height: Height, tip: Hash, added: Vec<NodeId>) -> Reached {

@@ -26,8 +26,10 @@ impl ChainIndex {
         if count == 0 {
             return Ok(page);
         }
+
         let name = |cursor: &Cursor| self.accounts.nth(cursor.account as usize).map(|(name, _)| name);
         let parts: Vec<_> = newest.iter().filter_map(name).collect();
+
         // The search skips *spans* (summaries of consecutive entries) outside the period. But skipped entries count for
         // numbers and balances. So a second set of cursors, `counted`, follows it to each entry of the page.
         let mut counted = self.seek_number(newest, query.before.unwrap_or(u64::MAX))?;
@@ -42,12 +44,14 @@ impl ChainIndex {
                 break;
             }
             reads -= 1;
+
             let found = self.find(*account, *at)?;
             let is_outside = |span: &&Span| span.latest_ms < query.from_ms || span.earliest_ms >= query.to_ms;
             if let Some(span) = found.spans.iter().find(is_outside) {
                 *at = at.before(span);
                 continue;
             }
+
             *at = found.previous;
             let site = (*part != query.account).then(|| part.home());
             if (query.from_ms..query.to_ms).contains(&found.time_ms()) && !is_internal(&found.entry, *part, &parts) {

@@ -89,6 +89,7 @@ impl SettledBlocks {
                 )),
             };
         };
+
         let owner = file.owner().map_err(cannot_read)?;
         match owner {
             OwningStore::Store(owner) if owner != self.store => {
@@ -100,6 +101,7 @@ impl SettledBlocks {
             OwningStore::Store(_) if height == 0 => return Ok(true),
             OwningStore::Store(_) | OwningStore::Nobody | OwningStore::Unknown => {}
         }
+
         let length = file.length().map_err(cannot_read)?;
         if length < end {
             return damaged(format!("it is truncated: it has {length} bytes of {end}"));
@@ -110,6 +112,8 @@ impl SettledBlocks {
             return damaged(format!("block {height} does not begin at its byte {last}"));
         }
         self.positions.borrow_mut().insert(height, last);
+
+        // The header is rewritten only now that the last block has been found where the database expects it.
         if !matches!(owner, OwningStore::Store(_)) {
             warn!(file = self.name, "its first page was damaged; rewriting it");
             file.write_header(self.store).map_err(cannot_read)?;
@@ -165,6 +169,7 @@ impl SettledBlocks {
         let failed = |error: io::Error| StoreError::Unread(format!("{}: {error}", self.name));
         let mut window = file.window(settled.end);
         let (mut next, mut at) = self.find(&mut window, settled, from).map_err(failed)?;
+
         // Skip from the block that `find` has found to the wanted one.
         while next < from {
             // Also accept frames of later blocks. Otherwise this would search the rest of the file if the block's frame
@@ -181,6 +186,7 @@ impl SettledBlocks {
                 _ => next = from,
             }
         }
+
         let mut more = true;
         while more && next <= to {
             let (frame, restored) = self.read_frame(&mut window, settled, next, at)?;

@@ -106,6 +106,7 @@ impl BlocksFile {
         // `part` buffers the bytes that will be written at the position `at`. The first page is the header.
         let mut at = committed.end.max(PAGE as u64);
         let mut part = Vec::new();
+
         for (next_height, record) in blocks {
             if next_height != height + 1 {
                 return Err(StoreError::missing(Stream::Chain.key(height + 1)));
@@ -123,6 +124,7 @@ impl BlocksFile {
         if height == committed.height {
             return Ok(committed);
         }
+
         // Overwrite the rest of the page, because a killed process may have left a frame there.
         part.resize(part.len().next_multiple_of(PAGE), 0);
         self.write_at(at, &part).map_err(failed)?;

@@ -20,6 +20,7 @@ impl RedbStore {
         if let Some(missing) = self.database.missing().or_else(|| blocks.missing(&BlocksFileEnd::default())) {
             return Err(StoreError::NotWritten(missing));
         }
+
         let file = blocks.file()?;
         let state = &self.state;
         let (settled, part) = self.database.run(StoreError::Unread, |open| {
@@ -34,9 +35,11 @@ impl RedbStore {
             })?;
             Ok((settled, part))
         })?;
+
         // Append outside of `run`: an error of the blocks file would close the database, and opening it again reads
         // the whole chain.
         let appended = file.append(settled, part.iter().map(|(id, record)| (*id, record.as_slice())));
+        // The database gives up the blocks only after the file has synced them, so a crash loses none.
         let moved = appended.and_then(|appended| {
             self.database.run(StoreError::NotWritten, |open| {
                 open.change(|tables| {
@@ -46,6 +49,7 @@ impl RedbStore {
                 })
             })
         });
+
         match moved {
             Ok(true) => return Ok(true),
             Ok(false) => {

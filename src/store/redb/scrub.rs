@@ -43,6 +43,7 @@ impl RedbStore {
             self.scrub.budget = 0;
             return Ok(false);
         }
+
         let scrub = &mut self.scrub;
         let mut bytes = 0;
         let read = blocks.read(&settled, scrub.last + 1, u64::MAX, |height, record| {
@@ -51,6 +52,7 @@ impl RedbStore {
             bytes < PART_BYTES
         });
         scrub.budget = scrub.budget.saturating_sub(bytes);
+
         match read {
             Ok(_) => {}
             // The damaged block is already in the list. Continue with the next one.
@@ -62,6 +64,7 @@ impl RedbStore {
             // The disk cannot be read at the moment.
             Err(_) => scrub.budget = 0,
         }
+
         if scrub.last >= settled.height {
             *scrub = Scrub { last: 0, budget: 0, checks_until_next_pass: PAUSE_CHECKS };
         }

@@ -163,6 +163,7 @@ impl Wal {
             let count = CHUNK_PAGES.min(end - first);
             chunk.resize(usize::try_from(count).unwrap_or(0) * PAGE, 0);
             self.file.read(first * PAGE as u64, &mut chunk)?;
+
             for (page, bytes) in (first..).zip(chunk.chunks(PAGE)) {
                 let Some(mark) = RecordMark::parse(bytes).filter(|mark| mark.number >= from) else { continue };
                 // A mark without a length is a seal.

@@ -54,12 +54,15 @@ impl RedisServer<'_> {
                           which CONFIG SET would replace";
             return format!("{reason}; {}", steps(&self.load_log_commands(settings)));
         }
+
         let cli = self.cli();
         let set = |setting: &UnsafeSetting| format!("{cli} CONFIG SET {} {}", setting.name, setting.needed);
         let mut commands: Vec<String> = settings.iter().map(set).collect();
         if !self.info.has_log() {
             commands.push(self.wait_for_log_command());
         }
+
+        // CONFIG SET lasts only until the server restarts, so the change must also be saved.
         let mut more = String::new();
         match (self.info.configuration(), self.info.has_log()) {
             (Some(file), _) => {
@@ -78,6 +81,7 @@ impl RedisServer<'_> {
                 );
             }
         }
+
         let steps = format!("{}{more}", steps(&commands));
         if old_log == OldLog::Unreadable {
             format!("{}; if there is none, {steps}", self.look_for_log())

@@ -113,12 +113,14 @@ impl ArchivedRedis {
                 Err(StoreError::corrupt(name, "it does not belong to any store"))
             };
         };
+
         if fields.get(field::IDENTITY) != Some(&identity) {
             let found = describe_owner(&identity)?;
             let none = || Ok("no store of this node".to_owned());
             let expected = fields.get(field::IDENTITY).map_or_else(none, |bytes| describe_owner(bytes))?;
             return Err(StoreError::OtherArchive { archive: name, found, store, expected });
         }
+
         let Some(bytes) = fields.get(field::HEAD) else { return Ok(()) };
         let head: Head = record::decode(field::HEAD, Kind::Head, bytes)?;
         match archive.height()? {
@@ -273,6 +275,7 @@ impl Store for ArchivedRedis {
         if self.archive.is_none() || self.keeps_blocks || self.last_movable == 0 {
             return Ok(false);
         }
+
         // Only remove blocks if the next start will find the archive.
         if let Some(missing) = self.missing() {
             return Err(StoreError::NotWritten(missing));
@@ -282,6 +285,7 @@ impl Store for ArchivedRedis {
             self.archive.iter_mut().for_each(Archive::begin_verification);
             return Ok(false);
         }
+
         self.check_gap(1, first)?;
         let last = self.last_movable.min(first.saturating_add(PART_BLOCKS - 1));
         let blocks = self.redis.read(Stream::Chain, first, last, PART_BYTES)?;
@@ -289,6 +293,8 @@ impl Store for ArchivedRedis {
         if let Some(missing) = missing.or(blocks.is_empty().then_some(first)) {
             return Err(StoreError::missing(Stream::Chain.key(missing)));
         }
+
+        // The archive gets the blocks before Redis loses them, so that a crash leaves at least one copy.
         if let Some(archive) = &mut self.archive {
             archive.append(&identity, &blocks)?;
         }

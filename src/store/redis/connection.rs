@@ -75,6 +75,14 @@ impl CallKind {
 impl RedisConnection {
     /// Connects and checks the server. Logs no warning about accepted unsafe settings if `warned` is true.
     pub(super) fn open(address: &RedisAddress, warned: &mut bool) -> Result<Self, StoreError> {
+        let raw = Self::connect(address).map_err(|error| Self::explain_failed_connect(address, &error))?;
+        let mut connection = Self { raw, loaded: BTreeMap::new(), last_state: RedisState::default() };
+        connection.log_in(address)?;
+        connection.check(address, warned)?;
+        Ok(connection)
+    }
+
+    fn connect(address: &RedisAddress) -> Result<::redis::Connection, RedisError> {
         let place = match &address.place {
             RedisPlace::Tcp { host, port } => ConnectionAddr::Tcp(host.clone(), *port),
             RedisPlace::Tls { host, port } => {
@@ -82,41 +90,38 @@ impl RedisConnection {
             }
             RedisPlace::Unix(path) => ConnectionAddr::Unix(path.into()),
         };
-        let raw = (|| {
-            let info = place.into_connection_info()?;
-            // A large request needs several packets. The last one must not wait until the others are acknowledged.
-            let info = info.set_tcp_settings(TcpSettings::default().set_nodelay(true));
-            let info = info.set_redis_settings(RedisConnectionInfo::default().set_skip_set_lib_name());
-            let client = match &address.place {
-                RedisPlace::Tls { .. } => ::redis::Client::build_with_tls(info, address.tls.certificates())?,
-                RedisPlace::Tcp { .. } | RedisPlace::Unix(_) => ::redis::Client::open(info)?,
-            };
-            // The TLS handshake happens with the first command.
-            let raw = client.get_connection_with_timeout(CONNECT_TIMEOUT)?;
-            raw.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
-            raw.set_write_timeout(Some(RESPONSE_TIMEOUT))?;
-            Ok::<_, RedisError>(raw)
-        })();
-        let raw = raw.map_err(|error| match tls::setup_advice(address, &error) {
-            Some(what) => StoreError::Untrusted { address: address.to_string(), what },
-            None => {
-                let what = error_text(&error);
-                let option = match &address.place {
-                    RedisPlace::Tcp { port, .. } => format!(" --port {port}"),
-                    RedisPlace::Unix(path) => format!(" --unixsocket {}", quoted(path)),
-                    RedisPlace::Tls { .. } => String::new(),
-                };
-                StoreError::Unread(format!(
-                    "cannot connect to {address}: {what}. {IS_IT_RUNNING} To start a new server, run `redis-server \
-                     redis.conf{option}` in a directory without Redis data. Restart an existing server exactly as \
-                     before, because with another configuration it may not load its data"
-                ))
-            }
-        })?;
-        let mut connection = Self { raw, loaded: BTreeMap::new(), last_state: RedisState::default() };
-        connection.log_in(address)?;
-        connection.check(address, warned)?;
-        Ok(connection)
+        let info = place.into_connection_info()?;
+        // A large request needs several packets. The last one must not wait until the others are acknowledged.
+        let info = info.set_tcp_settings(TcpSettings::default().set_nodelay(true));
+        let info = info.set_redis_settings(RedisConnectionInfo::default().set_skip_set_lib_name());
+        let client = match &address.place {
+            RedisPlace::Tls { .. } => ::redis::Client::build_with_tls(info, address.tls.certificates())?,
+            RedisPlace::Tcp { .. } | RedisPlace::Unix(_) => ::redis::Client::open(info)?,
+        };
+
+        // The TLS handshake happens with the first command.
+        let raw = client.get_connection_with_timeout(CONNECT_TIMEOUT)?;
+        raw.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
+        raw.set_write_timeout(Some(RESPONSE_TIMEOUT))?;
+        Ok(raw)
+    }
+
+    fn explain_failed_connect(address: &RedisAddress, error: &RedisError) -> StoreError {
+        if let Some(what) = tls::setup_advice(address, error) {
+            return StoreError::Untrusted { address: address.to_string(), what };
+        }
+
+        let what = error_text(error);
+        let option = match &address.place {
+            RedisPlace::Tcp { port, .. } => format!(" --port {port}"),
+            RedisPlace::Unix(path) => format!(" --unixsocket {}", quoted(path)),
+            RedisPlace::Tls { .. } => String::new(),
+        };
+        StoreError::Unread(format!(
+            "cannot connect to {address}: {what}. {IS_IT_RUNNING} To start a new server, run `redis-server \
+             redis.conf{option}` in a directory without Redis data. Restart an existing server exactly as \
+             before, because with another configuration it may not load its data"
+        ))
     }
 
     /// Sends user and password, if they are configured.

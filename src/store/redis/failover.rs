@@ -62,6 +62,7 @@ impl RedisConnection {
                  --redis-replicas {replicas}"
             ));
         }
+
         if channels == 0 {
             return Ok(risks);
         }

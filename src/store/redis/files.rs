@@ -106,6 +106,7 @@ fn find_stores(mut file: impl Read, database: u32, stores: &mut BTreeMap<NodeId,
         let read = file.by_ref().take(CHUNK_BYTES).read_to_end(&mut bytes)?;
         // A match near the end may be incomplete. It is examined again with the next chunk.
         let to = if read == 0 { bytes.len() } else { bytes.len().saturating_sub(MATCH_BYTES_MAX) };
+
         // `SELECT` and the keys of stores both begin with this letter.
         while let Some(at) = bytes.get(from..to).and_then(|rest| rest.iter().position(|byte| *byte == b'S')) {
             let (before, found) = bytes.split_at(from + at);
@@ -124,6 +125,7 @@ fn find_stores(mut file: impl Read, database: u32, stores: &mut BTreeMap<NodeId,
         if read == 0 {
             return Ok(());
         }
+
         // Keep one byte before the next match, because `parse_store_key` needs it.
         from = from.max(to);
         let done = from.saturating_sub(1);

@@ -143,12 +143,14 @@ impl RedisConnection {
         if !self.last_state.on_old_log && !self.last_state.will_rewrite {
             return Ok(());
         }
+
         let refused = self.query::<String>(::redis::cmd("BGREWRITEAOF")).err();
         if let Some(error) =
             refused.as_ref().filter(|error| code(error).is_none_or(|code| TRANSIENT_CODES.contains(&code)))
         {
             return Err(connection_error(address, error));
         }
+
         // Another node may already have started the rewrite, or the server may have another background task.
         let output = self.wait_for_info(address, |info| info.is_rewriting() && !info.has_log_in_parts())?;
         let info = Info::parse(&output);
@@ -159,6 +161,7 @@ impl RedisConnection {
         if info.is_rewriting() && !info.has_log_in_parts() {
             return Err(not_ready_error(address, "it is rewriting its append-only file", &info));
         }
+
         if let Some(error) = refused.filter(|_| info.is_on_old_log()) {
             warn!(
                 "{address}: {}. If its append-only file was truncated in the middle of a write, the server may restart \
@@ -327,6 +330,7 @@ impl RedisConnection {
             self.warn_about_snapshot(address, &info);
             return Ok(());
         };
+
         let unloaded = match (info.has_log(), info.has_log_in_parts()) {
             (true, true) => [UnloadedFile::Log, UnloadedFile::Snapshot],
             (true, false) => [UnloadedFile::LogParts, UnloadedFile::Snapshot],
@@ -350,6 +354,7 @@ impl RedisConnection {
                 return Err(StoreError::Untrusted { address: address.to_string(), what });
             }
         }
+
         if has_unreadable_file {
             self.warn_about_snapshot(address, &info);
         }

@@ -159,12 +159,14 @@ impl SortedFile {
         let mut file = NewFile::create(&path, (head.postings * Posting::BYTES) as u64 + 4 * head.filtered)?;
         let mut first_page = PageWriter::starting_at(0);
         first_page.push(&mut file, &rmp_serde::to_vec(&head).map_err(io::Error::other)?)?;
+
         let mut postings = PageWriter::starting_at(1);
         let mut directory = PageWriter::starting_at(head.directory_page());
         let mut filter = PageWriter::starting_at(head.filter_page());
         let lines = head.filter_lines();
         let mut written_lines = 0;
         let mut line = [0; LINE_BYTES];
+
         for number in 0..head.postings {
             let posting = next(number)?;
             postings.push(&mut file, &posting.to_bytes())?;
@@ -172,6 +174,7 @@ impl SortedFile {
                 directory.push(&mut file, &posting.to_bytes())?;
             }
             if posting.hash().is_filtered() {
+                // The postings are sorted by hash, so all earlier lines of the filter are complete.
                 while written_lines < bloom::line_of(posting.hash(), lines) {
                     filter.push(&mut file, &std::mem::replace(&mut line, [0; LINE_BYTES]))?;
                     written_lines += 1;
@@ -179,6 +182,7 @@ impl SortedFile {
                 bloom::add_to_line(&mut line, posting.hash());
             }
         }
+
         for _ in written_lines..lines {
             filter.push(&mut file, &std::mem::replace(&mut line, [0; LINE_BYTES]))?;
         }

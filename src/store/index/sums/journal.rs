@@ -118,6 +118,7 @@ impl ChainIndex {
             }
             _ => (row, decode_details(following)),
         };
+
         let account = |side: TransferSide| {
             self.accounts.nth(side.account as usize).map(|(part, _)| self.whole_of(part)).ok_or_else(unreadable)
         };
@@ -131,6 +132,7 @@ impl ChainIndex {
             }
             _ => return Ok(None),
         };
+
         let Details { reference, note, refund_of, metadata, .. } =
             details.map(|(_, details)| details).unwrap_or_default();
         let movement = Movement { time_ms, id, kind, from, to, amount, reference, note, refund_of };

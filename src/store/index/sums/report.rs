@@ -85,6 +85,7 @@ impl ReportScan {
         if self.turns == 0 && self.idle.prepare(index, self.rows.start) {
             return Ok(None);
         }
+
         let mut steps = 0;
         while steps < TURN_STEPS {
             steps += 1;
@@ -102,10 +103,13 @@ impl ReportScan {
                 },
             }
         }
+
         self.turns += 1;
         if self.turns < PAGE_TURNS && self.page.lines.len() < REPORT_PAGE_MAX {
             return Ok(None);
         }
+
+        // The page may end within an account. The next page continues at the same entry.
         if let Some(AccountWalk { whole, cursor, sums, .. }) = self.walk.take() {
             self.page.add(whole, sums);
             self.next.account = cursor.account;
@@ -159,6 +163,8 @@ impl ReportScan {
     fn step(&mut self, index: &mut ChainIndex, mut walk: AccountWalk) -> io::Result<AccountWalk> {
         let cursor = walk.cursor;
         let period_ms = self.call.from_ms..self.call.to_ms;
+
+        // All remaining entries are before the period, so the balance gives their sum without reading them.
         if cursor.at.position < self.rows.start {
             walk.sums.before += balance_after(index, cursor)? - index.opening_balance(cursor.account);
             walk.cursor.at.number = 0;
@@ -167,6 +173,7 @@ impl ReportScan {
         if self.pass_span(index, &mut walk)? {
             return Ok(walk);
         }
+
         let entry = index.bare_entry(cursor)?;
         walk.cursor.at = entry.previous;
         match entry.movement {
@@ -195,6 +202,7 @@ impl ReportScan {
         let cursor = walk.cursor;
         let known = walk.span_end.take();
         let Some(end) = (if known.is_some() { known } else { index.span_end(cursor)? }) else { return Ok(false) };
+
         let run_entries = u64::from(end.run.entries);
         for span in end.spans {
             let entries = cursor.at.number - span.before.number;
@@ -205,6 +213,7 @@ impl ReportScan {
             if !can_pass {
                 continue;
             }
+
             walk.cursor.at = span.before;
             let start = index.span_end(walk.cursor)?.ok_or_else(unreadable)?;
             let change = end.balance - start.balance;

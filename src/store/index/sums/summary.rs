@@ -90,6 +90,7 @@ impl ChainIndex {
         let mut busy = Vec::new();
         let mut counter = PaymentCounter::default();
         let mut sales = Vec::new();
+
         while !stretch.is_empty() {
             for transfer in self.transfers_in(take_window(&mut stretch))? {
                 summary.earliest_ms = summary.earliest_ms.min(transfer.time_ms);
@@ -107,6 +108,7 @@ impl ChainIndex {
                 }
             }
         }
+
         // Each payment is added once, to its narrowest subject. The wider ones are sums of these sums.
         #[allow(clippy::disallowed_types, reason = "the order of a sum does not matter")]
         let mut narrow = foldhash::HashMap::<_, Turnover>::default();
@@ -121,6 +123,7 @@ impl ChainIndex {
                 *all.entry((subject, quarter)).or_default() += sums;
             }
         }
+
         // A busy account without turnover needs a row, too, or questions would read its entries.
         for subject in busy {
             all.entry((subject, summary.latest_ms / QUARTER_MS)).or_default();

@@ -90,6 +90,7 @@ impl TurnoverScan {
             }
             return Ok(None);
         }
+
         let period_ms = self.query.period_ms();
         for _ in 0..TURN_STEPS {
             let has_passed_period = self.summary.end == 0 || self.summary.latest_ever_ms < period_ms.start;
