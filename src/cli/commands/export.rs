@@ -5,6 +5,7 @@ mod follow;
 mod partial;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -20,7 +21,7 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::{self, Signals};
 use crate::cli::{CommandFailure, Finished, Output, Printed, Report, conclude, remark};
 use crate::client::{Client, FromNode, Gaps};
-use crate::ledger::{Genesis, LEVEL_FIRST, Lineage, VerifiedBank};
+use crate::ledger::{Block, Genesis, LEVEL_FIRST, Lineage, VerifiedBank};
 use crate::output::json::export::{block_line, genesis_line};
 use crate::types::Height;
 use earlier::EarlierFile;
@@ -179,12 +180,14 @@ impl Export {
         let bank = ReadyBank::wait(client, within).await?;
         let last = bank.longest.height;
         let level = bank.longest.levels.as_ref().map_or(LEVEL_FIRST, |levels| levels.chain);
+
         if let Some(earlier) = &mut earlier {
             if bank.is_cut_off() {
                 earlier.check_not_longer(last)?;
             }
             earlier.compare(genesis.id());
         }
+
         // Counts the entries that the nodes have approved and that the exported blocks lack.
         let mut approved = ApprovalCounts::new(genesis.nodes(), &bank.report);
         write(&genesis_line(&genesis, last, level))?;
@@ -193,32 +196,21 @@ impl Export {
         let mut progress = ChainProgress::if_long(Some(last));
         let mut entries = 0;
         approved.observe(replay.bank());
+
         let mut last_progress = Instant::now();
-        let mut pause = PAUSE_MIN;
         while replay.height() < last {
-            let blocks = match feed.poll(Some(last)).await {
-                Ok(blocks) => blocks,
-                Err(FollowError::Permanent(failure)) => return Err(failure),
-                Err(FollowError::Transient(error)) if last_progress.elapsed() >= within => return Err(error.into()),
-                Err(FollowError::Transient(_)) => Vec::new(),
-            };
-            if blocks.is_empty() {
-                if last_progress.elapsed() >= within {
-                    return Err(block_unavailable(feed.next()));
-                }
-                sleep(pause).await;
-                pause = (pause * 2).min(PAUSE_MAX);
-                continue;
-            }
+            let blocks = next_blocks(&mut feed, last, last_progress, within).await?;
             last_progress = Instant::now();
-            pause = PAUSE_MIN;
+
             for block in &blocks {
+                // Each block is verified before it is written, so that the file contains no damaged block.
                 feed.step(block)?;
                 replay
                     .advance(block)
                     .map_err(|what| CommandFailure::damage(format!("block {}: {what}", block.height())))?;
                 approved.observe(replay.bank());
                 entries += block.entry_count();
+
                 write(&block_line(block))?;
                 if let Some(earlier) = &mut earlier {
                     earlier.compare(block.hash());
@@ -228,9 +220,34 @@ impl Export {
                 }
             }
         }
+
         replay.check_all_balances().map_err(|what| CommandFailure::damage(format!("block {last}: {what}")))?;
         let unsettled = approved.beyond(replay.bank());
         Ok(ExportedChain { replay, genesis, entries, unsettled, gaps: bank.report.chain_gaps(), kept: None })
+    }
+}
+
+/// Polls for the next blocks up to `last`. Fails if none has arrived `within` this time after the last progress.
+async fn next_blocks(
+    feed: &mut ChainFollower,
+    last: Height,
+    last_progress: Instant,
+    within: Duration,
+) -> Result<Vec<Arc<Block>>, CommandFailure> {
+    let mut pause = PAUSE_MIN;
+    loop {
+        let polled = feed.poll(Some(last)).await;
+        let is_late = last_progress.elapsed() >= within;
+        match polled {
+            Ok(blocks) if !blocks.is_empty() => return Ok(blocks),
+            Ok(_) if is_late => return Err(block_unavailable(feed.next())),
+            Err(FollowError::Permanent(failure)) => return Err(failure),
+            Err(FollowError::Transient(error)) if is_late => return Err(error.into()),
+            Ok(_) | Err(FollowError::Transient(_)) => {}
+        }
+
+        sleep(pause).await;
+        pause = (pause * 2).min(PAUSE_MAX);
     }
 }
 

@@ -25,6 +25,7 @@ impl TableOpener {
     pub(super) async fn foresee(&self, table: &GenesisTable) -> Vec<RowEffects> {
         let failure = Cell::new(None);
         let is_readable = Cell::new(true);
+
         let foresee = async |card: Card<'_>| {
             let schedule = match self.schedules.get(&card.account) {
                 Some(schedule) => schedule,
@@ -33,6 +34,8 @@ impl TableOpener {
             };
             let new =
                 RowEffects { is_new: true, first_refill: schedule.first_refill(card.balance), ..Default::default() };
+
+            // After one failure no further account is read, because each read could take the whole deadline.
             if !is_readable.get() {
                 return new;
             }
@@ -48,6 +51,7 @@ impl TableOpener {
                 }
             }
         };
+
         let effects = iter(cards(table)).map(foresee).buffered(ACCOUNTS_IN_FLIGHT).collect().await;
         if let Some(error) = failure.take() {
             remark(format_args!("the preview treats accounts as new, because it cannot read them: {error}"));

@@ -98,6 +98,7 @@ impl TableOpener {
     ) -> Result<GenesisTable, CommandFailure> {
         let (input, options) = opened(file, options)?;
         let shown = shown(file);
+
         // The units of the bank determine how the balances are read.
         self.client.units_for_parsing(self.within).await?;
         let mut nodes: BTreeSet<_> = self.client.nodes(self.within).await?.into_keys().collect();
@@ -107,9 +108,11 @@ impl TableOpener {
         if let Some(stranger) = given.find(|node| !nodes.contains(node)) {
             return Err(CommandFailure::usage(format!("the bank has no node {stranger}; correct --home or --from")));
         }
+
         let table = GenesisTable::read_with_options(input, &nodes, self.home, &options);
         let invalid = |error| CommandFailure::usage(format!("{shown}, {error}"));
         let mut table = table.map_err(invalid)?;
+
         let rules = match self.client.expiry_rules(self.within).await {
             // Without such columns, the rules only complete the report.
             Err(_) if table.schedules.is_empty() => Vec::new(),
@@ -120,11 +123,14 @@ impl TableOpener {
         let reader =
             ScheduleReader { rules: &rules, zone: &self.zone, date_order: self.date_order, from: self.from, now_ms };
         self.schedules = reader.read(&mut table).map_err(invalid)?;
+
         if self.from.is_some() || !is_preview {
             self.check_payer(&table, &shown)?;
         }
         self.check_round_numbers(&table, &shown).await?;
         self.check_respelled(&table, &shown).await?;
+
+        // The user sees how the file was read before being asked to confirm it.
         report_reading(&table, "--output json lists all");
         note_warnings(&table).into_iter().for_each(remark);
         if table.has_read_hidden && !is_preview {
@@ -178,6 +184,7 @@ impl TableOpener {
         let mut row =
             RowResult { account, balance, opened: None, loaded: None, effects: RowEffects::default(), failure: None };
         let mut present = None;
+
         let steps = async {
             if let Some(paid) = self.find_former_load(card).await? {
                 row.account = paid.to;
@@ -188,6 +195,7 @@ impl TableOpener {
                 row.loaded = Some(Done::Before);
                 return Ok(());
             }
+
             let opened = self.open(card).await?;
             row.opened = Some(opened);
             row.effects.is_new = opened == Done::Now;
@@ -195,15 +203,19 @@ impl TableOpener {
             if let Some(present) = &present {
                 self.update_end(card, present, &mut row.effects).await?;
             }
+
             match self.from.filter(|_| balance > Amount::ZERO) {
                 Some(from) => row.loaded = self.load(from, card, opened, &mut row.effects).await?,
                 None if opened == Done::Before => self.check_opening(card).await?,
                 None => {}
             }
+
+            // The refill comes last, because its first amount depends on what was loaded.
             let loaded = if row.loaded == Some(Done::Now) { balance } else { Amount::ZERO };
             self.set_refill(card, present.as_ref(), loaded, &mut row.effects).await?;
             if row.effects.earlier_money == Some(EarlierMoney::NotLoaded) { Err(not_loaded(card)) } else { Ok(()) }
         };
+
         let failure = steps.await.err();
         row.effects.update = present.and_then(|present| self.describe_update(&present, row.effects.updated));
         RowResult { failure, ..row }
@@ -232,6 +244,7 @@ impl TableOpener {
         let to = card.account;
         let amount = card.balance;
         let reference = load_reference(card.account);
+
         let mut has_had_money = false;
         // References are unique per payer, and an earlier run may have had another payer.
         if opened == Done::Before {
@@ -252,10 +265,12 @@ impl TableOpener {
                 None => has_had_money = self.has_had_money(to).await?,
             }
         }
+
         if has_had_money && self.protects_balances() {
             effects.earlier_money = Some(EarlierMoney::NotLoaded);
             return Ok(None);
         }
+
         let details = Details { reference: Some(reference.into()), note: card.note.clone(), ..Details::default() };
         let order = Order::of(OneLeg { details, ..OneLeg::new(from.into(), to.into(), amount) })
             .waiting(self.wait)
@@ -268,6 +283,7 @@ impl TableOpener {
             Ok(prepared.send(&|_, _| {}).await?.1)
         };
         let (id, receipt) = self.send(card, Action::Transfer { from, to, amount }, send).await?;
+
         let with_payer = |failure: CommandFailure| CommandFailure {
             message: format!("load from {from}: {}", failure.message),
             ..failure
