@@ -72,22 +72,14 @@ impl Client {
     #[deprecated(since = "0.9.0", note = "use `Client::send` with `Order::open`")]
     #[doc(hidden)]
     pub async fn open(&self, opening: Opening, deadline: Duration) -> Result<Outcome, ClientError> {
-        Ok(self.open_account(opening, None, deadline).await?.outcome)
-    }
-
-    /// Opens an empty account at the home in its name. That home can use the account at once, unless its name begins
-    /// with a word and a hyphen that are new to the bank. Other nodes can once it is settled.
-    pub(in crate::client) async fn open_account(
-        &self,
-        opening: Opening,
-        reference: Option<&str>,
-        deadline: Duration,
-    ) -> Result<Receipt, ClientError> {
         let Opening { id, account, wait } = opening;
-        self.send_account_request(AccountRequest::opening(id, account, reference), wait, deadline).await
+        Ok(self.send_account_request(AccountRequest::opening(id, account, None), wait, deadline).await?.outcome)
     }
 
     /// Sends an opening or a change of state to the site of its account.
+    ///
+    /// The home can use a new account at once, unless its name begins with a word and a hyphen that are new to the
+    /// bank. Other nodes can once it is settled.
     pub(in crate::client) async fn send_account_request(
         &self,
         request: AccountRequest<'_>,

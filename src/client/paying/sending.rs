@@ -20,9 +20,10 @@ use super::checked_leg::CheckedLeg;
 use super::delivery::Delivery;
 use super::leg::LegKind;
 use super::payments::interrupted;
+use super::states::StateChange;
 use super::transfers::{AccountRequest, LegRequest};
 use crate::client::{Client, ClientError, ClockLead, Receipt};
-use crate::ledger::Action;
+use crate::ledger::{AccountState, Action};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::FailureCode;
 
@@ -56,10 +57,12 @@ impl Client {
         let AccountRequest { id, account, reference, .. } = request;
         let wait = delivery.wait;
         let within = delivery.left();
+        let change_to = |state| StateChange { reference, ..StateChange::new(id, state, wait, within) };
+
         match (request.state, request.successor) {
             _ if request.schedule.is_some() => Box::pin(self.send_schedule(request, part, delivery)),
-            (_, Some(new)) => Box::pin(self.replace_account(id, reference, (account, part), new, wait, within)),
-            (Some(state), _) => Box::pin(self.set_state_of(id, reference, (account, part), state, wait, within)),
+            (_, Some(new)) => Box::pin(self.replace_account(account, part, new, change_to(AccountState::Frozen))),
+            (Some(state), _) => self.change_state(account, part, change_to(state)),
             (None, _) => Box::pin(self.send_account_request(request, wait, within)),
         }
     }

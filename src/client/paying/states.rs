@@ -62,7 +62,7 @@ impl Client {
         wait: Wait,
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
-        self.set_state_of(id, None, (account, None), state, wait, deadline).await
+        self.change_state(account, None, StateChange::new(id, state, wait, deadline)).await
     }
 
     /// Changes the state of an account at the site of `part`.
@@ -80,19 +80,6 @@ impl Client {
     }
 
     /// Changes the state of an account, at the site of `part` if the user has named one.
-    pub(super) async fn set_state_of(
-        &self,
-        id: TransferId,
-        reference: Option<&str>,
-        (account, part): (AccountId, Option<AccountId>),
-        state: AccountState,
-        wait: Wait,
-        deadline: Duration,
-    ) -> Result<Receipt, ClientError> {
-        let change = StateChange { reference, ..StateChange::new(id, state, wait, deadline) };
-        self.change_state(account, part, change).await
-    }
-
     pub(super) fn change_state<'a>(
         &'a self,
         account: AccountId,

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 use super::states::StateChange;
 use crate::client::{Client, ClientError, Outcome, Receipt, millis};
-use crate::ledger::{AccountState, Approval, LeftBehind, PartBalance, PayerBalance, Wait, WholeBalance};
-use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
+use crate::ledger::{AccountState, Approval, LeftBehind, PartBalance, PayerBalance, WholeBalance};
+use crate::types::{AccountId, Amount, NodeId, sum};
 use crate::wire::client::{CallBody, ReadLevel, ReplyBody};
 
 /// Time limit for one read of a balance. The replacement itself is decided.
@@ -24,18 +24,15 @@ impl Client {
     /// Replaces `old` by `new`, at the site of `part` if the user has named one.
     pub(super) async fn replace_account(
         &self,
-        id: TransferId,
-        reference: Option<&str>,
-        (old, part): (AccountId, Option<AccountId>),
+        old: AccountId,
+        part: Option<AccountId>,
         new: AccountId,
-        wait: Wait,
-        deadline: Duration,
+        freeze: StateChange<'_>,
     ) -> Result<Receipt, ClientError> {
-        let freeze = StateChange::new(id, AccountState::Frozen, wait, deadline);
-        let mut receipt =
-            self.change_state(old, part, StateChange { reference, successor: Some(new), ..freeze }).await?;
+        let mut receipt = self.change_state(old, part, StateChange { successor: Some(new), ..freeze }).await?;
         let Outcome::Approved(approval) = receipt.outcome else { return Ok(receipt) };
         let site = approval.origin;
+
         let is_reopened = receipt.state == Some(AccountState::Open);
         if !is_reopened && let Some(left) = self.balance_after_forwarding(old, approval).await {
             for part in left.parts.iter().filter(|part| part.free() > part.owed) {
@@ -46,6 +43,7 @@ impl Client {
                 Some(LeftBehind { held: left.held, owed: left.owed }).filter(|left| *left != LeftBehind::default());
             receipt.not_heard.extend(left.not_heard);
         }
+
         let successor = self.read_once_at(site, new, ReadLevel::Local).await;
         let money = successor.map(|balance| balance.total.checked_sub(balance.owed).unwrap_or_default());
         Ok(Receipt { balance: money.map(|money| PayerBalance::new(money, !receipt.not_heard.is_empty())), ..receipt })

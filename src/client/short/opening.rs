@@ -14,11 +14,12 @@ use crate::client::paying::checked_leg::TopUp;
 use crate::client::paying::keys::reference_for;
 use crate::client::paying::payments::{Payment, interrupted};
 use crate::client::paying::sending::LegResult;
+use crate::client::paying::transfers::AccountRequest;
 use crate::client::{
     CheckedLeg, Client, ClientError, Delivery, Details, OrderError, Outcome, ReadLevel, Receipt, Refusal,
 };
 use crate::ledger::card_sale::{CARD_ENTRIES_MAX, CardHistory, SaleKind, mark_for_sale, opening_id, payer_hash};
-use crate::ledger::{Cause, Opening, ReceiptAccount, ReferenceKind, Wait};
+use crate::ledger::{Cause, ReceiptAccount, ReferenceKind, Wait};
 use crate::types::{AccountId, Height, NodeId, TransferId};
 use crate::wire::client::{CallBody, FailureCode, ReplyBody, StatementQuery};
 use crate::wire::version::CARD_SALES;
@@ -81,8 +82,8 @@ impl Client {
 
         // Other sites know an account only with its block (A3).
         let wait = if account.home() == from.home() { Wait::Local } else { Wait::Settled };
-        let opening = Opening { id, account, wait };
-        let kind = match self.open_account(opening, reference.as_deref(), delivery.left() / 2).await {
+        let opening = AccountRequest::opening(id, account, reference.as_deref());
+        let kind = match self.send_account_request(opening, wait, delivery.left() / 2).await {
             Ok(receipt) if receipt.was_paid_before() => SaleKind::Retry,
             // A repeated id gets the same approval as a new one, although the card may have been resold since.
             Ok(receipt) if receipt.is_approved() || has_expired(&receipt) => {
