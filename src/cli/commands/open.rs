@@ -251,7 +251,7 @@ pub(super) async fn ask<T>(
     let what = opening_text(account) + terms;
     let (id, result) = send_change(client, order, typed, stop).await?;
 
-    let mut finished = finished(&what, id, account, None, order.wait, result, typed)?;
+    let mut finished = finished(&what, id, account, order.wait, result, typed)?;
     if let Some(report) = finished.report.as_mut().filter(|report| report.json["outcome"] == "approved")
         && report.json["height"].is_null()
     {

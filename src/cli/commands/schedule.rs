@@ -206,7 +206,7 @@ impl ChangeArgs {
             }
             _ => ScheduleNotesJson::default(),
         };
-        let mut finished = finished(what, id, account, None, order.wait, result, Typed::CommandLine)?;
+        let mut finished = finished(what, id, account, order.wait, result, Typed::CommandLine)?;
         if let Some(report) = &mut finished.report {
             report.human.push_str(&advice);
             for (name, note) in json::value(&notes).as_object().into_iter().flatten() {

@@ -164,7 +164,7 @@ impl StateArgs {
         }
         let present = result.as_ref().ok().and_then(|receipt| receipt.state).filter(|present| *present != state);
         let moved = successor.zip(result.as_ref().ok()).and_then(|(new, receipt)| successor_text(new, receipt));
-        let mut finished = finished(&what, id, account, None, order.wait, result, Typed::CommandLine)?;
+        let mut finished = finished(&what, id, account, order.wait, result, Typed::CommandLine)?;
         let remark = present.map(|present| format!("Nothing has changed now: the account is {}.", present.name()));
         let remark =
             reach_text(&reach, account, state).filter(|_| remark.is_none() || reach.is_incomplete()).or(remark);

@@ -377,12 +377,11 @@ pub(super) fn finished(
     what: &str,
     id: TransferId,
     from: AccountId,
-    site: Option<NodeId>,
     wait: Wait,
     result: Result<Receipt, ClientError>,
     typed: Typed,
 ) -> Result<Finished, CommandFailure> {
-    finished_for(None, what, RequestKey { id, from, site }, wait, result, typed)
+    finished_for(None, what, RequestKey { id, from, site: None }, wait, result, typed)
 }
 
 /// The facts with which a user asks for the outcome of a request again.

@@ -87,11 +87,7 @@ impl Client {
     }
 
     /// Has each leg decided by its site. The results have the order of `legs`.
-    pub(in crate::client) async fn send_legs(
-        &self,
-        legs: &[CheckedLeg],
-        delivery: Delivery,
-    ) -> Vec<Result<Receipt, ClientError>> {
+    pub(in crate::client) async fn send_legs(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<LegResult> {
         match legs {
             _ if delivery.gives_up => self.give_up(legs, delivery).await,
             _ if legs.iter().any(CheckedLeg::opens_payee) => self.open_and_send(legs, delivery).await,
@@ -119,11 +115,7 @@ impl Client {
     }
 
     /// Sends each leg to the site of its payers, and adds what the client can find out about earlier payments.
-    pub(in crate::client) async fn deliver(
-        &self,
-        legs: &[CheckedLeg],
-        delivery: Delivery,
-    ) -> Vec<Result<Receipt, ClientError>> {
+    pub(in crate::client) async fn deliver(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<LegResult> {
         if let [hold @ CheckedLeg { kind: LegKind::ReplaceHold(old), .. }] = legs {
             return vec![self.replace_hold(*old, hold, delivery).await];
         }
@@ -196,7 +188,7 @@ impl Client {
     /// Finds the outcome of a request if its site has forgotten the id, and adds the amount to an approval.
     pub(super) async fn resolve_request(
         &self,
-        result: &mut Result<Receipt, ClientError>,
+        result: &mut LegResult,
         id: TransferId,
         asked: Action,
         within: Duration,

@@ -132,11 +132,7 @@ impl Client {
             let first = if node.is_some() { node } else { self.able_node(deadline).await };
             let left = until.saturating_duration_since(Instant::now());
             let (node, response) = self.ask_with_attempt_limit(first, node.is_none(), left, left, ask).await?;
-            let ReplyBody::Settled { height, not_heard } = response else {
-                return Err(self.unexpected_response(node, "a height"));
-            };
-            self.record_height_of(node, height);
-            Ok(FromNode { node, told: (height, not_heard) })
+            self.read_settlement(node, response)
         })
     }
 
@@ -162,6 +158,10 @@ impl Client {
         }
         let ask = |within| CallBody::Drain { within_ms: millis(within) };
         let (node, response) = self.ask_with_attempt_limit(Some(node), false, deadline, deadline, ask).await?;
+        self.read_settlement(node, response)
+    }
+
+    fn read_settlement(&self, node: NodeId, response: ReplyBody) -> Result<SettlementResult, ClientError> {
         let ReplyBody::Settled { height, not_heard } = response else {
             return Err(self.unexpected_response(node, "a height"));
         };
