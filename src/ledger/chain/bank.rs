@@ -207,7 +207,8 @@ impl Bank {
         }
     }
 
-    /// Returns the node that has no vote at the next height (R17). `None` if all nodes vote, or if the voters are named.
+    /// Returns the node that has no vote at the next height (R17). `None` if all nodes vote, or if the voters are
+    /// named.
     pub fn voteless(&self) -> Option<NodeId> {
         self.members.voteless()
     }
@@ -313,6 +314,7 @@ impl Bank {
         if block.level() > self.rules.level {
             return Err(BlockFault::Level { found: block.level(), level: self.rules.level });
         }
+
         let mut trial = Trial::new(self, block.entry_count());
         for run in block.runs() {
             trial.apply_run(run)?;

@@ -66,6 +66,7 @@ impl RunSummary {
             has_holds_or_states: false,
             level: LEVEL_FIRST,
         };
+
         for operation in &run.operations {
             if operation.id != 0.into() {
                 summary.least_id = summary.least_id.min(operation.id);

@@ -124,6 +124,7 @@ pub fn compose(
     voters: impl Into<Voters>,
     block_bytes_max: usize,
 ) -> (Composition, Option<Delta>) {
+    // Find the valid block with the highest vote. A PROMISE with an invalid block does not count for the majority (R5).
     let mut excluded = BTreeMap::new();
     let mut highest: Option<(Ballot, &Arc<Block>, Delta)> = None;
     for (node, candidate) in candidates {
@@ -138,14 +139,18 @@ pub fn compose(
             }
         }
     }
+
     let decided =
         |value, excluded| Composition { value, excluded, rejected: BTreeMap::new(), left_out: BTreeSet::new() };
     if !voters.into().are_enough(candidates.keys().filter(|node| !excluded.contains_key(*node))) {
         return (decided(Value::Undecided, excluded), None);
     }
+
+    // A block with a vote may already be chosen, so it must be proposed again instead of a new one (R4).
     if let Some((_, block, delta)) = highest {
         return (decided(Value::Adopted(block.clone()), excluded), Some(delta));
     }
+
     let counted = candidates.iter().filter(|(node, _)| !excluded.contains_key(node));
     let logs = counted.map(|(node, candidate)| (*node, &candidate.log));
     let (offers, left_out) = offers(bank, logs);
@@ -243,11 +248,13 @@ fn try_build(
     let mut rejected = BTreeMap::new();
     let mut runs = Vec::new();
     let mut extras = Vec::new();
+
     for (offer, quota) in offers.iter().zip(quotas) {
         let Offer { origin, first, operations, .. } = *offer;
         if quota < operations.len() {
             left_out.insert(origin);
         }
+
         let mut operations = &operations[..quota];
         let places = own.filter(|own| own.origin == origin).into_iter().flat_map(|own| own.places).copied();
         if let Err((passed, fault)) = trial.apply_operations(origin, operations, places) {
@@ -259,6 +266,7 @@ fn try_build(
             operations = &operations[..passed];
             rejected.insert(origin, rejection);
         }
+
         if !operations.is_empty() {
             let run = Run { origin, first, operations: operations.to_vec() };
             trial.advance_watermark(&run);
@@ -266,6 +274,7 @@ fn try_build(
             runs.push(run);
         }
     }
+
     let (value, delta) = match Block::with_extras(bank.height().next(), bank.tip(), bank.state(), runs, extras) {
         Ok(block) => {
             let delta = trial.finish(&block);

@@ -416,6 +416,8 @@ impl Members {
                 hasher.text("at").text(address);
             }
         }
+
+        // Later features add to the hash only when they are used, so that older chains keep their hashes.
         if let Some(lineage) = self.lineage() {
             hasher.text("restored").hash(&lineage.cluster());
         }

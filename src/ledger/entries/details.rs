@@ -262,13 +262,16 @@ impl Details {
         for text in [&self.reference, &self.note] {
             hasher.text(text.as_deref().unwrap_or_default());
         }
+
         let mut refund = self.refund_of.map(|id| id.to_bytes().to_vec()).unwrap_or_default();
         let StoredTerms(until_ms, from_hold, together, mark) = StoredTerms::of(self);
         let keys = StoredKeys::of(self);
         let has_terms = self.has_terms() || keys.is_some();
-        // A longer field than that of a refund announces more fields. Its last byte says if a mark and keys follow them.
+        // A longer field than that of a refund announces more fields. Its last byte says if a mark and keys follow
+        // them.
         refund.extend(has_terms.then_some(u8::from(mark.is_some()) + 2 * u8::from(keys.is_some())));
         hasher.bytes(&refund);
+
         if has_terms {
             hasher.number(until_ms).bytes(&from_hold.map(|id| id.to_bytes().to_vec()).unwrap_or_default());
             hasher.number(together.into());
@@ -299,6 +302,7 @@ pub fn canonical(reference: &str) -> Cow<'_, str> {
     if reference.bytes().fold(true, |is_plain, byte| is_plain & byte.is_ascii_graphic() & !byte.is_ascii_uppercase()) {
         return reference.into();
     }
+
     let reference = reference.trim();
     if reference.is_ascii() {
         let digits = reference.bytes().filter(u8::is_ascii_hexdigit).count();
@@ -306,6 +310,7 @@ pub fn canonical(reference: &str) -> Cow<'_, str> {
         let is_id = is_uuid || reference.len() == ulid::ULID_LEN && reference.parse::<TransferId>().is_ok();
         return if is_id { reference.to_ascii_lowercase().into() } else { reference.into() };
     }
+
     let plain = |c: char| match c {
         '\u{2010}' | '\u{2011}' => '-',
         c if c.is_whitespace() => ' ',
@@ -408,6 +413,7 @@ impl<Text: AsRef<str>> TryFrom<StoredDetails<Text>> for Details {
             [id] => Some(id),
             _ => return Err(DetailsError::Refund),
         };
+
         let StoredTerms(until_ms, from_hold, together, mark) = terms.unwrap_or_default();
         let StoredKeys(kind, order_key, related, due, schedule, metadata) = keys.unwrap_or_default();
         let (successor, paid_to) = match related {
@@ -420,6 +426,7 @@ impl<Text: AsRef<str>> TryFrom<StoredDetails<Text>> for Details {
             Some(NodeMark::Replaces { replaces }) => (None, Some(Box::new(replaces))),
             None => (None, None),
         };
+
         let until_ms = (until_ms > 0).then_some(until_ms);
         let texts = Self::as_stored(reference.as_ref(), note.as_ref(), refund_of)?.naming(kind);
         Ok(Self {

@@ -50,6 +50,7 @@ impl AccountEvent {
     pub(in crate::ledger) fn of(operation: &Operation, details: Option<&Details>) -> Option<Self> {
         let ended = |from| details.and_then(|details| details.from_hold).map(|id| Self::Ended((from, id)));
         let is_claim = || details.is_some_and(|details| details.paid_to.is_some());
+
         match operation.action {
             Action::Hold { from, to, amount } if amount > Amount::ZERO || is_claim() => {
                 let Details { until_ms, note, .. } = details?;
@@ -74,6 +75,7 @@ impl AccountEvent {
             from.hash_into(hasher.text(what));
             hasher.bytes(&id.to_bytes());
         };
+
         match self {
             Self::Held(id, Held { to, amount, until_ms, note }) => {
                 hold("held", id, hasher);
@@ -144,6 +146,7 @@ impl Encumbrances {
         let both = |held: &Held| [id.0, held.to].map(|account| (account, id));
         let units = |held: &Held| u128::from(held.amount.units());
         let sum = self.held.entry(id.0).or_default();
+
         if let Some(before) = self.holds.remove(&id) {
             for entry in both(&before) {
                 self.by_account.remove(&entry);
@@ -151,12 +154,14 @@ impl Encumbrances {
             *sum -= units(&before);
             self.claims.remove(&id);
         }
+
         if let Some(held) = held {
             self.by_account.extend(both(&held));
             *sum += units(&held);
             self.claims.extend((held.amount == Amount::ZERO).then_some(id));
             self.holds.insert(id, held);
         }
+
         if *sum == 0 {
             self.held.remove(&id.0);
         }

@@ -255,6 +255,7 @@ impl Extras {
             fitting = fitting.min(left.max(place));
         }
         let fitting = fitting.max(count.min(room).min(1));
+
         // A group is never split, even if it needs more room.
         match self.group_cut_at(first.plus(fitting as u64)) {
             Some((begin, together)) if fitting < count => match begin.0.saturating_sub(first.0) {
@@ -284,6 +285,7 @@ impl Extras {
             }
         }
         let times = self.times.is_empty() || (entries == count as u64 && self.times.iter().any(|(_, time)| *time > 0));
+
         // A peer may send any number.
         let Some(end) = first.0.checked_add(count as u64) else { return false };
         let seqs = first..Seq(end);

@@ -182,6 +182,7 @@ impl Checkpoint {
         if at != self.at {
             return Err(format!("it is a part of the checkpoint at height {}, not {}", at.height, self.at.height));
         }
+
         self.balances.extend(balances);
         self.approvals.extend(approvals);
         self.settled.extend(settled);
@@ -217,7 +218,8 @@ impl Checkpoint {
         self.at.holds_unknown_up_to = other.at.holds_unknown_up_to;
     }
 
-    /// Takes the time of the first entry from `other`. After a checkpoint of a release up to 0.7.0, that is an estimate.
+    /// Takes the time of the first entry from `other`. After a checkpoint of a release up to 0.7.0, that is an
+    /// estimate.
     #[cfg(feature = "node")]
     pub(crate) fn take_first_entry_of(&mut self, other: &Self) {
         self.at.first_entry_ms = other.at.first_entry_ms;
@@ -249,16 +251,20 @@ impl Checkpoint {
         if !watermarks.keys().eq(&nodes) {
             return Err("it has other nodes than the bank".to_owned());
         }
+
         let balances = balances.build().ok_or("it contains a balance twice")?;
         if let Some(account) = balances.names().find(|account| !nodes.contains(&account.home())) {
             return Err(format!("the home of {account} is not a node of the bank"));
         }
+
+        // Money must be conserved in each unit (R12).
         let own = (if unit.is_none() { genesis.unit() } else { *unit }, total.unwrap_or(genesis.total()));
         let totals = Totals::stated(own, further_units).map_err(|error| format!("its units are invalid: {error}"))?;
         let sums = Totals::add_up(totals.units().clone(), balances.entries());
         if sums.as_ref() != Some(&totals) {
             return Err(format!("its balances do not add up to the bank's {totals}"));
         }
+
         let expiry = self.expiry_rules.iter().fold(ExpiryRules::default(), ExpiryRules::with);
         let rules = Rules { level: *level, totals: Arc::new(totals), expiry: Arc::new(expiry) };
         let holds = self.holds.iter().map(|(id, held)| AccountEvent::Held(*id, held.clone()));
@@ -267,6 +273,7 @@ impl Checkpoint {
         let replaced = self.successors.iter().map(|&(part, successor)| AccountEvent::Replaced { part, successor });
         let marks = holds.chain(replaced).chain(states).chain(debts).collect();
         let schedules = Schedules::of_rows(&self.ends, &self.refills);
+
         let watermarks = watermarks.clone();
         let first_entry_ms = self.at.first_entry_ms.or_else(|| self.ends.iter().map(|(_, end)| end.1).min());
         let bank = Bank::from_checkpoint(

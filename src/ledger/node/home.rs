@@ -9,9 +9,9 @@
 //!
 //! # The concerns
 //!
-//! Each concern has its rules and its state in types with private fields, and none of them knows [`Home`]. Its
-//! functions are handed what they read, above all the `LocalBank`: the settled [`Bank`] with the unsettled log on top.
-//! They return decisions, such as an `OwnEntry` to append.
+//! A *concern* is one topic of the rules, such as holds or refunds. Each concern keeps its state in types with private
+//! fields, and does not know [`Home`]. Its functions get their inputs as arguments, above all the `LocalBank`: the
+//! settled [`Bank`] with the unsettled log on top. They return decisions, such as an `OwnEntry` to append.
 //!
 //! | module | concern | types |
 //! |---|---|---|
@@ -207,6 +207,7 @@ impl Home {
         let HomeStart { bank, log, memory, settled_at, saved, read_from, read_bytes } = start;
         let height = bank.height();
         let voters: Voters = voters.into();
+
         let mut home = Self {
             limits,
             local: LocalBank::new(me, voters, bank, limits.log_entries_max),
@@ -231,10 +232,14 @@ impl Home {
             checkpoints: Checkpoints::new(saved, read_from, read_bytes, height),
             next_block: NextBlock::default(),
         };
+
+        // Replay the stored log, so that its entries count for the spendable balances and for retries.
         for operation in log {
             let (from, to, _) = operation.parts();
             home.append(&operation, home.local.find_accounts(from, to)).ok_or(home.last_seq().next())?;
         }
+
+        // The replay may have filled the memory beyond its capacity.
         let mut effects = Vec::new();
         home.trim_memory(&mut effects);
         Ok((home, effects))
@@ -250,6 +255,7 @@ impl Home {
                 self.remember_details(seq, &operation, details);
             }
         }
+
         self.local.book.set_extras(extras);
         self.local.resume_raise();
         self.rebuild_holds_and_states();
@@ -316,9 +322,11 @@ impl Home {
         if self.is_halted() {
             return Vec::new();
         }
+
         let mut requests = requests.into_iter();
         let mut step = Step::with_capacity(requests.size_hint().0);
-        self.end_holds(&mut step);
+        self.repay_and_expire_holds(&mut step);
+
         let mut chunk = Vec::with_capacity(LOOKUP_BATCH);
         let mut found = Vec::with_capacity(LOOKUP_BATCH);
         loop {
@@ -327,9 +335,12 @@ impl Home {
             if chunk.is_empty() {
                 break;
             }
+
+            // Look up the accounts of the whole chunk first, so that their cache misses overlap.
             let names = chunk.iter().map(|(_, request, _)| R::borrow(request)).map(|one| [&one.from, &one.to]);
             self.local.bank.balances().find_all(names, &mut found);
             self.prefetch(&found);
+
             for (&(ticket, ref request, deadline), places) in chunk.iter().zip(&found) {
                 let request: &Request = request.borrow();
                 prefetch_next_batch::<Request>(&request.id);
@@ -337,6 +348,7 @@ impl Home {
                 self.decide_transfer(&mut step, ticket, request, deadline, accounts);
             }
         }
+
         self.refuse_late(&mut step);
         self.finish(step)
     }
@@ -359,6 +371,7 @@ impl Home {
         if self.is_halted() || has_left || (height <= self.local.bank.height() && seq <= self.local.last_seq()) {
             return Vec::new();
         }
+
         let known = format!("height {height}, seq {seq}");
         let held = self.position();
         self.halt(HaltReason::WentBack { peer, known, held })
@@ -373,6 +386,7 @@ impl Home {
         self.halt(HaltReason::OwnEntryFailed { seq, fault })
     }
 
+    /// Describes how far the chain and the log have got, for an error message.
     fn position(&self) -> String {
         format!("height {}, seq {}", self.local.bank.height(), self.local.last_seq())
     }

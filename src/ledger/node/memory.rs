@@ -212,6 +212,7 @@ impl Memory {
             Some(place) => Some(self.shelves.at(place)),
             None => owner.and_then(|account| self.shelves.get(&account)),
         };
+
         let get = |shelf: &Shelf| shelf.get(&identity, existing);
         match own.and_then(get).or_else(|| get(&self.shared)) {
             Some((known, outcome))
@@ -347,7 +348,8 @@ impl Memory {
         self.shelves.place_or_push(&account, Shelf::default)
     }
 
-    /// Prefetches what [`Memory::settled`] reads for up to [`LOOKUP_BATCH`](crate::ledger::prefetch::LOOKUP_BATCH) operations.
+    /// Prefetches what [`Memory::settled`] reads for up to [`LOOKUP_BATCH`](crate::ledger::prefetch::LOOKUP_BATCH)
+    /// operations.
     #[cfg(feature = "node")]
     pub(crate) fn prefetch_settled(&self, existing: &Existing, operations: &[Operation]) {
         let accounts = operations.iter().map(|operation| operation.action.accounts());
@@ -456,9 +458,11 @@ impl Memory {
             self.total -= 1;
             self.forget_refusal(&outcome);
         }
+
         if content.makes_hold() && outcome.seq().is_some() {
             self.holds_by_id.insert(key);
         }
+
         let record = outcome.record();
         let shelf = self.shelf_at(place);
         match shelf.insert(key, content, credited, outcome) {
@@ -469,6 +473,7 @@ impl Memory {
             // The older record no longer holds this refusal alive.
             Some(before) => self.forget_refusal(&before),
         }
+
         if let Some(record) = record {
             self.refused += 1;
             let record = self.records.entry(record).or_default();
@@ -492,6 +497,7 @@ impl Memory {
         if self.total <= self.capacity {
             return raised;
         }
+
         // Forget a little more than necessary, so that the next transfers need not trim again, but never so much that
         // clients notice the pause.
         let target = self.capacity - self.capacity / 1_024;
@@ -507,6 +513,7 @@ impl Memory {
                 if self.fullest.0.set_size(place, size) {
                     continue;
                 }
+
                 // Each horizon that rises is written to disk. Forget a quarter of one shelf rather than a little of
                 // many.
                 let count = size.div_ceil(4).min(self.total - target);
@@ -522,11 +529,14 @@ impl Memory {
                     self.fullest.0.set_size(place, 0);
                     unevictable.push((place, size));
                 }
+
                 if self.total <= target {
                     break;
                 }
             }
         }
+
+        // These shelves were marked as empty only to keep the loop from choosing them again.
         for (place, size) in unevictable {
             self.fullest.0.set_size(place, size);
         }

@@ -74,6 +74,7 @@ impl Restored {
                 newest.insert(log.node, log);
             }
         }
+
         let behind = newest.values().filter(|log| log.height < bank.height());
         let mut restored = Self {
             balances: bank.balances().sorted().map(|(account, amount)| (account, *amount)).collect(),
@@ -85,8 +86,10 @@ impl Restored {
             renamed: BTreeMap::new(),
             parked: BTreeMap::new(),
         };
+
         let unsettled = newest.values().map(|log| log.groups_after(bank.watermark(log.node)));
         restored.apply_logs(unsettled.collect());
+
         let event = |entry: &Entry| AccountEvent::of(&entry.operation, newest[&entry.origin].extras.details(entry.seq));
         restored.applied.iter().filter_map(event).for_each(|event| restored.encumbrances.apply(event));
         restored
@@ -109,6 +112,7 @@ impl Restored {
                 skipped.push(group);
             }
         }
+
         // A skipped group may have waited for money that was behind a skipped group of another log.
         loop {
             let before = skipped.len();
@@ -117,6 +121,7 @@ impl Restored {
                 break;
             }
         }
+
         self.unfit = skipped.concat();
         self.applied.sort_by_key(|entry| (entry.origin, entry.seq));
     }

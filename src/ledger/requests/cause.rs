@@ -1,7 +1,7 @@
 //! The form in which a [`Refusal`] is sent and stored, and the conversions in both directions.
 //!
-//! Release 0.1.0 knows only the six variants of [`Reason`]. Every later refusal therefore travels as a [`Cause`], beside a
-//! reason that stands in for it and carries its data. Other code makes and matches on a [`Refusal`].
+//! Release 0.1.0 knows only the six variants of [`Reason`]. Every later refusal therefore travels as a [`Cause`],
+//! beside a reason that stands in for it and carries its data. Other code makes and matches on a [`Refusal`].
 //!
 //! A home's *steady clock* is monotonic: unlike its wall clock, it is never set back.
 
@@ -23,8 +23,8 @@ impl Deadline {
     /// No deadline.
     pub const NEVER: Self = Self(u64::MAX);
 
-    /// No deadline, and no waiting either. If a new request cannot be decided at once, the home answers `Busy` to it and
-    /// to the later new requests of its batch, so that none overtakes it.
+    /// No deadline, and no waiting either. If a new request cannot be decided at once, the home answers `Busy` to it
+    /// and to the later new requests of its batch, so that none overtakes it.
     pub(crate) const AT_ONCE: Self = Self(u64::MAX - 1);
 }
 
@@ -132,6 +132,7 @@ impl Refusal {
                 Reason::NotHome { home } => Self::NotHome { home },
             };
         };
+
         // A cause has no room for data, so its data is in the fields of the reason.
         let named = if let Reason::UnknownAccount { account, .. } = *reason { Some(account) } else { None };
         match (cause, reason, named) {
@@ -184,6 +185,7 @@ impl Grounds {
             Refusal::CutOff { total, .. } => Some(Cause::CutOff(total)),
             _ => Some(Cause::from_code(refusal.code())),
         };
+
         let reason = match refusal {
             Refusal::InsufficientFunds { spendable, not_heard } | Refusal::CutOff { spendable, not_heard, .. } => {
                 Reason::InsufficientFunds { height, spendable, not_heard }
@@ -204,6 +206,7 @@ impl Grounds {
             }
             _ => Reason::InsufficientFunds { height, spendable, not_heard: other_nodes.into_iter().collect() },
         };
+
         Self { reason, cause }
     }
 

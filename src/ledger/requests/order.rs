@@ -328,6 +328,7 @@ fn check_leg(leg: &Leg, is_group_alone: bool) -> Result<(), FormError> {
     let Described { request: first, details, .. } = &leg.payment;
     let is_refund = details.refund_of.is_some();
     let is_list = !leg.others.is_empty();
+
     // The account that the list names, and the one that all its transfers share.
     let sides = |one: &Request| if is_refund { (one.to, one.from) } else { (one.from, one.to) };
     let requests = || leg.parts().map(|part| &part.request);
@@ -335,6 +336,7 @@ fn check_leg(leg: &Leg, is_group_alone: bool) -> Result<(), FormError> {
         requests().all(|one| (one.id, one.amount, sides(one).1) == (first.id, first.amount, sides(first).1))
             && AccountList::new(requests().map(|one| sides(one).0)).is_ok()
     };
+
     let options = LegOptions {
         details,
         amount: first.amount,
@@ -343,6 +345,7 @@ fn check_leg(leg: &Leg, is_group_alone: bool) -> Result<(), FormError> {
         has_several_payers: is_list && !is_refund,
         has_several_payees: is_list && is_refund,
     };
+
     match details {
         _ if details.debt.is_some() => Err(FormError::DebtMark),
         _ if details.is_scheduled() => Err(FormError::Scheduled),

@@ -13,8 +13,9 @@ use crate::ledger::entries::entry::{Action, Operation};
 use crate::ledger::entries::extras::Extras;
 use crate::types::{AccountId, Amount, Seq, TransferId, sum};
 
-/// Returns true if entries pay a request for `amount` that names these pairs of a payer and a payee (R10, R15). Any site of
-/// a payer may have paid. Callers compare the details, because an id and a reference have different rules for them.
+/// Returns true if entries pay a request for `amount` that names these pairs of a payer and a payee (R10, R15). Any
+/// site of a payer may have paid. Callers compare the details, because an id and a reference have different rules for
+/// them.
 pub(crate) fn pays(
     entries: &[PaymentPart],
     named: impl IntoIterator<Item = (AccountId, AccountId), IntoIter: Clone>,
@@ -98,6 +99,7 @@ pub(crate) fn parts_around(
     extras: &Extras,
 ) -> Vec<PaymentPart> {
     let (Some(own), Some(group)) = (operation_at(seq), extras.group_of(seq)) else { return Vec::new() };
+
     let mut refunds = RefundRelabeler::default();
     let mut entries = Vec::new();
     for (at, operation) in group.filter_map(|at| Some((at, operation_at(at)?))) {
@@ -110,6 +112,7 @@ pub(crate) fn parts_around(
         };
         entries.extend(belongs.then(|| PaymentPart::new(from, to, amount)));
     }
+
     if entries.len() < 2 {
         return Vec::new();
     }

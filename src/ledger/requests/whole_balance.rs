@@ -185,6 +185,7 @@ impl WholeBalance {
     pub fn with_answers(&self, others: &[Self]) -> Self {
         let chains = others.iter().filter(|other| self.continues(other));
         let chain = chains.max_by_key(|other| other.height).unwrap_or(self);
+
         let mut parts = chain.parts.clone();
         let is_usable = |answer: &&Self| answer.continues(chain) || answer.has_balances_of(chain);
         for answer in once(self).chain(others).filter(is_usable) {
@@ -199,6 +200,7 @@ impl WholeBalance {
                 }
             }
         }
+
         let current =
             once(self).chain(others).filter(|answer| answer.height >= chain.height || answer.continues(chain));
         // The log of the home has the last refill, and most changes of the end.
@@ -206,6 +208,7 @@ impl WholeBalance {
         let current = once(chain).chain(current);
         let replaced_by = current.clone().find_map(|answer| answer.replaced_by);
         let state = current.map(|answer| answer.state).find(|state| !state.is_open()).unwrap_or(AccountState::Open);
+
         Self { height: chain.height, state, replaced_by, ..self.with_parts(parts) }
             .with_schedule_of(at_home.unwrap_or(chain))
     }
@@ -225,8 +228,8 @@ impl WholeBalance {
         self.height <= chain.height && self.current_parts().all(fits)
     }
 
-    /// Returns true for a remote part that this answer does not know, and whose money is all in the log of its site
-    /// (A3).
+    /// Returns true for a remote part that this answer does not know, and whose money is all in the log of
+    /// its site (A3).
     fn lacks(&self, remote_part: &PartBalance) -> bool {
         remote_part.settled == Amount::ZERO && self.parts.iter().all(|part| part.account != remote_part.account)
     }

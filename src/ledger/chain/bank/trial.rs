@@ -80,12 +80,14 @@ impl<'a> Trial<'a> {
         if self.bank.members.home_of(account.home()) != origin {
             return Err(EntryFault::NotHome);
         }
+
         match &operation.action {
             &Action::Transfer { ref from, ref to, amount } => {
                 let is_to_itself = from_at == to_at && from == to;
                 if is_to_itself || (amount == Amount::ZERO && self.rules.level < LEVEL_WITH_PAYMENTS_OF_NOTHING) {
                     return Err(EntryFault::Nothing);
                 }
+
                 let debited = self.balance(from, from_at)?.checked_sub(amount).ok_or(EntryFault::Overdraft)?;
                 let credited = self.balance(to, to_at)?.checked_add(amount).ok_or(EntryFault::Overflow)?;
                 self.balances.set(from, from_at, debited);
@@ -150,6 +152,7 @@ impl<'a> Trial<'a> {
                 let node = replacement.node;
                 self.check_current_nodes(&replacement.known)?;
                 let watermark = self.watermark(node)?;
+
                 let members = self.bank.members.after(replacement, height, watermark);
                 let fault = BlockFault::Store { node, store: replacement.incarnation };
                 self.members = Some(members.ok_or(fault)?);
@@ -158,11 +161,13 @@ impl<'a> Trial<'a> {
             Change::Add(addition) => {
                 let node = addition.node;
                 self.check_current_nodes(&addition.known)?;
+
                 let fault = BlockFault::Store { node, store: addition.incarnation };
                 let nodes = self.bank.nodes().count();
                 let is_new =
                     !self.bank.watermarks.contains_key(&node) && self.bank.members.has_room(nodes, self.bank.level());
                 let fits = is_new && (addition.address.is_none() || self.bank.members.voters().is_some());
+
                 let members = self.bank.members.after_addition(addition, height, nodes).filter(|_| fits);
                 self.members = Some(members.ok_or(fault)?);
                 self.watermarks.insert(node, Seq(0));
@@ -177,6 +182,7 @@ impl<'a> Trial<'a> {
                 if self.bank.members.is_last_voter(removal.node) {
                     return Err(BlockFault::UnknownOrigin { origin: removal.node });
                 }
+
                 self.members = Some(self.bank.members.after_removal(removal, height));
             }
             Change::Voters(election) => {
@@ -193,6 +199,8 @@ impl<'a> Trial<'a> {
     pub(in crate::ledger) fn finish(self, block: &Block) -> Delta {
         let Self { bank, balances, watermarks, rules, members } = self;
         let balances = balances.finish();
+
+        // The order of the hashed values is part of the chain's format.
         let mut hasher = match rules.level {
             LEVEL_FIRST => Hasher::new("paxos-banking effects 1"),
             _ => Hasher::new("paxos-banking effects 2"),
@@ -200,6 +208,7 @@ impl<'a> Trial<'a> {
         if rules.level > LEVEL_FIRST {
             hasher.number(rules.level.into());
         }
+
         hasher.hash(&bank.state).number(block.height().0).number(balances.len() as u64);
         balances.for_each(&bank.balances, |account, amount| {
             account.hash_into(&mut hasher);
@@ -209,12 +218,14 @@ impl<'a> Trial<'a> {
         for (origin, seq) in &watermarks {
             hasher.text(origin.as_str()).number(seq.0);
         }
+
         members.iter().for_each(|members| members.hash_into(&mut hasher));
         let units = rules.totals.units();
         if units.own() != bank.unit() {
             units.own().hash_into(&mut hasher);
         }
         units.further()[bank.units().further().len()..].iter().for_each(|added| added.hash_into(&mut hasher));
+
         let marks: Vec<_> = match block.level() >= LEVEL_WITH_UNIT {
             true => {
                 block.entries().filter_map(|(entry, _, details)| AccountEvent::of(&entry.operation, details)).collect()
@@ -227,6 +238,7 @@ impl<'a> Trial<'a> {
         if let Some(Change::Expiry(rule)) = block.change() {
             rule.hash_into(&mut hasher);
         }
+
         let height = block.height();
         let tip = block.hash();
         let state = hasher.finish();

@@ -187,6 +187,7 @@ impl Genesis {
             (_, []) => Hasher::new("paxos-banking genesis 2"),
             _ => Hasher::new("paxos-banking genesis 3"),
         };
+
         if !own.is_none() || !further.is_empty() {
             own.hash_into(&mut hasher);
         }
@@ -194,10 +195,12 @@ impl Genesis {
             hasher.number(further.len() as u64);
             further.iter().for_each(|unit| unit.hash_into(&mut hasher));
         }
+
         hasher.number(nodes.len() as u64);
         for node in nodes {
             hasher.text(node.as_str());
         }
+
         hasher.number(opening.len() as u64);
         for (account, amount) in opening.entries() {
             account.hash_into(&mut hasher);

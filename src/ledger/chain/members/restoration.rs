@@ -95,9 +95,11 @@ impl Members {
         let lineage = Lineage::new(cluster, earlier);
         let founders = change.voters.clone();
         let restored = Some(LastRestore { lineage, founders, skipped_seqs });
+
         // Changes of the members count from this block on, as they do from a genesis (B3).
         let mut next =
             Self { changed: Height(0), restored, voters: change.voters.clone(), voteless: None, ..self.clone() };
+
         for (node, watermark) in watermarks {
             let member = next.nodes.entry(*node).or_insert_with(|| Member::new(ENDED_STORE));
             // The earlier stores need not be remembered: they have another cluster id.

@@ -89,6 +89,8 @@ impl Saving {
             further_units: bank.totals().further().collect(),
             first_entry_ms: bank.first_entry_ms(),
         };
+
+        // Copy the state now, because further blocks are applied while the checkpoint is being written.
         let other_rows = Checkpoint {
             settled: settled_at.up_to(tail_seq).collect(),
             holds: bank.marks().holds().map(|(id, held)| (id, held.clone())).collect(),
@@ -99,6 +101,7 @@ impl Saving {
             newest_ids: bank.newest_ids().collect(),
             ..Checkpoint::empty(at.clone())
         };
+
         Self {
             parts: Vec::new(),
             current: Checkpoint::empty(at),
@@ -129,6 +132,7 @@ impl Saving {
         if !(self.amounts.is_done() && self.ends.is_done() && self.refills.is_done()) {
             return;
         }
+
         if let Some(other_rows) = self.other_rows.take() {
             let Checkpoint { settled, holds, states, debts, successors, expiry_rules, newest_ids, .. } = other_rows;
             newest_ids.into_iter().for_each(|newest| self.reserve_row().newest_ids.push(newest));
@@ -139,6 +143,9 @@ impl Saving {
             debts.into_iter().for_each(|debt| self.reserve_row().debts.push(debt));
             successors.into_iter().for_each(|pair| self.reserve_row().successors.push(pair));
         }
+
+        // The ids need no snapshot: a settled entry never changes, and a stored horizon covers any id that is forgotten
+        // meanwhile.
         let mut walk = std::mem::take(&mut self.walk);
         let tail_seq = self.current.at.tail_seq;
         self.is_complete = memory.walk_approvals(bank.balances(), &mut walk, tail_seq, rows, |seq, operation, hold| {

@@ -89,6 +89,7 @@ impl<A> ReleaseQueue<A> {
         let mut released = Released { writes: Vec::new(), actions: Vec::new(), halt: None };
         let held = self.held.len();
         let mut records: Vec<Record> = Vec::new();
+
         for effect in effects {
             match effect {
                 _ if self.halted => {}
@@ -112,6 +113,7 @@ impl<A> ReleaseQueue<A> {
                 }
             }
         }
+
         released.writes.extend(self.write(&mut records, urgency));
         if urgency != Urgency::Later && self.held.len() > held {
             released.writes.extend(self.make_urgent(self.last_ticket));

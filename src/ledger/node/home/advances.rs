@@ -1,5 +1,6 @@
-//! Advances (A5). A site that decides alone pays what a customer lacks out of its *float*, if its chain shows that she
-//! has the money elsewhere. She owes it to the float from then on, and `repay.rs` collects it.
+//! Advances: small loans that let an offline site approve a sale (A5). If the site's chain shows that the customer has
+//! the money at another site, the site pays the missing amount out of its *float*, an account that it keeps for this
+//! purpose. The customer then owes that amount to the float, and `repay.rs` collects the debt.
 //!
 //! A *part* is the money of an account at one site. A *leg* is one payment of an order, and its *bill* lists the
 //! accounts that may pay it.
@@ -24,7 +25,7 @@ pub(super) struct Advance {
 }
 
 impl Advance {
-    /// Returns the entry of this advance. `together` is the size of the group, if one begins with it.
+    /// Returns the entry of this advance. `together` is the size of the group, if this entry is the group's first.
     pub(super) fn entry(&self, together: Option<u32>) -> OwnEntry {
         let together = together.unwrap_or_default();
         let mark = Details { together, debt: Some(DebtMark::Advance), ..Details::default() };
@@ -76,12 +77,14 @@ impl Floats {
         *total = sum([*total, amount]);
     }
 
-    /// Divides the price of a sale by what its payers have at all sites, as far as each can borrow its missing part.
-    /// Returns `None` if the order gets no advance, needs none, or lacks money even then.
+    /// Finds the advances that let a sale pass, and the resulting division of its price among the payers. Returns
+    /// `None` if the order is not eligible for an advance, needs none, or lacks money even with advances.
     pub(super) fn find_advances(&self, local: &LocalBank, bills: &[Bill<'_>]) -> Option<(Division, Vec<Advance>)> {
         let [bill @ Bill { leg, parts, .. }] = bills else { return None };
         let (float, limit) = self.lender_for(local, leg, parts.iter().map(|part| part.request.from)).ok()?;
         let request = &leg.payment.request;
+
+        // Divide the price as if each payer already had all that it may borrow.
         let here = |payer| local.spendable(payer).unwrap_or_default();
         let mut in_float = local.spendable(float)?;
         let division = divide(local, std::slice::from_ref(bill), |payer| {
@@ -90,12 +93,15 @@ impl Floats {
             in_float = in_float.checked_sub(credit).unwrap_or_default();
             sum([here(payer), credit])
         });
+
+        // Each payer borrows the amount by which its share exceeds its money here.
         let borrowed = parts.iter().zip(&division.amounts[0]).filter_map(|(part, amount)| {
             let payer = part.request.from;
             let amount = amount.checked_sub(here(part.request.from))?;
             (amount > Amount::ZERO).then_some(Advance { payment: request.id, float, payer, amount })
         });
         let advances: Vec<_> = borrowed.collect();
+
         (division.short.is_none() && !advances.is_empty()).then_some((division, advances))
     }
 
@@ -109,6 +115,7 @@ impl Floats {
         let Described { request, details, .. } = &leg.payment;
         let setting = self.float_of(local, request.from).ok_or(Obstacle::NoFloat)?;
         let float = setting.account();
+
         let mut wholes = payers.map(|payer| local.bank.whole_of(payer));
         let is_sale = leg.price.is_fixed() && details.refund_of.is_none() && !details.has_terms();
         if !is_sale || wholes.any(|whole| whole == float || whole == local.bank.whole_of(request.to)) {
@@ -117,10 +124,12 @@ impl Floats {
         if !leg.allowance.may_borrow {
             return Err(Obstacle::AdvanceRight);
         }
+
         Ok((float, self.check_float(local, setting).map_err(|_| Obstacle::FloatUnusable)?))
     }
 
-    /// Returns why a leg gets no advance, unless its payers have too little even with their `total` at all sites (A8).
+    /// Returns why a leg gets no advance (A8). Returns `None` if no advance could help, because the payers' `total` at
+    /// all sites is too small.
     pub(super) fn obstacle_to_advance(
         &self,
         local: &LocalBank,
@@ -136,6 +145,7 @@ impl Floats {
             Ok(lender) => lender,
             Err(obstacle) => return Some(obstacle),
         };
+
         let missing = least.checked_sub(sum(payers().filter_map(|payer| local.spendable(payer))))?;
         if sum(payers().map(|payer| credit_of(local, payer, float, limit))) < missing {
             return Some(Obstacle::AdvanceLimit);
@@ -170,8 +180,8 @@ impl Floats {
             Some(first) => Err(FloatFault::Second(first.account())),
             None => {
                 let limit = float.limit(local.bank.units()).map_err(FloatFault::Limit)?;
-                // The level of the log is not enough: other nodes must be able to settle the sales when the line is
-                // back.
+                // The chain itself must have the level, so that other nodes can settle the sales when this site
+                // reconnects.
                 if local.bank.level() < LEVEL_WITH_ADVANCES { Err(FloatFault::Level) } else { Ok(limit) }
             }
         }
@@ -196,14 +206,16 @@ impl Floats {
         after: Option<AccountId>,
         count: usize,
     ) -> Option<DebtsPage> {
-        // An heir knows its new accounts only after its restart, when it is ready again (R18).
+        // A node that has taken over the accounts of another knows their balances only after its restart (R18).
         let own = local.spendable(float).filter(|_| local.mode.is_ready());
         let in_chain = || local.bank.balance(float)?.checked_sub(local.bank.marks().held_of(float));
         let page = DebtsPage::new(float, local.bank.height(), own.or_else(in_chain)?);
         let all = if own.is_some() { local.own_debts() } else { local.bank.marks().debts() };
+
         let mut rest = all.to(float, after);
         let debts: Vec<_> = rest.by_ref().take(count).collect();
         let next = rest.next().and(debts.last()).map(|debt| debt.account);
+
         let setting = self.configured.iter().find(|setting| setting.account() == float);
         let since_start = |sums: &BTreeMap<AccountId, Amount>| sums.get(&float).copied().unwrap_or_default();
         let (owed, debtors) = all.total_to(float);
@@ -224,10 +236,11 @@ impl Floats {
 /// Returns how much a payer may borrow: what it has at other sites by this site's chain, within the limit.
 fn credit_of(local: &LocalBank, payer: AccountId, float: AccountId, limit: Amount) -> Amount {
     let whole = local.bank.whole_of(payer);
-    // An heir is the home of several parts.
+    // A node that has taken over another node's accounts can have several parts of one account (R18).
     let owed = sum(local.usable_parts(whole).map(|(part, _)| local.own_debts().between(part, float)));
     let here = local.spendable(payer).unwrap_or_default();
     let elsewhere = local.whole_spendable(whole, &BTreeSet::new()).checked_sub(here);
+
     // Without a settled account, or without money elsewhere, there is no credit.
     local.bank.balance(whole).and(elsewhere).min(limit.checked_sub(owed)).unwrap_or_default()
 }

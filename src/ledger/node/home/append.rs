@@ -44,6 +44,7 @@ impl Home {
         if !is_missing || !self.limited.allows_part(&self.local, account) {
             return false;
         }
+
         if self.local.has_room() {
             self.append_own(step, OwnEntry::new(Action::Open { account }).for_payment(payment));
         }
@@ -58,26 +59,32 @@ impl Home {
         details: Option<&Details>,
         accounts: TransferAccounts,
     ) -> Seq {
+        // The event comes first, because a charge spends the money that the end of its hold releases.
         if let Some(event) = AccountEvent::of(operation, details) {
             self.apply_event(event);
         }
+
         let seq = self.append(operation, accounts).expect("the caller has checked the operation");
-        self.append_metadata(step, seq, operation, details);
+        self.append_time_and_details(step, seq, operation, details);
         step.appended.push(*operation);
         step.settle |= self.limits.settle_at_entries.is_some_and(|limit| self.local.book.len() >= limit);
+
         if let Some(event) = ScheduleEvent::of(operation, Some(self.clock.wall_ms()), details) {
             self.local.apply_schedule(event);
         }
         if !self.local.are_plain(accounts) {
             self.note_moved_money(operation, details);
         }
+
+        // Repayments come last, because they append further entries.
         if !self.local.own_debts().is_empty() {
             self.repay_after(step, operation, details);
         }
         seq
     }
 
-    /// Has the accounts of an entry examined if they are replaced, or if they have an end and get money.
+    /// Queues the accounts of an entry for forwarding if they are replaced, and for a sweep if they have an expiry date
+    /// and have received money.
     fn note_moved_money(&mut self, operation: &Operation, details: Option<&Details>) {
         let [from, to] = operation.action.accounts();
         self.forwarding.note_if_replaced(&self.local, *from);
@@ -88,8 +95,10 @@ impl Home {
         }
     }
 
-    /// Passes the event of an entry that is approved now, or a state that another site has settled, to all concerns.
+    /// Passes an event to all concerns. It comes from a newly approved entry, or from a change of state that another
+    /// site has settled.
     pub(super) fn apply_event(&mut self, event: AccountEvent) {
+        // `holds` goes first, because it looks up the hold that the event removes from `local`.
         self.holds.note_event(&self.local, &event);
         match event {
             AccountEvent::State(account, _) | AccountEvent::Replaced { part: account, .. } => {
@@ -120,6 +129,7 @@ impl Home {
                 let is_rebalancing = (payer.is_shared || is_new)
                     && !is_home_of_both
                     && self.local.bank.whole_of(*from) == self.local.bank.whole_of(*to);
+
                 if is_new {
                     self.memory.opening_approved(operation, seq);
                 } else {
@@ -127,6 +137,7 @@ impl Home {
                     let shelf = *payer.shelf.0.get_or_insert_with(|| self.memory.shelf_of(*from));
                     self.memory.approved_at(shelf, operation, credited, seq);
                 }
+
                 if is_rebalancing {
                     self.local.book.record_rebalancing(seq, *to, amount);
                 }
@@ -139,7 +150,7 @@ impl Home {
                 }
             }
             Action::Open { .. } => return None,
-            // `apply_event` applies their effect.
+            // These entries move no money. `apply_event` reserves the held amount, or changes the state.
             Action::Hold { .. } | Action::Set { .. } => {
                 self.local.book.append_other(operation);
                 match operation.account() {
@@ -153,19 +164,22 @@ impl Home {
                 }
             }
         }
+
         Some(seq)
     }
 
     /// Adds the time and the details of an entry that was just appended, if the format level has room for them.
-    fn append_metadata(&mut self, step: &mut Step, seq: Seq, operation: &Operation, details: Option<&Details>) {
+    fn append_time_and_details(&mut self, step: &mut Step, seq: Seq, operation: &Operation, details: Option<&Details>) {
         if !self.local.has_extras() {
             return;
         }
+
         let earliest_ms = details.map_or(0, |details| self.earliest_date_ms(operation, details));
         let time_ms = step.repeated_ms.unwrap_or_else(|| self.clock.date_entry().max(earliest_ms));
         let details = details.map(|details| Arc::new(details.clone()));
         self.local.book.append_extras(seq, time_ms, details.clone());
         step.extras.push(step.appended.len(), 1, time_ms);
+
         if let Some(details) = details {
             self.remember_details(seq, operation, &details);
             // Until a block has this payment, the home of the account could make it again (S11).
@@ -200,6 +214,7 @@ impl Home {
             step.actions.reply_approved(ticket, self.approval(seq));
             return step.actions.describe(ticket, facts);
         }
+
         self.pending.wait_for_settlement(ticket, seq, facts);
         step.settle = true;
     }
@@ -209,7 +224,8 @@ impl Home {
         if self.repetitions.repeated_ms(refusal.action.account(), refusal.id).is_some() {
             return;
         }
-        // Before the step is written, because the same batch may contain a copy of the request.
+
+        // Update the memory now, because a copy of the request may follow in the same batch.
         self.memory.refused(&refusal, self.local.own_place(refusal.action.account()).is_some());
         step.refused.push(refusal);
     }

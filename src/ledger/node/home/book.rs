@@ -32,7 +32,7 @@ pub(super) struct AccountInfo {
     /// Whether the account is open, frozen or closed.
     state: AccountState,
     has_further_unit: bool,
-    /// True if the account has an end, or had one.
+    /// True if the account has an expiry date (an *end*), or has ever had one.
     has_end: bool,
     /// True if the account is not open, or has a further unit or an end. The fast path reads this one flag for all.
     needs_rules: bool,
@@ -53,26 +53,28 @@ pub(super) struct Book {
     places: IgnoredInEq<VecDeque<Option<[Place; 2]>>>,
     /// Times and details of the entries.
     extras: Extras,
-    /// The accounts that the log opens, with their positions in `own`. A block can change these positions.
+    /// The accounts that the log opens, with their positions in `accounts`. A block can change these positions.
     opening: BTreeMap<AccountId, Place>,
-    /// The words that begin the names of accounts in the chain, and those of its units. None of them can get another
-    /// unit (U1). Each UUID begins with a word of its own.
+    /// The name prefixes whose unit can no longer change (U1): those of the chain's accounts and units. The set can be
+    /// large, because every account that is named by a UUID has a prefix of its own.
     final_words: IgnoredInEq<Words>,
     /// Transfers to parts of an account at other homes: seq, receiver and amount.
     rebalancings: VecDeque<(Seq, AccountId, Amount)>,
     /// The sum of these transfers by receiver.
     rebalanced: BTreeMap<AccountId, Amount>,
-    /// The accounts, by their positions in the table of balances, and then those that the log opens.
-    own: Vec<AccountInfo>,
+    /// One item for each account in the table of balances, at the same position, followed by the accounts that only the
+    /// log has opened.
+    accounts: Vec<AccountInfo>,
 }
 
 impl Book {
     /// Creates the book of node `me`, with an empty log.
     pub(super) fn new(me: NodeId, bank: &Bank) -> Self {
-        let own = bank.balances().entries().map(|(account, settled)| match bank.home_of(account) == me {
+        let accounts = bank.balances().entries().map(|(account, settled)| match bank.home_of(account) == me {
             true => AccountInfo { spendable: *settled, ..AccountInfo::default() },
             false => AccountInfo::default(),
         });
+
         let mut book = Self {
             log: VecDeque::new(),
             places: IgnoredInEq::default(),
@@ -81,7 +83,7 @@ impl Book {
             final_words: IgnoredInEq::default(),
             rebalancings: VecDeque::new(),
             rebalanced: BTreeMap::new(),
-            own: own.collect(),
+            accounts: accounts.collect(),
         };
         book.learn_units(bank, 0);
         book
@@ -99,66 +101,66 @@ impl Book {
         &self.extras
     }
 
-    /// Sets times and details, as the store has them.
+    /// Sets the times and details of the entries, after they were read from the store.
     pub(super) fn set_extras(&mut self, extras: Extras) {
         self.extras = extras;
     }
 
     pub(super) fn spendable(&self, at: Place) -> Amount {
-        self.own[at.index()].spendable
+        self.accounts[at.index()].spendable
     }
 
     pub(super) fn set_spendable(&mut self, at: Place, amount: Amount) {
-        self.own[at.index()].spendable = amount;
+        self.accounts[at.index()].spendable = amount;
     }
 
     /// Adds money that a block brought, or that a hold has released.
     pub(super) fn credit(&mut self, at: Place, amount: Amount) {
-        let own = &mut self.own[at.index()].spendable;
+        let own = &mut self.accounts[at.index()].spendable;
         *own = own.checked_add(amount).expect("the genesis sum fits (R12)");
     }
 
     /// Reserves money: it stays on the account, and cannot be spent.
     pub(super) fn reserve(&mut self, at: Place, amount: Amount) {
-        let own = &mut self.own[at.index()].spendable;
-        *own = own.checked_sub(amount).expect("only what is free is kept");
+        let own = &mut self.accounts[at.index()].spendable;
+        *own = own.checked_sub(amount).expect("the caller has checked that the amount is spendable");
     }
 
     /// See [`AccountInfo::state`].
     pub(super) fn state(&self, at: Place) -> AccountState {
-        self.own[at.index()].state
+        self.accounts[at.index()].state
     }
 
     pub(super) fn set_state(&mut self, at: Place, state: AccountState) {
-        let info = &mut self.own[at.index()];
+        let info = &mut self.accounts[at.index()];
         info.state = state;
         info.needs_rules = info.has_further_unit || info.has_end || !state.is_open();
     }
 
     pub(super) fn mark_end(&mut self, at: Place) {
-        let info = &mut self.own[at.index()];
+        let info = &mut self.accounts[at.index()];
         info.has_end = true;
         info.needs_rules = true;
     }
 
     /// Gives a remote part the state and the end of its account.
     pub(super) fn copy_rules(&mut self, whole: Place, part: Place) {
-        self.own[part.index()].has_end |= self.own[whole.index()].has_end;
+        self.accounts[part.index()].has_end |= self.accounts[whole.index()].has_end;
         self.set_state(part, self.state(whole));
     }
 
     /// Returns true if the account is open, has no end, and counts in the bank's own unit.
     pub(super) fn is_plain(&self, at: Place) -> bool {
-        !self.own[at.index()].needs_rules
+        !self.accounts[at.index()].needs_rules
     }
 
     /// See [`AccountInfo::is_shared`].
     pub(super) fn is_shared(&self, at: Place) -> bool {
-        self.own[at.index()].is_shared
+        self.accounts[at.index()].is_shared
     }
 
     pub(super) fn mark_shared(&mut self, at: Place) {
-        self.own[at.index()].is_shared = true;
+        self.accounts[at.index()].is_shared = true;
     }
 
     /// Records that the entry `seq` moves money to a part at another site.
@@ -175,15 +177,16 @@ impl Book {
 
     /// See [`AccountInfo::shelf`].
     pub(super) fn shelf(&self, at: Place) -> Option<Place> {
-        self.own[at.index()].shelf.0
+        self.accounts[at.index()].shelf.0
     }
 
     pub(super) fn prefetch(&self, at: Place) {
-        prefetch(&self.own[at.index()]);
+        prefetch(&self.accounts[at.index()]);
     }
 
-    /// Appends a transfer between accounts at these positions, or changes nothing. If `is_home_of_both` is set, the
-    /// payee can spend the money at once.
+    /// Appends a transfer between the accounts at these positions, and returns the payer's data. Returns `None`, and
+    /// changes nothing, if the payer has insufficient funds. With `is_home_of_both`, the payee can spend the money at
+    /// once.
     pub(super) fn append_transfer(
         &mut self,
         operation: &Operation,
@@ -191,22 +194,23 @@ impl Book {
         amount: Amount,
         is_home_of_both: bool,
     ) -> Option<&mut AccountInfo> {
-        let left = self.own[from.index()].spendable.checked_sub(amount)?;
+        let left = self.accounts[from.index()].spendable.checked_sub(amount)?;
         if is_home_of_both {
-            let credited = &mut self.own[to.index()].spendable;
+            let credited = &mut self.accounts[to.index()].spendable;
             *credited = credited.checked_add(amount)?;
         }
+
         self.places.0.push_back(Some([from, to]));
         self.log.push_back(*operation);
-        let own = &mut self.own[from.index()];
+        let own = &mut self.accounts[from.index()];
         own.spendable = left;
         Some(own)
     }
 
     /// Appends the opening of an account.
     pub(super) fn append_opening(&mut self, operation: &Operation, account: AccountId, bank: &Bank) {
-        self.opening.insert(account, Place::new(self.own.len()));
-        self.own.push(AccountInfo::default().in_unit_of(account, bank));
+        self.opening.insert(account, Place::new(self.accounts.len()));
+        self.accounts.push(AccountInfo::default().in_unit_of(account, bank));
         self.append_other(operation);
     }
 
@@ -237,19 +241,23 @@ impl Book {
     /// Adds the accounts and units that the bank has got since the last call. Accounts that the log has opened keep
     /// their data, at their positions in the table of balances or after it.
     pub(super) fn add_accounts(&mut self, bank: &Bank) {
-        let known = self.own.len() - self.opening.len();
-        let mut opened = self.own.split_off(known);
-        self.own.resize(bank.balances().len(), AccountInfo::default());
+        // The grown table of balances needs the positions that the log's new accounts have had, so set these aside.
+        let known = self.accounts.len() - self.opening.len();
+        let mut opened = self.accounts.split_off(known);
+        self.accounts.resize(bank.balances().len(), AccountInfo::default());
+
+        // An account whose opening is settled moves to its position in the table. The others go to the end again.
         self.opening.retain(|account, place| {
             let info = std::mem::take(&mut opened[place.index() - known]).in_unit_of(*account, bank);
             if let Some(settled) = bank.balances().place(*account) {
-                self.own[settled.index()] = info;
+                self.accounts[settled.index()] = info;
                 return false;
             }
-            *place = Place::new(self.own.len());
-            self.own.push(info);
+            *place = Place::new(self.accounts.len());
+            self.accounts.push(info);
             true
         });
+
         self.learn_units(bank, known);
     }
 
@@ -257,7 +265,7 @@ impl Book {
     fn learn_units(&mut self, bank: &Bank, first: usize) {
         for index in first..bank.balances().len() {
             let account = bank.balances().name_at(Place::new(index));
-            self.own[index] = std::mem::take(&mut self.own[index]).in_unit_of(account, bank);
+            self.accounts[index] = std::mem::take(&mut self.accounts[index]).in_unit_of(account, bank);
             self.final_words.0.extend(UnitWord::of(account));
         }
         self.final_words.0.extend(bank.units().further().iter().map(|further| further.word));
@@ -283,6 +291,8 @@ impl Book {
         self.log.drain(..count);
         self.places.0.drain(..count);
         self.extras.drop_front(count, first);
+
+        // Settled rebalancings now count in the receivers' balances, and are no longer in transit.
         let settled = self.rebalancings.partition_point(|(seq, ..)| *seq < first);
         for (_, to, amount) in self.rebalancings.drain(..settled) {
             let left = self

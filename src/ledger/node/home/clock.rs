@@ -1,7 +1,8 @@
-//! Clocks of a home. They never determine an order, but only which requests are too late, and which new ids are too far
-//! in the future.
+//! The clocks of a home. They never decide the order of entries. The home uses them to find requests that are too late,
+//! and new ids that are too far in the future.
 //!
-//! A client whose clock is ahead would otherwise make the home forget the ids of others (R10).
+//! Such ids are rejected because the home forgets the smallest ids first, so a client whose clock is ahead could make
+//! the ids of all other clients expire (R10).
 //!
 //! The *steady clock* is monotonic, and measures deadlines. The *wall clock* is compared with the time that each id
 //! contains. A *horizon* is the id up to which unknown ids count as expired. An *heir* takes over the accounts of a
@@ -51,11 +52,11 @@ pub enum Untimely {
 /// The clocks that a home knows.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Clock {
-    /// Last time of its steady clock.
+    /// The last reading of the steady clock.
     now: Deadline,
-    /// Last time of its wall clock, in milliseconds since 1970; 0 if it has none.
+    /// The last reading of the wall clock, in milliseconds since 1970, or 0 before the first reading.
     wall_ms: u64,
-    /// Last time of its machine's clock.
+    /// The last reading of the machine's own clock.
     machine_ms: Option<u64>,
     /// `None` at a node with a vote, whose wall clock is that of its machine.
     shop_time: Option<ShopTime>,
@@ -111,7 +112,7 @@ impl Clock {
     pub(super) fn set_machine_ms(&mut self, machine_ms: u64) {
         self.machine_ms = Some(machine_ms);
         self.wall_ms = self.shop_time.as_ref().map_or(machine_ms, |time| time.time_ms(machine_ms, self.now));
-        // A guess may be days behind the clocks of the tills.
+        // A shop that only guesses the time accepts all ids, because the guess may be days behind the tills' clocks.
         self.newest = if self.is_guess() { u128::MAX.into() } else { newest_at(self.wall_ms) };
     }
 
@@ -183,8 +184,9 @@ fn newest_at(unix_ms: u64) -> TransferId {
 
 /// Returns the latest time that clients of a lost node may have had, if its clock shows `lost_ms`.
 ///
-/// That clock may have been slow, so the others count too: those whose ids the node has accepted, and the time that a
-/// majority has reached. One clock that is far ahead does not count, because it would lock out all clients.
+/// The lost node's clock may have been slow, so two other kinds of time count as well: any clock that is close enough
+/// for the node to have accepted its ids, and the time that a majority has reached. A single clock that is far ahead is
+/// ignored, because it would lock out all clients.
 fn latest_credible_ms(lost_ms: u64, clocks: &BTreeMap<NodeId, u64>) -> u64 {
     let mut times: Vec<_> = clocks.values().copied().collect();
     times.sort_unstable();
@@ -195,7 +197,8 @@ fn latest_credible_ms(lost_ms: u64, clocks: &BTreeMap<NodeId, u64>) -> u64 {
 
 /// The time of a shop (D7).
 impl Clock {
-    /// Returns true if the wall clock is the guess of a shop that has not heard a majority of the voters since its start.
+    /// Returns true if the wall clock is the guess of a shop that has not heard a majority of the voters since its
+    /// start.
     pub(super) fn is_guess(&self) -> bool {
         self.machine_ms.is_some() && self.shop_time.as_ref().is_some_and(ShopTime::is_guess)
     }
@@ -263,8 +266,8 @@ impl Clock {
         times
     }
 
-    /// Takes over the clocks that another node knows. The time of that node's own clock replaces the known one. Of
-    /// other clocks the latest time counts, because passing it on takes time. A shop speaks only for its own clock.
+    /// Merges the clocks that another node reports. The sender's own time replaces the known one. For second-hand
+    /// reports the latest time wins, because they age on the way. A shop is trusted only about its own clock.
     pub(super) fn hear(&mut self, local: &LocalBank, sender: NodeId, reported: &BTreeMap<NodeId, u64>) {
         let is_peer = |node: &NodeId| *node != local.me && local.bank.has_node(*node);
         let now_ms = self.now.0;
@@ -272,6 +275,7 @@ impl Clock {
             if *node != sender && local.voters.is_site(sender) {
                 continue;
             }
+
             let known = self.others.entry(*node).or_default();
             let ahead_ms = clock_ms.saturating_sub(now_ms);
             if *node == sender {
@@ -280,6 +284,7 @@ impl Clock {
                 known.ahead_ms = known.ahead_ms.max(ahead_ms);
             }
         }
+
         self.follow_voters(local);
     }
 
@@ -305,15 +310,17 @@ impl Clock {
     ) -> TransferId {
         let settled = self.newest_settled_id(local, limited, node).into_iter();
         if node == local.me {
-            // A node that leaves in order knows its ids. Payments that are on their way then pass at the heir.
+            // A node that leaves voluntarily knows its greatest id, so the horizon needs no margin. The heir can then
+            // accept the payments that are in flight.
             return settled.fold(memory.greatest_id(), Ord::max);
         }
+
         // The end of a millisecond marks the horizon of a lost store: see `Members::lost_up_to`.
         last_id_after(settled.fold(self.last_id_of_lost_store(local, node), Ord::max).unix_ms(), Duration::ZERO)
     }
 
-    /// Returns the greatest id that a node has settled. That of a limited site may be a lie, which would lock its
-    /// customers out (T5).
+    /// Returns the greatest id that a node has settled. Ignores a future id of a limited site, because a thief could
+    /// use it to lock out the site's customers (T5).
     fn newest_settled_id(&self, local: &LocalBank, limited: &LimitedSites, node: NodeId) -> Option<TransferId> {
         local.bank.newest_id_of(node).filter(|id| !limited.may_be_limited(node) || !self.is_ahead(*id))
     }
@@ -324,10 +331,12 @@ impl Clock {
         let clocks = self.clocks(local);
         let members = local.bank.members();
         let clock_ms = clocks.get(&node).or(clocks.values().max()).copied().unwrap_or_default();
+
         let inherited = members.heirs().values().filter(|heir| heir.node == node).map(|heir| heir.above);
         let earlier = inherited.chain(members.horizon_of(node));
         // After a horizon that is far ahead of its clock, a home accepts ids for a minute: see `is_too_new`.
         let earlier = earlier.map(|id| if id > newest_at(clock_ms) { newest_at(id.unix_ms()) } else { id });
+
         earlier.fold(last_id_after(latest_credible_ms(clock_ms, &clocks), HORIZON_AHEAD), Ord::max)
     }
 }

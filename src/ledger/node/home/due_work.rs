@@ -1,14 +1,17 @@
-//! Makes the sweeps and refills that are due (E4, F2). The folder `schedules` decides on them.
+//! Carries out the *chores* that are due: sweeps, which empty expired accounts (E4), and periodic refills (F2). The
+//! module `schedules` decides what each account needs.
 //!
-//! The work is done in short turns, between which payments are decided. Each entry follows a *collection*, which gets
-//! the unsettled logs of all nodes, and which thousands of entries share.
+//! The work is done in short *turns*, so that payments are decided in between. A chore needs up-to-date balances, so it
+//! waits for a *collection* of the unsettled logs of all nodes. Thousands of chores share one collection.
 
 use std::collections::BTreeMap;
 
 use super::advances::DebtCover;
+use super::own_entry::OwnEntry;
 use super::parts::FundsSearch;
 use super::schedules::{Chore, ChoreJudge, EarlySales, NextStep, Timing};
 use super::{Home, Step, successors};
+use crate::ledger::chain::accounts::Place;
 use crate::ledger::{AccountOrder, Deadline, Details, DueMark, DueWork, Operation, Request, Schedule};
 use crate::types::{AccountId, Amount};
 
@@ -18,11 +21,12 @@ const CHORES_PER_TURN: usize = 256;
 /// The number of entries at which a turn ends. With its pause, that makes 6,000 a second.
 const ENTRIES_PER_TURN: usize = 64;
 
-/// The length of the log at which a turn starts a settlement. Payments wait while a block is applied.
+/// The length of the log at which a turn starts a settlement. It is low, because payments wait while a block is
+/// applied.
 const SETTLE_AT_ENTRIES: usize = 512;
 
 /// The facts about the unsettled log that chores need. No chore changes them much, so a turn reads the log once.
-struct Logged {
+struct LogSummary {
     /// The payments to parts at other sites, by account.
     credits: BTreeMap<AccountId, Amount>,
     sales: EarlySales,
@@ -34,31 +38,43 @@ impl Home {
         self.agenda.next_turn(&self.local).filter(|_| !self.is_halted())
     }
 
-    /// Takes a turn, if it is time for one.
+    /// Does a bounded number of chores if the next turn is due, and schedules the turn after it.
     pub(super) fn take_due_turn(&mut self, step: &mut Step) {
         let now = self.clock.now();
         if self.next_due_turn().is_none_or(|at| at > now) {
             return;
         }
+
         let working_ms = self.time_for_due_work();
         if let Some(voters_ms) = working_ms {
+            // The review comes first, because it can add chores that are due at once.
             self.agenda.review(Timing { local: &self.local, clock: &self.clock, voters_ms });
+            self.do_due_chores(step, voters_ms);
         }
-        if let Some(voters_ms) = working_ms.filter(|voters_ms| self.agenda.first_due(*voters_ms).is_some()) {
-            let has_refills = !self.local.bank.schedules().refills.is_empty();
-            let logged = Logged {
-                credits: self.local.credits_elsewhere(AccountId::is_remote_part),
-                sales: if has_refills { EarlySales::of_log(&self.local, voters_ms) } else { EarlySales::default() },
-            };
-            for _ in 0..CHORES_PER_TURN {
-                if step.appended.len() >= ENTRIES_PER_TURN || !self.do_first_chore(step, voters_ms, &logged) {
-                    break;
-                }
-            }
-            let is_done = self.agenda.first_due(voters_ms).is_none();
-            step.settle |= !step.appended.is_empty() && (is_done || self.local.book.len() >= SETTLE_AT_ENTRIES);
-        }
+
         self.agenda.end_turn(now, self.bank_ms(), working_ms.is_some(), self.links.unheard());
+    }
+
+    /// Does the chores of one turn.
+    fn do_due_chores(&mut self, step: &mut Step, voters_ms: u64) {
+        if self.agenda.first_due(voters_ms).is_none() {
+            return;
+        }
+
+        let has_refills = !self.local.bank.schedules().refills.is_empty();
+        let logged = LogSummary {
+            credits: self.local.credits_elsewhere(AccountId::is_remote_part),
+            sales: if has_refills { EarlySales::of_log(&self.local, voters_ms) } else { EarlySales::default() },
+        };
+
+        for _ in 0..CHORES_PER_TURN {
+            if step.appended.len() >= ENTRIES_PER_TURN || !self.do_first_chore(step, voters_ms, &logged) {
+                break;
+            }
+        }
+
+        let is_done = self.agenda.first_due(voters_ms).is_none();
+        step.settle |= !step.appended.is_empty() && (is_done || self.local.book.len() >= SETTLE_AT_ENTRIES);
     }
 
     /// Returns the time of the voters, if this home may sweep and refill now.
@@ -73,13 +89,17 @@ impl Home {
     }
 
     /// Takes the next step for the first account that is due. Returns false if there is none, or if it has to wait.
-    fn do_first_chore(&mut self, step: &mut Step, voters_ms: u64, logged: &Logged) -> bool {
+    fn do_first_chore(&mut self, step: &mut Step, voters_ms: u64, logged: &LogSummary) -> bool {
         let Some((due_ms, chore)) = self.agenda.first_due(voters_ms) else { return false };
+
         // Half of the log is kept for payments.
         if !self.local.is_log_mostly_free() {
             step.settle = true;
             return false;
         }
+
+        // A *clearance* is a recent collection that began after the chore became due, and after any request for its
+        // money.
         let fetched_ms = self.agenda.fetched_ms(chore, voters_ms);
         let clearance = self.agenda.clearance_for(due_ms.max(fetched_ms.unwrap_or_default()), self.clock.now());
         let not_heard = clearance.unwrap_or(self.links.unheard());
@@ -95,43 +115,41 @@ impl Home {
             early_sales: &[self.agenda.early_sales(), &logged.sales],
             has_fetched,
         };
+
         let (Chore::Sweep(at) | Chore::Refill(at)) = chore;
         let account = self.local.bank.balances().name_at(at);
         let next = match chore {
             Chore::Sweep(_) => judge.sweep(account, self.agenda.sweep_due_ms(&self.local, at, voters_ms)),
             Chore::Refill(_) => judge.refill(account),
         };
+
+        // Without a clearance, no money may move, and requested money cannot have arrived. The chore stays first on the
+        // agenda until a collection ends (F4).
         if clearance.is_none() && (has_fetched || matches!(next, NextStep::Sweep(_) | NextStep::Refill(_))) {
-            self.agenda.await_collection(self.pending.draw_number(), voters_ms);
+            self.agenda.await_collection(self.pending.allocate_number(), voters_ms);
             step.settle = true;
             step.settle_all = true;
             return false;
         }
-        let is_shared = self.local.book.is_shared(at);
-        if is_shared && matches!(next, NextStep::Refill(_)) {
+
+        // The status reports the unreachable sites whose money the refill has counted (F3).
+        if self.local.book.is_shared(at) && matches!(next, NextStep::Refill(_)) {
             let missed = self.local.other_sites_with_money(account).filter(|site| not_heard.contains(site));
             let missed: Vec<_> = missed.collect();
             self.agenda.note_missed_sites(missed);
         }
+
+        // Remove the chore first, because its next step may put it on the agenda again.
         self.agenda.remove_first();
         match next {
             NextStep::Nothing => {}
             NextStep::Later(due_ms) => self.agenda.add(due_ms, chore),
-            NextStep::Hindered(why) => self.agenda.hinder(&self.local, chore, why, has_fetched, voters_ms),
+            NextStep::Hindered(why) => self.agenda.postpone_failed(&self.local, chore, why, has_fetched, voters_ms),
             NextStep::Fetch { payer, amount } => {
                 self.search_funds(step, FundsSearch::for_amount(&self.local, payer, amount, self.clock.id_of_now()));
-                self.agenda.fetch(chore, voters_ms);
+                self.agenda.await_funds(chore, voters_ms);
             }
-            NextStep::Sweep(entry) => {
-                entry.into_iter().for_each(|entry| _ = self.append_own(step, entry));
-                if is_shared {
-                    self.cover_debts(step, DebtCover::new(&self.local, account, account, Amount::ZERO));
-                    // Other sites may still have money.
-                    if self.local.other_sites_with_money(account).next().is_some() {
-                        self.agenda.look_again(chore, voters_ms);
-                    }
-                }
-            }
+            NextStep::Sweep(entry) => self.sweep_account(step, at, entry, voters_ms),
             // The block of this entry puts the next refill on the agenda.
             NextStep::Refill(entry) => _ = self.append_own(step, entry),
             NextStep::MoveRefill(entries) => (*entries).into_iter().for_each(|entry| _ = self.append_own(step, entry)),
@@ -139,10 +157,26 @@ impl Home {
         true
     }
 
+    /// Appends the sweep of an expired account, and pays the account's debts with the money that the sweep has left.
+    fn sweep_account(&mut self, step: &mut Step, at: Place, sweep: Option<OwnEntry>, voters_ms: u64) {
+        if let Some(sweep) = sweep {
+            self.append_own(step, sweep);
+        }
+
+        if self.local.book.is_shared(at) {
+            let account = self.local.bank.balances().name_at(at);
+            self.cover_debts(step, DebtCover::new(&self.local, account, account, Amount::ZERO));
+            if self.local.other_sites_with_money(account).next().is_some() {
+                self.agenda.schedule_retry(Chore::Sweep(at), voters_ms);
+            }
+        }
+    }
+
     /// Makes the first refill together with the entry that sets it. The order has waited for a collection.
     pub(super) fn refill_at_once(&mut self, step: &mut Step, order: &AccountOrder) {
         let is_refill = order.schedule().and_then(Schedule::refill).is_some();
         let Some(voters_ms) = is_refill.then(|| self.time_for_due_work()).flatten() else { return };
+
         let not_heard = self.links.unheard();
         let is_shared = self.local.is_shared(order.account());
         let credits =
@@ -158,6 +192,7 @@ impl Home {
             early_sales: &[self.agenda.early_sales()],
             has_fetched: false,
         };
+
         if let NextStep::Refill(entry) = judge.refill(order.account()) {
             let missed = self.local.other_sites_with_money(order.account()).filter(|site| not_heard.contains(site));
             self.agenda.note_missed_sites(missed);
@@ -165,8 +200,8 @@ impl Home {
         }
     }
 
-    /// Returns the details with the mark of a refill, if the request repeats one that a lost store has made at `time_ms`
-    /// (R19). Its period counts as paid then.
+    /// Returns the details with the mark of a refill, if the request repeats one that a lost store has made at
+    /// `time_ms` (R19). Its period counts as paid then.
     pub(super) fn as_repeated_refill(
         &self,
         request: &Request,
@@ -178,6 +213,7 @@ impl Home {
         let may_refill = self.local.is_home_of(request.to) && !self.limited.is_limited();
         let is_refill = self.repetitions.is_refill(request.from, request.id) && is_plain && may_refill;
         let refill = self.local.refill_of(request.to).filter(|_| is_refill)?;
+
         let next_ms = if refill.next_ms <= time_ms { refill.next_period_ms(time_ms) } else { refill.next_ms };
         Some(Details { due: Some(DueMark::Refill), schedule: Some(Schedule::NextRefill(next_ms).into()), ..details })
     }
@@ -187,7 +223,8 @@ impl Home {
         let (from, _, amount) = operation.parts();
         let is_rest = || self.local.bank.expiry_history().any(|rule| rule.rest_to == self.local.bank.whole_of(from));
         match details.refunded_payment(amount) {
-            // The id of a sweep has its time. A report between the two times would have the money twice.
+            // The refund of a sweep must not be dated before the sweep, whose time is in its id. Otherwise a report for
+            // a moment between the two would count the money twice.
             Some(payment) if is_rest() => payment.unix_ms().max(self.bank_ms()),
             _ if details.due.is_some() => self.bank_ms(),
             _ => 0,

@@ -21,11 +21,13 @@ impl Home {
         if !self.may_request_funds() {
             return;
         }
+
         let short: Vec<_> = self.pending.accounts_in_need().filter(|account| self.local.is_shared(*account)).collect();
         let mut has_received = false;
         for account in short {
             has_received |= self.request_funds_for(step, account);
         }
+
         if has_received {
             self.decide_pending(step, None);
         }
@@ -39,7 +41,8 @@ impl Home {
     /// block, whichever node proposes it. Further payments of the account are asked for with the next settlement.
     pub(super) fn request_funds_at_once(&mut self, step: &mut Step, to: AccountId) {
         if self.pending.is_settling() && self.local.is_shared(to) && self.pending.needs_of(to).nth(1).is_none() {
-            // If a part at this home sends the money, the end of the settlement approves the payment.
+            // The result is not needed: if a part at this home sends the money, the running settlement approves the
+            // payment when it ends.
             self.request_funds_for(step, to);
         }
     }
@@ -63,7 +66,7 @@ impl Home {
 
     /// Asks for money ahead of need, if little is left after a payment (S8).
     #[inline]
-    pub(super) fn request_funds_early(&self, step: &mut Step, paid: &Request, accounts: TransferAccounts) {
+    pub(super) fn request_reserve(&self, step: &mut Step, paid: &Request, accounts: TransferAccounts) {
         if accounts.from.is_some_and(|from| self.local.book.is_shared(from))
             && !self.is_draining()
             && let Some(lack) = parts::reserve_request_after(&self.local, paid)
@@ -86,6 +89,7 @@ impl Home {
         if self.next_debt_request().is_none_or(|at| at > now) {
             return;
         }
+
         for part in self.repayments.take_parts_to_ask_for(&self.local, now) {
             self.search_funds(step, FundsSearch::for_debts(&self.local, part, self.clock.id_of_now()));
         }
@@ -103,6 +107,7 @@ impl Home {
         if !self.may_request_funds() || self.links.is_cut_off(&self.local) {
             return None;
         }
+
         let mut step = Step::default();
         parts::request_funds_back(&self.local, &self.links, &self.clock, &mut step.funds_requests);
         Some(self.finish(step))
@@ -114,19 +119,24 @@ impl Home {
     /// Decides another home's requests for money.
     pub fn pulled(&mut self, by: NodeId, lacks: &[Lack]) -> Vec<Effect<HomeAction>> {
         let mut step = Step::default();
-        if self.is_deciding() {
-            self.repay_debts(&mut step);
-            for lack in lacks.iter().take(LACKS_MAX) {
-                if let Some(part) = lack.part_to_open() {
-                    self.open_for_other_site(&mut step, part);
-                }
-                match self.local.bank.balance(lack.to) {
-                    Some(_) => self.decide_lack(&mut step, by, *lack),
-                    // The asking part may be in a block that this home has not applied yet.
-                    None => self.early_lacks.keep(by, *lack),
-                }
+        if !self.is_deciding() {
+            return self.finish(step);
+        }
+
+        // Debts come first, so that no money which is owed here is given away (A6).
+        self.repay_debts(&mut step);
+
+        for lack in lacks.iter().take(LACKS_MAX) {
+            if let Some(part) = lack.part_to_open() {
+                self.open_for_other_site(&mut step, part);
+            }
+            match self.local.bank.balance(lack.to) {
+                Some(_) => self.decide_lack(&mut step, by, *lack),
+                // The asking part may be in a block that this home has not applied yet.
+                None => self.early_lacks.keep(by, *lack),
             }
         }
+
         self.finish(step)
     }
 
@@ -146,6 +156,7 @@ impl Home {
         }
     }
 
+    /// Answers one request of the site `by` with money, or by opening the part that a draining site asks for.
     fn decide_lack(&mut self, step: &mut Step, by: NodeId, lack: Lack) {
         if self.send_requested_funds(step, by, lack) || self.is_draining() {
             return;
@@ -168,8 +179,7 @@ impl Home {
 
 /// Money that leaves this site without a request.
 impl Home {
-    /// Gives the other sites all money of their accounts that this one can spend, and takes none back until this
-    /// process ends.
+    /// Moves all spendable money of customers to other sites, and requests none back until this process ends.
     ///
     /// Starts a collection, like [`Home::collect`]. It ends when nothing is left to give. If the client stops waiting,
     /// the site works normally again.
@@ -177,10 +187,13 @@ impl Home {
         self.set_draining(true);
         self.membership.start_drain(ticket);
         self.drain.begin(&self.local, self.limited.entries_left(&self.local));
+
+        // Pending orders will get no more money here, so let their clients retry at another site.
         let mut step = Step::default();
         let waiting = self.pending.numbers_with(|part| self.local.is_draining_payer(part.request.from));
         step.actions.reply_all(&self.pending.remove_all(waiting), &Answer::NotReady);
-        // The money is given at the end of the collection, which shows the sites that run.
+
+        // The money moves only when the collection ends, because the collection shows which sites are reachable.
         let mut effects = self.finish(step);
         effects.extend(self.collect(ticket));
         effects
@@ -190,6 +203,7 @@ impl Home {
     /// missing. Returns true if the drain needs another collection.
     pub(super) fn send_all_funds(&mut self, step: &mut Step, tries: usize, not_heard: &BTreeSet<NodeId>) -> bool {
         let round = self.drain.next_round(&self.local, &self.floats, &self.clock, tries, not_heard);
+
         for lack in round.openings {
             step.funds_requests.insert(lack.from.home(), lack);
         }
@@ -198,7 +212,7 @@ impl Home {
                 self.append_own(step, gift);
             }
         }
-        round.goes_on
+        round.needs_another_round
     }
 
     /// Moves money of this shop's part to a voter, or asks the voters for a part that can take it (T6).
@@ -206,6 +220,7 @@ impl Home {
         if !self.limited.has_entries_to_spare(&self.local) {
             return;
         }
+
         let requests = &mut step.funds_requests;
         if let Some(gift) = parts::give_to_a_voter(&self.local, &self.links, &self.clock, from, amount, requests) {
             self.append_own(step, gift);

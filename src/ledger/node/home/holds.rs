@@ -1,6 +1,7 @@
 //! Holds (L1 to L5), and the payments that the state of an account forbids (L8).
 //!
-//! The home ends a hold by an entry of its own when the end time is over. The payer can spend the money again then.
+//! A hold reserves money until its end time. When that time has passed, the home appends an entry that releases the
+//! hold, and the payer can spend the money again.
 //!
 //! End times are on the wall clock; timers use the *steady clock*, which is monotonic. The *parts* of an account are
 //! the account itself and its parts at other nodes (*sites*).
@@ -24,7 +25,8 @@ pub(super) use states::{Freezes, grounds_against_state};
 /// The largest number of open holds at one home.
 pub(super) const HOLDS_MAX: usize = 100_000;
 
-/// How many holds end in one step. Many can end at the same moment, such as midnight, and payments wait meanwhile.
+/// The most holds that end in one step. Many can be due at the same moment, such as midnight, and payments wait while
+/// they end.
 pub(super) const ENDED_AT_ONCE: usize = 1_000;
 
 /// How long after a start no hold ends, in milliseconds, because clocks may still be corrected (L4).
@@ -35,14 +37,14 @@ const QUIET_MS: u64 = 60_000;
 pub(super) struct Holds {
     by_end_time: BTreeSet<(u64, HoldId)>,
     /// The steady time at which this home first received the wall clock's time.
-    since: Option<Deadline>,
+    quiet_since: Option<Deadline>,
 }
 
 impl Holds {
     /// Finds the end times of all open holds.
     pub(super) fn new(local: &LocalBank) -> Self {
         let by_end_time = local.encumbrances.holds().map(|(id, held)| (held.until_ms, id)).collect();
-        Self { by_end_time, since: None }
+        Self { by_end_time, quiet_since: None }
     }
 
     /// Records the beginning or the end of a hold, before the event is applied to `local`.
@@ -58,15 +60,15 @@ impl Holds {
         }
     }
 
-    /// Records the time of the first call. For a while after it, no hold ends.
+    /// Starts the period of [`QUIET_MS`] in which no hold ends. Only the first call has an effect.
     pub(super) fn start_quiet_period(&mut self, now: Deadline) {
-        self.since.get_or_insert(now);
+        self.quiet_since.get_or_insert(now);
     }
 
     /// Returns the entry that ends the first hold whose end time is over.
     pub(super) fn next_release(&self, local: &LocalBank, clock: &Clock) -> Option<OwnEntry> {
         let (until_ms, id) = self.first_to_end(clock)?;
-        let is_quiet = self.since.is_none_or(|since| clock.now().0.saturating_sub(since.0) < QUIET_MS);
+        let is_quiet = self.quiet_since.is_none_or(|since| clock.now().0.saturating_sub(since.0) < QUIET_MS);
         if until_ms > clock.wall_ms() || is_quiet {
             return None;
         }
@@ -76,7 +78,7 @@ impl Holds {
     /// Returns when the next hold ends, by the steady clock.
     pub(super) fn next_end(&self, clock: &Clock) -> Option<Deadline> {
         let (until_ms, _) = self.first_to_end(clock)?;
-        let quiet_until = self.since?.0.saturating_add(QUIET_MS);
+        let quiet_until = self.quiet_since?.0.saturating_add(QUIET_MS);
         let remaining_ms = until_ms.saturating_sub(clock.wall_ms());
         Some(Deadline(clock.now().0.saturating_add(remaining_ms).max(quiet_until)))
     }
@@ -89,12 +91,14 @@ impl Holds {
         if clock.is_guess() {
             return None;
         }
+
         let mut first: Option<(u64, HoldId)> = None;
         for &(until_ms, hold) in &self.by_end_time {
             // A lag only postpones, so neither this hold nor a later one can end before `first`.
             if first.is_some_and(|(first_ms, _)| first_ms <= until_ms) {
                 break;
             }
+
             let (_, request_id) = hold;
             let postponed = (until_ms.saturating_add(clock.lag_ms(request_id)), hold);
             first = Some(first.map_or(postponed, |first| first.min(postponed)));
@@ -103,7 +107,7 @@ impl Holds {
     }
 }
 
-/// Returns true if holds can end. They leave room in the log for payments.
+/// Returns true if the log has room for releasing expired holds. Half of the log is kept for payments.
 pub(super) fn has_room_for_ends(local: &LocalBank) -> bool {
     local.is_log_mostly_free()
 }
@@ -125,6 +129,7 @@ pub(super) fn restriction(
     let Some(Details { until_ms, from_hold, .. }) = details else {
         return account_restriction(local, request, accounts);
     };
+
     let Some(id) = *from_hold else {
         // The request names no hold: it is a payment, or a new hold if it has an end time.
         let is_over = until_ms.is_some_and(|until_ms| until_ms <= clock.wall_ms());
@@ -135,6 +140,7 @@ pub(super) fn restriction(
             .filter(|refusal| !(empties_frozen && *refusal == Refusal::Frozen))
             .or(is_over.then_some(Refusal::TooLate));
     };
+
     // The request ends a hold (L3). A freeze of the payer does not stop it, because earlier holds stand (L8).
     let is_closed = |at| local.book.state(at) == AccountState::Closed;
     match local.encumbrances.hold((request.from, id)) {
@@ -150,13 +156,14 @@ pub(super) fn restriction(
     }
 }
 
-/// Returns why an account may not pay, or not be paid: one of the two is frozen or closed.
+/// Returns the refusal if the payer is frozen or closed, or the payee is closed. A frozen account can still be paid.
 fn account_restriction(local: &LocalBank, request: &Request, accounts: TransferAccounts) -> Option<Refusal> {
     let payer = match accounts.from {
         Some(at) => local.book.state(at),
         None => local.state_of(request.from),
     };
     let payee = accounts.to.map_or(AccountState::Open, |at| local.book.state(at));
+
     match (payer, payee) {
         (AccountState::Open, AccountState::Open | AccountState::Frozen) => None,
         (AccountState::Frozen, AccountState::Open | AccountState::Frozen) => Some(Refusal::Frozen),

@@ -1,4 +1,4 @@
-//! What a node tells its home besides orders and blocks: the time, its settings, and news about limited sites.
+//! The inputs of a home besides orders and blocks: the time, the node's settings, and news about limited sites.
 //!
 //! Each input goes to the field of [`Home`] that owns it. None makes an entry or an answer.
 //!
@@ -59,7 +59,8 @@ impl Home {
         self.drain.set_kept_names(names);
     }
 
-    /// Sets the highest level to which a first use may raise the chain, and the highest one that all nodes read.
+    /// Sets the highest format level to which the first use of a feature may raise the chain, and the highest level
+    /// that all nodes can read.
     #[must_use]
     pub(crate) fn with_levels(mut self, may_rise_to: u8, read_by_all: u8) -> Self {
         self.local.set_levels(may_rise_to, read_by_all);

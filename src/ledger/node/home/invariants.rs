@@ -17,7 +17,8 @@ impl LocalBank {
     /// Panics if a step, which has appended these entries, has broken an invariant.
     pub(super) fn assert_invariants(&self, appended: &[Operation]) {
         self.assert_log_ends_with(appended);
-        // An heir and a new store compute their accounts only when they become ready.
+
+        // A node that has taken over accounts, or has a new store, computes its balances only when it becomes ready.
         if self.mode.is_ready() && self.bank.balances().len() + self.log().len() <= CHECKED_MAX {
             let expected = self.expected_encumbrances();
             self.assert_money_is_conserved();
@@ -46,6 +47,7 @@ impl LocalBank {
         let debts = settled.debts().iter().filter(|debt| self.is_home_of(debt.account));
         let mut all: Encumbrances =
             holds.chain(debts.map(|debt| AccountEvent::Debt(DebtMark::Advance, debt))).collect();
+
         for event in self.log_with_details().filter_map(|(operation, details)| AccountEvent::of(operation, details)) {
             if let AccountEvent::Debt(DebtMark::Repayment, paid) = event {
                 let owed = all.debts().between(paid.account, paid.float);
@@ -67,6 +69,7 @@ impl LocalBank {
                 *money.entry(to).or_default() += i128::from(amount.units());
             }
         }
+
         for (account, money) in money {
             let Some(spendable) = self.spendable(account) else { continue };
             let held = expected.held_of(account);

@@ -29,7 +29,7 @@ use screen::{WaitReason, screen};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct LimitedSites {
     /// The peers that have shown the certificate of a limited site.
-    shown: BTreeSet<NodeId>,
+    certified: BTreeSet<NodeId>,
     /// The sites with a section in the access file, and the members of the bank that have had one.
     listed: Arc<BTreeSet<NodeId>>,
     /// The allowances of the sites with a section. Only voters have them.
@@ -38,7 +38,7 @@ pub(super) struct LimitedSites {
     cut_logs: BTreeMap<NodeId, CutLog>,
     /// The time of the steady clock up to which the budgets are refilled.
     refilled_ms: Option<u64>,
-    /// False from a start or an outage until a block arrives that was not fetched.
+    /// False after a start or an outage, until a block arrives live instead of being fetched to catch up.
     has_caught_up: bool,
     /// The limits of this node, if it is a limited site, and their use by the chain.
     own: Option<Budget>,
@@ -55,7 +55,7 @@ pub(super) struct AllowedLogs {
     pub(super) cut: Vec<NodeId>,
 }
 
-/// The last log of a site, of which this proposer has not taken all.
+/// The latest log of a site that this proposer had to cut short because of the site's limits.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct CutLog {
     log: LogOffer,
@@ -69,13 +69,13 @@ impl LimitedSites {
     pub(super) fn limit_site(&mut self, local: &LocalBank, site: NodeId) {
         match site == local.me {
             true => self.own = Some(Budget::default()),
-            false => drop(self.shown.insert(site)),
+            false => drop(self.certified.insert(site)),
         }
     }
 
-    /// Returns true if a peer has the certificate of a limited site, or limits.
+    /// Returns true if a peer has shown the certificate of a limited site, or has limits in the access file.
     pub(super) fn may_be_limited(&self, site: NodeId) -> bool {
-        self.shown.contains(&site) || self.budgets.contains_key(&site)
+        self.certified.contains(&site) || self.budgets.contains_key(&site)
     }
 
     /// Returns the allowances of a site, if the node `me` counts them.
@@ -86,9 +86,12 @@ impl LimitedSites {
     /// Sets the limits of the access file.
     pub(super) fn set_site_limits(&mut self, local: &LocalBank, by_site: &BTreeMap<NodeId, SiteLimits>) {
         let Self { listed, budgets, own, .. } = self;
-        // Deleting the section of a stolen site must not let money follow its replacements.
+
+        // A site stays listed while it is a member. Otherwise, deleting the section of a stolen site would lift the
+        // limit on the money that is forwarded to the thief's cards (T6).
         let sites = listed.iter().filter(|site| local.bank.has_node(**site)).chain(by_site.keys());
         *listed = Arc::new(sites.copied().filter(|site| local.voters.is_site(*site)).collect());
+
         budgets.retain(|site, _| by_site.contains_key(site));
         for (site, limits) in by_site.iter().filter(|(site, _)| local.voters.is_site(**site)) {
             if !local.is_shop() {
@@ -98,27 +101,31 @@ impl LimitedSites {
         if let Some(own) = own {
             own.limits = by_site.get(&local.me).cloned().unwrap_or_default();
         }
+
         budgets.values_mut().chain(own).for_each(|budget| budget.limited_sites = listed.clone());
-        self.read_site_limits(local);
+        self.resolve_site_limits(local);
     }
 
-    /// Reads the limits in the present units of the bank.
-    pub(super) fn read_site_limits(&mut self, local: &LocalBank) {
+    /// Converts the configured limits to amounts in the bank's current units.
+    pub(super) fn resolve_site_limits(&mut self, local: &LocalBank) {
         let budgets = self.budgets.values_mut().chain(&mut self.own);
         budgets.for_each(|budget| budget.read_limits(local.bank.units()));
     }
 
-    /// Counts the next block, before it is applied. A voter that returns after days must not hold honest shops back, so
-    /// blocks that it fetches then do not count.
+    /// Charges the entries of the next block to the allowances of their sites. Call this before the block is applied.
+    /// Blocks that are fetched to catch up do not count, because days of sales would exhaust an honest shop's
+    /// allowance.
     pub(super) fn count_for_limits(&mut self, local: &LocalBank, block: &Block, is_fetched: bool) {
         if block.height() != local.bank.height().next() {
             return;
         }
+
         self.forwarders = None;
         self.has_caught_up |= !is_fetched;
         if !self.has_caught_up {
             return;
         }
+
         self.count_forwarding(local, block);
         for run in block.runs() {
             let Some(budget) = self.budget_of(run.origin, local.me) else { continue };
@@ -130,16 +137,20 @@ impl LimitedSites {
         }
     }
 
-    /// Refills the allowances, and finds the sites whose next entry fits by now. Sweeps are due by `wall_ms`.
+    /// Refills the allowances, and releases the sites whose next entry now fits. `wall_ms` is the time by which sweeps
+    /// are judged to be due.
     pub(super) fn refill_allowances(&mut self, local: &LocalBank, links: &Links, now: Deadline, wall_ms: u64) {
         let now_ms = now.0;
         self.has_caught_up &= self.budgets.is_empty() || !links.is_cut_off(local);
+
         let Self { budgets, own, cut_logs, refilled_ms, .. } = self;
         let elapsed_ms = now_ms - refilled_ms.replace(now_ms).unwrap_or(now_ms);
         for budget in budgets.values_mut().chain(own) {
             budget.refill(elapsed_ms);
             budget.wall_ms = wall_ms;
         }
+
+        // Forget the logs that are settled by now, and check the others against the refilled allowances.
         cut_logs.retain(|site, cut| cut.log.last() > Some(local.bank.watermark(*site)));
         for (site, cut) in cut_logs.iter_mut().filter(|(_, cut)| cut.is_held) {
             let budget = budgets.get(site).cloned().unwrap_or_default();
@@ -180,10 +191,14 @@ impl LimitedSites {
         log: &LogOffer,
         cut: &mut Vec<NodeId>,
     ) -> Option<LogOffer> {
-        self.shown.get(&site)?;
+        if !self.certified.contains(&site) {
+            return None;
+        }
+
         let budget = self.budgets.get(&site).cloned().unwrap_or_default();
         let (allowed, obstacle) = screen(&local.bank, site, budget, log);
         cut.extend((obstacle.is_some() || log.truncated).then_some(site));
+
         match obstacle.filter(|_| local.bank.has_node(site) && !local.is_shop()) {
             Some(obstacle) => {
                 self.cut_logs.insert(site, CutLog { log: log.clone(), obstacle, is_held: true });
@@ -198,6 +213,7 @@ impl LimitedSites {
     pub(super) fn allowed_lacks(&mut self, local: &LocalBank, site: NodeId, mut lacks: Vec<Lack>) -> Vec<Lack> {
         let is_held = self.is_held(site);
         let Some(budget) = self.budgets.get_mut(&site).filter(|_| !is_held) else { return Vec::new() };
+
         lacks.truncate(LACKS_MAX);
         lacks.retain(|lack| local.bank.home_of(lack.to) == site && budget.allows(&local.bank, site, lack.from));
         // Each request to open a payee's part counts as an entry (A4).
@@ -207,7 +223,7 @@ impl LimitedSites {
 
     /// Returns the linked peers that get ALLOWANCE from this voter: limited sites, and all while any entries wait (T7).
     pub(super) fn peers_to_notify(&self, local: &LocalBank, links: &Links) -> BTreeSet<NodeId> {
-        let has_news = |peer: &NodeId| self.shown.contains(peer) || !self.backlogs.is_empty();
+        let has_news = |peer: &NodeId| self.certified.contains(peer) || !self.backlogs.is_empty();
         let linked = local.bank.nodes().filter(|peer| *peer != local.me && links.has_link(*peer));
         linked.filter(|peer| has_news(peer) && !local.is_shop()).collect()
     }
@@ -221,6 +237,7 @@ impl LimitedSites {
         self.cut_logs.keys().copied().filter(|site| self.is_held(*site)).collect()
     }
 
+    /// Returns the ALLOWANCE message that this voter sends to a site.
     pub(super) fn allowance_notice(&self, local: &LocalBank, site: NodeId) -> AllowanceNotice {
         let left = self.budgets.get(&site).map_or(0, |budget| budget.entries.left());
         let daily_percent = self.budgets.get(&site).map_or(0, Budget::daily_percent);
@@ -242,6 +259,7 @@ impl LimitedSites {
         by_site
     }
 
+    /// Returns the use of a site's limits, and its waiting entries, for the status.
     pub(super) fn site_allowance(&self, local: &LocalBank, site: NodeId) -> SiteAllowance {
         let budget = self.budgets.get(&site);
         let last = self.backlogs.get(&site).map(|backlog| backlog.last_seq).unwrap_or_default();

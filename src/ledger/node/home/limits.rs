@@ -2,8 +2,8 @@
 
 /// Number of chosen blocks that a node may still have to write when it asks for the next one.
 ///
-/// So a slow disk does not delay settlements that a majority has on disk, and a disk that hangs does not fill the
-/// memory.
+/// Running ahead keeps a slow disk from delaying settlements that a majority has on disk. The bound keeps a hung disk
+/// from filling the memory with blocks.
 pub const BLOCKS_AHEAD_MAX: usize = 1;
 
 /// Limits of a [`Home`](super::Home).

@@ -11,7 +11,7 @@ use crate::types::NodeId;
 /// The peers that no collection of this node can hear. All others count as linked.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Links {
-    /// The peers with which this node has no link. At a shop, those that it does not reach through a voter either.
+    /// The peers to which this node has no connection. A shop counts a peer as connected if a voter relays to it.
     unlinked: BTreeSet<NodeId>,
     /// The peers whose entries wait for their limits (T7).
     waiting: BTreeSet<NodeId>,
@@ -43,7 +43,7 @@ impl Links {
         has_changed
     }
 
-    /// Returns true if this node and the peers that it has a link with are no majority, so that no settlement can end.
+    /// Returns true if this node cannot reach a majority of the voters, so that it cannot complete a settlement.
     pub(super) fn is_cut_off(&self, local: &LocalBank) -> bool {
         let linked = local.bank.nodes().filter(|node| !self.unheard.contains(node) && local.voters.include(*node));
         linked.count() < local.voters.majority()

@@ -17,7 +17,8 @@ use crate::ledger::node::effect::{Effect, HaltReason, Record};
 use crate::ledger::{AccountState, Addition, Block, Change, Delta, Removal, Replacement, Supply, Ticket};
 use crate::types::{AccountId, Amount, Hasher, Height, Incarnation, NodeId, TransferId};
 
-/// The horizon of a requested change. The real one depends on the clocks that the next collection brings.
+/// A placeholder for the horizon of a requested change. The real horizon is computed when the change is proposed, from
+/// the clocks that are known then.
 const NO_HORIZON: u128 = 0;
 
 /// This node's membership of the bank, and a requested change of the bank.
@@ -35,7 +36,7 @@ pub(super) struct Membership {
     is_drained: bool,
     /// The height at which this home leaves, if the block that it has voted for is chosen.
     leaves_at: Option<Height>,
-    /// True if the process goes on after a block that adds a site without a vote (V6).
+    /// True if the process keeps running, without a restart, after a block that adds a site without a vote (V6).
     grows: bool,
 }
 
@@ -98,7 +99,9 @@ impl Home {
     pub fn of_store(mut self, incarnation: Incarnation, admitted: bool) -> Self {
         self.membership = Membership { incarnation: Some(incarnation), is_new: !admitted, ..self.membership };
         self.memory.begin_above(self.local.bank.members().horizon_of(self.local.me));
-        // Only the previous home knows the outcomes of these ids.
+
+        // For inherited accounts, only the previous home knew the outcomes of older ids, so these count
+        // as expired (R18).
         if self.local.bank.members().heirs().values().any(|heir| heir.node == self.local.me) {
             let accounts = self.local.bank.balances().names();
             let inherited = accounts.filter_map(|account| Some((account, self.local.inherited_above(account)?)));
@@ -126,6 +129,7 @@ impl Home {
                 self.local.book.set_spendable(at, *amount);
             }
         }
+
         self.rebuild_holds_and_states();
     }
 
@@ -188,8 +192,8 @@ impl Home {
         effects
     }
 
-    /// Returns true if this home will leave, or may have left by a block that it has voted for. Nobody would settle its
-    /// new approvals (R18).
+    /// Returns true if this home is about to leave, or may have left through a block that it has voted for. It must
+    /// approve nothing then, because nobody would settle the entries (R18).
     pub(super) fn is_leaving(&self) -> bool {
         let Membership { requested_change, leaves_at, .. } = &self.membership;
         requested_change.as_ref().is_some_and(|(_, change)| change.removes(self.local.me))
@@ -210,8 +214,8 @@ impl Home {
         }
     }
 
-    /// Returns why this node must stop, if the block gives it another store. Anything that it did above that height
-    /// would be a second history.
+    /// Returns a reason to halt if the block replaces this node's store by another one. If the node continued, two
+    /// stores would make entries under the same name.
     pub(super) fn halt_reason_if_replaced(&self, block: &Block) -> Option<HaltReason> {
         let Some(Change::Replace(Replacement { node, incarnation, .. })) = block.change() else { return None };
         let Membership { incarnation: own, is_new, .. } = self.membership;
@@ -220,8 +224,8 @@ impl Home {
         Some(HaltReason::LostDisk { peer, known: *incarnation, own, nothing_settled: false })
     }
 
-    /// Applies a block while this new store catches up. Entries of this home are remembered, as at a start, and have no
-    /// log here.
+    /// Applies a block while a new store catches up. The block's entries of this home come from the lost store, so they
+    /// are not in the log.
     pub(super) fn apply_to_new_store(&mut self, block: &Arc<Block>, delta: Delta) -> Vec<Effect<HomeAction>> {
         self.local.bank.advance(delta);
         let height = block.height();
@@ -232,6 +236,8 @@ impl Home {
             Effect::Persist(Record::Block(block.clone())),
         ];
         self.apply_to_accounts(block, &mut effects);
+
+        // Remember the lost store's approvals for retries, and take the resulting balances from the chain.
         if let Some(run) = block.run_of(self.local.me) {
             for entry in run.entries() {
                 let details = block.extras_of(self.local.me).details(entry.seq);
@@ -243,9 +249,12 @@ impl Home {
             }
             self.settled_at.note(run.last(), height);
         }
+
+        // The block may have raised the horizon (R16). References up to this height are looked up in the index.
         self.memory.begin_above(self.local.bank.members().horizon_of(self.local.me));
         self.references = References::since(height);
         self.claims = Claims::default();
+
         effects.extend(self.begin_checkpoint().map(Effect::Persist));
         let mut step = Step::default();
         step.actions.push(HomeAction::Applied { block: block.clone() });

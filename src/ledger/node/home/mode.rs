@@ -51,7 +51,8 @@ impl Home {
         }
     }
 
-    /// Like [`Home::set_ready`], and does the work that has waited for that.
+    /// Like [`Home::set_ready`], and also makes the entries and starts the settlement that had to wait until the node
+    /// is ready.
     pub(crate) fn begin_serving(&mut self) -> Vec<Effect<HomeAction>> {
         self.set_ready();
         let mut step = Step { settle: self.local.missing_level().is_some(), ..Step::default() };

@@ -1,4 +1,4 @@
-//! Opens accounts, freezes, closes and reopens them, and changes their ends and refills.
+//! Opens, freezes, closes and reopens accounts, and changes their expiry dates (*ends*) and refills.
 //!
 //! The home approves an opening alone, like a transfer. The account exists for other homes once a block has settled it
 //! (R5, R7, R10), and for this one at once (A3).
@@ -7,7 +7,7 @@
 //! *Grounds* are the reason and the cause of a refusal.
 
 use super::paying::earlier::Earlier;
-use super::successors::RECORD_ENTRIES;
+use super::successors::FORWARDING_ENTRIES_MAX;
 use super::{Home, HomeAction, Step, holds, schedules, successors};
 use crate::ledger::node::effect::Effect;
 use crate::ledger::node::outcome::{Content, Lookup};
@@ -43,7 +43,7 @@ impl Home {
             Some(_) => self.decide_state(&mut step, ticket, order),
             None => {
                 let repeated_ms = self.repetitions.repeated_ms(order.account(), order.operation.id);
-                // One wrong clock must shorten neither a term nor a period.
+                // Use the voters' time, so that one wrong clock shortens neither a card's validity nor a refill period.
                 let completed = schedules::complete(&self.local, order, repeated_ms, || self.bank_ms());
                 self.decide_account(&mut step, ticket, completed.as_ref().unwrap_or(order));
             }
@@ -51,8 +51,11 @@ impl Home {
         self.finish(step)
     }
 
+    /// Decides an order that freezes, closes or reopens an account.
     fn decide_state(&mut self, step: &mut Step, ticket: Ticket, order: &AccountOrder) {
-        self.end_holds(step);
+        // An expired hold must not keep the account from being closed.
+        self.repay_and_expire_holds(step);
+
         match self.local.bank.whole_of_remote_part(order.account()) {
             _ if !self.local.has_terms() => step.actions.reply(ticket, Answer::NotReady),
             Some(whole) if order.state() == Some(AccountState::Closed) => {
@@ -66,44 +69,23 @@ impl Home {
         }
     }
 
-    /// Takes the steps that an opening and all changes of an account have in common.
+    /// Decides an opening, or any change of an account. The first check that fails determines the answer.
     fn decide_account(&mut self, step: &mut Step, ticket: Ticket, order: &AccountOrder) {
-        let AccountOrder { operation, wait, .. } = *order;
+        let operation = order.operation;
         let id = operation.id;
         let account = operation.account();
-        let mut reply = |answer| step.actions.reply(ticket, answer);
+
         if !self.local.is_home_of(account) {
-            return reply(self.not_home(account));
+            return step.actions.reply(ticket, self.not_home(account));
         }
-        let is_allowed = match operation.action {
-            Action::Set { state, .. } if state.is_open() => self.local.can_cancel_or_reopen(&account),
-            _ if order.successor().is_some() || order.schedule().and_then(Schedule::refill).is_some() => {
-                order.details.level() <= self.local.level()
-            }
-            _ => self.local.can_name(&account),
-        };
-        if !self.is_ready() || !is_allowed {
-            return reply(Answer::NotReady);
+        if !self.is_ready() || !self.has_level_for(order) {
+            return step.actions.reply(ticket, Answer::NotReady);
         }
-        // Pending requests are transfers: this would be the same identity with other content.
-        if self.pending.find(account, id).is_some() {
-            return reply(Answer::Conflict);
-        }
-        let (_, payee, _) = operation.parts();
-        let accounts = self.local.find_accounts(account, payee);
-        let owner = self.local.owner(account, accounts);
-        let content = Content::new(&operation.action, None);
-        let known = self.memory.look_up(self.local.bank.balances(), owner, (id, account), content);
-        let known = self.repetitions.with_exemption(&self.local, known, account, id);
-        let repeated = matches!(known, Lookup::New | Lookup::Expired).then(|| self.recognize_account_order(order));
-        if let Some(earlier) = repeated.flatten().or_else(|| self.recognize_id(id, owner, known)) {
-            if matches!(earlier, Earlier::Approved(_) | Earlier::PaidBefore(_))
-                && successors::is_other_replacement(&self.local, order)
-            {
-                return step.actions.reply(ticket, Answer::Conflict);
-            }
-            let facts = self.add_site(None, &earlier);
-            return self.reply_earlier(step, ticket, wait, earlier, facts);
+
+        // Retries come before the remaining checks, because even a paused node repeats an earlier outcome (R10).
+        if let Some(earlier) = self.recognize_account_order(order) {
+            let facts = self.add_paying_site(None, &earlier);
+            return self.reply_earlier(step, ticket, order.wait, earlier, facts);
         }
         if self.is_paused() {
             return self.reply_paused(step, ticket);
@@ -111,55 +93,127 @@ impl Home {
         if self.known_ids().may_be_refused_by_previous_home(account, id) {
             return step.actions.reply(ticket, Answer::Expired);
         }
-        let grounds = match operation.action {
-            _ if !self.limited.may_decide_account(&self.local, order) => {
-                Some(self.local.grounds(account, Refusal::SiteLimit).without_balance())
-            }
-            Action::Set { state, .. } => holds::grounds_against_state(&self.local, state, account)
-                .or_else(|| successors::grounds_against_successor(&self.local, order)),
-            Action::Transfer { .. } => schedules::grounds_against(&self.local, order),
-            _ if !self.local.can_open(account) => Some(self.local.grounds(account, Refusal::AccountExists { account })),
-            _ => self.grounds_against_name(account).or_else(|| schedules::grounds_against(&self.local, order)),
-        };
-        if let Some(grounds) = grounds {
+
+        if let Some(grounds) = self.grounds_against_account_order(order) {
             step.actions.reply_refused(ticket, grounds.clone());
             let facts = Split { obstacle: self.judge().obstacle_to_account(&grounds, false), ..Split::default() };
             step.actions.describe(ticket, self.judge().facts_of_refusal(&grounds, facts));
             return self.refuse(step, RefusedRequest { id, action: operation.action, from_hold: None, grounds });
         }
-        if !matches!(operation.action, Action::Open { .. }) && accounts.from.is_none() {
-            // Blocks accept a change only for an account that exists (L9).
+
+        self.approve_account_order(step, ticket, order);
+    }
+
+    /// Returns true if the format level lets this home decide an order.
+    fn has_level_for(&self, order: &AccountOrder) -> bool {
+        let account = order.account();
+        match order.operation.action {
+            Action::Set { state, .. } if state.is_open() => self.local.can_cancel_or_reopen(&account),
+            _ if order.successor().is_some() || order.schedule().and_then(Schedule::refill).is_some() => {
+                order.details.level() <= self.local.level()
+            }
+            _ => self.local.can_name(&account),
+        }
+    }
+
+    /// Returns why a new order is refused, or `None` if it passes.
+    fn grounds_against_account_order(&self, order: &AccountOrder) -> Option<Grounds> {
+        let account = order.account();
+        if !self.limited.may_decide_account(&self.local, order) {
+            return Some(self.local.grounds(account, Refusal::SiteLimit).without_balance());
+        }
+
+        match order.operation.action {
+            Action::Set { state, .. } => holds::grounds_against_state(&self.local, state, account)
+                .or_else(|| successors::grounds_against_successor(&self.local, order)),
+            // A change of an end or a refill is a transfer of 0 (E2, F1).
+            Action::Transfer { .. } => schedules::grounds_against(&self.local, order),
+            _ if !self.local.can_open(account) => Some(self.local.grounds(account, Refusal::AccountExists { account })),
+            _ => self.grounds_against_name(account).or_else(|| schedules::grounds_against(&self.local, order)),
+        }
+    }
+
+    /// Appends the entries of an order that has passed all checks, or answers `Busy` if the log has no room for them.
+    fn approve_account_order(&mut self, step: &mut Step, ticket: Ticket, order: &AccountOrder) {
+        let AccountOrder { operation, wait, .. } = *order;
+        let id = operation.id;
+        let account = operation.account();
+        let (_, payee, _) = operation.parts();
+
+        // Blocks accept a change only for an account that exists, so this site may have to open its part first (L9).
+        let is_opening = matches!(operation.action, Action::Open { .. });
+        if !is_opening && self.local.find_accounts(account, payee).from.is_none() {
             self.open_part(step, id, account);
         }
-        let following = order.successor().map_or(0, |_| RECORD_ENTRIES) + usize::from(order.schedule().is_some());
+
+        // The record of a replacement, or the first refill, needs room in the same write.
+        let following =
+            order.successor().map_or(0, |_| FORWARDING_ENTRIES_MAX) + usize::from(order.schedule().is_some());
         if !self.local.has_room_for(1 + following) {
             step.settle = true;
             return step.actions.reply(ticket, Answer::Busy);
         }
+
         let details =
             Some(&order.details).filter(|details| !details.is_empty() && details.level() <= self.local.level());
         step.repeated_ms = self.repetitions.repeated_ms(account, id);
         let seq = self.append_entry(step, &operation, details, self.local.find_accounts(account, payee));
         self.record_replacement(step, order);
         step.repeated_ms = None;
+
+        // The first refill is a new payment, so it gets the present time even if the order is a repeated one.
         self.refill_at_once(step, order);
         self.reply_approved(step, ticket, wait, seq, None);
     }
 
-    /// Returns the fate of an opening or a change whose reference the account has used (K1).
-    fn recognize_account_order(&self, order: &AccountOrder) -> Option<Earlier> {
+    /// Returns what became of an earlier request with the same id or reference, or `None` if the order is new.
+    fn recognize_account_order(&mut self, order: &AccountOrder) -> Option<Earlier> {
+        let operation = order.operation;
+        let id = operation.id;
+        let account = operation.account();
+
+        // Only payments can be pending, so a pending request with this id is a different one.
+        if self.pending.find(account, id).is_some() {
+            return Some(Earlier::Undecided(Answer::Conflict));
+        }
+
+        let (_, payee, _) = operation.parts();
+        let accounts = self.local.find_accounts(account, payee);
+        let owner = self.local.owner(account, accounts);
+        let content = Content::new(&operation.action, None);
+        let known = self.memory.look_up(self.local.bank.balances(), owner, (id, account), content);
+        let known = self.repetitions.with_exemption(&self.local, known, account, id);
+
+        // The id comes first. The reference counts only if the home remembers no outcome for the id (R15).
+        let by_reference = match known {
+            Lookup::New | Lookup::Expired => self.recognize_account_reference(order),
+            Lookup::Decided(_) | Lookup::Conflict => None,
+        };
+        let earlier = by_reference.or_else(|| self.recognize_id(id, owner, known))?;
+
+        // Neither look-up has compared the successor that a freeze names.
+        let is_approved = matches!(earlier, Earlier::Approved(_) | Earlier::PaidBefore(_));
+        if is_approved && successors::is_other_replacement(&self.local, order) {
+            return Some(Earlier::Undecided(Answer::Conflict));
+        }
+        Some(earlier)
+    }
+
+    /// Returns what became of the request for which the account has used the order's reference, if there is one (K1).
+    fn recognize_account_reference(&self, order: &AccountOrder) -> Option<Earlier> {
         let (account, _, amount) = order.operation.parts();
         let (_, content) = order.details.keys(amount).next()?;
         let reopens = order.state() == Some(AccountState::Open);
         if matches!(order.operation.action, Action::Open { .. }) && self.local.can_open(account) {
             return None;
         }
+
         Some(match self.references.find_use(&self.local, account, &order.details, &order.past).transpose()? {
             Ok(used) if used.amount != content => Earlier::Undecided(Answer::Conflict),
             // Each site reopens its own part, under the same id (L9).
             Ok(used) if reopens && used.from != account && used.id == order.operation.id => return None,
             Ok(used) => Earlier::PaidBefore(used),
-            // A stolen card must not pay while the index is behind.
+            // A freeze does not wait for an index that is behind, because a stolen card could pay meanwhile.
             Err(_) if order.state() == Some(AccountState::Frozen) => return None,
             Err(answer) => Earlier::Undecided(answer),
         })
@@ -171,10 +225,12 @@ impl Home {
         let exists =
             |account: AccountId| self.local.bank.balance(account).is_some() || self.local.book.is_opening(account);
         let refused = |refusal| Some(self.local.grounds(account, refusal));
+
         if account.is_remote_part() {
             let whole = account.whole();
             return if exists(whole) { None } else { refused(Refusal::NameOfShare { account: whole }) };
         }
+
         let mut remote_parts = self.local.bank.possible_parts(account);
         if remote_parts.any(exists) { refused(Refusal::NameTaken { account }) } else { None }
     }

@@ -1,5 +1,5 @@
-//! Entries that no client has requested (S9), such as the end of a hold or a move between sites. The concerns of a home
-//! decide on them, and `append.rs` appends them.
+//! Entries that no client has requested (S9), such as the release of an expired hold or a move between sites. Modules
+//! such as `holds` and `parts` create them, and `append.rs` appends them.
 //!
 //! Their ids are derived from the home and the entry's number, so anybody can tell them from the entries of clients.
 

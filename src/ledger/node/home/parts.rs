@@ -36,25 +36,27 @@ pub(super) struct FundsSearch {
     id: TransferId,
     /// The amount to ask for, including the debts of `to` (A6).
     lacks: Amount,
-    /// True if each part is asked for a part of the amount. Otherwise each is asked for all of it.
+    /// True if the amount is divided among the givers. Otherwise each giver is asked for all of it.
     is_split: bool,
     givers: std::vec::IntoIter<(AccountId, Place)>,
 }
 
 impl FundsSearch {
-    /// Returns the search for the money that the waiting payments of `to` lack, or `None` if it has more (S5).
+    /// Returns a search for the money that the pending payments of `to` lack (S5). Returns `None` if no payment waits,
+    /// or if `to` has more than they need.
     pub(super) fn for_payments(local: &LocalBank, pending: &PendingOrders, to: AccountId) -> Option<Self> {
         let waiting = waiting_payments(local, pending, to);
         let (id, _) = *waiting.first()?;
         let has = local.spendable(to).unwrap_or_default();
         let lacks = sum(waiting.iter().map(|(_, amount)| *amount)).checked_sub(has)?;
+
         Some(Self {
             to,
             has: if pending.needs_only_for_other_shop(to) { lack::NEEDS_NO_RESERVE } else { has },
             id,
             lacks: sum([lacks, local.owed_by(to)]),
-            // The richest home may run an old program that never gives. So from the second time on, each is asked for
-            // all of it.
+            // The richest home may run an old release that never gives. So after one failure, every home is asked for
+            // the full amount.
             is_split: !pending.has_failed_rebalance(to),
             givers: givers_of(local, to),
         })
@@ -81,6 +83,7 @@ impl FundsSearch {
             if self.is_split {
                 self.lacks = self.lacks.saturating_sub(lacks);
             }
+
             let lack = Lack { to: self.to, from, has: self.has, lacks, id: self.id };
             let is_emptying = !local.state_of(self.to).is_open();
             return Some(if is_emptying { lack.for_whole_part() } else { lack });
@@ -111,20 +114,22 @@ pub(super) fn reserve_request_after(local: &LocalBank, paid: &Request) -> Option
     if local.bank.whole_of(payer) == local.bank.whole_of(paid.to) {
         return None;
     }
+
     let has = local.spendable(payer).unwrap_or_default();
     if has.units() / PAYMENTS_IN_RESERVE >= paid.amount.units() {
         return None;
     }
+
     let others = local.bank.parts_of(payer).filter(|(part, _)| !local.is_home_of(*part));
     let (most, richest) = others.map(|(part, at)| (local.part_spendable(part, at), part)).max()?;
-    // Half of 1 is nothing.
+    // The other site gives half of its money, so it must have at least 2.
     (most.units() > (has.units() / 2).max(1)).then(|| Lack::reserve_request(payer, richest, has, paid.id))
 }
 
 /// Returns the transfer with which this home answers a request of the site `by`, or `None` if there is nothing to give.
 ///
-/// It has the missing amount. If no payment waits here, it has at least half of what this part has (S6). Payments with
-/// smaller ids go first. Of equal ids, the payment at the smaller home does.
+/// The transfer has the missing amount, or half of this part's money if that is more and no payment waits here (S6). If
+/// payments wait at both sites, the smaller id has priority, and for equal ids the site with the smaller name.
 pub(super) fn gift_for(local: &LocalBank, pending: &PendingOrders, by: NodeId, lack: Lack) -> Option<OwnEntry> {
     let Lack { to, from, lacks, id, .. } = lack;
     let is_one_account = from != to && local.bank.whole_of(from) == local.bank.whole_of(to);
@@ -132,19 +137,24 @@ pub(super) fn gift_for(local: &LocalBank, pending: &PendingOrders, by: NodeId, l
     if available == Amount::ZERO || !is_one_account || !local.has_room() || local.bank.balance(to).is_none() {
         return None;
     }
-    // The site that asks has missed the freeze, and would spend the money (L9).
+
+    // A site that asks for money of a frozen account has missed the freeze, and would spend it (L9). Only a pay-out,
+    // which asks for the whole part, gets such money (L18).
     if !local.state_of(from).is_open() && !lack.is_for_whole_part() {
         return None;
     }
-    let is_own = local.is_home_of(to);
+
     // Money that this home has sent counts as arrived, even if it is unsettled.
     let given = local.book.rebalanced(to);
     let lacks = lacks.saturating_sub(given);
+
     let waiting = waiting_payments(local, pending, from);
     // Keep the money that this home's own payments need if they go first. Otherwise two sites could pass the same
     // money back and forth.
     let first = waiting.iter().filter(|(other, _)| (*other, local.me) < (id, by)).map(|(_, amount)| *amount);
     let free = available.saturating_sub(sum(first));
+
+    let is_own = local.is_home_of(to);
     let half = Amount::new(free.saturating_sub(given).units() / 2);
     let adds_reserve = waiting.is_empty() && !is_own && lack.has != lack::NEEDS_NO_RESERVE;
     let amount = free.min(if adds_reserve { lacks.max(half) } else { lacks });

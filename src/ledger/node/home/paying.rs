@@ -1,5 +1,5 @@
-//! Takes the requests of clients. The legs of a group are decided as one *order*, and any other leg is an order of its
-//! own. Each order takes these steps:
+//! The entry point for payments. A group of payments that succeed or fail together is one *order*, and any other
+//! payment is an order of its own. Each order takes these steps:
 //!
 //! 1. This file checks that the home can decide it.
 //! 2. `earlier.rs` repeats the answer if its ids or its references are known (R10, R15).
@@ -44,7 +44,7 @@ use crate::ledger::{Answer, Deadline, Described, Leg, Request, Ticket, Wait};
 use crate::types::{AccountId, Amount};
 use attempt::Attempt;
 use known_ids::KnownIds;
-use rules::{Judge, Objection, form_fault};
+use rules::{Judge, Objection, refusal_if_malformed};
 use same_payment::Comparison;
 
 /// A client that waits for the answer about one leg of an order.
@@ -71,7 +71,7 @@ impl Waiter {
         }
     }
 
-    /// Returns true if the approval of a simple leg has any facts for this client.
+    /// Returns true if this client has asked for balances or accounts with its answer.
     fn gets_receipt(&self) -> bool {
         self.gets_balance || self.gets_payee_balance || self.gets_accounts
     }
@@ -101,7 +101,7 @@ impl<'a> AdmittedOrder<'a> {
         (0..self.legs.len()).flat_map(|leg| self.parts_of(leg).map(move |part| (leg, part)))
     }
 
-    /// Returns the only request of an order that has one entry of a known amount.
+    /// Returns the order's request if the order is *simple*: it makes exactly one entry, whose amount is known.
     fn simple(&self) -> Option<&Described> {
         if let [leg] = &*self.legs { leg.is_simple().then_some(&leg.payment) } else { None }
     }
@@ -132,7 +132,8 @@ impl Home {
         if self.is_halted() || legs.is_empty() {
             return self.finish(step);
         }
-        self.end_holds(&mut step);
+
+        self.repay_and_expire_holds(&mut step);
         let legs_with_tickets = legs.iter().zip(tickets);
         if together {
             let waiters = legs_with_tickets.enumerate().map(|(at, (leg, ticket))| Waiter::new(ticket, at, leg));
@@ -149,6 +150,7 @@ impl Home {
                 self.decide(&mut step, std::slice::from_ref(leg), &[Waiter::new(ticket, 0, leg)]);
             }
         }
+
         self.refuse_late(&mut step);
         self.finish(step)
     }
@@ -165,7 +167,7 @@ impl Home {
     ) {
         // The fast path of nearly all requests.
         if self.check_home(request).is_ok()
-            && form_fault(request, None).is_none()
+            && refusal_if_malformed(request, None).is_none()
             && self.is_new_transfer(request, accounts)
             && !self.is_paused()
             && step.deferred_batch.is_none()
@@ -173,9 +175,10 @@ impl Home {
             && self.judge().passes_at_once(request, accounts)
         {
             let seq = self.approve(step, request, None, accounts);
-            self.request_funds_early(step, request, accounts);
+            self.request_reserve(step, request, accounts);
             return self.reply_approved(step, ticket, request.wait, seq, None);
         }
+
         self.decide_as_leg(step, ticket, Leg::plain(*request, deadline));
     }
 
@@ -205,6 +208,7 @@ impl Home {
     fn decide(&mut self, step: &mut Step, legs: &[Leg], waiters: &[Waiter]) {
         self.check_and_attempt(step, legs, waiters);
 
+        // If an order that may not wait stays undecided, no later order of its batch may overtake it.
         if legs[0].payment.until == Deadline::AT_ONCE
             && let Some(undecided) = waiters.last().filter(|waiter| !step.actions.has_decided(waiter.ticket))
         {
@@ -217,18 +221,22 @@ impl Home {
         if let Err(answer) = self.check_order(legs) {
             return step.actions.reply_all(waiters, &answer);
         }
+
         if self.repetitions.is_retry_of_repeated(legs) {
             return step.actions.reply_all(waiters, &Answer::Pending);
         }
         if self.answer_as_before(step, legs, waiters) {
             return;
         }
+
+        // The order is new. These checks follow the search for retries, which always get their earlier outcome (R10).
         if self.is_paused() {
             return waiters.iter().for_each(|waiter| self.reply_paused(step, waiter.ticket));
         }
         if waiters.iter().any(|waiter| step.deferred_batch == Some(waiter.ticket.batch)) {
             return step.actions.reply_all(waiters, &Answer::Busy);
         }
+
         match self.admit_order(legs) {
             Ok(order) => self.attempt_new(step, order, waiters),
             Err(attempt) => self.conclude(step, &AdmittedOrder::new(legs), waiters, attempt),
@@ -241,12 +249,15 @@ impl Home {
         if let Some(foreign) = requests().find(|request| !self.local.is_home_of(request.from)) {
             return Err(self.not_home(foreign.from));
         }
-        // A malformed leg of a group refuses the others, so `admit_order` remembers that.
+
+        // Only a single leg is refused here. A malformed leg of a group also refuses the valid legs, and their refusals
+        // must be stored, so that case is left to `admit_order`.
         if let [leg] = legs
-            && let Some(refusal) = Self::fault_of(leg)
+            && let Some(refusal) = Self::refusal_if_leg_malformed(leg)
         {
             return Err(Answer::Refused(self.local.grounds(leg.payment.request.from, refusal).reason));
         }
+
         requests().try_for_each(|request| self.check_home(request))?;
         let fits_group = || self.local.has_terms() && requests().count() <= TOGETHER_MAX;
         let has_room = legs.iter().all(|leg| leg.level() <= self.local.level()) && (legs.len() == 1 || fits_group());
@@ -263,11 +274,11 @@ impl Home {
     }
 
     /// Returns why a leg is refused, whatever the state of the bank is.
-    fn fault_of(leg: &Leg) -> Option<Refusal> {
+    fn refusal_if_leg_malformed(leg: &Leg) -> Option<Refusal> {
         leg.parts().find_map(|Described { request, details, .. }| {
-            // If the leg may pay 0, check it with another amount, because `form_fault` would object to 0.
+            // If the leg may pay 0, check it with another amount, because `refusal_if_malformed` would object to 0.
             let amount = if leg.may_pay_nothing() { Amount::new(1) } else { request.amount };
-            form_fault(&Request { amount, ..*request }, Some(details))
+            refusal_if_malformed(&Request { amount, ..*request }, Some(details))
         })
     }
 
@@ -283,10 +294,10 @@ impl Home {
         Answer::Refused(self.local.grounds(account, Refusal::NotHome { home: self.local.bank.home_of(account) }).reason)
     }
 
-    /// Judges the deadline, the references and the refunds of a new order. Nothing of that changes while it is pending,
-    /// because it reserves them.
+    /// Checks the deadline, the references and the refunds of a new order. Once is enough, because a pending order
+    /// reserves its references and refunds (L7).
     fn admit_order<'a>(&self, legs: &'a [Leg]) -> Result<AdmittedOrder<'a>, Attempt> {
-        if has_repetition(legs) {
+        if has_duplicate_id_or_reference(legs) {
             return Err(Attempt::NotNow(Answer::Conflict));
         }
 
@@ -315,15 +326,17 @@ impl Home {
     /// Admits one leg after the refunds of the legs before it. Returns the entries of a refund to several payers.
     fn admit_leg(&self, leg: &Leg, own_refunds: &mut Reserved) -> Result<Option<Vec<Described>>, Objection> {
         let Described { request, details, until, .. } = &leg.payment;
-        if let Some(refusal) = Self::fault_of(leg) {
+        if let Some(refusal) = Self::refusal_if_leg_malformed(leg) {
             return Err(Objection::Refused(self.local.grounds(request.from, refusal)));
         }
         if *until <= self.clock.now() {
             return Err(Objection::Refused(self.local.grounds(request.from, Refusal::TooLate)));
         }
+
         if details.refund_of.is_none() || details.is_hold(request.amount) {
             return Ok(None);
         }
+
         let refunds = leg.is_split_refund().then(|| self.refunds().divide_refund(leg, own_refunds)).transpose()?;
         for refund in refunds.as_deref().unwrap_or(std::slice::from_ref(&leg.payment)) {
             self.refunds().check_refund(refund, own_refunds)?;
@@ -333,7 +346,7 @@ impl Home {
     }
 }
 
-/// The views that only read. Their fields show what each depends on.
+/// Read-only views of the home. Each borrows only the fields that it depends on.
 impl Home {
     #[inline]
     pub(super) fn judge(&self) -> Judge<'_> {
@@ -362,7 +375,7 @@ impl Home {
 }
 
 /// Returns true if a payer has the same id or the same reference in two legs.
-fn has_repetition(legs: &[Leg]) -> bool {
+fn has_duplicate_id_or_reference(legs: &[Leg]) -> bool {
     let mut ids = BTreeSet::new();
     let mut references = BTreeSet::new();
     legs.len() > 1

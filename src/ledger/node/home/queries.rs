@@ -1,4 +1,4 @@
-//! Questions to a home. Each is passed to the concern that knows the answer, and none changes anything.
+//! Read-only queries of a home. Most of them delegate to the field that has the answer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,6 +42,7 @@ impl Home {
         let rule = expires_ms.and_then(|_| self.local.bank.expiry_rule_for(self.local.bank.whole_of(account)));
         let zone = rule.map(|rule| rule.zone.clone());
         let replaced_by = successors::last_successor(&self.local, account);
+
         WholeBalance {
             expires_ms,
             is_expired: self.has_expired(account),
@@ -173,9 +174,9 @@ impl Home {
         self.tracer().begin(id)
     }
 
-    /// Searches some more accounts. Returns all outcomes after the last one.
+    /// Searches the next accounts. Returns all outcomes once the last account is searched, and `None` until then.
     pub fn go_on_tracing(&self, tracing: &mut Tracing) -> Option<Vec<Found>> {
-        self.tracer().go_on(tracing)
+        self.tracer().search_next_accounts(tracing)
     }
 
     /// Returns the entries of the approved holds with an id that this home remembers, whether they are open or not.

@@ -25,16 +25,17 @@ pub(super) use site_references::PaidElsewhere;
 use site_references::SiteReferences;
 use site_refunds::SiteRefunds;
 
-/// Number of settled payments with details in memory. The index is about a second behind.
+/// Number of settled payments with details that stay in memory. They must cover the second by which the index lags.
 pub(super) const KEPT: usize = 65_536;
 
-/// Like [`KEPT`], for the payments of other sites that are more than [`KEPT_BLOCKS`] old. A bank of small blocks would
-/// otherwise keep those of months, which its index has long since.
+/// Like [`KEPT`], for payments of other sites that are more than [`KEPT_BLOCKS`] blocks old. A quiet bank would
+/// otherwise keep months of payments that have long been in the index.
 const KEPT_IF_OLD: usize = 4_096;
 const KEPT_BLOCKS: u64 = 16_384;
 
-/// Returns true if a table with this number of other sites' settled payments forgets the oldest one.
-fn forgets_oldest(len: usize, oldest: Option<Height>, newest: Option<Height>) -> bool {
+/// Returns true if a table of other sites' settled payments, with this length and range of heights, must drop its
+/// oldest one.
+fn should_forget_oldest(len: usize, oldest: Option<Height>, newest: Option<Height>) -> bool {
     let is_old = oldest.zip(newest).is_some_and(|(oldest, newest)| newest.0.saturating_sub(oldest.0) > KEPT_BLOCKS);
     len > if is_old { KEPT_IF_OLD } else { KEPT }
 }
@@ -56,7 +57,7 @@ impl Described {
     }
 }
 
-/// The refunds of one payment to one payer, whose sites count as one.
+/// Identifies the refunds of one payment to one payer. `payer` is the whole account, whichever site has paid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct RefundKey {
     payee: AccountId,
@@ -67,7 +68,7 @@ struct RefundKey {
 /// The latest payments with details.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct References {
-    /// The height above which all of them are here, including the unsettled ones.
+    /// All of this home's payments with details above this height are in memory, including the unsettled ones.
     since: Height,
     recent: RecentEntries,
     /// Number of payments at the front of `recent` that are settled. Only these can be forgotten.
@@ -107,7 +108,11 @@ impl Reserved {
             self.references.remove(&(part.request.from.whole(), reference.into()));
         }
         if let Some(key) = part.refund_key() {
-            match self.refunded_like(part).checked_sub(part.request.amount).filter(|left| *left > Amount::ZERO) {
+            match self
+                .reserved_for_same_payment(part)
+                .checked_sub(part.request.amount)
+                .filter(|left| *left > Amount::ZERO)
+            {
                 Some(left) => self.refunds.insert(key, left),
                 None => self.refunds.remove(&key),
             };
@@ -128,7 +133,7 @@ impl Reserved {
     }
 
     /// Returns the reserved refunds of the same payment to the same payer.
-    fn refunded_like(&self, refund: &Described) -> Amount {
+    fn reserved_for_same_payment(&self, refund: &Described) -> Amount {
         refund.refund_key().and_then(|key| self.refunds.get(&key)).copied().unwrap_or_default()
     }
 }
@@ -147,6 +152,7 @@ impl References {
         }
     }
 
+    /// Remembers the keys of a newly approved entry, and its amount if it is a refund.
     pub(super) fn add_approved(&mut self, seq: Seq, operation: &Operation, details: &Details) {
         let used @ Used { from, to, .. } = Used::new(seq, operation, details);
         self.has_remote_parts |= from.is_remote_part();
@@ -171,6 +177,7 @@ impl References {
                 .for_each(|refund| refund.height = used.height);
             self.settled += 1;
         }
+
         while self.settled > KEPT {
             self.forget_oldest();
         }
@@ -180,6 +187,7 @@ impl References {
         let Some(RecentEntry { used, .. }) = self.recent.get_mut(0) else { return };
         self.settled -= 1;
         self.since = self.since.max(used.height.unwrap_or_default());
+
         if let Some(key) = used.refund_of.map(|payment| (used.from, payment))
             && let Some(refunds) = self.refunds.get_mut(&key)
         {
@@ -188,6 +196,7 @@ impl References {
                 self.refunds.remove(&key);
             }
         }
+
         self.recent.remove_oldest();
     }
 
@@ -201,7 +210,8 @@ impl References {
         if past.reached < self.since {
             return Err(Answer::NotReady);
         }
-        // An heir is the home of several parts.
+
+        // A node that has taken over another node's accounts can have several parts of one account (R18).
         let at_this_home = || {
             let whole = (self.has_remote_parts || account.is_remote_part()).then(|| bank.whole_of(account))?;
             let sites = bank.watermarks().keys().filter(|_| bank.balance(whole).is_some());
@@ -235,12 +245,14 @@ impl References {
             return Err(Answer::NotReady);
         }
         let Some((paid, payment)) = paid.zip(details.refund_of) else { return Ok(None) };
+
         let recent = self.refunds_of(details.refunded_payee(request.from), payment);
         // Another account may have paid under the same id.
         let payer = bank.whole_of(details.refunded_payer(request.to));
         let recent = recent.filter(|refund| bank.whole_of(refund.to) == payer);
         // `paid.refunded` comes from the index, and has the refunds up to the height `reached` already.
         let recent = recent.filter(|refund| refund.height.is_none_or(|height| height > past.reached));
+
         let refunded = sum(recent.map(|refund| refund.amount).chain([paid.refunded]));
         Ok(Some(paid.amount.checked_sub(refunded).unwrap_or_default()))
     }
@@ -254,6 +266,7 @@ impl References {
             let held = leg.parts().find_map(|part| local.open_hold((part.request.from, request.id)));
             return if held.is_none_or(|held| held.until_ms == until_ms) { Ok(()) } else { Err(Answer::Conflict) };
         }
+
         let Some(payment) = details.refunded_payment(request.amount) else { return Ok(()) };
         let is_made = |Described { details, past, .. }: &Described| {
             let mut recent = self.refunds_of(details.refunded_payee(request.from), payment);
@@ -306,6 +319,7 @@ impl References {
         if details.is_hold(amount) {
             return Vec::new();
         }
+
         let parts = entries.into_iter().chain(leg.is_simple().then(|| PaymentPart::new(from, to, amount)));
         let entry = |part| RepeatedEntry { id, part, recent_refunds: self.recent_refunds(local, id, part) };
         parts.filter(|part| part.amount > Amount::ZERO).map(entry).collect()

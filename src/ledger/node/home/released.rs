@@ -1,4 +1,4 @@
-//! Names and calls of earlier releases. They have no rules of their own.
+//! Deprecated names and functions, which keep programs for earlier releases compiling. All delegate to current ones.
 #![allow(deprecated, reason = "the deprecated items use each other")]
 
 use super::{Home, HomeAction};

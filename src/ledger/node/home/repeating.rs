@@ -70,7 +70,8 @@ impl Repetitions {
     pub(super) fn is_exempt_from_horizon(&self, local: &LocalBank, account: AccountId, id: TransferId) -> bool {
         self.repeated_ms(account, id).is_some()
             && Some(id) <= local.bank.members().lost_up_to(local.me)
-            // The memory may have forgotten an earlier repetition.
+            // An open hold with this id proves that the request was already repeated, even if the memory has forgotten
+            // that.
             && local.open_hold((account, id)).is_none()
     }
 

@@ -1,10 +1,12 @@
-//! Accounts that expire, and accounts that are refilled (E1 to E8, F1 to F3).
+//! Accounts that expire, and accounts that are refilled periodically (E1 to E8, F1 to F3). An *end* is an expiry date,
+//! and a *sweep* moves the leftover money of an expired account to the account that its expiry rule names.
 //!
 //! - This file decides the requests for ends and refills, and refuses the payments of expired accounts.
 //! - `agenda.rs` knows which accounts are due, and sets the pace.
 //! - `chores.rs` decides on the sweep or the refill of one account.
 //! - `early_sales.rs` counts the sales that come before a refill that is due.
-//! - `mistimed.rs` finds the harm of wrong clocks, and `hindered.rs` reports the accounts that cannot be served.
+//! - `mistimed.rs` finds the accounts that wrong clocks have affected.
+//! - `hindered.rs` reports the accounts whose sweep or refill fails.
 
 mod agenda;
 mod chores;
@@ -29,28 +31,31 @@ pub(super) fn grounds_if_expired(
     details: Option<&Details>,
     accounts: TransferAccounts,
 ) -> Option<Grounds> {
-    // An open hold can be charged.
+    // An open hold can still be charged after the account has expired.
     if local.are_plain(accounts) || details.is_some_and(|details| details.from_hold.is_some()) {
         return None;
     }
+
     let has_expired = |account| local.expires_ms(account).is_some_and(|expires_ms| expires_ms <= time_ms());
     if has_expired(request.from) {
         return Some(local.grounds(request.from, Refusal::AccountExpired { account: None }).without_balance());
     }
+
     let is_refused = has_expired(request.to) && local.takes_no_money(request.to, request.amount, time_ms());
-    is_refused.then(|| naming_expired(local, request.to))
+    is_refused.then(|| expired_account_grounds(local, request.to))
 }
 
 /// Returns grounds that name an expired account.
-pub(super) fn naming_expired(local: &LocalBank, part: AccountId) -> Grounds {
+pub(super) fn expired_account_grounds(local: &LocalBank, part: AccountId) -> Grounds {
     local.grounds(part, Refusal::AccountExpired { account: Some(local.bank.whole_of(part)) })
 }
 
-/// Returns the order with what its home adds, or `None` if that is nothing.
+/// Returns a copy of the order with the fields that the home fills in, or `None` if there are none.
 ///
-/// A new account gets the end of its rule. A change is a transfer of 0 to the account that is to get the rest, or that
-/// pays the refills. If there is none, the account stays its own payee, and [`grounds_against`] refuses that.
-/// `repeated_ms` is the time of the first approval, if a lost store has made one (R19).
+/// A new account gets the end that its rule prescribes. A change of an end or a refill is stored as a transfer of 0,
+/// whose payee is the target of the sweep, or the source of the refill. If there is no such account, the payee stays
+/// equal to the payer, which [`grounds_against`] refuses. `repeated_ms` is the time of the first approval, if a lost
+/// store has made one (R19).
 pub(super) fn complete(
     local: &LocalBank,
     order: &AccountOrder,
@@ -59,6 +64,7 @@ pub(super) fn complete(
 ) -> Option<AccountOrder> {
     let account = local.bank.whole_of(order.account());
     let rule = || local.bank.expiry_rule_for(account);
+
     let (schedule, payee) = match (order.operation.action, order.schedule()) {
         (Action::Open { account }, None) if !account.is_remote_part() && local.wall_ms > 0 => {
             (Some(Schedule::End(rule()?.end_of_new(repeated_ms.unwrap_or_else(now_ms))?)), None)
@@ -76,6 +82,7 @@ pub(super) fn complete(
         (Action::Transfer { .. }, Some(stop)) => (Some(stop.clone()), Some(local.refill_of(account)?.source)),
         _ => return None,
     };
+
     let mut order = order.clone();
     order.details.schedule = schedule.map(Box::new);
     if let (Operation { action: Action::Transfer { to, .. }, .. }, Some(payee)) = (&mut order.operation, payee) {
@@ -91,9 +98,11 @@ pub(super) fn grounds_against(local: &LocalBank, order: &AccountOrder) -> Option
     let account = local.bank.whole_of(part);
     let because = |refusal| local.grounds(part, refusal).without_balance();
     let unknown = |account| because(Refusal::UnknownAccount { account });
+
     if let Action::Open { .. } = order.operation.action {
         return local.bank.expiry_rule_for(account).is_none().then(|| because(Refusal::NoExpiryRule));
     }
+
     Some(match schedule {
         Schedule::End(_) if payee == part => because(Refusal::NoExpiryRule).without_payee(),
         Schedule::StopRefill if payee == part => because(Refusal::NoRefill).without_payee(),

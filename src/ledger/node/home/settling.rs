@@ -2,8 +2,8 @@
 //! also proposes changes of the bank itself (R14, R16).
 //!
 //! A *raise* is the block that lifts the format level of the chain. A [`Delta`] is the effect of a checked block on the
-//! balances. A change that gives up a store has a *horizon*, the last id that this store may have decided. The home that
-//! takes over executes no unknown id up to there.
+//! balances. A change that gives up a store has a *horizon*, the last id that this store may have decided. The home
+//! that takes over executes no unknown id up to there.
 
 mod apply;
 pub(super) mod saving;
@@ -33,7 +33,7 @@ pub(super) struct NextBlock {
 impl Home {
     /// Returns the part of the log that a PROMISE contains.
     pub fn offer(&self) -> LogOffer {
-        // Any proposer would put these entries into a block that the chain cannot hold yet (R14).
+        // Withhold the log, because a proposer would put its entries into a block that the chain cannot hold yet (R14).
         if self.local.missing_level().is_some() {
             return LogOffer {
                 first: self.local.log_first(),
@@ -41,6 +41,7 @@ impl Home {
                 ..LogOffer::default()
             };
         }
+
         self.local.book.offer(self.local.log_first(), (self.limits.block_bytes_max / OPERATION_BYTES_MAX).max(1))
     }
 
@@ -58,8 +59,10 @@ impl Home {
     pub fn compose(&mut self, logs: &Logs) -> Composition {
         let AllowedLogs { logs, cut } = self.limited.cut_to_limits(&self.local, &mut self.links, logs);
         let mut composition = self.compose_from(&logs);
-        // These sites count as not heard. `rejected` would stop them, and `left_out` would delay all refusals (R9). The
-        // Proposer reads only who is excluded, and not the fault.
+
+        // Sites whose logs were cut must count as not heard (T3), so they go into `excluded`. Listing them in
+        // `rejected` would halt them, and `left_out` would delay all refusals (R9). The fault is a placeholder that the
+        // Proposer ignores.
         composition.excluded.extend(cut.into_iter().map(|origin| (origin, BlockFault::UnknownOrigin { origin })));
         composition
     }
@@ -69,6 +72,7 @@ impl Home {
         if matches!(self.local.mode, Mode::Outdated { .. }) {
             return self.compose_nothing(logs);
         }
+
         // The log of this home, or of a node that withholds its own, may have entries that need a higher level.
         let raise = self.local.missing_level().or_else(|| self.local.level_for_withheld(logs)).map(Change::Level);
         match logs {
@@ -82,6 +86,7 @@ impl Home {
         let (log, own) = self.local.book.whole_log(self.local.me);
         let log = if waits_for_raise { &[] } else { log };
         let (composition, delta) = compose_offered(&self.local.bank, offered, log, own, self.limits.block_bytes_max);
+
         self.next_block.checked.0 = delta;
         if let Value::Built(block) = &composition.value {
             self.next_block.composed.0 = Some(block.hash());
@@ -96,11 +101,12 @@ impl Home {
         let block_bytes_max = self.limits.block_bytes_max;
         let (composition, delta) = compose(&self.local.bank, promised, Some(own), self.local.voters, block_bytes_max);
         self.next_block.checked.0 = delta;
+
         // This home may have withheld its log from its own PROMISE.
         let own_left_out = raise.is_some().then_some(self.local.me);
         match raise.or_else(|| self.change_to_propose()) {
             None => composition,
-            // V1: voters that are switched off would stop the bank.
+            // Name new voters only if a majority of them has answered, because the bank would stop otherwise (V1).
             Some(Change::Voters(new)) if !new.has_majority_among(promised.keys()) => composition,
             Some(change) => {
                 let has_entries = |log: &LogOffer| log.truncated || !log.operations.is_empty();
@@ -111,8 +117,8 @@ impl Home {
         }
     }
 
-    /// Returns a composition that excludes all PROMISEs. This process does not know which nodes vote on the next height
-    /// (R17).
+    /// Returns a composition that excludes all PROMISEs. This process does not know which nodes vote on the
+    /// next height (R17).
     fn compose_nothing(&self, logs: &Logs) -> Composition {
         let next = self.local.bank.height().next();
         let excluded = match logs {
@@ -124,19 +130,22 @@ impl Home {
         Composition { value: Value::Undecided, excluded, rejected: BTreeMap::new(), left_out: BTreeSet::new() }
     }
 
-    /// Proposes the change instead of entries, which wait for the next block. An adopted block is not replaced.
+    /// Proposes the change instead of entries, which wait for the next block. A block that already has a vote is never
+    /// replaced (R4).
     fn compose_change(&mut self, composition: Composition, change: Change, left_out: BTreeSet<NodeId>) -> Composition {
         // A node that leaves has its own log settled first.
         let is_early = change.removes(self.local.me) && self.local.book.len() > 0;
         if is_early || !matches!(composition.value, Value::Built(_) | Value::Nothing) {
             return composition;
         }
+
         let height = self.local.bank.height().next();
         let tip = self.local.bank.tip();
         let state = self.local.bank.state();
         let Ok(block) = Block::of_change(height, tip, state, change) else { return composition };
         // The change may conflict with an earlier change by another node.
         let Ok(delta) = self.local.bank.check(&block) else { return composition };
+
         self.next_block.checked.0 = Some(delta);
         self.note_own_removal(&block);
         Composition { value: Value::Built(Arc::new(block)), left_out, ..composition }
@@ -160,7 +169,8 @@ impl Home {
             Change::Unit(_) => bank.unit().is_none(),
             Change::Supply(supply) => supply.after > bank.totals().of(supply.to),
             Change::FurtherUnit(further) => !bank.units().further().contains(further),
-            // A later rule may have replaced this one. It must not come back once its operator has the answer.
+            // Once the operator has the answer, a missing rule means that a later one has replaced it, so it must not
+            // be proposed again.
             Change::Expiry(rule) => self.is_change_awaited() && !bank.expiry_rules().contains(rule),
         }
     }

@@ -15,7 +15,7 @@ use crate::types::{Seq, TransferId};
 #[derive(Default)]
 pub(super) struct Step {
     pub(super) appended: Vec<Operation>,
-    /// Metadata of the appended operations.
+    /// The times and details of the appended operations.
     pub(super) extras: Extras,
     /// The time for the next entries, while these belong to a repeated order (R19).
     pub(super) repeated_ms: Option<u64>,
@@ -87,7 +87,7 @@ impl Actions {
         }
         match self.0.last_mut() {
             Some(HomeAction::Reply(_, answers)) => answers,
-            _ => unreachable!("it was pushed where it was not there"),
+            _ => unreachable!("the last action is a reply to this batch"),
         }
     }
 }
@@ -102,18 +102,23 @@ impl Step {
 impl Home {
     /// Converts a step to effects: first its records, then the actions that wait for them.
     pub(super) fn finish(&mut self, mut step: Step) -> Vec<Effect<HomeAction>> {
+        // Follow-up work comes first, because its entries belong to this step's record.
         self.forward_due(&mut step);
         self.end_claims(&mut step);
         self.repetitions.forget_decided(&self.pending);
+
         let should_settle = step.settle && !self.is_halted();
         // The requests for money (S5) go out just before the request for the logs.
         if should_settle && !self.pending.is_settling() {
             self.request_funds(&mut step);
         }
-        let Step { appended, extras, mut refused, actions, funds_requests, settle_all, .. } = step;
+
+        let Step { appended, extras, refused, actions, funds_requests, settle_all, .. } = step;
         if cfg!(debug_assertions) {
             self.local.assert_invariants(&appended);
         }
+
+        // All records precede the actions, so that no answer leaves the node before its decision is durable (R7, R10).
         let mut effects = Vec::new();
         if !appended.is_empty() {
             let first = Seq(self.local.last_seq().0 + 1 - appended.len() as u64);
@@ -123,17 +128,13 @@ impl Home {
             }
         }
         if !refused.is_empty() {
-            let carried = self.memory.carry_over();
-            for refusal in &carried {
-                self.memory.refused(refusal, self.local.own_place(refusal.action.account()).is_some());
-            }
-            refused.extend(carried);
-            let number = self.memory.close_record();
-            effects.push(Effect::Persist(Record::Refused { number, refusals: refused }));
+            effects.push(Effect::Persist(self.record_refusals(refused)));
         }
         self.trim_memory(&mut effects);
+
         effects.extend(actions.0.into_iter().map(Effect::Act));
         effects.extend(funds_requests.into_effects());
+
         if should_settle {
             // Only a collection can propose the block that raises the level.
             let settle_all = settle_all || self.local.missing_level().is_some();
@@ -142,6 +143,20 @@ impl Home {
         effects
     }
 
+    /// Returns the record for the refusals of a step. It may also repeat those of the oldest record, so that the store
+    /// can delete that one.
+    fn record_refusals(&mut self, mut refused: Vec<RefusedRequest>) -> Record {
+        let carried = self.memory.carry_over();
+        for refusal in &carried {
+            self.memory.refused(refusal, self.local.own_place(refusal.action.account()).is_some());
+        }
+        refused.extend(carried);
+
+        let number = self.memory.close_record();
+        Record::Refused { number, refusals: refused }
+    }
+
+    /// Forgets old ids if the memory is full, and adds the records that make the new horizons durable (R10).
     pub(super) fn trim_memory(&mut self, effects: &mut Vec<Effect<HomeAction>>) {
         let raised = self.memory.trim(self.local.bank.watermark(self.local.me));
         let horizon = |(owner, id)| Effect::Persist(Record::Horizon { owner, id });

@@ -1,5 +1,5 @@
 //! Replaced accounts (C1 to C4). A freeze can name a *successor*, such as the new card for a lost one. From then on,
-//! each site pays the debts of the old account with the money that it has of it, and *forwards* the rest.
+//! each site uses the old account's money to pay its debts, and *forwards* the rest to the successor.
 //!
 //! This file decides the request, and `forward.rs` moves the money.
 
@@ -8,14 +8,14 @@ mod forward;
 use std::collections::BTreeSet;
 
 use super::LocalBank;
-use super::schedules::naming_expired;
+use super::schedules::expired_account_grounds;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{AccountOrder, Grounds};
 use crate::types::{AccountId, Amount};
 pub(super) use forward::{ForwardQueue, Succession, funded_parts};
 
-/// The most entries that follow a freeze before the replacement is recorded: an opening, and a transfer.
-pub(super) const RECORD_ENTRIES: usize = 2;
+/// The most entries that one transfer to a successor needs: the opening of a part, and the transfer itself.
+pub(super) const FORWARDING_ENTRIES_MAX: usize = 2;
 
 /// Returns the successors of an account. There are several if sites have replaced it without knowing of each other.
 fn named_successors(local: &LocalBank, account: AccountId) -> impl Iterator<Item = AccountId> {
@@ -55,7 +55,8 @@ pub(super) fn receiver_for(local: &LocalBank, old: AccountId) -> Option<AccountI
     last_successor(local, old).filter(exists).filter(takes_all)
 }
 
-/// Returns true if the id or the reference of a replacement was used for a freeze that did not name its successor.
+/// Returns true if the account is frozen or closed without the successor that an order names. An earlier approval under
+/// the same id or reference was then a different request.
 pub(super) fn is_other_replacement(local: &LocalBank, order: &AccountOrder) -> bool {
     let is_named = |new| named_successors(local, order.account()).any(|named| named == local.bank.whole_of(new));
     order.successor().is_some_and(|new| !is_named(new) && !local.state_of(order.account()).is_open())
@@ -66,14 +67,16 @@ pub(super) fn grounds_against_successor(local: &LocalBank, order: &AccountOrder)
     let old = local.bank.whole_of(order.account());
     let new = local.bank.whole_of(order.successor()?);
     let because = |refusal| local.grounds(order.account(), refusal);
-    // The successor gets the money, and pays the debts (C3).
+
+    // The client's limit must cover both the money that the successor gets, and the debts that it pays (C3).
     let moved = || {
         let balance = local.whole_balance(old);
         balance.total.max(balance.owed)
     };
+
     Some(match successor_of(local, old) {
         _ if old == new => because(Refusal::SameAccount),
-        Some(named) if named == new && local.has_expired(new) => naming_expired(local, new),
+        Some(named) if named == new && local.has_expired(new) => expired_account_grounds(local, new),
         // The successor was closed since, or the replacements form a circle.
         Some(named) if named == new && receiver_for(local, old).is_none() => because(Refusal::NotOpen { account: new }),
         Some(named) if named == new => return None,
@@ -81,8 +84,8 @@ pub(super) fn grounds_against_successor(local: &LocalBank, order: &AccountOrder)
         None if local.usable_place(new).is_none() => because(Refusal::UnknownAccount { account: new }),
         None if !local.bank.units().is_one_unit(old, new) => because(Refusal::OtherUnit),
         None if !local.state_of(new).is_open() => because(Refusal::NotOpen { account: new }),
-        None if local.has_expired(old) => naming_expired(local, old),
-        None if local.has_expired(new) => naming_expired(local, new),
+        None if local.has_expired(old) => expired_account_grounds(local, old),
+        None if local.has_expired(new) => expired_account_grounds(local, new),
         None if order.most.is_some_and(|most| moved() > most) => because(Refusal::OverLimit),
         None => return None,
     })

@@ -1,13 +1,13 @@
 //! The work that a home does without a request: it ends holds, repays debts, forwards the money of replaced accounts,
 //! and claims payments for refunds.
 //!
-//! Each concern decides on its next entry. This file appends that entry before it asks again, because an entry can
-//! cause others: a released hold repays a debt at once.
+//! Other modules decide on the entries, one at a time. This file appends each entry before it asks for the next,
+//! because an entry can cause others. For example, the money of a released hold repays a debt at once.
 
 use super::advances::DebtCover;
 use super::holds::ENDED_AT_ONCE;
 use super::references::{ClaimChange, ClaimOwner};
-use super::successors::{RECORD_ENTRIES, Succession, funded_parts};
+use super::successors::{FORWARDING_ENTRIES_MAX, Succession, funded_parts};
 use super::{ArrivalNumber, Home, HomeAction, Step, holds};
 use crate::ledger::node::effect::Effect;
 use crate::ledger::{AccountOrder, Deadline, Details, Operation};
@@ -17,11 +17,12 @@ use crate::types::{AccountId, Amount};
 impl Home {
     /// Repays debts and ends holds whose time is over, before anything else is decided. If there are too many holds,
     /// the rest ends in the next step.
-    pub(super) fn end_holds(&mut self, step: &mut Step) {
+    pub(super) fn repay_and_expire_holds(&mut self, step: &mut Step) {
         if !self.is_deciding() {
             return;
         }
         self.repay_debts(step);
+
         for _ in 0..ENDED_AT_ONCE {
             let Some(release) = self.holds.next_release(&self.local, &self.clock) else { return };
             if !holds::has_room_for_ends(&self.local) {
@@ -69,7 +70,8 @@ impl Home {
     pub(super) fn repay_after(&mut self, step: &mut Step, operation: &Operation, details: Option<&Details>) {
         let (from, to, _) = operation.parts();
         self.repayments.note_credit(&self.local, to);
-        // After a repayment, the loop that has made it goes on.
+        // Avoid recursion: after a repayment, the loop in `repay_debts` continues by itself. An advance is for its
+        // payment.
         if details.is_none_or(|details| details.debt.is_none()) {
             self.repayments.note_credit(&self.local, from);
             self.repay_debts(step);
@@ -87,15 +89,16 @@ impl Home {
 
 /// Replaced accounts.
 impl Home {
-    /// Follows a freeze that names a successor with a transfer of 0 to that, from which the index learns whose payments
-    /// can be refunded to it (C5).
+    /// Records a replacement with a transfer of 0 from the old account to its successor. From this entry the index
+    /// learns that payments of the old account can be refunded to the successor (C4, C5).
     pub(super) fn record_replacement(&mut self, step: &mut Step, order: &AccountOrder) {
         if let Some(succession) = order.successor().and_then(|_| Succession::of(&self.local, order.account())) {
             self.append_own(step, succession.transfer(&self.local, order.account(), Amount::ZERO));
         }
     }
 
-    /// Examines unfinished accounts without a block, because links and allowances change.
+    /// Retries the forwarding that could not be finished, because connections and allowances also change between
+    /// blocks.
     pub(crate) fn retry_forwarding(&mut self) -> Vec<Effect<HomeAction>> {
         self.forwarding.retry();
         self.finish(Step::default())
@@ -106,6 +109,7 @@ impl Home {
         if !self.forwarding.is_due() || !self.is_deciding() {
             return;
         }
+
         let before = self.local.last_seq();
         self.repay_debts(step);
         while let Some(old) = self.forwarding.pop_due() {
@@ -114,6 +118,7 @@ impl Home {
             }
             self.forwarding.note_examined(&self.local, old);
         }
+
         step.settle |= self.local.last_seq() > before;
     }
 
@@ -124,6 +129,7 @@ impl Home {
             self.cover_debts(step, succession.cover_by_old(&self.local, &self.links, part));
             self.forward_part(step, succession, part);
         }
+
         if let Some(left) = succession.left_for_debts(&self.local) {
             for part in funded_parts(&self.local, succession.new) {
                 self.cover_debts(step, succession.cover_by_new(&self.local, &self.links, part, left));
@@ -134,13 +140,15 @@ impl Home {
     /// Gives the free money of a part to the successor, as far as the limits allow, or else to a voter (T6).
     fn forward_part(&mut self, step: &mut Step, succession: Succession, part: AccountId) {
         let amount = self.local.spendable(part).unwrap_or_default();
-        if amount == Amount::ZERO || !self.local.has_room_for(RECORD_ENTRIES) {
+        if amount == Amount::ZERO || !self.local.has_room_for(FORWARDING_ENTRIES_MAX) {
             return;
         }
+
         let portion = self.limited.admit_forwarding(&self.local, &self.links, succession.old, succession.new, amount);
         if portion == Amount::ZERO {
             return self.give_to_a_voter(step, part, amount);
         }
+
         if let Some(here) = succession.part_to_open(&self.local, &self.links) {
             self.open_part(step, self.clock.id_of_now(), here);
         }

@@ -121,6 +121,7 @@ impl Fullest {
         if index >= self.positions.len() {
             self.positions.resize(index + 1, ShelfPosition::default());
         }
+
         let before = self.positions[index];
         let old_class = class_of(before.size);
         let class = class_of(size);
@@ -128,6 +129,7 @@ impl Fullest {
             self.positions[index].size = size;
             return false;
         }
+
         if old_class > 0 {
             let shelves = &mut self.classes[usize::from(old_class)];
             shelves.swap_remove(before.at as usize);
@@ -135,6 +137,7 @@ impl Fullest {
                 self.positions[moved.index()].at = before.at;
             }
         }
+
         let mut at = 0;
         if class > 0 {
             let classes = self.classes.len().max(usize::from(class) + 1);
@@ -143,6 +146,7 @@ impl Fullest {
             at = u32::try_from(shelves.len()).expect("memory ends before 2^32 accounts");
             shelves.push(shelf);
         }
+
         self.positions[index] = ShelfPosition { size, at };
         true
     }

@@ -215,6 +215,7 @@ impl Shelf {
             }
             passes
         };
+
         if !cursor.is_in_others {
             let first = cursor.id.map_or(0, |last| self.recent.partition_point(|approved| approved.id() <= last));
             for approved in self.recent.range(first..).take_while(|approved| approved.seq <= seq) {
@@ -225,6 +226,7 @@ impl Shelf {
             }
             *cursor = ShelfCursor { is_in_others: true, id: None };
         }
+
         let first = cursor.id.map_or(Bound::Unbounded, |last| Bound::Excluded((last, account)));
         for ((id, _), (content, outcome)) in self.others(first) {
             if !advance(cursor, *id) {
@@ -232,6 +234,7 @@ impl Shelf {
             }
             outcome.seq().filter(|approved| *approved <= seq).into_iter().for_each(|seq| visit(seq, *id, *content));
         }
+
         *cursor = ShelfCursor::default();
         true
     }
@@ -288,6 +291,7 @@ impl Shelf {
             }
         };
         self.greatest.0 = self.greatest.0.max(key.0);
+
         match (outcome, credited) {
             // A row has no room for holds.
             (Outcome::Approved(seq), Some(to))
@@ -319,6 +323,7 @@ impl Shelf {
         let mut forgotten = Forgotten::default();
         let mut after = Bound::Unbounded;
         let mut reads_left = count + IN_LOG_MAX;
+
         // Merges both containers by id. Each turn finds the next forgettable outcome in `others`, forgets the rows
         // before it, and then that outcome.
         loop {
@@ -330,12 +335,14 @@ impl Shelf {
                 forgotten.count += run;
                 self.recent.drain(..run);
             }
+
             let Some(key) = other.filter(|_| forgotten.count < count) else { break };
             forgotten.last = Some(key.0);
             forgotten.count += 1;
             forgotten.others.extend(self.remove_other(&key).map(|(_, outcome)| (key, outcome)));
             after = Bound::Excluded(key);
         }
+
         if self.recent.is_empty() {
             self.recent = VecDeque::new();
             self.last_seq = Seq(0);

@@ -118,6 +118,7 @@ impl Continuation {
         let fork = self.bank.height();
         let fork_time_ms = self.last_entries.values().map(|last| last.time_ms).max();
         let mut blocks = Vec::new();
+
         // The block of the highest vote may have been chosen and reported as settled, although no survivor applied it.
         let fitting = votes.iter().filter(|vote| self.bank.check(&vote.block).is_ok());
         let vote = fitting.max_by_key(|vote| vote.ballot).filter(|vote| vote.block.entry_count() > 0);
@@ -125,16 +126,20 @@ impl Continuation {
             self.append(vote.block.clone(), &mut blocks);
         }
         let voted = vote.map_or(0, |vote| vote.block.entry_count());
+
         // The restore block needs level 5 (B1).
         if self.bank.level() < LEVEL_WITH_RESTORES {
             self.append(self.block_of(Change::Level(LEVEL_WITH_RESTORES)), &mut blocks);
         }
+
         let logs = self.take_newest_logs();
         let left_out = self.settle(&logs, &mut blocks);
         let logged = blocks.iter().map(|block| block.entry_count()).sum::<usize>() - voted;
+
         let lost_voters = self.bank.voters();
         let shops = self.bank.nodes().filter(|node| lost_voters.is_site(*node)).collect();
         self.append(self.restore_block(fork, voters, now_ms, entropy), &mut blocks);
+
         let stores = logs.iter().map(|(node, compared)| (*node, compared.log.height)).collect();
         let Self { bank, last_entries, .. } = self;
         Ending { blocks, bank, fork, fork_time_ms, voted, logged, last_entries, stores, left_out, shops }
@@ -172,6 +177,7 @@ impl Continuation {
     ) -> BTreeMap<NodeId, LostLogEnd> {
         let agreeing = logs.iter().filter(|(_, compared)| compared.contradiction.is_none());
         let candidates = agreeing.map(|(node, compared)| (*node, Arc::new(compared.log.candidate()))).collect();
+
         // No running node composes these blocks, and any number of logs is enough.
         let own_log = None;
         let majority: usize = 0;
@@ -187,6 +193,7 @@ impl Continuation {
                 _ => break composition.rejected,
             }
         };
+
         let rest = |(node, ComparedLog { log, contradiction }): (&NodeId, &ComparedLog)| {
             let (first, reason) = match (*contradiction, rejected.get(node)) {
                 (Some(seq), _) => (seq, LeftOutReason::Contradicts(seq)),

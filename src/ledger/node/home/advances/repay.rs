@@ -15,16 +15,16 @@ use crate::types::{AccountId, Amount, sum};
 /// Pause between two requests for the money that a part owes, in milliseconds.
 const ASK_EVERY_MS: u64 = 2_000;
 
-/// Pause before the next parts are asked for, if more of them owe than one request has room for.
+/// Shorter pause, in milliseconds, after a request that had no room for all indebted parts.
 const ASK_FOR_REST_MS: u64 = 100;
 
 /// The note with which a successor pays a debt (C3).
 const SUCCESSOR_NOTE: &str = "debt of the replaced account";
 
-/// The work of a home on its debts.
+/// Tracks which debts can be repaid now, and when to ask other sites for the rest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::ledger::node::home) struct Repayments {
-    /// Parts that owe, and may have got free money. Empty unless the home cannot append.
+    /// Indebted parts that may have received money. They stay here only while the home cannot append a repayment.
     due: BTreeSet<AccountId>,
     /// The time of the next request to other sites, on the steady clock.
     ask_at_ms: u64,
@@ -62,6 +62,7 @@ impl Repayments {
         {
             let free = local.spendable(part).unwrap_or_default();
             let Some(debt) = local.own_debts().of(part).next().filter(|_| free > Amount::ZERO) else { continue };
+
             let mark = Details { debt: Some(DebtMark::Repayment), ..Details::default() };
             return Some(OwnEntry::transfer(part, debt.float, free.min(debt.amount)).with_details(mark));
         }
@@ -83,10 +84,12 @@ impl Repayments {
         let mut debtors = local.own_debts().starting_at(first).map(|debt| debt.account);
         let mut parts: BTreeSet<_> = debtors.by_ref().take(LACKS_MAX).collect();
         self.ask_from = debtors.find(|part| !parts.contains(part));
+
         let pause_ms = if self.ask_from.is_some() { ASK_FOR_REST_MS } else { ASK_EVERY_MS };
         self.ask_at_ms = now.0.saturating_add(pause_ms);
-        // Other sites give nothing to a remote part that no block has. A thief may have caused the debt of a frozen
-        // card.
+
+        // Skip parts that are in no block yet, because other sites give nothing to them. Also skip frozen and closed
+        // cards, because a thief may have caused their debts.
         parts.retain(|part| local.own_place(*part).is_some() && local.state_of(*part).is_open());
         parts
     }
@@ -96,9 +99,9 @@ impl Repayments {
 pub(in crate::ledger::node::home) struct DebtCover {
     from: AccountId,
     owing: std::vec::IntoIter<(AccountId, Place)>,
-    /// The amount that is left to other sites.
+    /// The portion of the debts that other sites are expected to pay.
     by_others: Amount,
-    is_of_successor: bool,
+    is_paid_by_successor: bool,
 }
 
 impl DebtCover {
@@ -114,21 +117,22 @@ impl DebtCover {
             from,
             owing: owing.collect::<Vec<_>>().into_iter(),
             by_others,
-            is_of_successor: local.bank.whole_of(from) != local.bank.whole_of(debtor),
+            is_paid_by_successor: local.bank.whole_of(from) != local.bank.whole_of(debtor),
         }
     }
 
-    /// Returns the next payment. Its amount depends on the earlier ones, which must be appended by now.
+    /// Returns the next payment. The caller must have appended the previous one, because the amount depends on it.
     pub(in crate::ledger::node::home) fn next_payment(&mut self, local: &LocalBank) -> Option<OwnEntry> {
         for (part, at) in self.owing.by_ref() {
             let covered = sum([local.part_spendable(part, at), local.in_transit_to(part)]);
             let open = local.owed_by(part).saturating_sub(covered);
             let amount = open.saturating_sub(self.by_others).min(local.spendable(self.from).unwrap_or_default());
             self.by_others = self.by_others.saturating_sub(open);
+
             if amount > Amount::ZERO && local.has_room() {
                 let payment = OwnEntry::transfer(self.from, part, amount);
                 let note = || Details { note: Some(SUCCESSOR_NOTE.into()), ..Details::default() };
-                return Some(if self.is_of_successor { payment.with_details(note()) } else { payment });
+                return Some(if self.is_paid_by_successor { payment.with_details(note()) } else { payment });
             }
         }
         None

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::ledger::{Deadline, Guesses};
 
 /// The largest difference at which two clocks count as equal, in milliseconds. A voter's time is up to a second old
-/// when it leaves, and then has to pass the line.
+/// when it is sent, and the network adds its delay.
 const TOLERANCE_MS: u64 = 2_000;
 
 /// The largest difference at which one clock confirms another, in milliseconds.
@@ -46,9 +46,11 @@ struct Reading {
     at: Deadline,
 }
 
+/// A shop's knowledge of the voters' time, and of the errors of its earlier guesses.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct ShopTime {
-    /// While the shop guesses, this is the reading of an earlier process, and lacks the time for which it was off.
+    /// The last known time of the voters. While the shop guesses, the reading comes from an earlier process, and so
+    /// does not include the time for which the shop was switched off.
     reading: Option<Reading>,
     has_heard_voters: bool,
     guesses: Guesses,
@@ -72,6 +74,7 @@ impl ShopTime {
         !self.has_heard_voters
     }
 
+    /// Returns a time that the voters have certainly reached: the last reading, plus the time elapsed since.
     fn floor_ms(&self, now: Deadline) -> Option<u64> {
         self.reading.map(|Reading { ms, at }| ms.saturating_add(now.0.saturating_sub(at.0)))
     }
@@ -81,7 +84,7 @@ impl ShopTime {
         match self.floor_ms(now) {
             None => machine_ms,
             Some(floor_ms) if self.is_guess() => machine_ms.max(floor_ms),
-            // A clock that is right is more exact than a reading over the line.
+            // If the machine's clock agrees with the voters, prefer it, because it has no network delay.
             Some(voters_ms) if voters_ms.abs_diff(machine_ms) <= TOLERANCE_MS => machine_ms,
             Some(voters_ms) => voters_ms,
         }
@@ -90,12 +93,16 @@ impl ShopTime {
     /// Takes over the median of the voters' times, which are in ascending order. `own_ms` is the shop's time so far.
     pub(super) fn follow(&mut self, times_ms: &[u64], own_ms: u64, now: Deadline) {
         let Some(median_ms) = median(times_ms, own_ms) else { return };
+
         // Small differences are ignored, so that the time does not jitter.
         let is_close = self.floor_ms(now).is_some_and(|known_ms| known_ms.abs_diff(median_ms) <= TOLERANCE_MS / 2);
         if self.is_guess() || !is_close {
             self.reading = Some(Reading { ms: median_ms, at: now });
         }
         self.has_heard_voters = true;
+
+        // If entries were dated by a guess that was far behind, remember the error, so that their expiry can be
+        // corrected.
         if let Some(first_ms) = self.guesses.close(median_ms)
             && median_ms > own_ms.saturating_add(AGREEMENT_MS)
         {
@@ -110,7 +117,7 @@ impl ShopTime {
         self.lags.iter().find(|lag| lag.dated_ms.contains(&dated_ms)).map_or(0, |lag| lag.by_ms)
     }
 
-    /// Like [`Self::lag_ms`], for the time of an entry, which cannot be older than the guess.
+    /// Like [`Self::lag_ms`], for the time of an entry. It excludes the margin of [`ID_AGE_MS`], which only ids need.
     pub(super) fn lag_of_entry_ms(&self, time_ms: u64) -> u64 {
         let has_dated =
             |lag: &&Lag| lag.dated_ms.contains(&time_ms) && lag.dated_ms.contains(&time_ms.saturating_sub(ID_AGE_MS));

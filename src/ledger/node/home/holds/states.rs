@@ -19,19 +19,22 @@ pub(in crate::ledger::node::home) struct Freezes {
 }
 
 impl Freezes {
-    /// Remembers the freezes of this home that a node of release 0.3.0 forgets with this block (L9). Such a node gives
-    /// a new remote part the state of the account's own part, and the whole account the state of the last entry.
-    pub(in crate::ledger::node::home) fn find_forgotten(&mut self, local: &LocalBank, block: &Block) {
-        // No such node reads a higher level, and a lower one has no freezes.
+    /// Finds the freezes of this home that a node of release 0.3.0 loses when it applies this block (L9). Such a node
+    /// keeps no freeze for each site, so it drops the freeze when another site opens or reopens its part of the
+    /// account.
+    pub(in crate::ledger::node::home) fn note_lost_freezes(&mut self, local: &LocalBank, block: &Block) {
+        // Only one format level is affected: release 0.3.0 reads no higher level, and lower levels have no freezes.
         if local.bank.level() != LEVEL_WITH_UNIT || local.encumbrances.states().next().is_none() {
             return;
         }
+
         for operation in block.runs().iter().filter(|run| run.origin != local.me).flat_map(|run| &run.operations) {
             let account = match operation.action {
                 Action::Open { account } if local.encumbrances.state(local.bank.whole_of(account)).is_open() => account,
                 Action::Set { account, state: AccountState::Open } => account,
                 _ => continue,
             };
+
             let mut parts = local.bank.parts_of(account).map(|(part, _)| part);
             let frozen = parts.find(|part| local.is_home_of(*part) && local.is_frozen_part(*part));
             self.to_repeat.extend(frozen);
@@ -63,10 +66,12 @@ pub(in crate::ledger::node::home) fn grounds_against_state(
         let changes_nothing = state.is_open() && !local.is_frozen_part(account);
         return changes_nothing.then(|| refused(Refusal::NotFrozen).without_balance());
     }
+
     if local.own_usable_place(account).is_none() {
         return Some(refused(Refusal::UnknownAccount { account: account.whole() }));
     }
-    // A payee who closes the account could no longer charge what is held for it.
+
+    // Holds in favour of the account count too, because a closed account could no longer charge them.
     let has_money =
         || local.whole_spendable(account, &BTreeSet::new()) > Amount::ZERO || !holds_about(local, account).is_empty();
     (state == AccountState::Closed && (has_money() || local.has_debts(account))).then(|| refused(Refusal::NotEmpty))

@@ -1,8 +1,8 @@
 //! Tracks the limited sites whose entries wait, because their daily limits are used up (T7). The waiting entries of a
 //! site are its *backlog*.
 //!
-//! Only a proposer sees that entries wait, so voters pass that on. Such news may be late or repeated: each node's own
-//! chain shows when a backlog has ended.
+//! Only the proposer that cuts a log sees the backlog, so voters report it to the other nodes. Late or repeated reports
+//! are harmless, because each node sees in its own chain when a backlog has ended.
 
 use super::LimitedSites;
 use crate::ledger::node::home::{Links, LocalBank};
@@ -44,12 +44,14 @@ impl LimitedSites {
         if self.backlogs.is_empty() {
             return;
         }
+
         let mut backlogs = std::mem::take(&mut self.backlogs);
         backlogs.retain(|site, backlog| {
             local.bank.has_node(*site)
                 && backlog.store_since >= store_since(local, *site)
                 && backlog.last_seq > local.bank.watermark(*site)
         });
+
         self.cut_logs.retain(|site, _| backlogs.contains_key(site));
         links.set_waiting(backlogs.keys().copied().filter(|site| *site != local.me).collect());
         self.backlogs = backlogs;

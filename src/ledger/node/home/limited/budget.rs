@@ -20,7 +20,8 @@ pub(super) struct Bucket {
     pub(super) limit: u64,
     /// The used part times [`DAY_MS`], so that a short refill of a small limit is not rounded away.
     scaled_use: u128,
-    /// Money that voters have forwarded beyond their half. It counts once it fits, so it delays no sale (T6).
+    /// Forwarded money that did not fit into its half of the limit. It is charged as the bucket refills, so that it
+    /// delays no sale (T6).
     deferred: u64,
 }
 
@@ -33,7 +34,7 @@ impl Bucket {
         self.limit.saturating_sub(self.usage().used)
     }
 
-    /// Counts a use. Returns false if it is larger than the rest.
+    /// Charges `count` to the bucket, even if it does not fit. Returns true if it fits.
     pub(super) fn take(&mut self, count: u64) -> bool {
         let fits = count <= self.left();
         self.scaled_use = self.scaled_use.saturating_add(u128::from(count) * DAY_MS);
@@ -45,7 +46,7 @@ impl Bucket {
         self.take_deferred();
     }
 
-    /// Returns the part of the rest that forwarding may use. Half of the limit is kept for sales.
+    /// Returns the amount that forwarding may still use. Half of the limit is kept for sales.
     pub(super) fn spare(self) -> u64 {
         self.left().saturating_sub(self.limit / 2)
     }
@@ -64,7 +65,7 @@ pub(super) struct Budget {
     /// All sites whose replacements count for a limit (T6).
     pub(super) limited_sites: Arc<BTreeSet<NodeId>>,
     pub(super) entries: Bucket,
-    /// In the order of the bank's units.
+    /// One bucket for each unit of the bank, in the order of the units.
     money: Vec<Bucket>,
     /// The time by which sweeps are due: that of this node, or that of the voters if it is later.
     pub(super) wall_ms: u64,
@@ -88,7 +89,7 @@ impl Budget {
         bank.home_of(whole) == site || self.limits.parts.iter().any(|pattern| pattern.matches(whole))
     }
 
-    /// Returns true if `parts` allows the accounts that an entry opens, freezes, or names in a replacement.
+    /// Returns true if the setting `parts` allows the accounts that an entry opens, freezes, or names in a replacement.
     pub(super) fn allows_entry(&self, bank: &Bank, site: NodeId, action: &Action, details: Option<&Details>) -> bool {
         let is_claimed = matches!(action, Action::Open { .. } | Action::Set { state: AccountState::Frozen, .. });
         let named = details.into_iter().flat_map(|details| [&details.replaces, &details.successor]).flatten();
@@ -119,23 +120,29 @@ impl Budget {
         }
     }
 
-    /// Counts the money of an entry. Returns false if it is more than the rest.
+    /// Charges the money of an entry to the daily limit. Returns false if the amount does not fit.
     pub(super) fn take_money(&mut self, bank: &Bank, operation: &Operation, details: Option<&Details>) -> bool {
         let account = operation.account();
         let cost = cost(bank, &operation.action, details);
         let is_sweep = is_sweep(bank, &operation.action, details);
+
+        // A sweep of an expired account is free once it is due (E7).
         if is_sweep && self.is_due(bank, &operation.action) {
             return true;
         }
-        // A site cannot refuse to forward for head office (C2). More than its limit would hold its sales back for ever.
+
+        // Forwarding is free if an unlimited site has named the successor. The shop cannot refuse to forward (C2), and
+        // an amount above its limit would block its log for ever.
         if self.namers_if_forwarded(bank, &operation.action, details).is_some_and(|namers| namers.is_empty()) {
             return true;
         }
+
         let Some(money) = self.money.get_mut(bank.units().position_of(account)) else { return cost == Amount::ZERO };
         match operation.action {
-            // The debts may have outgrown the limit since the site has approved the replacement.
+            // A replacement costs one full limit at most, because the card's debts may have grown since its approval.
             Action::Set { .. } if money.limit > 0 => money.take(cost.units().min(money.limit)),
-            // A later end may have overtaken an honest sweep, which must not hold the site's sales back for ever.
+            // The same cap applies to a sweep that is not due, because the card may have been extended after an honest
+            // sweep.
             _ if is_sweep && money.limit > 0 => money.take(cost.units().min(money.limit)),
             _ => money.take(cost.units()),
         }
@@ -145,18 +152,21 @@ impl Budget {
     fn is_due(&self, bank: &Bank, sweep: &Action) -> bool {
         let (from, to, _) = sweep.parts();
         let Some(end_ms) = bank.expires_ms(from) else { return false };
+
         // The clock of this voter may be a little behind those of the majority.
         let now_ms = u128::from(self.wall_ms) + IDS_AHEAD_MAX.as_millis();
         let mut rules = bank.expiry_history().filter(|rule| from.name().starts_with(&*rule.prefix));
         rules.any(|rule| rule.rest_to == to && u128::from(end_ms.saturating_add(rule.grace_ms)) <= now_ms)
     }
 
-    /// Returns the limited sites on whose word an entry forwards money to a settled successor, if it does that.
+    /// If an entry forwards money to a settled successor, returns the limited sites that have named that successor
+    /// without confirmation. Returns `None` for any other entry.
     fn namers_if_forwarded(&self, bank: &Bank, action: &Action, details: Option<&Details>) -> Option<BTreeSet<NodeId>> {
         let (&Action::Transfer { from, to, .. }, Details { replaces: Some(old), debt: None, .. }) = (action, details?)
         else {
             return None;
         };
+
         let is_forwarded = **old == bank.whole_of(from) && bank.marks().debts().owed_by(from) == Amount::ZERO;
         if !is_forwarded {
             return None;
@@ -180,7 +190,7 @@ impl Budget {
     }
 }
 
-/// Returns true if an entry has the mark of a sweep, and pays the rest of some rule.
+/// Returns true if an entry is marked as a sweep, and pays the account that an expiry rule names for leftover money.
 fn is_sweep(bank: &Bank, action: &Action, details: Option<&Details>) -> bool {
     let is_rest = |to: &AccountId| bank.expiry_history().any(|rule| rule.rest_to == *to);
     matches!(details, Some(Details { due: Some(DueMark::Expired), debt: None, .. }))
@@ -195,7 +205,8 @@ pub(super) fn cost(bank: &Bank, action: &Action, details: Option<&Details>) -> A
         (Action::Set { account, .. }, Some(Details { successor: Some(_), .. })) => {
             sum(bank.parts_of(account).map(|(part, _)| owed_by(part)))
         }
-        // A successor would pay the debt again each time that its money disappears.
+        // Any debit of an indebted part counts. Otherwise a thief could move away the money that was sent for the debt,
+        // and the successor would pay the debt again each time.
         (Action::Transfer { from, amount, .. } | Action::Hold { from, amount, .. }, _)
             if owed_by(from) > Amount::ZERO =>
         {

@@ -1,4 +1,10 @@
-//! The home of a limited site. It makes no entry that would wait for ever, and saves entries for its sales (T3).
+//! Keeps a limited site within its own limits (T3).
+//!
+//! A *limited site* is a shop for which the voters settle only a certain number of entries, and a certain amount of
+//! money, each day. An entry that exceeds a whole day's allowance would block the shop's log for ever, so the shop
+//! refuses such requests. When few entries are left, it also stops optional work, and keeps them for sales.
+//!
+//! The setting `parts` lists the accounts of other homes that may have money at the shop.
 
 use super::LimitedSites;
 use super::budget::{Budget, cost};
@@ -7,7 +13,7 @@ use crate::ledger::node::home::{Links, LocalBank};
 use crate::ledger::{AccountOrder, Action, AllowanceNotice, Details, Request, Schedule};
 use crate::types::{AccountId, Amount, sum};
 
-/// With less than one in this number of its entries left, a site gives no money to others.
+/// A site keeps the last quarter of its entries for sales, and gives no money to other sites then.
 const RESERVE_ONE_IN: u64 = 4;
 
 impl LimitedSites {
@@ -60,13 +66,15 @@ impl LimitedSites {
                 && budget.allows_entry(&local.bank, local.me, &request.action(details), details)
     }
 
-    /// Returns true if the limits allow an opening, or a change of a state. They allow no refill, and an end only in an
-    /// opening (E2, F1).
+    /// Returns true if the limits allow an order that opens or changes an account. A limited site may stop a refill but
+    /// not set one, and may set an expiry date only when it opens the account (E2, F1).
     pub(in crate::ledger::node::home) fn may_decide_account(&self, local: &LocalBank, order: &AccountOrder) -> bool {
         let Some(budget) = self.own_budget() else { return true };
         let action = &order.operation.action;
         let details = Some(&order.details);
-        // A change without a payee is refused for that.
+
+        // A change of an expiry date or a refill is a transfer of 0. If the account is its own payee, there is no rule
+        // or refill to change, and a later check gives the more precise refusal.
         let is_change = matches!(action, Action::Transfer { from, to, .. } if from != to);
         (!is_change || order.schedule() == Some(&Schedule::StopRefill))
             && budget.allows_entry(&local.bank, local.me, action, details)
@@ -94,8 +102,10 @@ impl LimitedSites {
         self.are_within_limits(local, costs.chain(plan.advances.iter().map(|advance| (advance.payer, advance.amount))))
     }
 
+    /// Returns true if entries with these payers and costs together fit into a full day's allowance.
     fn are_within_limits(&self, local: &LocalBank, costs: impl Iterator<Item = (AccountId, Amount)>) -> bool {
         let Some(budget) = self.own_budget() else { return true };
+
         let mut by_unit = vec![Amount::ZERO; local.bank.units().iter().count()];
         (1..).zip(costs).all(|(count, (payer, cost))| {
             let total = &mut by_unit[local.bank.units().position_of(payer)];
@@ -117,8 +127,9 @@ impl LimitedSites {
         })
     }
 
-    /// Returns false if the rest of the entries is kept for sales. Otherwise a thief's PULLs could use them up.
-    /// Also returns false while entries wait, because no site could spend a gift behind them.
+    /// Returns true if this site can afford an entry for another site, such as a move of money. The reserve keeps a
+    /// thief's requests from using up the entries for sales. During a backlog the move would be useless, because it
+    /// would wait too.
     pub(in crate::ledger::node::home) fn has_entries_to_spare(&self, local: &LocalBank) -> bool {
         self.own_budget().is_none_or(|budget| {
             !self.has_backlog(local.me) && self.entries_left(local) > Some(budget.entries.limit / RESERVE_ONE_IN)

@@ -1,9 +1,9 @@
 //! Keeps the replacements of limited sites within their limits (T6).
 //!
 //! When a lost card is replaced, money that reaches it later is *forwarded* to the new card, its *successor*. The
-//! *namer* of a successor is the site whose freeze names it. A thief could replace empty cards by his own, and wait for
-//! their top-ups. So money that follows on the word of a limited namer counts for its allowance (the rest of its daily
-//! limit), when it moves. It moves in portions, which leave half of the allowance for sales.
+//! *namer* of a successor is the site that has made the replacement. A thief with a shop's key could name his own card
+//! as the successor of empty cards, and wait for their top-ups. So if the namer is a limited site, forwarded money is
+//! charged to its daily limit. The money moves in portions, which leave half of that limit for sales.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use crate::ledger::node::home::{Links, LocalBank, successors};
 use crate::ledger::{Bank, Block, Encumbrances};
 use crate::types::{AccountId, Amount, NodeId, Seq, sum};
 
-/// Number of replacements in a row that are followed. They may form a circle.
+/// The longest chain of replacements that is followed. The bound is needed because replacements can form a cycle.
 const SUCCESSORS_MAX: usize = 64;
 
 /// A portion is at least the refill of one hour. Otherwise a large card would cause a block every second.
@@ -24,7 +24,8 @@ const PORTIONS_PER_DAY: u64 = 24;
 /// The most accounts with unforwarded money that a status names for one site.
 const UNFORWARDED_MAX: usize = 10;
 
-/// Returns the limited sites on whose word alone `new` succeeds `old`, or `None` if it does not succeed it.
+/// Follows the replacements from `old` to `new`, and returns the limited sites that have named a successor which no
+/// unlimited site has confirmed. Returns `None` if the replacements do not lead to `new`.
 pub(super) fn limited_namers(
     bank: &Bank,
     marks: &Encumbrances,
@@ -41,6 +42,7 @@ pub(super) fn limited_namers(
         if named.iter().all(|(site, other)| *other != successor || limited.contains(site)) {
             namers.insert(namer);
         }
+
         if successor == bank.whole_of(new) {
             return Some(namers);
         }
@@ -49,7 +51,7 @@ pub(super) fn limited_namers(
     None
 }
 
-/// Returns the part of an amount that an allowance lets follow now.
+/// Returns how much of an amount the allowance lets a site forward now.
 fn portion_of(money: Bucket, amount: u64) -> u64 {
     match money.spare() {
         spare if spare >= amount => amount,
@@ -69,6 +71,7 @@ impl LimitedSites {
         amount: Amount,
     ) -> Amount {
         let Some(namers) = self.namers_of(local, old, new) else { return Amount::ZERO };
+
         let mut portion = amount.units();
         let is_shop = local.is_shop();
         for namer in &namers {
@@ -77,6 +80,7 @@ impl LimitedSites {
                 false => self.portion_at_voter(local, links, *namer, old, portion),
             };
         }
+
         if !is_shop {
             self.count_for_namers(local, &namers, old, Amount::new(portion));
         }
@@ -99,6 +103,7 @@ impl LimitedSites {
         if self.listed.is_empty() {
             return Some(BTreeSet::new());
         }
+
         let namers_in = |marks| limited_namers(&local.bank, marks, &self.listed, old, new);
         let mut namers = namers_in(&local.encumbrances)?;
         // The other voters count by the chain, so a confirmation has to be settled first.
@@ -113,13 +118,15 @@ impl LimitedSites {
             return 0;
         }
         let Some(mut budget) = self.own.clone() else { return amount };
+
         let is_settled = local.bank.marks().successors_of(old).next().is_some();
         // After a start, only a voter knows how much is used.
         if !links.is_cut_off(local) && (is_settled || self.last_seq.is_none()) {
             return 0;
         }
-        // Voters may be forwarding the money of this site's other replacements. Without a line they know only the
-        // chain.
+
+        // Leave room for the money that voters may be forwarding for this site's other replacements. While this site is
+        // offline, the voters know only the replacements in the chain.
         let marks = if links.is_cut_off(local) { local.bank.marks() } else { &local.encumbrances };
         let replaced = marks.successors().map(|(part, _)| part).filter(|part| part.home() == local.me);
         for account in replaced.filter(|part| is_settled || part.whole() != old) {
@@ -130,6 +137,8 @@ impl LimitedSites {
                 sum(elsewhere.map(|(part, at)| local.part_spendable(part, at))),
             );
         }
+
+        // The budget has counted only blocks so far, so charge the unsettled log too.
         for (seq, operation) in (local.log_first().0..).map(Seq).zip(local.log()) {
             if portion_of(budget.money_for(&local.bank, old), amount) == 0 {
                 break;
@@ -139,6 +148,7 @@ impl LimitedSites {
         portion_of(budget.money_for(&local.bank, old), amount)
     }
 
+    /// Returns the portion that this voter forwards out of the allowance of `namer`.
     fn portion_at_voter(
         &mut self,
         local: &LocalBank,
@@ -150,10 +160,12 @@ impl LimitedSites {
         let Some(budget) = self.budgets.get(&namer) else { return 0 };
         let money = budget.money_for(&local.bank, old);
         let portion = portion_of(money, amount);
-        // An entry that waits gets the refill first. It may need more than half of the allowance.
+
+        // A backlog has priority over forwarding, because its next entry may need more than half of the allowance.
         if portion == 0 || !local.bank.has_node(namer) || links.is_cut_off(local) || self.has_backlog(namer) {
             return 0;
         }
+
         // Voters learn of each other's portions with their blocks. So each takes its share, and waits for that block.
         match self.forwarders(local) {
             1 => portion,
@@ -192,6 +204,7 @@ impl LimitedSites {
         if self.listed.is_empty() || !local.bank.marks().has_successors() {
             return;
         }
+
         for (entry, _, details) in block.entries() {
             let is_forwarded = details.is_some_and(|details| details.replaces.is_some()) && is_of_home(&entry);
             if is_forwarded && entry.origin != local.me && !local.voters.is_site(entry.origin) {

@@ -30,11 +30,13 @@ fn require(condition: bool, obstacle: WaitReason) -> Result<(), WaitReason> {
     if condition { Ok(()) } else { Err(obstacle) }
 }
 
-/// Returns the beginning of the unsettled log that may be settled, and the reason against the rest.
+/// Returns the longest prefix of a site's unsettled log that may be settled, and the reason why the next entry must
+/// wait.
 pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) -> (LogOffer, Option<WaitReason>) {
     let first = bank.watermark(site).next();
     let nothing = LogOffer { first, ..LogOffer::default() };
     let count = log.operations.len();
+
     // The log may begin with entries that are settled already. It gives nothing if it has only such entries, or begins
     // after a gap.
     let settled = first.0.checked_sub(log.first.0).and_then(|settled| usize::try_from(settled).ok());
@@ -42,6 +44,7 @@ pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) 
     if !log.extras.fits(log.first, count) || log.extras.level() > bank.level() {
         return (nothing, Some(WaitReason::Invalid));
     }
+
     let mut state = Screening {
         bank,
         site,
@@ -51,6 +54,7 @@ pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) 
         holds: BTreeMap::new(),
         debts: BTreeMap::new(),
     };
+
     // `end` is the end of the last whole group that has passed, and `group_end` that of the current group. An entry
     // outside of groups is a group of its own.
     let mut end = settled;
@@ -59,22 +63,26 @@ pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) 
     let checked = entries.try_for_each(|(index, (operation, time_ms))| {
         let details = log.extras.details(log.first.plus(index as u64));
         let together = details.map_or(0, |details| details.together as usize);
+
         // `together` is the size of the group that begins with this entry. No group may begin inside another.
         require(together == 0 || index == group_end, WaitReason::Invalid)?;
         require(time_ms.max(details.and_then(|details| details.until_ms)) < Some(TIME_MAX_MS), WaitReason::Invalid)?;
         state.check(operation, details)?;
+
         group_end = group_end.max(index + together.max(1));
         if group_end == index + 1 {
             end = group_end;
         }
         Ok(())
     });
+
     let operations = log.operations[settled..end].to_vec();
     let extras = log.extras.of(log.first, settled..end);
     (LogOffer { operations, extras, ..nothing }, checked.err())
 }
 
-/// Returns false for a refill, and for an end that is not that of a new account (E2, F1).
+/// Returns false if an entry sets or pays a refill, or changes the expiry date of an existing account. A limited site
+/// may do neither (E2, F1).
 fn may_schedule(action: &Action, details: &Details) -> bool {
     match (action, details.schedule.as_deref()) {
         _ if details.due == Some(DueMark::Refill) => false,
@@ -100,6 +108,7 @@ struct Screening<'a> {
 }
 
 impl Screening<'_> {
+    /// Checks that an entry is valid, and charges it to the site's allowances.
     fn check(&mut self, operation: &Operation, details: Option<&Details>) -> Result<(), WaitReason> {
         require(details.is_none_or(|details| may_schedule(&operation.action, details)), WaitReason::Invalid)?;
         self.apply(operation, details).ok_or(WaitReason::Invalid)?;
@@ -121,11 +130,14 @@ impl Screening<'_> {
                 from != to && self.exists(from) && self.exists(to) && self.bank.units().is_one_unit(from, to)
             }
         };
+
         let named = details.into_iter().flat_map(|details| [&details.replaces, &details.successor, &details.paid_to]);
         let is_possible = is_possible && named.flatten().all(|account| self.exists(**account));
         if !is_possible || !self.is_own(operation.account()) || operation.action.level() > self.bank.level() {
             return None;
         }
+
+        // The event comes before the transfer, because a charge spends the money that the end of its hold releases.
         if let Some(event) = event {
             self.apply_event(event)?;
         }

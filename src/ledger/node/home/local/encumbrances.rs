@@ -52,8 +52,8 @@ impl LocalBank {
         self.cache_end(account);
     }
 
-    /// Applies the event of an entry that is approved now, or the state that another site has settled. Money of a hold
-    /// becomes spendable before the entry spends it.
+    /// Applies the event of a newly approved entry, or a change of state that another site has settled. Call this
+    /// before the entry is appended, so that a charge can spend the money of its hold.
     pub(in crate::ledger::node::home) fn apply_event(&mut self, event: AccountEvent) {
         match &event {
             AccountEvent::Held((from, _), held) => {
@@ -78,6 +78,8 @@ impl LocalBank {
     /// Computes holds, debts and states again, from the chain and the log. The book must have no reservations yet.
     /// [`Self::rebuild_schedules`] must follow, which passes the states on to the remote parts.
     pub(in crate::ledger::node::home) fn rebuild_encumbrances(&mut self) {
+        // Replay the settled state as events, and then the log, whose entries are later. Holds and debts count only for
+        // this home's accounts.
         let own = self.bank.marks().holds().filter(|((from, _), _)| self.is_home_of(*from));
         let settled = own.map(|(id, held)| AccountEvent::Held(id, held.clone()));
         let replaced =
@@ -87,11 +89,13 @@ impl LocalBank {
         let debts = debts.map(|debt| AccountEvent::Debt(DebtMark::Advance, debt));
         let logged = self.log_with_details().filter_map(|(operation, details)| AccountEvent::of(operation, details));
         let open: Encumbrances = settled.chain(replaced).chain(states).chain(debts).chain(logged).collect();
+
         for ((from, _), held) in open.holds() {
             if let Some(at) = self.own_usable_place(from) {
                 self.book.reserve(at, held.amount);
             }
         }
+
         let states: Vec<_> = open.states().collect();
         self.encumbrances = open;
         states.into_iter().for_each(|(account, _)| self.cache_state_of_whole(account));

@@ -1,8 +1,10 @@
-//! A log that is ahead of the chain's format level (R14, L12).
+//! Lets a home use a format level before the chain has reached it (R14, L12).
 //!
-//! Raising the level takes a block, but a home approves alone. So it uses a level from the moment at which it begins to
-//! *raise* the chain to it. Until the chain has that level, the home offers nothing of its log, and proposes the block
-//! that raises it. It may have no majority itself, so other proposers raise the level for it, too.
+//! The *format level* determines which kinds of entries a chain may contain. Raising it takes a block, but a home must
+//! be able to approve payments offline. So the home uses a new level as soon as it decides to raise the chain.
+//!
+//! Until the chain has that level, the home withholds its log, and proposes the block that raises the level. Because
+//! the home may not reach a majority, any other proposer that sees a withheld log raises the level too.
 
 use crate::ledger::chain::block::level_of;
 use crate::ledger::node::home::LocalBank;
@@ -12,26 +14,26 @@ use crate::ledger::{
 };
 use crate::types::AccountId;
 
-/// The plans of a home for the format level.
+/// The format level that this home aims for, and its limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct LevelRaise {
     /// The format level to which this home raises the chain (L12).
     target: Option<u8>,
-    /// The highest level to which a first use may raise the chain at this node. 0 if only an operator may raise it.
+    /// The highest level to which the first use of a feature may raise the chain. 0 if only an operator may raise it.
     may_rise_to: u8,
 }
 
 impl LocalBank {
-    /// Sets the highest level to which a first use may raise the chain, and the highest one that all nodes read.
+    /// Sets the highest level to which the first use of a feature may raise the chain, and the highest that all nodes
+    /// read.
     ///
     /// A stored log shows only the lowest level that its entries need. The levels up to 4 are raised in one step, so a
     /// raise that is resumed after a restart aims at least as high as these two limits allow, up to level 4.
     pub(in crate::ledger::node::home) fn set_levels(&mut self, may_rise_to: u8, read_by_all: u8) {
         self.raise.may_rise_to = may_rise_to;
-        self.raise.target = self
-            .raise
-            .target
-            .map(|needed| LEVEL_WITH_REFERENCES_ELSEWHERE.min(may_rise_to).min(read_by_all).max(needed));
+
+        let lowest_target = LEVEL_WITH_REFERENCES_ELSEWHERE.min(may_rise_to).min(read_by_all);
+        self.raise.target = self.raise.target.map(|needed| needed.max(lowest_target));
     }
 
     /// Begins to raise the chain to a level that all nodes can read. Entries may use the level at once.
@@ -53,7 +55,8 @@ impl LocalBank {
 
     /// Returns the next level if a home withholds its log from a collection.
     ///
-    /// Its PROMISE does not name the level that it waits for. But that is above the chain's, and all nodes read it.
+    /// The PROMISE does not name the level that the home needs. Raising by one is safe, because the needed level is
+    /// above the chain's, and all nodes can read it.
     pub(in crate::ledger::node::home) fn level_for_withheld(&self, logs: &Logs) -> Option<u8> {
         let Logs::Collected(candidates) = logs else { return None };
         let is_withheld = |log: &LogOffer| log.truncated && log.operations.is_empty();
@@ -81,8 +84,8 @@ impl LocalBank {
 
     /// Returns true if the home may cancel an id of an account, or reopen the account.
     ///
-    /// If the level has no room for the name, the result is a refusal, which enters no block. Only the store must be
-    /// free of it, as long as the operator may go back to an older program.
+    /// If the level does not support the name, the request ends in a refusal, which is stored but enters no block.
+    /// Storing the name is allowed unless the operator may still downgrade to a release that cannot read it.
     pub(in crate::ledger::node::home) fn can_cancel_or_reopen(&self, account: &AccountId) -> bool {
         self.can_name(account) || self.raise.may_rise_to >= LEVEL_WITH_EXTENDED_NAMES
     }
@@ -102,7 +105,8 @@ impl LocalBank {
         }
     }
 
-    /// Returns true if a raise needs a further settlement: for its block, or once more for the entries that waited.
+    /// Returns true if another settlement is needed, either to raise the level or to settle the entries that were
+    /// withheld. Forgets the target once the chain has reached it.
     pub(in crate::ledger::node::home) fn raise_needs_settlement(&mut self) -> bool {
         self.missing_level().is_some() || (self.raise.target.take().is_some() && self.book.len() > 0)
     }

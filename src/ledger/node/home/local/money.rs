@@ -26,8 +26,8 @@ impl LocalBank {
         self.bank.balances().at(at).saturating_sub(self.bank.marks().held_of(account))
     }
 
-    /// Returns what the whole account can spend, without the homes that were not heard. Includes money that this home
-    /// gave and that no block holds yet (S7), and is less by the debts of the parts (A6).
+    /// Returns what an account can spend at all sites except `not_heard`. Adds the money that this home has sent to
+    /// other sites in unsettled entries (S7), and subtracts the debts (A6).
     pub(in crate::ledger::node::home) fn whole_spendable(
         &self,
         account: AccountId,
@@ -65,22 +65,26 @@ impl LocalBank {
             true => vec![self.part_balance(account)],
             false => self.usable_parts(account).map(|(part, _)| self.part_balance(part)).collect(),
         };
-        // Until a block has moved money to another site, that site does not count it.
+
+        // Money on its way to another site still counts here until it is settled, so that the total does
+        // not change (S12).
         let in_transit = sum(parts.iter().map(|part| self.book.rebalanced(part.account)));
         if let Some(own) = parts.iter_mut().find(|part| part.spendable.is_some()) {
             own.amount = sum([own.amount, in_transit]);
         }
+
         WholeBalance::new(account, self.bank.height(), self.state_of(account), parts)
     }
 
-    /// Returns the money of an account at all sites, with this home's unsettled payments to its parts elsewhere. Without
-    /// these, two requests that share a collection would both fill the account.
+    /// Returns the money of an account at all sites, including this home's unsettled payments to its parts elsewhere.
+    /// Without these payments, two refills in a row would both pay the same shortfall (L17).
     pub(in crate::ledger::node::home) fn total_with_credits(&self, account: AccountId) -> Amount {
         let credits = self.credits_elsewhere(|to| to.whole() == account.whole()).remove(&self.bank.whole_of(account));
         sum(credits.into_iter().chain([self.whole_balance(account).total]))
     }
 
-    /// Returns what the log pays out of other accounts to the wanted parts at other sites, by account.
+    /// Returns the unsettled payments to those parts at other sites that `is_wanted` selects, summed by account. Moves
+    /// within one account do not count.
     pub(in crate::ledger::node::home) fn credits_elsewhere(
         &self,
         is_wanted: impl Fn(AccountId) -> bool,
@@ -105,7 +109,8 @@ impl LocalBank {
         let in_chain =
             PartBalance::new(part, site, settled, self.bank.marks().held_of(part), self.bank.watermark(site));
         let in_chain = PartBalance { owed: self.bank.marks().debts().owed_by(part), ..in_chain };
-        // An heir knows what its new accounts can spend only after its restart, when it is ready again (R18).
+
+        // A node that has taken over the accounts of another knows their balances only after its restart (R18).
         let Some(spendable) = self.spendable(part).filter(|_| self.mode.is_ready()) else { return in_chain };
         let held = self.encumbrances.held_of(part);
         PartBalance {
@@ -152,7 +157,8 @@ impl LocalBank {
         self.encumbrances.debts()
     }
 
-    /// Returns the debts that this node knows of an account and to it: those of its log, if it is the home.
+    /// Returns the table with the most recent debts of an account: the local one at its home, and otherwise the
+    /// chain's.
     fn debts_at(&self, account: AccountId) -> &Debts {
         if self.is_home_of(account) { self.own_debts() } else { self.bank.marks().debts() }
     }

@@ -1,8 +1,8 @@
 //! Finds accounts in the table of balances. A *place* is the position of an account in that table.
 //!
-//! An account is *new* if this home has opened it, and no block has it yet (A3, A4). This home pays into it and out of
-//! it at once, because its entries follow the opening in the same log. Other homes know it only with its block. Until
-//! then, the memory of outcomes keeps its ids with those of the accounts that do not exist.
+//! An account is *new* if this home has opened it, and no block has it yet (A3, A4). This home can use a new account at
+//! once, because its payments follow the opening in the same log. Other homes learn of the account with its block. A
+//! *part* is the money of an account at one site, and has a place like any other account.
 
 use crate::ledger::chain::accounts::{Place, Places};
 use crate::ledger::node::home::LocalBank;
@@ -100,7 +100,8 @@ impl LocalBank {
         self.is_home_of(account) && self.bank.balance(account).is_none() && !self.book.is_opening(account)
     }
 
-    /// Returns the last id that only the previous home of an account could decide, if this home is its heir (R18).
+    /// If this node has inherited an account from a node that left, returns the greatest id that the previous home may
+    /// have decided (R18).
     pub(in crate::ledger::node::home) fn inherited_above(&self, account: AccountId) -> Option<TransferId> {
         let heir = self.bank.members().heirs().get(&account.home())?;
         (heir.node == self.me).then_some(heir.above)

@@ -1,6 +1,6 @@
-//! The ends and refills of accounts, by the chain and the log (E2, E3, F2).
+//! The expiry dates (*ends*) and the periodic refills of accounts, according to the chain and the log (E2, E3, F2).
 //!
-//! The entries of the log will follow all others in the chain, so they count last.
+//! A change in the log overrides the chain, because it will be settled after everything that the chain has now.
 
 use crate::ledger::chain::bank::schedules::{EndRecord, ScheduleEvent, Schedules};
 use crate::ledger::node::home::{LocalBank, successors};
@@ -10,6 +10,7 @@ use crate::types::{AccountId, Amount, Seq, sum};
 impl LocalBank {
     /// Returns the end of the account that a part belongs to, in milliseconds since 1970.
     pub(in crate::ledger::node::home) fn expires_ms(&self, part: AccountId) -> Option<u64> {
+        // The fast path: without an expiry rule, no account expires.
         self.bank.expiry_rules().first()?;
         let account = self.bank.whole_of(part);
         match self.unsettled_schedules.ends.get(&account) {
@@ -60,6 +61,7 @@ impl LocalBank {
         let account = self.bank.whole_of(part);
         let has_end = self.has_unsettled_end(account) || self.bank.schedules().ends.place(account).is_some();
         let Some(at) = self.usable_place(account).filter(|_| has_end) else { return };
+
         self.book.mark_end(at);
         if self.book.is_shared(at) || self.book.has_openings() {
             let parts: Vec<_> = self.usable_parts(account).collect();
@@ -82,8 +84,10 @@ impl LocalBank {
         self.apply_logged_schedules();
     }
 
+    /// Recomputes the unsettled ends and refills from the log.
     fn apply_logged_schedules(&mut self) {
         self.unsettled_schedules = Schedules::default();
+
         let extras = self.book.extras();
         let entries = self.log().zip(extras.times_ms()).zip(self.log_first().0..);
         let event = |((operation, time_ms), seq)| ScheduleEvent::of(operation, time_ms, extras.details(Seq(seq)));

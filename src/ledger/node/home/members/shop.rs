@@ -19,14 +19,14 @@ pub enum Demand {
     Routine,
     /// No request waits for another node.
     OwnLog,
-    /// The orders from `oldest` to `last` wait for money that the chain shows at sites that are on.
+    /// The orders from `oldest` to `last` wait for money that the chain shows at reachable sites.
     Money { oldest: ArrivalNumber, last: ArrivalNumber },
     /// Requests up to this one wait for the logs of all nodes.
     AllLogs(ArrivalNumber),
 }
 
 impl Demand {
-    /// Returns the content of the [`HomeAction::Settle`] for which this stands.
+    /// Returns the argument of the [`HomeAction::Settle`] that this demand replaces.
     pub fn last(self) -> Option<ArrivalNumber> {
         match self {
             Self::Routine | Self::OwnLog => None,
@@ -43,6 +43,7 @@ impl Home {
             return None;
         }
         let Some(last) = last else { return Some(Demand::OwnLog) };
+
         let is_within_reach = |need: &Need| {
             self.local.spendable(need.account).unwrap_or_default() < need.amount
                 && need.amount <= self.local.whole_spendable(need.account, self.links.unheard())
@@ -53,7 +54,8 @@ impl Home {
 
     /// Like [`Home::collection_done`], for the collection of a voter.
     ///
-    /// That may be older than this node's vote for the block that removes it, so it says nothing about a change (R18).
+    /// The voter's collection may have begun before this node voted for its own removal. So it cannot show whether a
+    /// change was chosen, and counts as incomplete while one is outstanding (R18).
     #[doc(hidden)]
     pub fn delegation_done(
         &mut self,
@@ -65,8 +67,9 @@ impl Home {
 
     /// Returns true if a shop's own collection, for a change, has missed shops that a voter would have heard.
     pub(in crate::ledger::node::home) fn has_missed_shops(&self, not_heard: &BTreeSet<NodeId>) -> bool {
-        let is_shop_on = |node: &NodeId| self.local.voters.is_site(*node) && !self.links.unheard().contains(node);
-        self.local.is_shop() && self.has_change_to_propose() && not_heard.iter().any(is_shop_on)
+        let is_reachable_shop =
+            |node: &NodeId| self.local.voters.is_site(*node) && !self.links.unheard().contains(node);
+        self.local.is_shop() && self.has_change_to_propose() && not_heard.iter().any(is_reachable_shop)
     }
 
     fn has_change_to_propose(&self) -> bool {
@@ -78,7 +81,8 @@ impl Home {
         self.membership.change_ticket().is_some_and(|ticket| self.pending.is_collecting_for(ticket))
     }
 
-    /// Sets whether this process goes on after a block that adds a shop. Its other roles must learn of the shop then.
+    /// Sets whether this process keeps running after a block that adds a shop. If so, the caller must tell the node's
+    /// other roles about each new shop.
     #[must_use]
     pub(crate) fn growing(mut self, grows: bool) -> Self {
         self.membership.grows = grows;

@@ -157,7 +157,7 @@ fn e1_a_rule_that_another_node_has_replaced_is_not_proposed_again() {
     let _ = home.change(ticket(0), Change::Expiry(first));
     let block = proposed(&mut home);
     let _ = home.apply(&block);
-    let asked = home.pending.draw_number();
+    let asked = home.pending.allocate_number();
     let _ = home.collection_done(asked, Some(&[].into()));
     let _ = home.apply(&change(&home, Change::Expiry(second)));
     let value = home.compose(&collected()).value;

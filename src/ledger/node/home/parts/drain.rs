@@ -1,4 +1,5 @@
-//! Drains a site before it stops, and takes the money of a shop's own customers back when it starts (V8).
+//! Moves the customers' money away from a site before it stops (a *drain*), so that they can pay elsewhere. When a shop
+//! starts again, it takes back the money of its own customers (V8).
 //!
 //! A *shop* is a site without a vote. Any shop may be the next to close, so the money goes to a voter. Only that voter
 //! can open a part for it, and the site asks for this with a request for money (PULL) that names the missing part.
@@ -15,8 +16,8 @@ use crate::ledger::node::home::own_entry::OwnEntry;
 use crate::ledger::node::home::{Clock, Links, LocalBank};
 use crate::types::{AccountId, Amount, NodeId, Seq, sum};
 
-/// Number of collections in which a voter may open no part, before the next voter is asked. It may be drained itself,
-/// or run an earlier release.
+/// Number of collections without progress after which the next voter is asked to open the parts. A voter does not open
+/// them if it is drained itself, or runs an earlier release.
 const TRIES_FOR_A_VOTER: usize = 3;
 
 /// The most parts that a voter is asked to open before one collection. Their requests fit into the queue of a link.
@@ -37,6 +38,7 @@ pub(in crate::ledger::node::home) struct Drain {
     left: usize,
 }
 
+/// Tracks whether the voter that is asked to open parts makes progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct OpeningProgress {
     /// Number of accounts that had no part at a voter after the last collection.
@@ -64,7 +66,7 @@ pub(in crate::ledger::node::home) struct DrainRound {
     /// The requests to a voter for parts that are missing.
     pub(in crate::ledger::node::home) openings: Vec<Lack>,
     /// True if the drain needs another collection.
-    pub(in crate::ledger::node::home) goes_on: bool,
+    pub(in crate::ledger::node::home) needs_another_round: bool,
 }
 
 impl Drain {
@@ -80,7 +82,8 @@ impl Drain {
 
     /// Decides which other site gets the money of each customer, and which parts a voter has to open first.
     ///
-    /// The richest site gets the money, but another one at each try, because that site may be drained itself.
+    /// The money goes to the site where the account has most. Each further try picks the next site, because the first
+    /// may be draining too, and send the money back.
     pub(in crate::ledger::node::home) fn next_round(
         &mut self,
         local: &LocalBank,
@@ -94,16 +97,19 @@ impl Drain {
         let funds = self.parts_to_drain(local, floats).filter_map(with_funds);
         let mut gifts: Vec<_> =
             funds.map(|(from, amount)| (from, taker_of(local, from, tries, not_heard), amount)).collect();
+
         // A limited site may make only so many entries, and uses them for the largest amounts.
         if let Some(last) = self.last_seq {
             gifts.sort_by_key(|(.., amount)| Reverse(*amount));
             gifts.truncate(last.0.saturating_sub(local.last_seq().0).try_into().unwrap_or(usize::MAX));
         }
+
         // 2. Choose the voter that opens parts for the accounts that have no taker at a voter.
         let missing = gifts.iter().filter(|(_, to, _)| !to.is_some_and(|to| is_at_voter(local, to))).count();
         let named = local.bank.members().voters().into_iter().flatten().copied();
         let voters: Vec<_> = named.filter(|voter| *voter != local.me && !not_heard.contains(voter)).collect();
         let opener = self.openings.next_voter(&voters, missing);
+
         // 3. Such accounts wait for that voter, if one is left to ask. Any other account gives its money to its taker
         // now.
         let mut round = DrainRound::default();
@@ -119,8 +125,9 @@ impl Drain {
                 round.gifts.push(OwnEntry::transfer(from, to, amount));
             }
         }
-        round.goes_on = !round.gifts.is_empty() || asked > 0;
-        self.left = if round.goes_on { 0 } else { self.undrained(local, floats).len() };
+
+        round.needs_another_round = !round.gifts.is_empty() || asked > 0;
+        self.left = if round.needs_another_round { 0 } else { self.undrained(local, floats).len() };
         round
     }
 
@@ -131,7 +138,7 @@ impl Drain {
         own.filter(move |part| if is_shop { !self.is_kept(local, floats, *part) } else { local.is_shared(*part) })
     }
 
-    /// Returns true if this shop needs the money of an account, should it start without a line.
+    /// Returns true if the money of an account stays at this shop, which needs it to do business if it starts offline.
     fn is_kept(&self, local: &LocalBank, floats: &Floats, account: AccountId) -> bool {
         // A name also counts without the prefix of its unit: `pts-sales` is kept like `sales`.
         let word = local.bank.units().further().iter().find(|unit| unit.covers(account)).map(|unit| unit.word.as_str());
@@ -152,6 +159,7 @@ impl Drain {
             let here = [local.spendable(part).unwrap_or_default(), local.encumbrances.held_of(part)];
             (local.bank.whole_of(part), sum(unsettled.chain(here)))
         };
+
         let new_parts = local.book.openings().filter(|part| !self.is_kept(local, floats, *part));
         let parts = self.parts_to_drain(local, floats).chain(new_parts);
         let mut left: Vec<_> = parts.map(left_of).filter(|(_, amount)| *amount > Amount::ZERO).collect();
@@ -178,9 +186,11 @@ pub(in crate::ledger::node::home) fn give_to_a_voter(
     if !local.is_shop() || links.is_cut_off(local) {
         return None;
     }
+
     if let Some(to) = taker_of(local, from, 0, links.unheard()).filter(|to| is_at_voter(local, *to)) {
         return Some(OwnEntry::transfer(from, to, amount));
     }
+
     let voters = local.bank.members().voters().into_iter().flatten();
     let in_reach = voters.filter(|voter| !links.is_out_of_reach(local, **voter));
     let parts = in_reach.filter_map(|voter| local.bank.whole_of(from).at(*voter).ok());
@@ -201,8 +211,8 @@ pub(in crate::ledger::node::home) fn part_to_open_for_drain(
     (is_voter && is_of_sender && local.bank.whole_of(to).at(local.me) == Ok(from)).then_some(from)
 }
 
-/// Asks the voters for the money of this shop's own accounts that have none here, so that they can pay if the line
-/// fails.
+/// Asks the voters for the money of this shop's own accounts that have none here, so that they can pay while the shop
+/// is offline.
 pub(in crate::ledger::node::home) fn request_funds_back(
     local: &LocalBank,
     links: &Links,
@@ -215,9 +225,11 @@ pub(in crate::ledger::node::home) fn request_funds_back(
         let (lacks, from) = in_reach.map(|(part, at)| (local.part_spendable(part, at), part)).max()?;
         (lacks > Amount::ZERO).then(|| Lack { to, from, has: Amount::ZERO, lacks, id: clock.id_of_now() })
     };
+
     let own = local.bank.balances().names().filter(|account| !account.is_remote_part() && local.is_shared(*account));
     let empty = own.filter(|account| local.spendable(*account) == Some(Amount::ZERO));
     let mut lacks: Vec<_> = empty.filter(|account| local.state_of(*account).is_open()).filter_map(lack_of).collect();
+
     lacks.sort_unstable_by_key(|lack| (Reverse(lack.lacks), lack.to));
     for lack in lacks.into_iter().take(TAKEN_BACK_MAX) {
         requests.insert(local.bank.home_of(lack.from), lack);
@@ -231,14 +243,18 @@ fn is_at_voter(local: &LocalBank, part: AccountId) -> bool {
 /// Returns the existing part that can take the money of `from`, at a voter if possible.
 fn taker_of(local: &LocalBank, from: AccountId, tries: usize, not_heard: &BTreeSet<NodeId>) -> Option<AccountId> {
     let is_reachable = |home: NodeId| home != local.me && !not_heard.contains(&home);
-    // A part that owes would repay, and a thief may have caused the debt of a frozen card (A6).
+    // An indebted part would use the money to repay. That must not happen for a frozen card, whose debt a thief may
+    // have caused (A6).
     let may_take = |part: AccountId| local.owed_by(part) == Amount::ZERO || local.state_of(from).is_open();
     let others = local.bank.parts_of(from).filter(|(part, _)| is_reachable(local.bank.home_of(*part)));
     let others = others.filter(|(part, _)| may_take(*part));
     let mut others: Vec<_> = others.map(|(part, at)| (Reverse(local.part_spendable(part, at)), part)).collect();
+
+    // Prefer voters, because any shop may be the next to close.
     if others.iter().any(|(_, part)| is_at_voter(local, *part)) {
         others.retain(|(_, part)| is_at_voter(local, *part));
     }
+
     others.sort_unstable();
     others.get(tries % others.len().max(1)).map(|(_, part)| *part)
 }

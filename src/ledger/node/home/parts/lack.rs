@@ -12,7 +12,7 @@ use crate::types::{AccountId, Amount, NodeId, TransferId};
 /// The largest number of accounts in one request for money.
 pub const LACKS_MAX: usize = 1_000;
 
-/// The missing amount in a request by a site that empties a frozen account (L18). No other request gets money of one.
+/// The value of [`Lack::lacks`] with which a site empties a frozen account (L18). No other request gets frozen money.
 const WHOLE_PART: Amount = Amount::new(u64::MAX);
 
 /// The value of [`Lack::has`] in a request for the missing amount, and for no more (C6).
@@ -25,8 +25,8 @@ pub struct Lack {
     pub to: AccountId,
     /// The part that is asked: an account of the receiver. A voter opens it if it does not exist (V8).
     pub from: AccountId,
-    /// The amount that `to` can spend, or the largest one if it wants no reserve. Programs up to version 0.3.0 give less
-    /// for it.
+    /// The amount that `to` can spend, or the maximum amount if it wants only what is missing. Releases up to 0.3.0
+    /// give less when this value is higher.
     pub has: Amount,
     /// The missing amount. If it is 0, no payment waits, and `to` asks ahead of need (S8).
     pub lacks: Amount,
@@ -34,7 +34,7 @@ pub struct Lack {
     pub id: TransferId,
 }
 
-/// All kinds of requests have the same fields, because nodes of earlier releases read them.
+/// The kinds of requests are encoded in the values of the same fields, so that nodes of earlier releases can read them.
 impl Lack {
     /// Returns a request of `to`, which has little left, for money that no payment needs yet (S8).
     pub(super) fn reserve_request(to: AccountId, from: AccountId, has: Amount, id: TransferId) -> Self {

@@ -35,9 +35,10 @@ pub(in crate::ledger::node::home) struct Waited<'a> {
     pub(in crate::ledger::node::home) not_heard: Option<&'a BTreeSet<NodeId>>,
     /// Like `not_heard`, for the last such collection, whenever it ended.
     pub(super) last_not_heard: Option<&'a BTreeSet<NodeId>>,
-    /// True if the order is decided by the money that is here.
+    /// True if the order waits no longer for other sites, because its patience has ended or this site is offline.
     pub(in crate::ledger::node::home) is_impatient: bool,
-    /// True if other sites were asked for the money often enough. One with an old program or a full log never sends it.
+    /// True if other sites were asked for the money so often that it will not come. A site with an old release or a
+    /// full log never sends it.
     pub(super) has_asked_enough: bool,
 }
 
@@ -69,7 +70,7 @@ pub(in crate::ledger::node::home) struct PlannedLeg {
 }
 
 /// An order whose bills are divided by the money at this site, and by the money at all sites.
-struct Divided<'a> {
+struct DividedOrder<'a> {
     bills: Vec<Bill<'a>>,
     here: Division,
     anywhere: Division,
@@ -78,13 +79,13 @@ struct Divided<'a> {
     last_not_heard: Option<&'a BTreeSet<NodeId>>,
 }
 
-impl Divided<'_> {
+impl DividedOrder<'_> {
     fn can_pay(&self) -> bool {
         self.missing.is_none() && self.here.short.is_none()
     }
 
     /// Returns true if the order can be paid in full, and money at other sites would change nothing.
-    fn is_whole(&self) -> bool {
+    fn can_pay_in_full(&self) -> bool {
         self.can_pay() && !self.here.is_partial && self.here.amounts == self.anywhere.amounts
     }
 
@@ -106,6 +107,7 @@ impl Judge<'_> {
             ClaimVerdict::Waits => false,
             ClaimVerdict::Fails { leg, objection } => return objection.against(leg),
         };
+
         match self.attempt_with_money(order, waited) {
             Attempt::Passes(_) | Attempt::Approved(_) if !is_clear => Attempt::Waits(Vec::new()),
             attempt => attempt,
@@ -118,30 +120,36 @@ impl Judge<'_> {
         if let Some(attempt) = order.simple().and_then(|simple| self.attempt_simple(simple, waited)) {
             return attempt;
         }
+
         let bills = match self.make_bills(order) {
             Ok(bills) => bills,
             Err(attempt) => return attempt,
         };
-        // The payee may have got money that this home does not know of (L17).
+
+        // Filling an account up to a total needs a collection first, because the payee may have received money that
+        // this home does not know of (L17).
         if waited.last_not_heard.is_none() && order.legs.iter().any(|leg| leg.price == Price::FillTo) {
             return Attempt::Waits(Vec::new());
         }
+
         let silent = waited.last_not_heard.unwrap_or(self.links.unheard());
         let here = |payer| {
-            pay_out::debts_first(self.local, &bills, payer, self.local.spendable(payer).unwrap_or_default(), silent)
+            pay_out::cap_after_debts(self.local, &bills, payer, self.local.spendable(payer).unwrap_or_default(), silent)
         };
-        let divided = Divided {
+        let divided = DividedOrder {
             here: divide(self.local, &bills, here),
             anywhere: divide(self.local, &bills, |payer| self.reachable(&bills, payer, &BTreeSet::new())),
             missing: bills.iter().enumerate().find_map(|(at, bill)| Some((at, self.find_missing(bill)?))),
             last_not_heard: waited.last_not_heard,
             bills,
         };
+
         if let Some(leg) = find_over_limit(&divided) {
             let grounds = self.local.grounds(order.legs[leg].payment.request.from, Refusal::OverLimit);
             return Objection::Refused(grounds).against(leg);
         }
-        if divided.is_whole() {
+
+        if divided.can_pay_in_full() {
             return self.plan(&divided, &divided.here, Vec::new(), None);
         }
         if divided.payers().any(|payer| self.local.is_draining_payer(payer)) {
@@ -151,7 +159,8 @@ impl Judge<'_> {
         self.attempt_without_all_money(&divided, order.is_alone(), waited)
     }
 
-    /// Judges an order with one entry of a known amount. Returns `None` if it lacks money, and its wait may be over.
+    /// Judges an order with one entry of a known amount. Returns `None` if the order lacks money and may have to stop
+    /// waiting, which only the general path can decide.
     fn attempt_simple(&self, Described { request, details, .. }: &Described, waited: Waited<'_>) -> Option<Attempt> {
         let accounts = self.local.find_accounts(request.from, request.to);
         match self.judge_request(request, Some(details), accounts) {
@@ -168,8 +177,9 @@ impl Judge<'_> {
     }
 
     /// Decides an order for which this site has too little, or for which money at other sites would count.
-    fn attempt_without_all_money(&self, divided: &Divided<'_>, is_alone: bool, waited: Waited<'_>) -> Attempt {
-        let Divided { bills, here, anywhere, missing, .. } = divided;
+    fn attempt_without_all_money(&self, divided: &DividedOrder<'_>, is_alone: bool, waited: Waited<'_>) -> Attempt {
+        let DividedOrder { bills, here, anywhere, missing, .. } = divided;
+
         // The division by the money here and at the sites that were heard, if a collection has just ended.
         let reached = waited
             .not_heard
@@ -177,15 +187,18 @@ impl Judge<'_> {
         let brings_no_more = |reached: &Division| {
             missing.is_some() || reached.short.is_some() || divided.can_pay() && reached.amounts == here.amounts
         };
-        // The silent sites, but only if those that were heard have nothing more that counts. So `Some` means that
-        // waiting for the heard sites is useless.
+
+        // `silent` is `Some` only if the sites that were heard have no more money to contribute, so that waiting for
+        // them is useless. It then lists the sites that were not heard.
         let silent = waited.not_heard.filter(|_| reached.as_ref().is_some_and(brings_no_more));
         let gives_up = waited.is_impatient || waited.has_asked_enough;
         let is_heard = |account| silent.is_some_and(|silent| !silent.contains(&self.local.bank.home_of(account)));
+
         // 1. Wait for the payee's part: the request to open it may have come too late for this collection (A4).
         if !gives_up && missing.is_some_and(|(_, part)| self.local.is_missing_elsewhere(part) && is_heard(part)) {
             return Attempt::Waits(Vec::new());
         }
+
         // 2. Pay with advances, if the order may be decided alone and other sites do not answer (A2, A5).
         let is_cut_off = is_alone && silent.map_or(gives_up, |silent| !silent.is_empty());
         if is_cut_off
@@ -194,16 +207,19 @@ impl Judge<'_> {
         {
             return self.plan(divided, &division, advances, silent);
         }
+
         // 3. Pay with the money that is here, if no more is expected.
         if divided.can_pay() && (silent.is_some() || gives_up) {
             return self.plan(divided, here, Vec::new(), silent);
         }
+
         // 4. Wait for the money of other sites, while it may still come.
         if !is_cut_off && silent.is_none() && !waited.has_asked_enough {
             let wanted = [Some(anywhere), reached.as_ref()].into_iter().flatten();
             let wanted = wanted.filter(|division| division.short.is_none() && missing.is_none());
             return Attempt::Waits(largest_needs(wanted));
         }
+
         // 5. Refuse, for a missing account or for lack of money.
         let short = reached.as_ref().filter(|_| silent.is_some() && !is_cut_off).unwrap_or(here);
         let leg = missing.map(|(leg, _)| leg).or(short.short).unwrap_or_default();
@@ -213,6 +229,7 @@ impl Judge<'_> {
             None => self.insufficient_funds(divided, short.total(leg), waited.not_heard, silent.is_none()),
         };
         let grounds = self.local.grounds(bills[leg].leg.payment.request.from, refusal);
+
         let obstacle = match missing {
             Some((_, account)) => self.obstacle_to_account(&grounds, !is_heard(account.whole())),
             None => self.obstacle_to(bills[leg].leg, bills.len() > 1, &grounds),
@@ -225,7 +242,7 @@ impl Judge<'_> {
     /// Returns the entries for a division, unless the log has no room for them.
     fn plan(
         &self,
-        divided: &Divided<'_>,
+        divided: &DividedOrder<'_>,
         division: &Division,
         advances: Vec<Advance>,
         silent: Option<&BTreeSet<NodeId>>,
@@ -234,17 +251,19 @@ impl Judge<'_> {
             entries: bill.entries(&division.amounts[position], self.local.level() >= LEVEL_WITH_PAYMENTS_OF_NOTHING),
             facts: Split {
                 out_of_reach: self.left_out_of_reach(divided, division, position, silent),
-                not_heard: pay_out::missed_by(self.local, bill.leg, divided.last_not_heard),
+                not_heard: pay_out::missed_sites(self.local, bill.leg, divided.last_not_heard),
                 ..Split::default()
             },
         };
         let legs: Vec<_> = divided.bills.iter().enumerate().map(planned).collect();
+
         // The remote part of a payer may have to be opened first.
         let room = |(request, _): &(Request, Details)| 1 + usize::from(self.local.spendable(request.from).is_none());
         let entries = advances.len() + legs.iter().flat_map(|leg| &leg.entries).map(room).sum::<usize>();
         if !self.local.has_room_for(entries) {
             return Attempt::NotNow(Answer::Busy);
         }
+
         let plan = Plan { advances, legs };
         if !self.limited.plan_fits_daily_limits(self.local, &plan) {
             let grounds = self.local.grounds(divided.bills[0].leg.payment.request.from, Refusal::SiteLimit);
@@ -256,7 +275,7 @@ impl Judge<'_> {
     /// Returns what a payer can spend here, if the other sites that were heard send their money.
     fn reachable(&self, bills: &[Bill<'_>], payer: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
         let has = self.local.whole_spendable(payer, not_heard).max(self.local.spendable(payer).unwrap_or_default());
-        pay_out::debts_first(self.local, bills, payer, has, not_heard)
+        pay_out::cap_after_debts(self.local, bills, payer, has, not_heard)
     }
 
     /// Returns the first payer that does not exist at any site, or else the first payee that does not exist.
@@ -266,16 +285,17 @@ impl Judge<'_> {
             .map(|one| one.from)
             .find(|payer| self.local.usable_place(self.local.bank.whole_of(*payer)).is_none());
         let payee = requests().map(|one| one.to).find(|payee| self.local.usable_place(*payee).is_none());
+
         // This site has opened the payee's remote part, unless the account of that part is missing (A4).
         payer
             .map(|payer| payer.whole())
             .or(payee.map(|payee| if self.local.is_home_of(payee) { payee.whole() } else { payee }))
     }
 
-    /// Returns the money at other sites of those payers of a leg that pay less than they would with it.
+    /// Returns the unreachable money of those payers of a leg that would have paid more if they could have used it.
     fn left_out_of_reach(
         &self,
-        divided: &Divided<'_>,
+        divided: &DividedOrder<'_>,
         division: &Division,
         leg: usize,
         silent: Option<&BTreeSet<NodeId>>,
@@ -283,6 +303,7 @@ impl Judge<'_> {
         let amounts = |division: &Division| division.amounts.get(leg).cloned().unwrap_or_default();
         let pairs = amounts(division).into_iter().zip(amounts(&divided.anywhere));
         let short = divided.bills[leg].parts.iter().zip(pairs).filter(|(_, (paid, wanted))| paid < wanted);
+
         let with_advance = |(part, (paid, _)): (&BillPart, (Amount, Amount))| {
             let here = sum([self.local.spendable(part.request.from).unwrap_or_default(), part.held]);
             (part.request.from, paid.saturating_sub(here))
@@ -290,8 +311,9 @@ impl Judge<'_> {
         self.out_of_reach(divided.bills[leg].leg, short.map(with_advance), silent, divided.last_not_heard)
     }
 
-    /// Returns the money of these payers at silent sites, and that of an account to fill, because silent sites may have
-    /// spent it. With `None`, all other sites count as silent. Each payer comes with the advance that it is about to get.
+    /// Returns the money that the `payers` have at silent sites. Each payer comes with the advance that it is about to
+    /// get. If the leg fills an account up to a total, that account's money counts too, because a silent site may have
+    /// spent it. If a set of silent sites is `None`, all other sites count as silent.
     pub(super) fn out_of_reach(
         &self,
         leg: &Leg,
@@ -303,11 +325,13 @@ impl Judge<'_> {
         if leg.is_simple() || leg.payment.details.refund_of.is_some() {
             return by_site;
         }
+
         let payee = (leg.price == Price::FillTo).then_some(((leg.payment.request.to, Amount::ZERO), silent_for_payee));
         for ((account, advance), silent) in payers.map(|payer| (payer, silent_for_payers)).chain(payee) {
             let balance = self.local.whole_balance(account);
-            // Advances have spent this money already. A pay-out reports the debts by themselves.
+            // Money that advances have already spent is not reported. A pay-out reports its debts separately instead.
             let mut spent = if leg.price.is_fixed() { sum([balance.owed, advance]) } else { Amount::ZERO };
+
             let is_silent = |site| site != self.local.me && silent.is_none_or(|silent| silent.contains(&site));
             for part in balance.parts.iter().filter(|part| is_silent(part.site)) {
                 let there = sum([part.free(), self.local.book.rebalanced(part.account)]);
@@ -321,18 +345,19 @@ impl Judge<'_> {
         by_site
     }
 
-    /// Returns the refusal for lack of money. If other sites `have_kept` money for which they were asked,
+    /// Returns the refusal for lack of money. If other sites `have_withheld` money for which they were asked,
     /// they count as not heard (S7).
     fn insufficient_funds(
         &self,
-        divided: &Divided<'_>,
+        divided: &DividedOrder<'_>,
         spendable: Amount,
         not_heard: Option<&BTreeSet<NodeId>>,
-        have_kept: bool,
+        have_withheld: bool,
     ) -> Refusal {
         let mut not_heard = not_heard.cloned().unwrap_or_default();
-        not_heard
-            .extend(divided.payers().filter(|_| have_kept).flat_map(|payer| self.local.other_sites_with_money(payer)));
+        not_heard.extend(
+            divided.payers().filter(|_| have_withheld).flat_map(|payer| self.local.other_sites_with_money(payer)),
+        );
         Refusal::InsufficientFunds { spendable, not_heard }
     }
 
@@ -348,7 +373,7 @@ impl Judge<'_> {
 }
 
 /// Returns the first leg that would pay more than its client may pay at a time.
-fn find_over_limit(Divided { bills, anywhere, .. }: &Divided<'_>) -> Option<usize> {
+fn find_over_limit(DividedOrder { bills, anywhere, .. }: &DividedOrder<'_>) -> Option<usize> {
     (0..bills.len()).find(|leg| bills[*leg].leg.allowance.most.is_some_and(|most| anywhere.total(*leg) > most))
 }
 

@@ -1,8 +1,8 @@
 //! Turns the legs of an order into *bills*, and divides their prices among the payers (L6, L14 to L18).
 //!
-//! A *leg* is one payment, hold or refund. Its bill has the payers that the rules allow. A division says what each of
-//! them pays if it has a certain amount. The home divides the same bills several times: by what the payers have at this
-//! site, and by what they have at others.
+//! A *leg* is one payment, hold or refund. Its bill lists the payers that the rules allow. A *division* says how much
+//! each of them pays, given the money that each has. The home divides the same bills several times: by the payers'
+//! money at this site, and by their money at all sites.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +39,7 @@ pub(in crate::ledger::node::home) struct Bill<'a> {
 pub(in crate::ledger::node::home) struct Division {
     /// For each bill, the amount of each part.
     pub(in crate::ledger::node::home) amounts: Vec<Vec<Amount>>,
-    /// The first bill whose payers have too little. The division ends with it.
+    /// The first bill whose payers have insufficient funds. Later bills are not divided.
     pub(in crate::ledger::node::home) short: Option<usize>,
     /// True if some bill gets less than its price.
     pub(super) is_partial: bool,
@@ -56,6 +56,20 @@ struct FreeMoney {
     lowest: Amount,
 }
 
+impl FreeMoney {
+    fn set(&mut self, amount: Amount) {
+        self.now = amount;
+        self.lowest = self.lowest.min(amount);
+    }
+}
+
+/// The sums that the earlier bills of a division have paid into an account, and out of it.
+#[derive(Clone, Copy, Default)]
+struct Turnover {
+    credited: Amount,
+    debited: Amount,
+}
+
 /// Money that an order needs to have at this site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(in crate::ledger::node::home) struct Need {
@@ -70,7 +84,7 @@ impl Division {
         sum(self.amounts.get(bill).into_iter().flatten().copied())
     }
 
-    /// Returns the least that each account must have at the beginning for these amounts.
+    /// Returns the smallest starting balance with which each account can pay its amounts.
     pub(super) fn needs(&self) -> Vec<Need> {
         let need = |(account, balance): (&AccountId, &FreeMoney)| Need {
             account: *account,
@@ -79,30 +93,47 @@ impl Division {
         };
         self.accounts.iter().map(need).filter(|need| need.amount > Amount::ZERO).collect()
     }
+
+    /// Returns the free money of an account, which starts with what the account `has`.
+    fn money_of(
+        &mut self,
+        account: AccountId,
+        id: TransferId,
+        has: impl FnOnce(AccountId) -> Amount,
+    ) -> &mut FreeMoney {
+        self.accounts.entry(account).or_insert_with(|| {
+            let start = has(account);
+            FreeMoney { id, start, now: start, lowest: start }
+        })
+    }
 }
 
 impl Bill<'_> {
-    /// Returns the price, and the smallest sum for which the leg is made. `credited` is the sum that earlier legs have
-    /// paid to an account to fill, and `debited` the sum that they have taken out of it.
-    fn price(&self, [credited, debited]: [Amount; 2]) -> [Amount; 2] {
-        let price = match self.leg.price {
+    /// Returns the amount to pay. If the leg fills an account up to a total, that depends on the payee's turnover.
+    fn price(&self, Turnover { credited, debited }: Turnover) -> Amount {
+        match self.leg.price {
             Price::Fixed | Price::All => self.amount,
             Price::FillTo => self.amount.saturating_sub(sum([self.payee_has, credited]).saturating_sub(debited)),
-        };
+        }
+    }
+
+    /// Returns the smallest portion of the price for which the leg is approved.
+    fn least_accepted(&self, price: Amount) -> Amount {
         let least = match self.leg.price {
             Price::All => Amount::ZERO,
-            // A refund gives back all that it can.
+            // A partial payment accepts any positive amount, but a refund never shrinks for lack of funds.
             _ if self.leg.manner.pays_part && self.leg.payment.details.refund_of.is_none() => price.min(Amount::new(1)),
             _ => price,
         };
+
         let is_hold = self.leg.payment.details.until_ms.is_some();
-        [price, if is_hold { least.max(Amount::new(1)) } else { least }]
+        if is_hold { least.max(Amount::new(1)) } else { least }
     }
 
     /// Returns the entries for these amounts. Those that move or hold money come first.
     ///
-    /// With `names_all`, each other payer gets an entry of 0. So id and reference count as used for the whole list, at
-    /// every site (L15). Otherwise only a payment of nothing has such an entry.
+    /// With `names_all`, each payer that pays nothing gets an entry of 0, so that every site sees the id and the
+    /// reference as used for the whole list (L15). Without it, there is such an entry only if the whole payment is 0.
     pub(in crate::ledger::node::home) fn entries(
         &self,
         amounts: &[Amount],
@@ -116,7 +147,8 @@ impl Bill<'_> {
         let parts = parts.map(|(part, amount)| (Request { amount: *amount, ..part.request }, part.details.clone()));
         let mut entries: Vec<_> =
             parts.enumerate().filter(|(at, one)| is_entry(*at, one)).map(|(_, one)| one).collect();
-        // The holds that a charge does not need end with releases, after its payments.
+
+        // A charge releases the holds that it does not need. These releases come last, and do not repeat its reference.
         entries.sort_by_key(|(request, _)| request.amount == Amount::ZERO);
         if !is_nothing {
             for (_, release) in entries.iter_mut().filter(|(request, _)| request.amount == Amount::ZERO) {
@@ -124,6 +156,7 @@ impl Bill<'_> {
                 release.metadata = Metadata::default();
             }
         }
+
         for (position, Described { request, details, .. }) in self.leg.parts().enumerate().filter(|_| names_all) {
             if entries.iter().all(|(entry, _)| entry.from != request.from) {
                 // The payee can charge and release a hold, and must not use up the references of other accounts.
@@ -168,7 +201,7 @@ impl Judge<'_> {
                     parts.push(part);
                 }
                 Err(Objection::Refused(grounds)) if leg.is_split_refund() => {
-                    return Err(Objection::Refused(naming_closed_payee(self.local, &part.request, grounds)));
+                    return Err(Objection::Refused(name_closed_payee(self.local, &part.request, grounds)));
                 }
                 Err(Objection::Refused(grounds)) if is_passed_over(leg, &grounds) => {
                     passed_over.get_or_insert(grounds);
@@ -176,14 +209,18 @@ impl Judge<'_> {
                 Err(objection) => return Err(objection),
             }
         }
+
+        // If every payer was passed over, the refusal of the first one counts for the leg.
         if let Some(grounds) = passed_over.filter(|_| parts.is_empty()) {
             return Err(Objection::Refused(grounds));
         }
+
         let Described { request, details, .. } = &leg.payment;
         let most = sum(parts.iter().map(|part| part.request.amount));
         if details.from_hold.is_some() && most < request.amount {
             return Err(Objection::Refused(self.local.grounds(request.from, Refusal::MoreThanHeld)));
         }
+
         let payee_has =
             if leg.price == Price::FillTo { self.local.total_with_credits(request.to) } else { Amount::ZERO };
         // A refund is smaller if it has passed over a closed account.
@@ -191,19 +228,21 @@ impl Judge<'_> {
     }
 }
 
+/// Returns one payer's row of a bill. A charge is capped at the amount that this payer holds.
 fn bill_part(local: &LocalBank, leg: &Leg, Described { request, details, .. }: &Described) -> BillPart {
     let mut details = details.clone();
     let may_empty = leg.allowance.may_empty.contains(&request.from) && details.until_ms.is_none();
     if may_empty && local.state_of(request.from) == AccountState::Frozen {
         details.replaces = Some(Box::new(local.bank.whole_of(request.from)));
     }
+
     let held = details.from_hold.and_then(|id| local.open_hold((request.from, id))).map(|held| held.amount);
     let amount = held.map_or(request.amount, |held| held.min(request.amount));
     BillPart { request: Request { amount, ..*request }, details, held: held.unwrap_or_default() }
 }
 
-/// Returns grounds that say which account of a refund's list is closed.
-pub(in crate::ledger::node::home) fn naming_closed_payee(
+/// Adds the name of the closed account to the refusal of a refund to several payers. Other refusals stay as they are.
+pub(in crate::ledger::node::home) fn name_closed_payee(
     local: &LocalBank,
     refund: &Request,
     grounds: Grounds,
@@ -222,46 +261,43 @@ pub(in crate::ledger::node::home) fn divide(
     mut has: impl FnMut(AccountId) -> Amount,
 ) -> Division {
     let mut division = Division::default();
-    // The credits and the debits of each account, for later bills that fill it.
-    let mut turnover: BTreeMap<AccountId, [Amount; 2]> = BTreeMap::new();
+    let mut turnover: BTreeMap<AccountId, Turnover> = BTreeMap::new();
+
     for (position, bill) in bills.iter().enumerate() {
-        let filled = turnover.get(&local.bank.whole_of(bill.leg.payment.request.to));
-        let [price, least] = bill.price(filled.copied().unwrap_or_default());
+        let payee = local.bank.whole_of(bill.leg.payment.request.to);
+        let price = bill.price(turnover.get(&payee).copied().unwrap_or_default());
         let mut left = price;
         let mut amounts = Vec::with_capacity(bill.parts.len());
+
         for BillPart { request: Request { id, from, to, amount: most, .. }, details, held } in &bill.parts {
-            let mut update = |account: AccountId, change: &mut dyn FnMut(Amount) -> Amount| {
-                let balance = division.accounts.entry(account).or_insert_with(|| {
-                    let start = has(account);
-                    FreeMoney { id: *id, start, now: start, lowest: start }
-                });
-                balance.now = change(balance.now);
-                balance.lowest = balance.lowest.min(balance.now);
-            };
-            let mut amount = left.min(*most);
-            update(*from, &mut |free| {
-                amount = amount.min(sum([free, *held]));
-                sum([free, *held]).saturating_sub(amount)
-            });
-            if details.until_ms.is_none() && position + 1 < bills.len() {
-                if local.is_home_of(*to) {
-                    update(*to, &mut |free| sum([free, amount]));
-                }
-                for (side, account) in [*to, *from].into_iter().enumerate() {
-                    let sums = turnover.entry(local.bank.whole_of(account)).or_default();
-                    sums[side] = sum([sums[side], amount]);
-                }
-            }
+            let payer = division.money_of(*from, *id, &mut has);
+            let available = sum([payer.now, *held]);
+            let amount = left.min(*most).min(available);
+            payer.set(available.saturating_sub(amount));
             left = left.saturating_sub(amount);
             amounts.push(amount);
+
+            // Later bills see this payment, unless it is a hold. They can spend it only if the payee is at this home.
+            if details.until_ms.is_none() && position + 1 < bills.len() {
+                if local.is_home_of(*to) {
+                    let receiver = division.money_of(*to, *id, &mut has);
+                    receiver.set(sum([receiver.now, amount]));
+                }
+                let of_payee = turnover.entry(local.bank.whole_of(*to)).or_default();
+                of_payee.credited = sum([of_payee.credited, amount]);
+                let of_payer = turnover.entry(local.bank.whole_of(*from)).or_default();
+                of_payer.debited = sum([of_payer.debited, amount]);
+            }
         }
+
         division.amounts.push(amounts);
         division.is_partial |= left > Amount::ZERO;
-        if price.saturating_sub(left) < least {
+        if price.saturating_sub(left) < bill.least_accepted(price) {
             division.short = Some(position);
             break;
         }
     }
+
     division
 }
 
@@ -269,7 +305,7 @@ pub(in crate::ledger::node::home) fn divide(
 fn is_passed_over(leg: &Leg, grounds: &Grounds) -> bool {
     match grounds.refusal() {
         Refusal::Closed { .. } | Refusal::AccountExpired { .. } | Refusal::NotHeld => true,
-        // To pass over a frozen account would leave money behind, of which the caller wants all.
+        // A pay-out must empty all its payers, so it cannot skip a frozen one.
         Refusal::Frozen => leg.price != Price::All,
         _ => false,
     }

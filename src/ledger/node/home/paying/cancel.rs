@@ -16,12 +16,12 @@ impl Home {
     pub fn cancel(&mut self, ticket: Ticket, account: AccountId, id: TransferId) -> Vec<Effect<HomeAction>> {
         let mut step = Step::default();
         if !self.is_halted() {
-            self.decide_cancelling(&mut step, ticket, account, id);
+            self.decide_cancellation(&mut step, ticket, account, id);
         }
         self.finish(step)
     }
 
-    fn decide_cancelling(&mut self, step: &mut Step, ticket: Ticket, account: AccountId, id: TransferId) {
+    fn decide_cancellation(&mut self, step: &mut Step, ticket: Ticket, account: AccountId, id: TransferId) {
         if !self.local.is_home_of(account) {
             return step.actions.reply(ticket, self.not_home(account));
         }
@@ -29,11 +29,13 @@ impl Home {
         if !self.is_ready() || !self.local.can_cancel_or_reopen(&account) {
             return step.actions.reply(ticket, Answer::NotReady);
         }
+
         // This site approved the id before it lost its store, and is repeating that request. So it is too late to
         // cancel it (R19).
         if self.repetitions.repeated_ms(account, id).is_some() {
             return step.actions.reply(ticket, Answer::Pending);
         }
+
         let grounds = self.local.grounds(account, Refusal::Cancelled);
 
         // The id is pending: refuse its order, and answer this client together with those that wait for it.

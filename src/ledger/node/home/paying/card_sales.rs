@@ -1,4 +1,4 @@
-//! Refuses the sale of a card that somebody owns, or may own (Q5). Changes nothing.
+//! Refuses the sale of a gift card that already has an owner, or may have one (Q5). Changes nothing.
 //!
 //! The card's history is judged once, when the order is admitted. Its balance is judged at each attempt, in the same
 //! step as the payment, so that only one of two concurrent sales is approved.
@@ -41,6 +41,7 @@ impl Home {
         Ok(())
     }
 
+    /// Checks that an existing card is still unsold, or that its sale was voided and it can be sold again.
     fn admit_existing_card(&self, position: usize, card: AccountId, sale: &CardSale) -> Result<(), Attempt> {
         let refuse = |facts| Err(refusal(&self.local, position, card, facts));
         let is_in_chain = self.local.bank.balance(card).is_some();
@@ -68,8 +69,8 @@ impl Home {
         Ok(())
     }
 
-    /// Returns true if the blocks above `height` have no entry of this home for an empty card. Credits need no check,
-    /// because a debit must have followed them.
+    /// Returns true if the history that the index had at `height` is still complete, because no later block has an
+    /// entry of the card. Credits need no check: the card is empty, so a debit must have followed any credit.
     fn is_history_current(&self, card: AccountId, height: Height) -> bool {
         let watermark = self.local.bank.watermark(self.local.me);
         let last = self.memory.last_approval(card).map_or(watermark, |seq| seq.min(watermark));

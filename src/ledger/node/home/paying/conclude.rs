@@ -1,7 +1,8 @@
 //! Carries out the result of an attempt: appends the entries of an order, refuses it, or keeps it pending. A pending
 //! order is attempted again after each block and each collection, and when its patience ends.
 //!
-//! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement.
+//! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement. The *patience* of an order
+//! is the time for which it waits for other sites, before it is decided with the money at this site.
 
 use std::collections::BTreeSet;
 
@@ -17,8 +18,8 @@ use crate::ledger::{
 };
 use crate::types::{Amount, NodeId, Seq};
 
-/// Maximum time for which an order waits for money that it can do without, or that a site decides alone, in
-/// milliseconds. A customer waits at the till.
+/// The patience of an order that can do without the money of other sites, or may be approved offline, in milliseconds.
+/// It is short because a customer is waiting at the till.
 pub(crate) const PATIENCE_MS: u64 = 1_500;
 
 /// Like [`PATIENCE_MS`], for an order without a fixed price, and for the refund of another shop's sale.
@@ -36,8 +37,9 @@ pub(in crate::ledger::node::home) struct CompleteCollection<'a> {
 impl Home {
     /// Makes the first attempt at an order.
     pub(super) fn attempt_new(&mut self, step: &mut Step, order: AdmittedOrder<'_>, waiters: &[Waiter]) {
-        // No opening may come between the entries of a group.
+        // Open the payees' parts in advance, because no opening may come between the entries of a group (L6).
         order.parts().for_each(|(_, part)| self.open_payee(step, &part.request));
+
         let waited =
             Waited { is_impatient: order.is_alone() && self.links.is_cut_off(&self.local), ..Waited::default() };
         let may_wait = order.legs[0].payment.until != Deadline::AT_ONCE;
@@ -49,6 +51,7 @@ impl Home {
                 let (deadline, patience) = self.time_limits(&order);
                 let number = self.pending.insert(order.into_owned(), deadline, patience);
                 waiters.iter().for_each(|waiter| self.pending.add_waiter(number, *waiter));
+
                 self.wait_for(step, number, &needs);
                 needs.iter().for_each(|need| self.request_funds_at_once(step, need.account));
                 step.settle = true;
@@ -57,8 +60,8 @@ impl Home {
         }
     }
 
-    /// Returns the deadline of an order, and the end of its patience. That takes half of the time to the deadline at
-    /// most, so that the answer is in time.
+    /// Returns the deadline of an order, and the end of its patience. The patience takes at most half of the remaining
+    /// time, so that the answer arrives before the deadline.
     fn time_limits(&self, order: &AdmittedOrder<'_>) -> (Deadline, Deadline) {
         let deadline = order.legs.iter().map(|leg| leg.payment.until).min().unwrap_or(Deadline::NEVER);
         let patience_ms = match &order.legs {
@@ -67,6 +70,7 @@ impl Home {
             legs if order.is_alone() || !legs.iter().all(Leg::is_simple) => PATIENCE_MS,
             _ => return (deadline, Deadline::NEVER),
         };
+
         let now = self.clock.now().0;
         (deadline, Deadline(now.saturating_add(patience_ms.min(deadline.0.saturating_sub(now) / 2))))
     }
@@ -75,7 +79,8 @@ impl Home {
     fn wait_for(&mut self, step: &mut Step, number: ArrivalNumber, needs: &[Need]) {
         let Some(pending) = self.pending.get(number) else { return };
         pending.order.parts().for_each(|(_, part)| self.request_payee(step, &part.request));
-        // The collection may bring money to the first payer.
+
+        // If the needs are not known yet, open the first payer's part, because the collection may reveal money for it.
         let Request { id, from, .. } = pending.order.legs[0].payment.request;
         let first = needs.is_empty().then_some((id, from));
         for (id, account) in needs.iter().map(|need| (need.id, need.account)).chain(first) {
@@ -84,6 +89,7 @@ impl Home {
                 self.pending.note_new_part(number);
             }
         }
+
         self.pending.set_needs(number, needs);
         self.update_claim(step, number);
     }
@@ -96,10 +102,12 @@ impl Home {
         step: &mut Step,
         collection: Option<CompleteCollection<'_>>,
     ) {
+        // Deadlines come first, because a late order must be refused even if its money has arrived (R10).
         self.refuse_late(step);
         if let Some(CompleteCollection { began, not_heard }) = collection {
             self.claims.confirm(&self.local, began, not_heard);
         }
+
         for number in self.pending.numbers() {
             let not_heard =
                 collection.filter(|collection| number <= collection.began).map(|collection| collection.not_heard);
@@ -118,6 +126,7 @@ impl Home {
         let parts = self.pending.get(number).into_iter().flat_map(|pending| pending.order.parts());
         let to_parts: Vec<_> = parts.map(|(_, part)| part.request).filter(|one| one.to.is_remote_part()).collect();
         to_parts.iter().for_each(|request| self.open_payee(step, request));
+
         let Some(pending) = self.pending.get(number) else { return };
         let waited = Waited {
             number: Some(number),
@@ -127,6 +136,7 @@ impl Home {
                 || pending.order.is_alone() && self.links.is_cut_off(&self.local),
             has_asked_enough: not_heard.is_some() && pending.failed_rebalances > 2 * self.local.bank.nodes().count(),
         };
+
         match self.judge().attempt(&pending.order, waited) {
             Attempt::Waits(needs) => {
                 self.wait_for(step, number, &needs);
@@ -136,14 +146,14 @@ impl Home {
                     self.pending.note_collection(number, not_heard, has_asked);
                 }
             }
-            // The next block makes room.
+            // The order stays pending, for example until the next block makes room in the log.
             Attempt::NotNow(answer) if !matches!(answer, Answer::NotReady | Answer::Conflict) => {}
             attempt => {
                 let Some(PendingOrder { order, waiters, has_new_part, .. }) = self.pending.remove(number) else {
                     return;
                 };
-                // The customer may never come back to this site, so it asks for no more money (S8).
-                self.conclude_asking(step, &order, &waiters, attempt, !has_new_part);
+                // A customer's first payment at this site requests no reserve, because she may never come back (S8).
+                self.conclude_with_reserve(step, &order, &waiters, attempt, !has_new_part);
             }
         }
     }
@@ -156,28 +166,31 @@ impl Home {
         waiters: &[Waiter],
         attempt: Attempt,
     ) {
-        self.conclude_asking(step, order, waiters, attempt, true);
+        self.conclude_with_reserve(step, order, waiters, attempt, true);
     }
 
-    /// Like [`Home::conclude`]. With `asks_early`, payers that have little left request more money.
-    fn conclude_asking(
+    /// Like [`Home::conclude`]. With `wants_reserve`, a payer that has little left also requests a reserve from another
+    /// site (S8).
+    fn conclude_with_reserve(
         &mut self,
         step: &mut Step,
         order: &AdmittedOrder<'_>,
         waiters: &[Waiter],
         attempt: Attempt,
-        asks_early: bool,
+        wants_reserve: bool,
     ) {
-        // The takings of another shop stay there, because it needs them for its own refunds (C6).
-        let asks_early = asks_early && !order.refunds_for_other_shop();
+        // A refund for another shop takes no reserve from that shop, which needs its takings for its own refunds (C6).
+        let wants_reserve = wants_reserve && !order.refunds_for_other_shop();
+
         let first = &order.legs[0].payment.request;
         step.repeated_ms = self.repetitions.repeated_ms(first.from, first.id);
+
         match attempt {
             Attempt::Passes(accounts) => {
                 let leg @ Leg { payment: Described { request, details, .. }, .. } = &order.legs[0];
                 let seq = self.approve(step, request, Some(details).filter(|one| !one.is_empty()), accounts);
-                if asks_early {
-                    self.request_funds_early(step, request, accounts);
+                if wants_reserve {
+                    self.request_reserve(step, request, accounts);
                 }
                 for waiter in waiters {
                     let find_facts = || self.facts_of_approval(leg, *waiter, &[], Some(seq), Split::default());
@@ -185,21 +198,7 @@ impl Home {
                     self.reply_approved(step, waiter.ticket, waiter.wait, seq, facts);
                 }
             }
-            Attempt::Approved(plan) => {
-                let firsts = self.append_plan(step, order, &plan, asks_early);
-                // A pay-out has kept money for debts. The sites that are owed ask no frozen account for it (A6).
-                for payer in order.legs.iter().flat_map(Leg::emptied) {
-                    self.cover_debts(step, DebtCover::new(&self.local, payer, payer, Amount::ZERO));
-                }
-                for waiter in waiters {
-                    let PlannedLeg { entries, facts } = &plan.legs[waiter.leg];
-                    let entries = entries.iter().map(|(one, _)| PaymentPart::new(one.from, one.to, one.amount));
-                    let leg = &order.legs[waiter.leg];
-                    let entries = entries.collect::<Vec<_>>();
-                    let facts = self.facts_of_approval(leg, *waiter, &entries, Some(firsts[waiter.leg]), facts.clone());
-                    self.reply_approved(step, waiter.ticket, waiter.wait, firsts[waiter.leg], facts);
-                }
-            }
+            Attempt::Approved(plan) => self.approve_plan(step, order, waiters, &plan, wants_reserve),
             Attempt::Refused { leg, grounds, facts } => {
                 self.refuse_order(step, &order.legs, waiters, leg, *grounds, &facts);
             }
@@ -209,22 +208,61 @@ impl Home {
             }
             Attempt::Waits(_) => step.actions.reply_all(waiters, &Answer::Pending),
         }
+
         step.repeated_ms = None;
     }
 
+    /// Appends the planned entries of an order, and answers its clients.
+    fn approve_plan(
+        &mut self,
+        step: &mut Step,
+        order: &AdmittedOrder<'_>,
+        waiters: &[Waiter],
+        plan: &Plan,
+        wants_reserve: bool,
+    ) {
+        let firsts = self.append_plan(step, order, plan, wants_reserve);
+
+        // A pay-out leaves money for the account's debts. Send it to the indebted parts now, because their sites do not
+        // request money of a frozen account (A6).
+        for payer in order.legs.iter().flat_map(Leg::emptied) {
+            self.cover_debts(step, DebtCover::new(&self.local, payer, payer, Amount::ZERO));
+        }
+
+        for waiter in waiters {
+            let PlannedLeg { entries, facts } = &plan.legs[waiter.leg];
+            let entries = entries.iter().map(|(one, _)| PaymentPart::new(one.from, one.to, one.amount));
+            let leg = &order.legs[waiter.leg];
+            let entries = entries.collect::<Vec<_>>();
+            let facts = self.facts_of_approval(leg, *waiter, &entries, Some(firsts[waiter.leg]), facts.clone());
+            self.reply_approved(step, waiter.ticket, waiter.wait, firsts[waiter.leg], facts);
+        }
+    }
+
     /// Appends the advances and the entries of an order as one group. Returns the first entry of each leg.
-    fn append_plan(&mut self, step: &mut Step, order: &AdmittedOrder<'_>, plan: &Plan, asks_early: bool) -> Vec<Seq> {
+    fn append_plan(
+        &mut self,
+        step: &mut Step,
+        order: &AdmittedOrder<'_>,
+        plan: &Plan,
+        wants_reserve: bool,
+    ) -> Vec<Seq> {
         let entries = || plan.legs.iter().flat_map(|leg| &leg.entries);
+
+        // Open the payers' parts in advance, because no opening may come between the entries of a group (L6).
         for (request, _) in entries() {
             if self.local.spendable(request.from).is_none() {
                 self.open_part(step, request.id, request.from);
             }
         }
+
+        // Only the first entry carries the size of the group. The advances come first, because the payments spend them.
         let count = plan.advances.len() + entries().count();
         let mut together = u32::try_from(count).ok().filter(|count| *count > 1);
         for advance in &plan.advances {
             self.append_own(step, advance.entry(together.take()));
         }
+
         let mut firsts = Vec::with_capacity(plan.legs.len());
         for (leg, planned) in order.legs.iter().zip(&plan.legs) {
             firsts.push(self.local.last_seq().next());
@@ -233,8 +271,8 @@ impl Home {
                 let accounts = self.local.find_accounts(request.from, request.to);
                 self.approve(step, request, Some(&details).filter(|one| !one.is_empty()), accounts);
                 // An account that is emptied asks for no more money (S8).
-                if asks_early && leg.price != Price::All {
-                    self.request_funds_early(step, request, accounts);
+                if wants_reserve && leg.price != Price::All {
+                    self.request_reserve(step, request, accounts);
                 }
             }
         }
@@ -254,10 +292,11 @@ impl Home {
         let grounds_of = |(at, Leg { payment: Described { request, details, .. }, .. }): (usize, &Leg)| {
             let grounds =
                 if at == position { grounds.clone() } else { self.local.grounds(request.from, Refusal::Together) };
-            // The payee can also pay out of a hold, and must not learn the payer's balance.
+            // The payee may be the one who charges a hold, and must not learn the payer's balance.
             if details.from_hold.is_some() { grounds.without_balance() } else { grounds }
         };
         let all_grounds: Vec<_> = legs.iter().enumerate().map(grounds_of).collect();
+
         for (leg, grounds) in legs.iter().zip(&all_grounds) {
             for part @ Described { request, details, .. } in leg.payers() {
                 let action =
@@ -268,6 +307,7 @@ impl Home {
                 self.refuse(step, RefusedRequest { id, action, from_hold, grounds });
             }
         }
+
         for waiter in waiters {
             step.actions.reply_refused(waiter.ticket, all_grounds[waiter.leg].clone());
             if waiter.leg == position {

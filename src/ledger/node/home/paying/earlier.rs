@@ -29,11 +29,11 @@ pub(in crate::ledger::node::home) enum Earlier {
     PaidBefore(Used),
     /// The id was refused.
     Refused(Grounds),
-    /// The request is another one, or this home cannot tell.
+    /// The request differs from the earlier one, or this home cannot tell. The client gets this answer.
     Undecided(Answer),
 }
 
-/// The fate of a leg, with its entries if the request does not have their amounts.
+/// The fate of a leg. If the home chose the payers or the amounts, `entries` has what was paid.
 #[derive(Clone)]
 pub(super) struct Recognized {
     pub(super) earlier: Earlier,
@@ -51,30 +51,33 @@ impl Home {
     pub(super) fn answer_as_before(&mut self, step: &mut Step, legs: &[Leg], waiters: &[Waiter]) -> bool {
         // The fast path, which needs no list.
         if let ([leg], [waiter]) = (legs, waiters) {
-            return self.recognize(leg).map(|known| self.repeat(step, leg, *waiter, known)).is_some();
+            return self.recognize(leg).map(|known| self.repeat_answer(step, leg, *waiter, known)).is_some();
         }
+
         let known: Vec<_> = legs.iter().map(|leg| self.recognize(leg)).collect();
         if known.iter().all(Option::is_none) {
             return false;
         }
+
         // Some legs of the group are known. If these are all cancelled, the new ones are refused with them. If the
         // fates do not fit one group, all legs get a common answer. Otherwise each leg gets its earlier answer.
         if known.iter().flatten().all(|known| known.earlier.is_cancelled()) && !self.is_paused() {
             self.refuse_new_legs(step, legs, waiters.iter().filter(|waiter| known[waiter.leg].is_none()));
-        } else if let Some(answer) = self.disagreement(&known) {
+        } else if let Some(answer) = self.answer_if_inconsistent(&known) {
             for waiter in waiters {
                 match known[waiter.leg].clone() {
                     // The client looks up forgotten ids in the chain, and would miss a leg that has another id there.
                     Some(paid @ Recognized { earlier: Earlier::PaidBefore(_), .. }) if answer == Answer::Expired => {
-                        self.repeat(step, &legs[waiter.leg], *waiter, paid);
+                        self.repeat_answer(step, &legs[waiter.leg], *waiter, paid);
                     }
                     _ => step.actions.reply(waiter.ticket, answer.clone()),
                 }
             }
             return true;
         }
+
         for (waiter, known) in waiters.iter().filter_map(|waiter| Some((waiter, known[waiter.leg].clone()?))) {
-            self.repeat(step, &legs[waiter.leg], *waiter, known);
+            self.repeat_answer(step, &legs[waiter.leg], *waiter, known);
         }
         true
     }
@@ -98,6 +101,7 @@ impl Home {
         if paid.is_empty() {
             return;
         }
+
         for number in self.pending.numbers_with(|part| paid.find(&self.local.bank, part).is_some()) {
             let Some(PendingOrder { order, waiters, .. }) = self.pending.remove(number) else { continue };
             let mut legs = order.legs.into_owned();
@@ -106,6 +110,7 @@ impl Home {
                 part.past.used = paid.find(&self.local.bank, part);
                 part.past.reached = self.local.bank.height();
             }
+
             if !self.answer_as_before(step, &legs, &waiters) {
                 step.actions.reply_all(&waiters, &Answer::NotReady);
             }
@@ -124,28 +129,37 @@ impl Home {
 
     /// Returns the common answer to the legs of a group whose fates do not fit together (L7). Returns `None` if they
     /// are pending as this very group, or all decided.
-    fn disagreement(&self, known: &[Option<Recognized>]) -> Option<Answer> {
+    fn answer_if_inconsistent(&self, known: &[Option<Recognized>]) -> Option<Answer> {
         let fates = || known.iter().map(|known| known.as_ref().map(|known| &known.earlier));
         let undecided = || fates().flatten().filter_map(Earlier::undecided);
+
         // If one id is forgotten, the others may be, too.
         if let Some(answer) = undecided().find(|answer| **answer == Answer::Expired).or_else(|| undecided().next()) {
             return Some(answer.clone());
         }
+
         if let Some(number) = fates().flatten().find_map(Earlier::pending_number) {
             let is_same_group = self.pending.get(number).is_some_and(|pending| pending.order.legs.len() == known.len())
                 && fates().enumerate().all(|(position, fate)| fate == Some(&Earlier::Pending(number, position)));
             // Another pending order with one of these ids may still be approved.
             return (!is_same_group).then_some(Answer::Pending);
         }
+
         let are_known_by_id = fates().all(|fate| matches!(fate, Some(Earlier::Approved(_) | Earlier::Refused(_))));
         let are_paid = fates().all(|fate| matches!(fate, Some(Earlier::Approved(_) | Earlier::PaidBefore(_))));
         (!are_known_by_id && !are_paid).then_some(Answer::Conflict)
     }
 
     /// Gives a client the answer that its leg got before.
-    fn repeat(&mut self, step: &mut Step, leg: &Leg, waiter: Waiter, Recognized { earlier, entries }: Recognized) {
+    fn repeat_answer(
+        &mut self,
+        step: &mut Step,
+        leg: &Leg,
+        waiter: Waiter,
+        Recognized { earlier, entries }: Recognized,
+    ) {
         let facts = match earlier {
-            Earlier::Pending(number, position) => return self.join(step, number, position, leg, waiter),
+            Earlier::Pending(number, position) => return self.join_pending(step, number, position, leg, waiter),
             Earlier::Approved(_) | Earlier::PaidBefore(_) => {
                 // If less than the price was paid, tell the client of the payers' money at sites that are not heard
                 // now.
@@ -154,10 +168,11 @@ impl Home {
                 let payers = payers.filter(|_| leg.price != Price::FillTo).map(|payer| (payer, Amount::ZERO));
                 let out_of_reach =
                     self.judge().out_of_reach(leg, payers, Some(self.links.unheard()), Some(self.links.unheard()));
-                let not_heard = pay_out::missed_by(&self.local, leg, Some(self.links.unheard()));
+                let not_heard = pay_out::missed_sites(&self.local, leg, Some(self.links.unheard()));
                 let missed =
                     Split { out_of_reach, not_heard, is_held: self.is_held(leg, &earlier), ..Split::default() };
                 let facts = self.facts_of_approval(leg, waiter, &entries, earlier.own_entry(), missed);
+
                 // Clients look up a payment under another id by its reference.
                 let is_same_id = matches!(earlier, Earlier::Approved(_));
                 let repeated =
@@ -170,11 +185,12 @@ impl Home {
             }
             Earlier::Undecided(_) => None,
         };
-        let facts = self.add_site(facts, &earlier);
+
+        let facts = self.add_paying_site(facts, &earlier);
         self.reply_earlier(step, waiter.ticket, waiter.wait, earlier, facts);
     }
 
-    /// Returns true if a hold that this home has approved is still open, and `None` for any other leg.
+    /// Returns whether a hold that this home has approved is still open, or `None` if the leg is no such hold.
     fn is_held(&self, leg: &Leg, earlier: &Earlier) -> Option<bool> {
         leg.payment.details.until_ms?;
         let id = match earlier {
@@ -184,8 +200,13 @@ impl Home {
         Some(leg.payers().any(|part| self.local.open_hold((part.request.from, id)).is_some()))
     }
 
-    /// Adds the part that has used a reference, if that is at another site. The entry has a number of that site.
-    pub(in crate::ledger::node::home) fn add_site(&self, facts: Option<Facts>, earlier: &Earlier) -> Option<Facts> {
+    /// Adds the paying part to the facts if another site has paid the reference, because the seq in the answer then
+    /// refers to that site's log.
+    pub(in crate::ledger::node::home) fn add_paying_site(
+        &self,
+        facts: Option<Facts>,
+        earlier: &Earlier,
+    ) -> Option<Facts> {
         let Earlier::PaidBefore(Used { from, .. }) = earlier else { return facts };
         let (paid, split) = facts.map_or((None, None), |facts| (facts.paid, facts.split));
         let used_by = Some(*from).filter(|part| !self.local.is_home_of(*part));
@@ -204,7 +225,7 @@ impl Home {
         match earlier {
             Earlier::Approved(seq) => self.reply_approved(step, ticket, wait, seq, facts),
             Earlier::PaidBefore(Used { id, from, seq, height, .. }) => {
-                // A payment without a height is one of this home.
+                // A payment without a height was unsettled when it was found, so this home has approved it.
                 let origin = self.local.bank.home_of(from);
                 let known = self.approval(seq).height;
                 step.settle |= height.is_none();
@@ -221,7 +242,7 @@ impl Home {
     }
 
     /// Adds a client to the leg of a pending order.
-    fn join(&mut self, step: &mut Step, number: ArrivalNumber, position: usize, leg: &Leg, waiter: Waiter) {
+    fn join_pending(&mut self, step: &mut Step, number: ArrivalNumber, position: usize, leg: &Leg, waiter: Waiter) {
         if self.pending.decision_waiters_len() < self.limits.waiting_max {
             self.pending.add_waiter(number, Waiter { leg: position, ..waiter });
         } else {
@@ -248,6 +269,7 @@ impl Home {
         if by_reference.is_some() && !leg.payers().any(is_known) {
             return by_reference;
         }
+
         match self.recognize_ids(leg) {
             Some(by_id) => Some(self.choose_fate(leg, by_id, by_reference)),
             // The fast path of a new leg, which moves no large value.
@@ -256,14 +278,15 @@ impl Home {
         }
     }
 
-    /// Chooses between the fate of a leg's id and that of its reference. The id wins, unless its answer would be untrue
-    /// of the order.
+    /// Chooses between the fate of a leg's id and the fate of its reference. The id wins, unless the client would then
+    /// be told something false about the order, such as a refusal although the reference is paid.
     fn choose_fate(&self, leg: &Leg, by_id: Recognized, by_reference: Option<Recognized>) -> Recognized {
         let Described { request, details, .. } = &leg.payment;
         let conflict = Earlier::Undecided(Answer::Conflict);
         let of_reference = by_reference.as_ref().map(|known| &known.earlier);
         // True if the reference was paid under this very id.
         let has_same_id = matches!(of_reference, Some(Earlier::PaidBefore(used)) if used.id == request.id);
+
         match &by_id.earlier {
             Earlier::Approved(_) => {
                 // Holds and releases may have been made without their references (K2, K5).
@@ -300,8 +323,9 @@ impl Home {
         }
     }
 
-    /// Returns the fate of a leg without entries. An id that is refused, cancelled or expired for one payer is that for
-    /// all. A payer that has forgotten the id comes before all others, because it may have paid.
+    /// Returns the fate of a leg that has made no entries. If the id is refused, cancelled or expired for one payer,
+    /// the same holds for the whole leg. Expiry has priority, because a payer that has forgotten the id may
+    /// have paid (L15).
     fn recognize_unpaid(&mut self, leg: &Leg) -> Option<Earlier> {
         let requests: Vec<_> =
             leg.payers().map(|part| as_entry(part, self.known_ids().refused_amount(leg, part))).collect();
@@ -313,7 +337,7 @@ impl Home {
     fn recognize_request(&mut self, Described { request, details, .. }: &Described) -> Option<Earlier> {
         let accounts = self.local.find_accounts(request.from, request.to);
         match self.known_ids().look_up(request, Some(details), accounts) {
-            // The payee can also pay out of a hold, and must not learn the payer's balance.
+            // The payee may be the one who charges a hold, and must not learn the payer's balance.
             Lookup::Decided(Outcome::Refused(grounds, _)) if details.from_hold.is_some() => {
                 Some(Earlier::Refused(grounds.without_balance()))
             }

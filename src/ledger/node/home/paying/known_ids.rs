@@ -10,7 +10,7 @@ use crate::ledger::requests::split::refund_part_id;
 use crate::ledger::{Answer, Described, Details, Leg, Memory, PaymentPart, Price, Request};
 use crate::types::{AccountId, Amount, Seq, TransferId, sum};
 
-/// The memory of ids, with the horizons that count for them.
+/// A read-only view of the remembered ids, which also applies inherited horizons and their exemptions (R18, R19).
 #[derive(Clone, Copy)]
 pub(in crate::ledger::node::home) struct KnownIds<'a> {
     pub(super) local: &'a LocalBank,
@@ -44,7 +44,8 @@ impl KnownIds<'_> {
             && !self.repetitions.is_exempt_from_horizon(self.local, account, id)
     }
 
-    /// Returns the amount with which the refusal of a leg is remembered for one payer. A retry must have the same.
+    /// Returns the amount under which the refusal of a leg is stored for one payer. A retry must arrive at the same
+    /// amount, or it would count as a conflict. So a pay-out, which names no amount, reuses the stored one.
     pub(super) fn refused_amount(&self, leg: &Leg, Described { request, .. }: &Described) -> Amount {
         let remembered = || self.memory.find_own(self.local.bank.balances(), (request.id, request.from));
         let spendable = || self.local.whole_spendable(request.from, &[].into()).max(Amount::new(1));
@@ -69,13 +70,14 @@ impl KnownIds<'_> {
             entries.sort_by_key(|(seq, _)| *seq);
             entries.into_iter().map(|(_, entry)| entry).collect()
         };
+
         let has_forgotten =
             |one: &Request| self.look_up(one, None, self.local.find_accounts(one.from, one.to)) == Lookup::Expired;
         // A release pays nothing, so its sum does not show whether the entry that ended the hold is missing.
         let is_release = leg.payment.details.from_hold.is_some() && price == Amount::ZERO;
         match sum(entries.iter().map(|entry| entry.amount)) {
             _ if entries.is_empty() => Ok(entries),
-            // Each account forgets its ids at its own pace.
+            // Each account forgets its ids separately, so a payer that has forgotten this id may have paid the rest.
             paid if (paid < price || is_release) && payers().any(has_forgotten) => Err(Answer::Expired),
             _ if leg.is_paid_by(&entries) => Ok(entries),
             _ => Err(Answer::Conflict),

@@ -19,11 +19,13 @@ impl Judge<'_> {
         Facts::new(None, Split { waiting: self.waiting_sites_behind(grounds, &facts), ..facts })
     }
 
-    /// Returns the sites whose waiting entries may have caused a refusal. While its own wait, a site hears nobody.
+    /// Returns the sites whose waiting entries may have caused a refusal. If this site's own entries wait, it acts as
+    /// if it were offline, so only this site is reported.
     fn waiting_sites_behind(&self, grounds: &Grounds, facts: &Split) -> BTreeSet<NodeId> {
         if self.limited.backlogs().is_empty() {
             return BTreeSet::new();
         }
+
         let mut missed = match grounds.refusal() {
             Refusal::TooLate => [self.local.me].into(),
             Refusal::UnknownPayment => facts.not_heard.clone(),
@@ -34,6 +36,7 @@ impl Judge<'_> {
             }
             _ => return BTreeSet::new(),
         };
+
         if self.limited.has_backlog(self.local.me) {
             return [self.local.me].into();
         }
@@ -46,6 +49,7 @@ impl Judge<'_> {
         if grounds.refusal() != Refusal::UnknownPayment {
             return facts;
         }
+
         let not_heard: BTreeSet<_> =
             self.local.bank.nodes().filter(|site| self.links.is_out_of_reach(self.local, *site)).collect();
         Split { obstacle: (!not_heard.is_empty()).then_some(Obstacle::MayBeElsewhere), not_heard, ..facts }
@@ -59,8 +63,8 @@ impl Judge<'_> {
         }
     }
 
-    /// Returns why this site may lack an account. `is_silent` is true if the account's home has not answered, although
-    /// its link may still count as up.
+    /// Returns why an account that is unknown here may exist, or could not be opened. `is_silent` is true if the
+    /// account's home has not answered, although its connection may still count as up.
     pub(in crate::ledger::node::home) fn obstacle_to_account(
         &self,
         grounds: &Grounds,
@@ -71,6 +75,7 @@ impl Judge<'_> {
         if self.local.is_missing_elsewhere(account) {
             return Some(Obstacle::PayeeSite);
         }
+
         let is_elsewhere = home != self.local.me && self.local.bank.has_node(home);
         (is_elsewhere && (is_silent || self.links.is_out_of_reach(self.local, home))).then_some(Obstacle::MayBeNew)
     }

@@ -18,7 +18,7 @@ impl Leg {
 }
 
 /// Limits what a payer `has` to what its debts leave, if one of the bills empties it.
-pub(super) fn debts_first(
+pub(super) fn cap_after_debts(
     local: &LocalBank,
     bills: &[Bill<'_>],
     payer: AccountId,
@@ -37,8 +37,9 @@ pub(super) fn left_behind(local: &LocalBank, leg: &Leg) -> Option<LeftBehind> {
     Some(LeftBehind { held, owed }).filter(|left| *left != LeftBehind::default())
 }
 
-/// Returns the sites that a pay-out has not reached. `collected` has those that its collection has missed.
-pub(super) fn missed_by(local: &LocalBank, leg: &Leg, collected: Option<&BTreeSet<NodeId>>) -> BTreeSet<NodeId> {
+/// Returns the sites that a pay-out has not reached, or no site for any other leg. `collected` lists the sites that the
+/// last collection missed. Without a collection, all other sites count as missed.
+pub(super) fn missed_sites(local: &LocalBank, leg: &Leg, collected: Option<&BTreeSet<NodeId>>) -> BTreeSet<NodeId> {
     let is_missed = |site: &NodeId| *site != local.me && collected.is_none_or(|missed| missed.contains(site));
     if leg.price == Price::All { local.bank.nodes().filter(is_missed).collect() } else { BTreeSet::new() }
 }

@@ -28,8 +28,9 @@ pub(in crate::ledger::node::home) struct PendingOrder {
     pub(in crate::ledger::node::home) waiters: Vec<Waiter>,
     /// The earliest deadline among all copies of the order.
     deadline: Deadline,
-    /// The time from which the order is decided by the money that is here.
+    /// The time at which the order stops waiting for other sites, and is decided with the money at this site.
     pub(super) patience: Deadline,
+    /// The money that the order must have at this site before it can be approved.
     needs: Vec<Need>,
     /// The nodes that the last collection for this order has missed.
     pub(super) last_not_heard: Option<BTreeSet<NodeId>>,
@@ -73,11 +74,13 @@ impl PendingOrders {
     ) -> ArrivalNumber {
         self.last_number += 1;
         let number = self.last_number;
+
         for (leg, part) in order.parts() {
             self.by_id.insert((part.request.from, part.request.id), (number, leg));
             self.reserved.reserve(part);
         }
         self.by_patience.extend((patience < Deadline::NEVER).then_some((patience, number)));
+
         let pending = PendingOrder {
             order,
             waiters: Vec::new(),
@@ -93,8 +96,8 @@ impl PendingOrders {
         number
     }
 
-    /// Returns a number that only collections reach which begin from now on.
-    pub(in crate::ledger::node::home) fn draw_number(&mut self) -> ArrivalNumber {
+    /// Allocates an arrival number without an order. Only collections that begin after this call will cover the number.
+    pub(in crate::ledger::node::home) fn allocate_number(&mut self) -> ArrivalNumber {
         self.last_number += 1;
         self.last_number
     }
@@ -110,11 +113,12 @@ impl PendingOrders {
     ///
     /// The earliest deadline wins because its client may already have reported that the payment failed.
     pub(super) fn tighten_deadline(&mut self, number: ArrivalNumber, deadline: Deadline) {
-        let Some(pending) =
-            self.orders.get_mut(&number).filter(|pending| deadline < pending.deadline.min(Deadline::AT_ONCE))
-        else {
+        let Some(pending) = self.orders.get_mut(&number) else { return };
+        // `AT_ONCE` and the greater `NEVER` are markers, and need no timer.
+        if deadline >= pending.deadline.min(Deadline::AT_ONCE) {
             return;
-        };
+        }
+
         self.by_deadline.remove(&(pending.deadline, number));
         pending.deadline = deadline;
         self.by_deadline.insert((deadline, number));
@@ -133,8 +137,8 @@ impl PendingOrders {
         self.orders.entry(number).and_modify(|pending| pending.has_new_part = true);
     }
 
-    /// Records a collection after which an order still waits. `has_asked` is true if the other sites could have sent its
-    /// money.
+    /// Records a collection after which an order still waits. `has_asked` is true if the other sites could have sent
+    /// its money.
     pub(super) fn note_collection(&mut self, number: ArrivalNumber, not_heard: &BTreeSet<NodeId>, has_asked: bool) {
         if let Some(pending) = self.orders.get_mut(&number) {
             pending.last_not_heard = Some(not_heard.clone());
@@ -146,6 +150,7 @@ impl PendingOrders {
     pub(in crate::ledger::node::home) fn remove(&mut self, number: ArrivalNumber) -> Option<PendingOrder> {
         self.set_needs(number, &[]);
         let pending = self.orders.remove(&number)?;
+
         for (_, part) in pending.order.parts() {
             self.by_id.remove(&(part.request.from, part.request.id));
             self.reserved.release(part);
@@ -170,7 +175,7 @@ impl PendingOrders {
         self.remove(number)
     }
 
-    /// Returns an order whose patience has ended, once. It stays pending.
+    /// Returns the next order whose patience has ended. The order stays pending, but is not returned again.
     pub(super) fn pop_impatient(&mut self, now: Deadline) -> Option<ArrivalNumber> {
         self.by_patience.first().filter(|(patience, _)| *patience <= now)?;
         self.by_patience.pop_first().map(|(_, number)| number)
@@ -265,8 +270,8 @@ impl PendingOrders {
         self.unanswered.settlement_waiters_len()
     }
 
-    /// Returns the number that [`HomeLimits::waiting_max`](crate::ledger::node::home::HomeLimits::waiting_max) limits: requests or their
-    /// clients, whichever are more. An order stays when its clients disconnect.
+    /// Returns the number of pending requests or of their clients, whichever is greater. `HomeLimits::waiting_max` must
+    /// bound both, because an order stays when its clients disconnect.
     pub(in crate::ledger::node::home) fn undecided_len(&self) -> usize {
         self.decision_waiters_len().max(self.by_id.len())
     }
@@ -330,6 +335,7 @@ impl PendingOrders {
     /// Their requests stay pending: a retry with the same id finds the request or its outcome (R10).
     pub(super) fn remove_clients(&mut self, batches: &BTreeSet<u64>, settled: Seq) -> Vec<(Ticket, Option<Seq>)> {
         let removed = self.unanswered.remove_batches(batches, settled, |number| self.orders.contains_key(&number));
+
         // Thousands of clients may wait for the same request: scan its list only once.
         let numbers: BTreeSet<ArrivalNumber> = removed.iter().filter_map(|(_, waits_for)| waits_for.number()).collect();
         for number in numbers {
@@ -337,6 +343,7 @@ impl PendingOrders {
                 pending.waiters.retain(|waiter| !batches.contains(&waiter.ticket.batch));
             }
         }
+
         removed.into_iter().map(|(ticket, waits_for)| (ticket, waits_for.seq())).collect()
     }
 

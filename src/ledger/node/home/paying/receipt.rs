@@ -11,8 +11,9 @@ use crate::ledger::{Grounds, Leg, Obstacle, PayerBalance, PaymentPart, ReceiptAc
 use crate::types::{AccountId, Amount, Seq, sum};
 
 impl Home {
-    /// Returns what a client learns about its approved leg besides the first entry. A simple leg needs no `entries`.
-    /// `first` is the number of that entry, if this site has made it.
+    /// Returns the facts for the receipt of an approved leg. `entries` may be empty if the leg has one payer and a
+    /// fixed amount. `first` is the seq of its first entry, if this site has made it. `missed` describes the
+    /// unreachable sites.
     pub(super) fn facts_of_approval(
         &self,
         leg: &Leg,
@@ -24,20 +25,26 @@ impl Home {
         let paid = sum(entries.iter().map(|entry| entry.amount));
         let is_shown = |(index, entry): &(usize, &PaymentPart)| entry.amount > Amount::ZERO || *index == 0;
         let parts = entries.iter().enumerate().filter(|_| !leg.others.is_empty()).filter(is_shown);
+
         let payers = || leg.payers().map(|part| part.request.from);
         let payees = || leg.parts().map(|part| part.request.to);
         let balance = waiter.gets_balance.then(|| self.balance_of(payers()));
-        // A credit at another site counts only with its block, and a frozen account may pass its money on (C2).
+        // The payee's balance is reported only if it is certain. A credit at another site counts only with its block,
+        // and a frozen account may forward the money (C2).
         let is_known = |payee| self.local.is_home_of(payee) && self.local.state_of(payee).is_open();
         let knows_payees = waiter.gets_payee_balance && payees().all(is_known);
         // A refund may have several entries for one payee (C5).
         let payee_balance = knows_payees.then(|| self.balance_of(payees().collect::<BTreeSet<_>>()));
+
+        // A leg with a list of accounts also reports each of their balances.
         let with_balance = |account: AccountId| (account.whole(), self.balance_of([account]).amount);
         let balances = match leg.is_split_refund() {
             true if knows_payees => payees().map(with_balance).collect(),
             false if waiter.gets_balance && !leg.others.is_empty() => payers().map(with_balance).collect(),
             _ => BTreeMap::new(),
         };
+
+        // Only unsettled payments can be missing from a payee's balance. A hold moves no money.
         let Request { from, to, amount, .. } = leg.payment.request;
         let is_settled = first.is_none_or(|seq| seq < self.local.log_first());
         let accounts = match entries {
@@ -46,6 +53,7 @@ impl Home {
             [] => self.accounts_of(leg, &[PaymentPart::new(from, to, amount)]),
             _ => self.accounts_of(leg, entries),
         };
+
         let split = Split {
             accounts,
             parts: parts.map(|(_, entry)| *entry).collect(),
@@ -58,8 +66,8 @@ impl Home {
         Facts::new((leg.may_pay_less() && paid < leg.payment.request.amount).then_some(paid), split)
     }
 
-    /// Returns the money of these accounts at all sites, as far as this one knows it, less their debts. That of
-    /// expired accounts does not count.
+    /// Returns the money of these accounts at all sites, less their debts, as far as this site knows. Expired accounts
+    /// count as empty.
     fn balance_of(&self, accounts: impl IntoIterator<Item = AccountId>) -> PayerBalance {
         let mut left = Amount::ZERO;
         let mut is_incomplete = false;
@@ -82,18 +90,22 @@ impl Home {
         let refund_left =
             matches!(grounds.refusal(), Refusal::RefundTooLarge { .. }).then(|| self.refunds().left_for(leg)).flatten();
         let accounts = if waiter.gets_accounts { self.accounts_of(leg, &[]) } else { Vec::new() };
+
         let is_offline_sale = matches!(grounds.refusal(), Refusal::CutOff { .. })
             && facts.obstacle != Some(Obstacle::NotASale)
             && leg.payment.details.from_hold.is_none();
         let payable = is_offline_sale.then(|| self.floats.payable_alone(&self.local, leg));
+
         self.judge().facts_of_refusal(grounds, Split { accounts, refund_left, payable, ..facts })
     }
 
-    /// Returns the payers of a leg that exist, and then its payees. `unsettled` has its payments that no block has yet.
+    /// Returns the receipt's rows for the payers and then the payees of a leg, leaving out unknown accounts.
+    /// `unsettled` lists the leg's payments that are in no block yet.
     fn accounts_of(&self, leg: &Leg, unsettled: &[PaymentPart]) -> Vec<ReceiptAccount> {
         let whole = |part| self.local.bank.whole_of(part);
         let payers = leg.parts().map(|part| (whole(part.request.from), true));
         let payees = leg.parts().map(|part| (whole(part.request.to), false));
+
         let row = |(account, is_payer)| {
             let mut balance = Some(self.whole_balance(account)).filter(|balance| !balance.parts.is_empty())?;
             // Another site counts a credit only with its block.
@@ -102,11 +114,13 @@ impl Home {
             };
             balance.total =
                 sum(unsettled.iter().filter(is_on_its_way).map(|entry| entry.amount).chain([balance.total]));
+
             // An offline site can lend to any customer in its chain, even to one who has never paid there.
             let may_borrow = || !account.is_short() && self.local.bank.balance(account).is_some();
             let is_incomplete = !self.links.unheard().is_empty() && (may_borrow() || self.misses_site_of(&balance));
             Some(ReceiptAccount::new(&balance, is_payer, is_incomplete))
         };
+
         let mut listed = BTreeSet::new();
         payers.chain(payees).filter(|named| listed.insert(*named)).filter_map(row).collect()
     }

@@ -14,7 +14,7 @@ use crate::ledger::refusal::Refusal;
 use crate::ledger::{Answer, Details, Grounds, HoldId, Request};
 use crate::types::{AccountId, Amount, sum};
 
-/// The effects on holds of the earlier requests of an order, which are not in the log yet.
+/// The holds that the earlier requests of a group create and end. These requests are not in the log yet.
 #[derive(Default)]
 pub(in crate::ledger::node::home) struct GroupTrial {
     ended_holds: BTreeSet<HoldId>,
@@ -70,9 +70,9 @@ pub(in crate::ledger::node::home) struct Judge<'a> {
     pub(super) ids: KnownIds<'a>,
 }
 
-/// Checks what does not depend on the state of the bank.
+/// Returns the refusal of a request that is invalid whatever the state of the bank is.
 #[inline]
-pub(super) fn form_fault(request: &Request, details: Option<&Details>) -> Option<Refusal> {
+pub(super) fn refusal_if_malformed(request: &Request, details: Option<&Details>) -> Option<Refusal> {
     // A hold is released by a payment of 0 out of it.
     if request.amount == Amount::ZERO && details.is_none_or(|details| details.from_hold.is_none()) {
         return Some(Refusal::AmountZero);
@@ -109,6 +109,7 @@ impl Judge<'_> {
         if !self.limited.fits_daily_limits(self.local, request, details) {
             return Judgement::Fails(Objection::Refused(self.local.grounds(request.from, Refusal::SiteLimit)));
         }
+
         let hold = details.and_then(|details| self.local.open_hold((request.from, details.from_hold?)));
         let held = hold.map(|hold| hold.amount).unwrap_or_default();
         match accounts {
@@ -133,16 +134,21 @@ impl Judge<'_> {
         accounts: TransferAccounts,
     ) -> Result<(), Objection> {
         let refused = |refusal| Err(Objection::Refused(self.local.grounds(request.from, refusal)));
-        // Only homes mark transfers (A6). Connections reject such a call, and this is for callers in the same process.
+
+        // Only a home may mark a transfer as an advance, a sweep or a refill (A6). Connections already reject such a
+        // request, so this check guards against callers in the same process.
         if details.is_some_and(|details| details.debt.is_some() || details.is_scheduled()) {
             return Err(Objection::NotNow(Answer::Conflict));
         }
+
         if !self.local.bank.units().is_one_unit(request.from, request.to) {
             return refused(Refusal::OtherUnit);
         }
         if !self.limited.has_allowed_parts(self.local, request, details) {
             return refused(Refusal::SiteLimit);
         }
+
+        // A refund out of a replaced card gets a refusal that names the successor, instead of a plain "frozen" (C5).
         if let Some(refusal) = holds::restriction(self.local, self.clock, request, details, accounts) {
             let is_frozen_refund =
                 refusal == Refusal::Frozen && details.is_some_and(|details| details.refund_of.is_some());
@@ -152,11 +158,14 @@ impl Judge<'_> {
                 None => refused(refusal),
             };
         }
+
         // An approval of a lost store is judged by its first time (R19).
         let time_ms = || self.ids.repetitions.repeated_ms(request.from, request.id).unwrap_or(self.local.wall_ms);
         if let Some(grounds) = schedules::grounds_if_expired(self.local, time_ms, request, details, accounts) {
             return Err(Objection::Refused(grounds));
         }
+
+        // The earlier requests of the group may have ended the same hold, or used up the room for new holds.
         let hold = details.and_then(|details| details.from_hold).map(|id| (request.from, id));
         if hold.is_some_and(|id| trial.ended_holds.contains(&id)) {
             return refused(Refusal::NotHeld);
@@ -165,26 +174,32 @@ impl Judge<'_> {
         if makes_hold && !holds::has_room_for_holds(self.local, trial.new_holds + 1) {
             return Err(Objection::NotNow(Answer::Busy));
         }
-        // The memory has the horizon of an inherited account only once the chain has that account.
+
+        // The previous home of an inherited account may have refused this id (R18). The memory checks that only for
+        // accounts in the chain, so new accounts are checked here.
         let is_new =
             self.local.in_chain(accounts.from).is_none() && (accounts.from.is_some() || request.from.is_remote_part());
         if is_new && self.ids.may_be_refused_by_previous_home(request.from, request.id) {
             return Err(Objection::NotNow(Answer::Expired));
         }
+
         if let Some(account) = missing_accounts(request, accounts).find(|account| !self.may_be_opened(*account)) {
             // Clients do not know remote parts, so the refusal names the whole account.
             let account = if account == request.from { account.whole() } else { account };
             return refused(Refusal::UnknownAccount { account });
         }
+
+        // A full log comes last, because a refusal needs no room in it.
         if self.local.has_room() { Ok(()) } else { Err(Objection::NotNow(Answer::Busy)) }
     }
 
     /// Returns true if one of the next blocks may open an account.
     fn may_be_opened(&self, account: AccountId) -> bool {
         if !self.local.is_home_of(account) {
-            // Even if its node is unknown: the next blocks may add nodes.
+            // This holds even if the account's home is unknown, because the next blocks may add that node.
             return true;
         }
+
         // A remote part is opened by the first payment out of it, if its account exists.
         let whole = account.whole();
         let can_open_part = || self.local.bank.balances().place(whole).is_some() || self.may_be_opened(whole);

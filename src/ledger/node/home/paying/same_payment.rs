@@ -47,10 +47,12 @@ impl Comparison<'_> {
     fn uses_of(&self, leg: &Leg) -> Result<Vec<Used>, Answer> {
         let uses = leg.payers().filter_map(|part| self.references.earlier_use(self.local, part).transpose());
         let mut uses: Vec<_> = uses.collect::<Result<_, _>>()?;
+
         let payment_of = |used: &Used| (used.id, self.local.bank.home_of(used.from));
-        // Two sites may have paid the reference (S11).
+        // If two sites have paid the reference (S11), prefer the payment that this site has made under the leg's id.
         let own = (leg.payment.request.id, self.local.me);
         let chosen = uses.iter().map(payment_of).min_by_key(|payment| *payment != own);
+
         uses.retain(|used| Some(payment_of(used)) == chosen);
         uses.sort_by_key(|used| used.seq);
         Ok(uses)
@@ -68,18 +70,22 @@ impl Comparison<'_> {
         let first = uses[0];
         let Described { request, details, .. } = &leg.payment;
         let refunds = first.refund_of.map(|_| self.ids.refund_entries(first.id, first.from)).unwrap_or_default();
-        // Of a refund that this home does not remember, it knows the first entry. The client looks up the others.
+        // If the home has forgotten a refund to several payers, the index gives only its first entry. The client looks
+        // up the others.
         let may_lack_entries = leg.is_split_refund() && refunds.is_empty();
         let entries = match refunds.is_empty() {
             true => uses.iter().map(|used| PaymentPart::new(used.from, used.to, used.amount)).collect(),
             false => refunds,
         };
+
         let paid = sum(entries.iter().map(|entry| entry.amount));
         let has_entries = match may_lack_entries {
             true => paid <= request.amount && leg.part_for(&entries[0]).is_some(),
-            // The rest of the price is not open if a payer that the leg lacks has paid it.
+            // The second condition catches a retry that omits one of the original payers. It would otherwise be told
+            // that part of the price is still unpaid.
             false => leg.is_paid_by(&entries) && paid >= first.total.min(request.amount),
         };
+
         let is_retry = has_entries
             && first.refund_of == details.refunded_payment(request.amount)
             && self.has_source(&first, Source::of(details, request.amount));
@@ -91,10 +97,12 @@ impl Comparison<'_> {
         if used.source != Source::Unrecorded {
             return used.source == source;
         }
+
+        // The index has not recorded the source (R15), so fall back on the memory of the id.
         let remembered = self.memory.find_own(self.local.bank.balances(), (used.id, used.from));
         match (remembered.filter(|_| used.seq > self.memory.holds_unknown_up_to()), source) {
             (Some((content, _)), _) => source == content.ended_hold().map_or(Source::Balance, Source::Hold),
-            // A payment out of the hold would have ended it.
+            // A hold that is still open cannot have been the source, because the payment would have ended it.
             (None, Source::Hold(hold)) => {
                 !holds::holds_about(self.local, used.from).iter().any(|((_, open), _)| *open == hold)
             }

@@ -28,7 +28,7 @@ pub struct Tracing {
     found: BTreeMap<AccountId, Found>,
 }
 
-/// The places in which a home may know an id.
+/// A read-only view of all the tables in which a home may find an id.
 pub(in crate::ledger::node::home) struct Tracer<'a> {
     pub(super) local: &'a LocalBank,
     pub(super) pending: &'a PendingOrders,
@@ -40,9 +40,11 @@ pub(in crate::ledger::node::home) struct Tracer<'a> {
 }
 
 impl Tracer<'_> {
-    /// Begins a search with the pending requests and the accounts that do not exist.
+    /// Begins a search with the small tables: recently rejected ids, pending requests, and ids of accounts that are not
+    /// in the chain.
     pub(in crate::ledger::node::home) fn begin(&self, id: TransferId) -> Tracing {
-        // The request is never executed from now on. The chain shows whether it was before.
+        // An id that was rejected as expired is never executed from now on. Only the chain shows whether it was
+        // executed earlier.
         let rejected_ids = self.clock.rejected_ids(id).map(|account| (account, self.found_expired(id, account)));
         let pending = self.pending.payers_of(id).filter_map(|payer| Some((payer, self.found_pending(id, payer)?)));
         let decided =
@@ -50,19 +52,20 @@ impl Tracer<'_> {
         Tracing { id, accounts: 0, found: rejected_ids.chain(pending).chain(decided).collect() }
     }
 
-    /// Searches some more accounts. Returns all outcomes after the last one.
-    pub(in crate::ledger::node::home) fn go_on(&self, tracing: &mut Tracing) -> Option<Vec<Found>> {
+    /// Searches the next accounts. Returns all outcomes once the last account is searched, and `None` until then.
+    pub(in crate::ledger::node::home) fn search_next_accounts(&self, tracing: &mut Tracing) -> Option<Vec<Found>> {
         let accounts = tracing.accounts..tracing.accounts + TRACED_AT_ONCE;
         let found = self.memory.find_among(self.local.bank.balances(), tracing.id, accounts.clone());
         let found = found.map(|(from, content, outcome)| self.found_entry(tracing.id, from, content, outcome));
         tracing.found.extend(found);
         tracing.accounts = accounts.end;
+
         let is_complete = self.memory.accounts_len() <= accounts.end;
         is_complete.then(|| std::mem::take(&mut tracing.found).into_values().map(|one| self.with_parts(one)).collect())
     }
 
-    /// Returns the approved holds with an id that the home remembers, and the unsettled entries that only name further
-    /// payers of them (L15).
+    /// Returns the remembered holds with an id. For a hold over several payers, also returns the unsettled entries of 0
+    /// of the payers that hold nothing (L15).
     pub(in crate::ledger::node::home) fn holds(&self, id: TransferId) -> Vec<Found> {
         let find = |payer| self.memory.find_own(self.local.bank.balances(), (id, payer));
         let mut payers: BTreeSet<_> = self.memory.holders(id).collect();
@@ -71,6 +74,7 @@ impl Tracer<'_> {
             let entries = group.filter_map(|seq| self.unsettled(seq)).filter(|operation| operation.id == id);
             payers.extend(entries.map(|operation| operation.account()));
         }
+
         let found = payers.into_iter().filter_map(|payer| {
             let (content, outcome) = find(payer)?;
             Some(self.found_entry(id, payer, content, outcome).1)
@@ -78,7 +82,8 @@ impl Tracer<'_> {
         found.map(|found| self.with_terms(self.with_parts(found))).collect()
     }
 
-    /// Adds the end and the note of a settled hold that is open and has one payer. So nobody needs to read its block.
+    /// Adds the end time and the note of a settled hold that is open and has one payer, so that the caller need not
+    /// read its block.
     fn with_terms(&self, found: Found) -> Found {
         match (&found.verdict, self.local.open_hold((found.from, found.id))) {
             (Verdict::Approved(approval), Some(held))
@@ -108,11 +113,13 @@ impl Tracer<'_> {
         if let Some(found) = self.found_pending(id, account) {
             return Some(found);
         }
+
         let existing = self.local.bank.balances();
         let owner = self.local.own_place(account).map(|_| account);
         if let Some((content, outcome)) = self.memory.find(existing, owner, (id, account)) {
             return Some(self.found_entry(id, account, content, outcome).1);
         }
+
         let is_forgotten = matches!(self.memory.look_up_id(existing, owner, (id, account)), Lookup::Expired)
             || !self.local.is_home_of(account)
             || self.ids.may_be_refused_by_previous_home(account, id);
@@ -144,6 +151,7 @@ impl Tracer<'_> {
             Verdict::Approved(approval) => self.local.time_and_details_of(approval.seq),
             Verdict::Refused(_) | Verdict::Pending => (None, None),
         };
+
         (from, Found::new(id, &content.action(from), verdict).because(cause).described(time_ms, details))
     }
 }

@@ -22,7 +22,7 @@ pub(in crate::ledger::node::home) enum AwaitedEvent {
 pub(in crate::ledger::node::home) struct Unanswered {
     batches: BTreeMap<u64, Batch>,
     undecided: usize,
-    settling: Settling,
+    settling: SettlementWaiters,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -34,7 +34,7 @@ struct Batch {
 
 /// Tickets that wait for the settlement of an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Settling {
+struct SettlementWaiters {
     count: usize,
     /// At most one ticket for each entry, in the order of the entries. `None` if it waits no longer. Mostly one client
     /// waits for each entry, so most tickets are added at the end and removed at the front.
@@ -94,28 +94,29 @@ impl Unanswered {
         settled
     }
 
-    /// Removes all tickets of these batches, and returns them with their events. `is_pending` returns true for requests
-    /// that are still pending.
+    /// Removes all tickets of these batches, and returns the unanswered ones with their events. A ticket is unanswered
+    /// if its request `is_pending`, or if its entry is above the last `settled` one.
     pub(super) fn remove_batches(
         &mut self,
         batches: &BTreeSet<u64>,
         settled: Seq,
         is_pending: impl Fn(ArrivalNumber) -> bool,
     ) -> Vec<(Ticket, AwaitedEvent)> {
-        let mut left = Vec::new();
+        let mut unanswered = Vec::new();
         for batch in batches {
             let events = self.batches.remove(batch).unwrap_or_default().events;
             let ticket = |(index, event)| (Ticket { batch: *batch, index }, event);
-            left.extend(events.into_iter().map(ticket).filter(|(_, event)| match event {
+            unanswered.extend(events.into_iter().map(ticket).filter(|(_, event)| match event {
                 AwaitedEvent::Decision(number) => is_pending(*number),
                 AwaitedEvent::Settlement(seq) => *seq > settled,
             }));
         }
+
         // Thousands of tickets may wait for the same entry: read its list only once.
-        let seqs: BTreeSet<Seq> = left.iter().filter_map(|(_, event)| event.seq()).collect();
+        let seqs: BTreeSet<Seq> = unanswered.iter().filter_map(|(_, event)| event.seq()).collect();
         seqs.into_iter().for_each(|seq| self.settling.remove_batches(seq, batches));
-        self.undecided -= left.iter().filter(|(_, event)| event.seq().is_none()).count();
-        left
+        self.undecided -= unanswered.iter().filter(|(_, event)| event.seq().is_none()).count();
+        unanswered
     }
 }
 
@@ -135,7 +136,7 @@ impl AwaitedEvent {
     }
 }
 
-impl Settling {
+impl SettlementWaiters {
     fn push(&mut self, seq: Seq, ticket: Ticket) {
         self.count += 1;
         if self.queue.back().is_none_or(|(last, _)| seq > *last) {
@@ -156,6 +157,7 @@ impl Settling {
                 taken.extend(tickets.into_iter().map(|ticket| (seq, ticket)));
             }
         }
+
         self.count -= taken.len();
         taken
     }
@@ -167,6 +169,7 @@ impl Settling {
         {
             self.count -= 1;
         }
+
         if let Some(tickets) = self.others.get_mut(&seq) {
             let before = tickets.len();
             tickets.retain(|ticket| !batches.contains(&ticket.batch));

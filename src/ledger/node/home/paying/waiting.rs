@@ -1,7 +1,8 @@
 //! Ends the waits of orders and their clients: by a collection, by the client itself, or by time.
 //!
-//! A home refuses what it has not decided by its deadline, even if it reaches no other node. Some orders also have a
-//! shorter *patience*: when that ends, or when the line goes down, they are decided by the money that is here (A2).
+//! A home refuses an order that it has not decided by its deadline, even if it reaches no other node. Some orders also
+//! have a shorter time limit, their *patience*. When that ends, or when the site goes offline, they are decided with
+//! the money at this site (A2).
 //!
 //! A *collection* gets the unsettled logs of all nodes for the next block. To *drain* a node (a *site*) is to move the
 //! money of its shared accounts to other nodes.
@@ -19,8 +20,8 @@ use crate::types::{FurtherUnit, NodeId, Seq};
 impl Home {
     /// Ends a collection that began at `began`. All blocks that it settled are applied.
     ///
-    /// No refusal may rest on it if `not_heard` is `None`, because entries were left out, or another proposer's block
-    /// was finished instead (R9).
+    /// `not_heard` is `None` if the collection was incomplete, because it left out entries or finished another
+    /// proposer's block instead. No order is refused for lack of funds then (R9).
     pub fn collection_done(
         &mut self,
         began: ArrivalNumber,
@@ -29,39 +30,50 @@ impl Home {
         if self.is_halted() {
             return Vec::new();
         }
+
         self.pending.end_settlement();
         let for_orders = not_heard.filter(|not_heard| !self.has_missed_shops(not_heard));
         if not_heard.is_some() {
-            // The acceptor of this node has not voted for the block that removes the node, or the collection would have
-            // finished that block. So no other node has it.
+            // A complete collection would have finished any block that this node has voted for. So a block that removes
+            // this node cannot have been chosen.
             self.membership.cancel_leaving_at(self.local.bank.height().next());
         }
+
         let mut step = Step::default();
         self.decide_pending(&mut step, for_orders.map(|not_heard| CompleteCollection { began, not_heard }));
         if let Some(not_heard) = for_orders {
             self.agenda.note_collection(began, not_heard, self.clock.now());
         }
         if let Some(not_heard) = not_heard {
-            let waiting: Vec<_> = self.pending.take_collected(began).collect();
-            let tries = waiting.iter().filter_map(|ticket| self.membership.count_drain_attempt(*ticket)).max();
-            let has_sent_funds = tries.is_some_and(|tries| self.send_all_funds(&mut step, tries, not_heard));
-            for ticket in waiting {
-                // The next collection settles what this site gave, and may bring more that was on its way.
-                if has_sent_funds && self.membership.waits_for_drain(ticket) {
-                    self.pending.wait_for_collection(ticket);
-                    continue;
-                }
-                self.membership.finish_drain(ticket);
-                step.actions.push(HomeAction::Collected {
-                    ticket,
-                    height: self.local.bank.height(),
-                    not_heard: not_heard.clone(),
-                });
-            }
+            self.answer_collection_waiters(&mut step, began, not_heard);
         }
+
+        // Whatever still waits needs another settlement.
         step.settle_all |= self.agenda.awaits_collection();
         step.settle |= self.local.raise_needs_settlement() || self.pending.needs_settlement() || step.settle_all;
         self.finish(step)
+    }
+
+    /// Answers the clients that asked for a collection before this one began, and continues a drain that they wait for.
+    fn answer_collection_waiters(&mut self, step: &mut Step, began: ArrivalNumber, not_heard: &BTreeSet<NodeId>) {
+        let waiting: Vec<_> = self.pending.take_collected(began).collect();
+        let tries = waiting.iter().filter_map(|ticket| self.membership.count_drain_attempt(*ticket)).max();
+        let has_sent_funds = tries.is_some_and(|tries| self.send_all_funds(step, tries, not_heard));
+
+        for ticket in waiting {
+            // The next collection settles what this site gave, and may bring more that was on its way.
+            if has_sent_funds && self.membership.waits_for_drain(ticket) {
+                self.pending.wait_for_collection(ticket);
+                continue;
+            }
+
+            self.membership.finish_drain(ticket);
+            step.actions.push(HomeAction::Collected {
+                ticket,
+                height: self.local.bank.height(),
+                not_heard: not_heard.clone(),
+            });
+        }
     }
 
     /// Ends a settlement that had to wait for blocks, if these settled the whole log. Returns `None` if it is still
@@ -95,6 +107,7 @@ impl Home {
         let answer =
             |approved: Option<Seq>| approved.map_or(Answer::Pending, |seq| Answer::Approved(self.approval(seq)));
         let answers: Vec<_> = clients.map(|(ticket, approved)| (ticket, answer(approved))).collect();
+
         let mut step = Step::default();
         for (batch, answers) in self.pending.with_facts(answers.into_iter()) {
             step.actions.push(HomeAction::Reply(batch, answers));
@@ -117,13 +130,16 @@ impl Home {
     pub fn pass_deadlines(&mut self) -> Vec<Effect<HomeAction>> {
         let mut step = Step::default();
         if !self.is_halted() {
-            self.end_holds(&mut step);
+            self.repay_and_expire_holds(&mut step);
+
+            // Refuse late orders first, so that the attempts below cannot approve them (R10).
             self.refuse_late(&mut step);
             while let Some(number) = self.pending.pop_impatient(self.clock.now()) {
                 if self.is_ready() {
                     self.attempt_again(&mut step, number, None);
                 }
             }
+
             self.request_owed_funds(&mut step);
             self.take_due_turn(&mut step);
         }
@@ -139,13 +155,15 @@ impl Home {
         self.finish(step)
     }
 
-    /// Gives a pending request the deadline of a copy of it, if that is earlier. The copy itself is not accepted.
+    /// Shortens the deadline of a pending request to that of a retry, if it is earlier. The retry itself is not
+    /// submitted.
     pub fn bring_deadline(&mut self, request: &Request, until: Deadline) {
         if let Some((number, _)) = self.pending.find(request.from, request.id) {
             self.pending.tighten_deadline(number, until);
         }
     }
 
+    /// Refuses the pending orders whose deadlines have passed.
     pub(in crate::ledger::node::home) fn refuse_late(&mut self, step: &mut Step) {
         while let Some(PendingOrder { order, waiters, .. }) = self.pending.pop_overdue(self.clock.now()) {
             let grounds = self.local.grounds(order.legs[0].payment.request.from, Refusal::TooLate);
@@ -157,7 +175,7 @@ impl Home {
     ///
     /// Their amounts and the rights of their clients were checked in the bank's own unit. A retry is checked in the new
     /// one.
-    pub(in crate::ledger::node::home) fn return_pending_of(&mut self, step: &mut Step, further: FurtherUnit) {
+    pub(in crate::ledger::node::home) fn reject_pending_in_unit(&mut self, step: &mut Step, further: FurtherUnit) {
         let of_unit = self.pending.numbers_with(|part| further.covers(part.request.from));
         step.actions.reply_all(&self.pending.remove_all(of_unit), &Answer::Busy);
     }

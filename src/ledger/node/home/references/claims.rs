@@ -1,5 +1,5 @@
-//! Refunds of another shop's sales (C7). The seller refunds alone, also while it is cut off. So any other site first
-//! *claims* the payment:
+//! Keeps two sites from refunding the same sale (C7). The shop that made the sale (the *seller*) refunds without asking
+//! anybody, even while it is offline. So any other site must first *claim* the payment, which works like a lock:
 //!
 //! 1. It appends a hold of 0 for the seller's account. No site whose chain has that hold refunds the payment.
 //! 2. After the block with the hold, a collection hears the seller. The chain then has all refunds of the seller, and
@@ -20,7 +20,8 @@ use crate::ledger::refusal::Refusal;
 use crate::ledger::{Action, Answer, Described, Details, HoldId, LEVEL_WITH_REFUNDS_ELSEWHERE};
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
-/// The time until the end of the hold, in milliseconds. Its order ends it much earlier.
+/// The lifetime of a claim's hold, in milliseconds. Normally the hold is released much earlier, when its order is
+/// decided.
 const CLAIMED_FOR_MS: u64 = 3_600_000;
 
 /// The claims of this site.
@@ -63,7 +64,7 @@ struct RefundClaim {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum ClaimStage {
-    /// The holds end with this entry of the log.
+    /// The holds are in the log, and the last one has this seq.
     Appended(Seq),
     /// Collections from this number on have begun after the block with the holds.
     Settled(ArrivalNumber),
@@ -107,50 +108,45 @@ impl Claims {
         order: &AdmittedOrder<'_>,
         waited: Waited<'_>,
     ) -> ClaimVerdict {
-        // The fast path.
+        // The fast path: the order has no refund.
         if order.legs.iter().all(|leg| leg.payment.details.refund_of.is_none()) {
             return ClaimVerdict::Clear;
         }
+
         let own = waited.number.and_then(|number| self.by_owner.get(&ClaimOwner::Order(number)));
         let is_confirmed = own.is_some_and(|claim| claim.stage == ClaimStage::Confirmed && is_intact(local, claim));
         let mut is_clear = true;
         let mut own_refunds = Reserved::default();
+
         for (leg, refund) in order.parts() {
             let Some(sale) = RefundedSale::of(refund) else { continue };
-            if refunds.is_made_elsewhere(refund) {
-                return ClaimVerdict::Fails { leg, objection: Objection::NotNow(Answer::Conflict) };
+            if let Err(objection) = check_refunds_elsewhere(local, refunds, refund, sale, &mut own_refunds) {
+                return ClaimVerdict::Fails { leg, objection };
             }
-            if refunds.has_site_refunds(sale.payee, sale.id) {
-                let left = match refunds.left_after(refund, &own_refunds) {
-                    Ok(left) => left,
-                    Err(objection) => return ClaimVerdict::Fails { leg, objection },
-                };
-                if left < Some(refund.request.amount) {
-                    let objection =
-                        Objection::Refused(local.grounds(refund.request.from, Refusal::RefundTooLarge { left: None }));
-                    return ClaimVerdict::Fails { leg, objection };
-                }
-                own_refunds.reserve(refund);
-            }
+
             let seller = local.bank.home_of(sale.payee);
             if refund.details.paid_to.is_some() && local.level() < LEVEL_WITH_REFUNDS_ELSEWHERE {
-                return ClaimVerdict::Fails { leg, objection: refer_to(local, seller, sale) };
+                return ClaimVerdict::Fails { leg, objection: refund_elsewhere(local, seller, sale) };
             }
+
+            // The refund waits for each site with a rival claim, and for the seller until the own claim is confirmed.
             let rivals = rival_claims(local, sale).map(|(from, _)| local.bank.home_of(from));
             for site in rivals.chain((seller != local.me && !is_confirmed).then_some(seller)) {
                 let is_silent = waited.not_heard.is_some_and(|not_heard| not_heard.contains(&site));
-                // A site with a link may have been too slow for one collection.
+                // An order that is decided alone keeps waiting for a connected site, which may just have been too slow
+                // for one collection.
                 if waited.is_impatient || links.is_out_of_reach(local, site) || is_silent && !order.is_alone() {
-                    return ClaimVerdict::Fails { leg, objection: refer_to(local, site, sale) };
+                    return ClaimVerdict::Fails { leg, objection: refund_elsewhere(local, site, sale) };
                 }
                 is_clear = false;
             }
         }
+
         if is_clear { ClaimVerdict::Clear } else { ClaimVerdict::Waits }
     }
 
-    /// Takes the next step with the claim of a pending order. Of two sites that claim at once, the later by name
-    /// yields.
+    /// Begins, advances or ends the claim of a pending order. If two sites claim a payment at once, the site with the
+    /// greater name yields.
     pub(in crate::ledger::node::home) fn advance(
         &mut self,
         local: &LocalBank,
@@ -163,6 +159,7 @@ impl Claims {
         if sales.is_empty() {
             return None;
         }
+
         let rivals = sales.iter().flat_map(|sale| rival_claims(local, *sale));
         let first_rival = rivals.map(|(from, _)| local.bank.home_of(from)).min();
         let Some(RefundClaim { stage, .. }) = self.by_owner.get_mut(&ClaimOwner::Order(number)) else {
@@ -171,11 +168,12 @@ impl Claims {
             let holds = sales.iter().map(|sale| sale.hold(clock.wall_ms() + CLAIMED_FOR_MS));
             return (can_begin && local.mode.is_ready()).then(|| ClaimChange::Begin(holds.collect()));
         };
+
         if first_rival.is_some_and(|rival| rival < local.me) {
             return Some(ClaimChange::End);
         }
         if matches!(*stage, ClaimStage::Appended(last) if last <= local.bank.watermark(local.me)) {
-            *stage = ClaimStage::Settled(pending.draw_number());
+            *stage = ClaimStage::Settled(pending.allocate_number());
         }
         None
     }
@@ -239,8 +237,31 @@ impl Claims {
     }
 }
 
+/// Checks a refund against those that involve other sites, which may have arrived since its order was admitted (C6).
+/// `own_refunds` accumulates the order's refunds that were checked so far.
+fn check_refunds_elsewhere(
+    local: &LocalBank,
+    refunds: &Refunds<'_>,
+    refund: &Described,
+    sale: RefundedSale,
+    own_refunds: &mut Reserved,
+) -> Result<(), Objection> {
+    if refunds.is_made_elsewhere(refund) {
+        return Err(Objection::NotNow(Answer::Conflict));
+    }
+    if !refunds.has_site_refunds(sale.payee, sale.id) {
+        return Ok(());
+    }
+
+    if refunds.left_after_own_refunds(refund, own_refunds)? < Some(refund.request.amount) {
+        return Err(Objection::Refused(local.grounds(refund.request.from, Refusal::RefundTooLarge { left: None })));
+    }
+    own_refunds.reserve(refund);
+    Ok(())
+}
+
 /// Returns the refusal that names the site which can refund a payment.
-fn refer_to(local: &LocalBank, site: NodeId, sale: RefundedSale) -> Objection {
+fn refund_elsewhere(local: &LocalBank, site: NodeId, sale: RefundedSale) -> Objection {
     Objection::Refused(local.grounds(sale.refunder, Refusal::RefundElsewhere { site }))
 }
 

@@ -24,7 +24,7 @@ pub(in crate::ledger::node::home) struct RecentEntry {
 /// A key from [`Details::keys`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct EntryKey {
-    /// The place of its text among all texts since the start of the node.
+    /// The range of the key's text in `texts`, counted from the first byte that was ever stored there.
     bytes: Range<usize>,
     amount: Amount,
     hash: IgnoredInEq<u64>,
@@ -37,6 +37,7 @@ pub(in crate::ledger::node::home) struct RecentEntries {
     first_number: usize,
     /// The texts of the keys, one after the other, so that an entry allocates nothing.
     texts: VecDeque<u8>,
+    /// Number of bytes that were removed from the front of `texts`.
     first_byte: usize,
     by_key: IgnoredInEq<HashTable<KeySlot>>,
     /// The seed is random, so that nobody can choose references that collide. It affects no result.
@@ -62,6 +63,7 @@ impl RecentEntries {
             self.texts.extend(key.as_bytes());
             *place = Some(EntryKey { bytes: start..start + key.len(), amount, hash: IgnoredInEq(hash) });
         }
+
         self.oldest_first.push_back(RecentEntry { used, keys });
     }
 
@@ -75,18 +77,20 @@ impl RecentEntries {
                 slot.remove();
             }
         }
+
         self.oldest_first.pop_front();
         self.first_number += 1;
     }
 
-    /// Returns the entry after so many older ones.
+    /// Returns the entry at this position, where 0 is the oldest.
     pub(in crate::ledger::node::home) fn get_mut(&mut self, position: usize) -> Option<&mut RecentEntry> {
         self.oldest_first.get_mut(position)
     }
 
     /// Returns true if an entry is here, and is the only one of its request.
     pub(super) fn is_sole_entry(&self, seq: Seq) -> bool {
-        // The entry before the oldest one is unknown.
+        // The entries of a request are adjacent. The oldest entry gives no answer, because its predecessor is
+        // forgotten.
         let Ok(position @ 1..) = self.oldest_first.binary_search_by_key(&seq, |entry| entry.used.seq) else {
             return false;
         };
@@ -99,11 +103,13 @@ impl RecentEntries {
         let hash = self.hash_of(&account, key);
         let text_of =
             |bytes: &Range<usize>| self.texts.range(bytes.start - self.first_byte..bytes.end - self.first_byte);
+
         let use_in = |slot: &KeySlot| {
             let position = slot.number - self.first_number;
             let RecentEntry { used, keys } = &self.oldest_first[position];
             let own =
                 keys.iter().flatten().find(|own| text_of(&own.bytes).eq(key.as_bytes()) && used.from == account)?;
+
             // The entries of the payment's other payers are next to this one, and count for its total.
             let around = self.oldest_first.range(position.saturating_sub(PAYERS_MAX)..).take(2 * PAYERS_MAX);
             Some(Used {
@@ -111,6 +117,7 @@ impl RecentEntries {
                 ..used.among(around.map(|one| (one.used.id, one.used.to, one.used.amount)))
             })
         };
+
         self.by_key.0.iter_hash(hash).filter(|slot| slot.hash == hash).filter_map(use_in).max_by_key(|used| used.seq)
     }
 

@@ -1,14 +1,14 @@
 //! Finds out how much of a payment is left to refund (R15), and divides a refund among several payers (L16).
 //!
-//! The index knows the older payments and refunds. Those that it does not have yet come from the memory of this home
-//! (A4).
+//! The index knows the older payments and refunds. Those that it does not have yet come from the memory of
+//! this home (A4).
 
 use super::{References, Reserved};
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::node::home::own_entry::is_of_home;
-use crate::ledger::node::home::paying::bill::naming_closed_payee;
+use crate::ledger::node::home::paying::bill::name_closed_payee;
 use crate::ledger::node::home::paying::rules::Objection;
-use crate::ledger::node::home::schedules::naming_expired;
+use crate::ledger::node::home::schedules::expired_account_grounds;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::split::refund_part_id;
 use crate::ledger::{Action, Answer, Described, Details, Entry, Leg, Memory, Operation, Paid, Request, SettledAt};
@@ -60,15 +60,20 @@ impl<'a> Refunds<'a> {
         own_refunds: &Reserved,
     ) -> Result<(), Objection> {
         let refused = |refusal| Objection::Refused(self.local.grounds(refund.request.from, refusal));
-        let left = self.left_after(refund, own_refunds)?.ok_or_else(|| refused(Refusal::UnknownPayment))?;
+        let left = self.left_after_own_refunds(refund, own_refunds)?.ok_or_else(|| refused(Refusal::UnknownPayment))?;
         let left =
             left.checked_sub(refund.request.amount).ok_or_else(|| refused(Refusal::RefundTooLarge { left: None }))?;
-        // Pending refunds may still be refused.
-        if self.reserved.refunded_like(refund) > left { Err(Objection::NotNow(Answer::Busy)) } else { Ok(()) }
+
+        // A refund that only pending refunds stand in the way of gets `Busy`, because these may still be refused.
+        if self.reserved.reserved_for_same_payment(refund) > left {
+            Err(Objection::NotNow(Answer::Busy))
+        } else {
+            Ok(())
+        }
     }
 
-    /// Returns the entries of a refund to several payers: for each, from the last on, as much as it has not got back
-    /// yet. All come out of one account, so each has an id of its own.
+    /// Divides a refund among the payers of a payment. Starting with the last payer, each gets up to what it has not
+    /// got back yet (L16). The entries all debit one account, so each needs an id of its own.
     pub(in crate::ledger::node::home) fn divide_refund(
         &self,
         leg: &Leg,
@@ -79,21 +84,24 @@ impl<'a> Refunds<'a> {
         let mut left = whole.amount;
         let mut refusal = Refusal::UnknownPayment;
         let mut closed = None;
+
         for refund in leg.parts().rev() {
-            let Some(refundable) = self.left_after(refund, own_refunds)? else { continue };
+            let Some(refundable) = self.left_after_own_refunds(refund, own_refunds)? else { continue };
             refusal = Refusal::RefundTooLarge { left: None };
             let amount = refundable.min(left);
             left = left.checked_sub(amount).unwrap_or_default();
             if amount == Amount::ZERO {
                 continue;
             }
-            // The part of a closed or expired account goes to nobody else.
+
+            // A partial refund skips a closed or expired account, and gives its share to nobody else.
             if leg.manner.pays_part && self.local.takes_no_money(refund.request.to, amount, self.local.wall_ms) {
                 closed = Some(refund.request);
                 continue;
             }
+
             let request = Request { id: refund_part_id(whole.id, entries.len()), amount, ..refund.request };
-            // An account uses a reference once.
+            // Only the first entry has the reference, because an account can use a reference only once.
             let reference = refund.details.reference.clone().filter(|_| entries.is_empty());
             entries.push(Described {
                 request,
@@ -101,14 +109,15 @@ impl<'a> Refunds<'a> {
                 ..refund.clone()
             });
         }
+
         match closed {
             _ if left > Amount::ZERO => Err(Objection::Refused(self.local.grounds(whole.from, refusal))),
             Some(closed) if entries.is_empty() && self.local.has_expired(closed.to) => {
-                Err(Objection::Refused(naming_expired(self.local, closed.to)))
+                Err(Objection::Refused(expired_account_grounds(self.local, closed.to)))
             }
             Some(closed) if entries.is_empty() => {
                 let grounds = self.local.grounds(whole.from, Refusal::Closed { account: None });
-                Err(Objection::Refused(naming_closed_payee(self.local, &closed, grounds)))
+                Err(Objection::Refused(name_closed_payee(self.local, &closed, grounds)))
             }
             _ => Ok(entries),
         }
@@ -122,9 +131,13 @@ impl<'a> Refunds<'a> {
     }
 
     /// Like [`Self::left_to_refund`], after the earlier refunds of the same order.
-    pub(super) fn left_after(&self, refund: &Described, own_refunds: &Reserved) -> Result<Option<Amount>, Objection> {
+    pub(super) fn left_after_own_refunds(
+        &self,
+        refund: &Described,
+        own_refunds: &Reserved,
+    ) -> Result<Option<Amount>, Objection> {
         let left = self.left_to_refund(refund).map_err(Objection::NotNow)?;
-        Ok(left.map(|left| left.checked_sub(own_refunds.refunded_like(refund)).unwrap_or_default()))
+        Ok(left.map(|left| left.checked_sub(own_refunds.reserved_for_same_payment(refund)).unwrap_or_default()))
     }
 
     /// Returns the amount that can still be refunded of the payment that a refund names, or `None` if there is none.
@@ -137,20 +150,24 @@ impl<'a> Refunds<'a> {
         let id = details.refund_of?;
         let payer = self.local.bank.whole_of(details.refunded_payer(request.to));
         let indexed = past.paid.filter(|paid| self.local.bank.whole_of(paid.by) == payer);
+
         let own = self.local.usable_parts(payer).filter(|(part, _)| self.local.is_home_of(*part));
         let payee = details.refunded_payee(request.from);
         let recent = sum(own.filter_map(|(part, _)| self.paid_above(past.reached, id, part, payee)));
+
         let none = Paid { by: payer, amount: Amount::ZERO, refunded: Amount::ZERO, by_this: false };
         let paid = indexed.or((recent > Amount::ZERO).then_some(none))?;
         Some(Paid { amount: sum([paid.amount, recent]), ..paid })
     }
 
-    /// Returns the amount that a client has paid to `payee` under this identity, unless a block up to `height` has it.
+    /// Returns the amount of the payment `id` from `payer` to `payee`, if it is unsettled or in a block above `height`.
+    /// Entries that the home has made by itself cannot be refunded, and do not count.
     fn paid_above(&self, height: Height, id: TransferId, payer: AccountId, payee: AccountId) -> Option<Amount> {
         let (content, outcome) = self.memory.find_own(self.local.bank.balances(), (id, payer))?;
         let seq = outcome.seq()?;
         let action = content.action(payer);
         let Action::Transfer { to, amount, .. } = action else { return None };
+
         let is_above = seq >= self.local.log_first() || self.settled_at.height_of(seq) > Some(height);
         let entry = Entry { origin: self.local.me, seq, operation: Operation { id, action } };
         (is_above && to == payee && !is_of_home(&entry)).then_some(amount)

@@ -2,12 +2,12 @@
 //! other nodes (*sites*).
 //!
 //! The index has the settled payments of all sites, but is about a second behind the chain. This file closes that gap.
-//! Payments out of remote parts rarely have a reference, so every node remembers them. For the many payments of the
-//! homes themselves, it only remembers the last block that had one, and waits for the index.
+//! Payments with a reference are rare away from the account's home, so every node remembers those. They are frequent at
+//! the home, so a node remembers only the last block that had one, and waits until its index has that block.
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::{References, Reserved, forgets_oldest};
+use super::{References, Reserved, should_forget_oldest};
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::{Answer, Bank, Block, Described, Past, Used};
 use crate::types::{AccountId, Height, NodeId, PAYERS_MAX};
@@ -15,13 +15,13 @@ use crate::types::{AccountId, Height, NodeId, PAYERS_MAX};
 /// A whole account, and a canonical reference.
 type AccountReference = (AccountId, Box<str>);
 
-/// The payments with references that are not those of an account at its own home.
+/// The recent uses of references at other sites, which the index may not have yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::ledger::node::home) struct SiteReferences {
     /// The latest settled payments out of remote parts.
     by_reference: BTreeMap<AccountReference, Used>,
     oldest_first: VecDeque<AccountReference>,
-    /// The height above which all of them are here.
+    /// `by_reference` is complete for the blocks above this height.
     since: Height,
     /// For each other home, the last block in which one of its own accounts used a reference.
     last_use: BTreeMap<NodeId, Height>,
@@ -32,10 +32,12 @@ impl SiteReferences {
         if self.by_reference.contains_key(&key) {
             return;
         }
+
         self.oldest_first.push_back(key.clone());
         self.by_reference.insert(key, used);
+
         let oldest_height = self.oldest_first.front().and_then(|key| self.by_reference.get(key)?.height);
-        if forgets_oldest(self.oldest_first.len(), oldest_height, used.height)
+        if should_forget_oldest(self.oldest_first.len(), oldest_height, used.height)
             && let Some(oldest) = self.oldest_first.pop_front().and_then(|key| self.by_reference.remove(&key))
         {
             self.since = oldest.height.unwrap_or_default();
@@ -91,6 +93,7 @@ impl References {
         let me = local.me;
         let height = block.height();
         let mut awaited = BTreeMap::new();
+
         for run in block.runs().iter().filter(|run| run.origin != me) {
             let referred = block.extras_of(run.origin).all_details().filter(|(_, details)| details.reference.is_some());
             let mut home_has_paid = false;
@@ -101,12 +104,16 @@ impl References {
                 if !details.uses_reference(amount) {
                     continue;
                 }
+
                 let whole = local.bank.whole_of(from);
                 let used = || {
                     let around = run.operations[index.saturating_sub(PAYERS_MAX)..].iter().take(2 * PAYERS_MAX);
                     let around = around.map(|one| (one.id, one.parts().1, one.parts().2));
                     Used { height: Some(height), ..Used::new(seq, operation, details).among(around) }
                 };
+
+                // For a payment at the account's home, only the height is kept. Any other payment is remembered in
+                // full.
                 if whole == from {
                     home_has_paid = true;
                 } else {
@@ -114,14 +121,17 @@ impl References {
                         self.of_sites.add((whole, key.into()), Used { amount, ..used() });
                     }
                 }
+
                 if reserved.has_reference(from, details) {
                     awaited.extend(details.reference_key().map(|reference| ((whole, reference.into()), used())));
                 }
             }
+
             if home_has_paid {
                 self.of_sites.last_use.insert(run.origin, height);
             }
         }
+
         PaidElsewhere(awaited)
     }
 }

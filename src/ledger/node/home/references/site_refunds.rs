@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::{References, forgets_oldest};
+use super::{References, should_forget_oldest};
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::{Block, Details, Used};
 use crate::types::{AccountId, Height, TransferId};
@@ -14,11 +14,12 @@ use crate::types::{AccountId, Height, TransferId};
 /// The payee and the id of a payment.
 type SaleKey = (AccountId, TransferId);
 
+/// The recent refunds that involve two sites, by the payment that they refund.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct SiteRefunds {
     by_sale: BTreeMap<SaleKey, Vec<SiteRefund>>,
     settled_oldest_first: VecDeque<SaleKey>,
-    /// The height above which all of them are here.
+    /// The table is complete for the blocks above this height.
     since: Height,
 }
 
@@ -42,14 +43,17 @@ impl SiteRefunds {
     pub(super) fn add(&mut self, refund: Used, details: &Details) {
         let Some(payment) = refund.refund_of else { return };
         let key = (details.refunded_payee(refund.from), payment);
+
         let refunds = self.by_sale.entry(key).or_default();
         refunds.retain(|SiteRefund { used, .. }| (used.from, used.seq, used.height) != (refund.from, refund.seq, None));
         let used = Used { to: details.refunded_payer(refund.to), ..refund };
         refunds.push(SiteRefund { used, reference_key: details.reference_key().map(Box::from) });
+
+        // Only settled refunds can be forgotten, because only those reach the index.
         self.settled_oldest_first.extend(refund.height.map(|_| key));
         let oldest_sale = self.settled_oldest_first.front().and_then(|key| self.by_sale.get(key));
         let oldest_height = oldest_sale.into_iter().flatten().find_map(|refund| refund.used.height);
-        if forgets_oldest(self.settled_oldest_first.len(), oldest_height, refund.height) {
+        if should_forget_oldest(self.settled_oldest_first.len(), oldest_height, refund.height) {
             self.forget_oldest();
         }
     }

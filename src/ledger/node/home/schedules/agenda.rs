@@ -1,7 +1,9 @@
-//! The accounts of this home that are due for a sweep or a refill, and the pace of that work.
+//! The queue of this home's *chores*, and the pace at which they are done. A chore is the sweep of an expired account,
+//! or a periodic refill.
 //!
-//! The agenda only says when to look at an account, and `chores.rs` decides by its state then. So a needless item does
-//! no harm, none is ever taken back, and a start computes them all from the chain.
+//! The agenda only says when to look at an account, and `chores.rs` then decides by the account's state. An outdated
+//! item is therefore harmless, and is never removed early. The agenda is not stored, because a start computes it from
+//! the chain.
 //!
 //! Times in milliseconds are those of the voters. A [`Deadline`] is a time of the steady clock.
 
@@ -19,19 +21,19 @@ use crate::types::{AccountId, Amount, NodeId};
 /// Pause after a turn that has left work, in milliseconds. Payments are decided meanwhile.
 const PAUSE_MS: u64 = 10;
 
-/// Longest time between two turns, because clocks can be set.
+/// Longest time between two turns. It is short, because a change of the clocks can make chores due at any time.
 const IDLE_MS: u64 = 1_000;
 
-/// Time for which sweeps and refills may rest on one collection.
+/// Time for which a collection of all logs is recent enough for sweeps and refills.
 const CLEARED_FOR_MS: u64 = 1_000;
 
-/// Time until a hindered account is tried again. Each such account adds a millisecond.
+/// Time until a failed chore is tried again. Each failed chore adds a millisecond, which bounds the rate of retries.
 const RETRY_MS: u64 = 2_000;
 
 /// Time until a site that has kept the money of an expired account is asked again. Each request needs a collection.
 const FETCH_AGAIN_MS: u64 = 30_000;
 
-/// The change of the voters' time, against the steady clock, from which it counts as set.
+/// If the voters' time moves by more than this against the steady clock, their clocks count as having been reset.
 const JUMP_MS: u64 = 60_000;
 
 /// The work for one account, by its position in the table of balances.
@@ -41,10 +43,10 @@ pub(in crate::ledger::node::home) enum Chore {
     Sweep(Place),
 }
 
-/// A collection that has ended, on which sweeps and refills can rest.
+/// A finished collection of all logs, which allows sweeps and refills for a short time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Clearance {
-    /// The time before the collection. Chores of a later time need another one.
+    /// The time at which the collection was requested. Chores that are due later need another collection.
     up_to_ms: u64,
     until: Deadline,
     not_heard: BTreeSet<NodeId>,
@@ -55,7 +57,7 @@ struct Clearance {
 struct Review {
     /// How far the voters' time was ahead of the steady clock.
     lead_ms: u64,
-    /// A shop learns of a lag when its guess ends.
+    /// True if this shop was guessing the time. It learns how wrong the guess was only when it stops guessing.
     is_guess: bool,
 }
 
@@ -63,7 +65,7 @@ struct Review {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::ledger::node::home) struct Agenda {
     by_time: BTreeMap<u64, BTreeSet<Chore>>,
-    /// The time at which a block has brought an end that was over (E4).
+    /// The arrival times of expiry dates that were already in the past. Their grace periods start on arrival (E4).
     late_ends: BTreeMap<Place, u64>,
     hindered: Hindered,
     /// The time of the last failed attempt of each refill that is still due.
@@ -72,13 +74,13 @@ pub(in crate::ledger::node::home) struct Agenda {
     review: Option<Review>,
     /// The chores for which other sites were asked for money, with the time from which a collection brings it.
     fetching: BTreeMap<Chore, u64>,
-    /// The requested collection, and the time before it.
+    /// The number of the requested collection, and the time of the request.
     awaited: Option<(ArrivalNumber, u64)>,
     clearance: Option<Clearance>,
     /// The sites whose money a refill has counted without hearing them (F3).
     missed_sites: BTreeSet<NodeId>,
     next_turn_ms: u64,
-    /// The first turn that left work, and after which nothing was done.
+    /// The time since which chores have been due without any progress.
     stalled_since: Option<Deadline>,
 }
 
@@ -93,17 +95,19 @@ impl Agenda {
         schedules.refills.names().for_each(|account| self.note_refill(local, account));
     }
 
-    /// Adds the mistimed accounts, when the voters' time is first known, and whenever it was set (E8).
+    /// Adds the accounts that a wrong clock may have affected (E8). Does so when the voters' time is first known, and
+    /// after each jump of that time.
     pub(in crate::ledger::node::home) fn review(&mut self, timing: Timing<'_>) {
         let Timing { local, clock, voters_ms } = timing;
         let present = Review { lead_ms: voters_ms.saturating_sub(clock.now().0), is_guess: clock.is_guess() };
         let last = self.review.replace(present);
-        if last
-            .is_some_and(|last| last.is_guess == present.is_guess && last.lead_ms.abs_diff(present.lead_ms) <= JUMP_MS)
-        {
+        let is_unchanged =
+            |last: Review| last.is_guess == present.is_guess && last.lead_ms.abs_diff(present.lead_ms) <= JUMP_MS;
+        if last.is_some_and(is_unchanged) {
             return;
         }
-        // Chores that were put off have got times that the clocks will not show for long.
+
+        // If the clocks were set back, postponed chores are now scheduled far in the future, so add them again.
         if last.is_some_and(|last| last.lead_ms > present.lead_ms) {
             self.note_all(local);
         }
@@ -117,6 +121,7 @@ impl Agenda {
         if let Some(Change::Expiry(_)) = block.change() {
             self.note_all(local);
         }
+
         for (entry, _, details) in block.entries() {
             match entry.operation.action {
                 Action::Set { account, .. } => self.note_change(local, account),
@@ -128,13 +133,16 @@ impl Agenda {
                 }
                 _ => {}
             }
-            // Another site may have missed the end.
+
+            // A site that did not know of the expiry may have accepted a top-up.
             if let Action::Transfer { to, .. } = entry.operation.action
                 && to.is_remote_part()
             {
                 self.note_money(local, to);
             }
         }
+
+        // Record a late expiry date before the sweep is scheduled, because it moves the grace period.
         for event in ScheduleEvent::all_in(block) {
             let Some(at) = local.own_place(local.bank.whole_of(event.part)) else { continue };
             if let Schedule::End(End::At(end_ms)) = event.schedule
@@ -145,6 +153,7 @@ impl Agenda {
             self.note_change(local, event.part);
             self.note_timing(timing, at, &event.schedule);
         }
+
         // Most blocks come while no refill is due, and need no look-up for each entry.
         let may_be_due =
             self.first_due(now_ms.saturating_add(LEAD_MAX_MS)).is_some() || self.hindered.has_due_refills();
@@ -153,17 +162,20 @@ impl Agenda {
         }
     }
 
-    /// Forgets what was found about the old end or refill of an account, and has a mistimed new one examined.
+    /// Clears the failures of an account whose expiry date or refill has changed. If the new value looks wrong, queues
+    /// the account at once, so that the status reports it.
     fn note_timing(&mut self, timing: Timing<'_>, at: Place, schedule: &Schedule) {
         let account = timing.local.bank.balances().name_at(at);
         let (chore, is_mistimed) = match schedule {
             Schedule::End(_) => (Chore::Sweep(at), timing.has_wrong_term(account)),
             _ => (Chore::Refill(at), timing.has_late_refill(account)),
         };
+
         self.hindered.remove(chore);
         if is_mistimed {
             self.add(0, chore);
         }
+
         if matches!(schedule, Schedule::NextRefill(_) | Schedule::StopRefill) {
             self.early_sales.forget(at);
             self.failed_refills.remove(&at);
@@ -181,7 +193,7 @@ impl Agenda {
         self.note_refill(local, local.bank.whole_of(part));
     }
 
-    /// Adds an account that may have got free money, if it has an end, for the earliest time at which it can be due.
+    /// Schedules a sweep for an account that may have received money, if the account has an expiry date.
     pub(in crate::ledger::node::home) fn note_money(&mut self, local: &LocalBank, part: AccountId) {
         if !local.bank.schedules().ends.is_empty()
             && let Some(at) = local.own_place(local.bank.whole_of(part))
@@ -198,7 +210,7 @@ impl Agenda {
         }
     }
 
-    /// Returns the time at which the grace of an account ends, as it is known at `voters_ms`.
+    /// Returns the end of an account's grace period, after which it is swept, as far as it is known at `voters_ms`.
     pub(in crate::ledger::node::home) fn sweep_due_ms(
         &self,
         local: &LocalBank,
@@ -208,6 +220,7 @@ impl Agenda {
         let account = local.bank.balances().name_at(at);
         let &EndRecord(end, entry_ms) = local.bank.schedules().ends.get(&account)?;
         let grace_ms = local.bank.expiry_rule_for(account)?.grace_ms;
+
         // One wrong clock may have dated the entry or its arrival years ahead.
         let is_credible = |ms: &u64| *ms <= voters_ms.saturating_add(grace_ms);
         let set_ms = self.late_ends.get(&at).copied().into_iter().chain([entry_ms]).filter(is_credible);
@@ -241,13 +254,15 @@ impl Agenda {
         if first.get().is_empty() {
             first.remove();
         }
+
         self.stalled_since = None;
         self.fetching.remove(&chore);
         self.hindered.remove(chore);
     }
 
-    /// Puts a chore off. It waits longer if other sites have kept the money for which they were asked.
-    pub(in crate::ledger::node::home) fn hinder(
+    /// Postpones a chore that has failed. The pause is longer if other sites were asked for money, and have not sent
+    /// it.
+    pub(in crate::ledger::node::home) fn postpone_failed(
         &mut self,
         local: &LocalBank,
         chore: Chore,
@@ -259,6 +274,7 @@ impl Agenda {
         if let Chore::Refill(at) = chore {
             self.failed_refills.insert(at, voters_ms);
         }
+
         let is_kept = has_fetched && why == OverdueReason::MoneyElsewhere && matches!(chore, Chore::Sweep(_));
         let pause_ms = if is_kept { FETCH_AGAIN_MS } else { RETRY_MS };
         self.add(voters_ms.saturating_add(pause_ms + self.hindered.len() as u64), chore);
@@ -269,24 +285,25 @@ impl Agenda {
         self.failed_refills.get(&at).is_some_and(|failed_ms| *failed_ms >= since_ms)
     }
 
-    /// Adds a chore that may not be finished.
-    pub(in crate::ledger::node::home) fn look_again(&mut self, chore: Chore, voters_ms: u64) {
+    /// Schedules another look at an account whose chore may be unfinished.
+    pub(in crate::ledger::node::home) fn schedule_retry(&mut self, chore: Chore, voters_ms: u64) {
         self.add(voters_ms.saturating_add(RETRY_MS), chore);
     }
 
     /// Puts a chore off until a collection has brought the money for which other sites are asked now.
-    pub(in crate::ledger::node::home) fn fetch(&mut self, chore: Chore, voters_ms: u64) {
+    pub(in crate::ledger::node::home) fn await_funds(&mut self, chore: Chore, voters_ms: u64) {
         self.fetching.insert(chore, voters_ms + 1);
         self.add(voters_ms + 1, chore);
     }
 
-    /// Returns the time that a collection must have for the money of a chore, if other sites were asked for it.
+    /// If other sites were asked for the money of a chore, returns the time from which a collection can bring it.
     pub(in crate::ledger::node::home) fn fetched_ms(&self, chore: Chore, voters_ms: u64) -> Option<u64> {
         // The clocks may have been set back since.
         self.fetching.get(&chore).copied().filter(|ms| *ms <= voters_ms + 1)
     }
 
-    /// Returns the sites that the last collection has missed, if a chore of this time can rest on it.
+    /// Returns the sites that the last collection has missed, or `None` if a chore that is due at `due_ms` needs a new
+    /// collection.
     pub(in crate::ledger::node::home) fn clearance_for(&self, due_ms: u64, now: Deadline) -> Option<&BTreeSet<NodeId>> {
         let clearance = self.clearance.as_ref().filter(|one| due_ms <= one.up_to_ms && now < one.until)?;
         Some(&clearance.not_heard)
@@ -330,6 +347,7 @@ impl Agenda {
         let wait_ms = self.by_time.first_key_value().map_or(IDLE_MS, |(due_ms, _)| due_ms.saturating_sub(voters_ms));
         let pause_ms = if could_work && !self.awaits_collection() { wait_ms.clamp(PAUSE_MS, IDLE_MS) } else { IDLE_MS };
         self.next_turn_ms = now.0.saturating_add(pause_ms);
+
         self.stalled_since = (wait_ms == 0).then(|| self.stalled_since.unwrap_or(now));
         self.missed_sites.retain(|site| unheard.contains(site));
     }

@@ -1,4 +1,7 @@
-//! Decides on the sweep of one account, which is a pay-out (E4, L18), or on its refill (F2, L17). Changes nothing.
+//! Decides the next step for one account that may be due for a sweep or a refill. Changes nothing.
+//!
+//! A *sweep* moves the leftover money of an expired account to the account that its expiry rule names (E4, L18). A
+//! *refill* tops an account up to a total, once in each period, out of its *source* (F2, L17).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +19,7 @@ pub(in crate::ledger::node::home) enum NextStep {
     Nothing,
     /// The account is due at this time of the voters.
     Later(u64),
+    /// The work cannot be done now. The status reports the reason, and the home tries again later.
     Hindered(OverdueReason),
     /// The other sites of the `payer` must send this amount first.
     Fetch {
@@ -47,7 +51,7 @@ pub(in crate::ledger::node::home) struct ChoreJudge<'a> {
 }
 
 impl ChoreJudge<'_> {
-    /// Decides on an account whose grace ends at `due_ms`.
+    /// Returns the next step in sweeping an account whose grace period ends at `due_ms`.
     pub(in crate::ledger::node::home) fn sweep(&self, account: AccountId, due_ms: Option<u64>) -> NextStep {
         let local = self.local;
         let (Some(due_ms), Some(rule), Some(at)) =
@@ -55,10 +59,14 @@ impl ChoreJudge<'_> {
         else {
             return NextStep::Nothing;
         };
-        // The money of a replaced account follows its successor (E6).
+
+        // An unsettled change of the expiry date queues the account again with its block. A replaced account is never
+        // swept, because its money goes to its successor (E6).
         if local.has_unsettled_end(account) || successors::is_replaced(local, account) {
             return NextStep::Nothing;
         }
+
+        // A wrong expiry date is reported even before the sweep is due, so that an operator can repair it in time (E8).
         if self.timing().has_wrong_term(account) {
             return NextStep::Hindered(OverdueReason::WrongTerm);
         }
@@ -66,6 +74,7 @@ impl ChoreJudge<'_> {
         if due_ms > self.voters_ms {
             return NextStep::Later(due_ms);
         }
+
         let here = local.book.spendable(at);
         let left = |not_heard| if local.book.is_shared(at) { local.left_after_debts(account, not_heard) } else { here };
         let nobody = BTreeSet::new();
@@ -74,26 +83,31 @@ impl ChoreJudge<'_> {
             let owes = self.timing().has_uncovered_debt(account);
             return if owes { NextStep::Hindered(OverdueReason::OwesAdvance) } else { NextStep::Nothing };
         }
+
         if local.usable_place(rule.rest_to).is_none_or(|rest| local.book.state(rest) == AccountState::Closed) {
             return NextStep::Hindered(OverdueReason::RestClosed);
         }
         if !self.limited.has_entries_for_sweeps(local) {
             return NextStep::Hindered(OverdueReason::SiteLimit);
         }
+
+        // Ask the other sites for their money once, and then sweep whatever has arrived.
         if within_reach > here && !self.has_fetched {
             return NextStep::Fetch { payer: account, amount: within_reach };
         }
         if here == Amount::ZERO {
             return NextStep::Hindered(OverdueReason::MoneyElsewhere);
         }
+
         let amount = here.min(within_reach);
         let details = Details { due: Some(DueMark::Expired), ..Details::default() };
         let entry = OwnEntry::transfer(account, rule.rest_to, amount).with_details(details);
         NextStep::Sweep((amount > Amount::ZERO).then_some(entry))
     }
 
-    /// Returns the time of the last lost store that may have approved payments of an account, or 0. These need the money
-    /// when they are repeated (R19). Sites without a part do not count, or a large chain would never sweep.
+    /// Returns when a store was last lost that may have approved payments of an account, or 0. The grace period
+    /// restarts then, because these payments need the money when they are repeated (R19). Sites without a part of the
+    /// account do not count, because a bank with many shops would otherwise never sweep.
     fn last_loss_ms(&self, account: AccountId, at: Place) -> u64 {
         let local = self.local;
         let parts = local.book.is_shared(at).then(|| local.usable_parts(account)).into_iter().flatten();
@@ -105,6 +119,7 @@ impl ChoreJudge<'_> {
         Timing { local: self.local, clock: self.clock, voters_ms: self.voters_ms }
     }
 
+    /// Returns the next step in refilling an account.
     pub(in crate::ledger::node::home) fn refill(&self, account: AccountId) -> NextStep {
         let local = self.local;
         let Some(refill) = local.refill_of(account).filter(|refill| !refill.is_stopped) else {
@@ -113,6 +128,7 @@ impl ChoreJudge<'_> {
         if successors::is_replaced(local, account) {
             return self.move_refill(account, refill);
         }
+
         if refill.is_mistimed(self.voters_ms) {
             return NextStep::Hindered(OverdueReason::NextTooLate);
         }
@@ -121,6 +137,7 @@ impl ChoreJudge<'_> {
         }
         let next_period_ms = || refill.next_period_ms(self.voters_ms);
         let Some(at) = self.open_place(account) else { return NextStep::Later(next_period_ms()) };
+
         if self.limited.is_limited() {
             return NextStep::Hindered(OverdueReason::SiteLimit);
         }
@@ -131,13 +148,9 @@ impl ChoreJudge<'_> {
         if self.waits_for_source(account, refill, source_at) {
             return NextStep::Later(self.voters_ms + 1);
         }
-        let has = match local.book.is_shared(at) {
-            true => sum(self.credits.get(&account).copied().into_iter().chain([local.whole_balance(account).total])),
-            false => sum([local.book.spendable(at), local.encumbrances.held_of(account)]),
-        };
-        let spent: i128 = self.early_sales.iter().map(|sales| sales.spent(at, refill, self.voters_ms)).sum();
-        let spent = Amount::new(u64::try_from(spent.max(0)).unwrap_or(u64::MAX));
-        let lacks = refill.total.saturating_sub(has).saturating_sub(spent);
+
+        // If the source has insufficient funds here, its other sites may have the rest.
+        let lacks = self.shortfall(account, at, refill);
         let least = if refill.up_to { lacks.min(Amount::new(1)) } else { lacks };
         let here = local.book.spendable(source_at);
         if here < lacks && local.book.is_shared(source_at) {
@@ -153,10 +166,25 @@ impl ChoreJudge<'_> {
         if here < least {
             return NextStep::Hindered(OverdueReason::SourceEmpty);
         }
+
         // An entry of 0 also counts the period as paid.
         let paid = Schedule::NextRefill(next_period_ms());
         let details = Details { due: Some(DueMark::Refill), schedule: Some(paid.into()), ..Details::default() };
         NextStep::Refill(OwnEntry::transfer(source, account, lacks.min(here)).with_details(details))
+    }
+
+    /// Returns the amount that an account lacks of the total of its refill.
+    fn shortfall(&self, account: AccountId, at: Place, refill: &Refill) -> Amount {
+        let local = self.local;
+        let has = match local.book.is_shared(at) {
+            true => sum(self.credits.get(&account).copied().into_iter().chain([local.whole_balance(account).total])),
+            false => sum([local.book.spendable(at), local.encumbrances.held_of(account)]),
+        };
+
+        // Sales that have overtaken the refill belong to the new period, and must not be refilled in it (F2).
+        let spent: i128 = self.early_sales.iter().map(|sales| sales.spent(at, refill, self.voters_ms)).sum();
+        let spent = Amount::new(u64::try_from(spent.max(0)).unwrap_or(u64::MAX));
+        refill.total.saturating_sub(has).saturating_sub(spent)
     }
 
     /// Returns true if the source of a refill is due for a refill itself, which gets one attempt first (F2). Otherwise
@@ -167,6 +195,7 @@ impl ChoreJudge<'_> {
         if !is_source_due || self.agenda.has_refill_failed(source_at, refill.next_ms) {
             return false;
         }
+
         // The refills of a cycle would wait for each other.
         let mut visited = BTreeSet::new();
         let sources = std::iter::successors(Some(refill.source), |source| Some(active_refill(*source)?.source));
@@ -184,10 +213,12 @@ impl ChoreJudge<'_> {
         let Some(new) = successors::receiver_for(local, old).filter(can_take) else {
             return NextStep::Hindered(OverdueReason::Replaced);
         };
-        // The next refill must count the money that is still to follow.
+
+        // Wait until the old account's money is forwarded, because the successor's next refill must count it.
         if local.whole_spendable(old, self.not_heard) > Amount::ZERO {
             return NextStep::Hindered(OverdueReason::MoneyElsewhere);
         }
+
         let change = |account, schedule: Schedule| {
             let details = Details { schedule: Some(schedule.into()), ..Details::default() };
             OwnEntry::transfer(account, refill.source, Amount::ZERO).with_details(details)
@@ -195,7 +226,8 @@ impl ChoreJudge<'_> {
         NextStep::MoveRefill([change(new, Schedule::Refill(refill.clone())), change(old, Schedule::StopRefill)].into())
     }
 
-    /// Returns true for two accounts of this home in one unit. Blocks do not check a refill (L1).
+    /// Returns true if both accounts are distinct, belong to this home, and have the same unit. Blocks do not check
+    /// that for a refill (L1).
     fn can_refill(&self, source: AccountId, account: AccountId) -> bool {
         let are_own = [source, account].into_iter().all(|one| self.local.own_usable_place(one).is_some());
         are_own && source != account && self.local.bank.units().is_one_unit(source, account)

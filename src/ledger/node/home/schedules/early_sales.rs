@@ -1,7 +1,8 @@
 //! The sales between the beginning of a period and its refill (F2).
 //!
-//! A refill waits for a collection, and longer if many are due, or if its account was frozen. A sale in that time belongs
-//! to the new period. So the refill counts its amount as money that the account still has, and does not pay it again.
+//! A periodic refill is never made at the very start of its period: it waits for the logs of the other nodes, for other
+//! refills, or for a frozen account to be reopened. A sale in that gap belongs to the new period. So the refill treats
+//! the amount of the sale as money that the account still has, and does not replace it.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use crate::ledger::node::home::LocalBank;
 use crate::ledger::{Action, Block, Details, DueMark, Operation, Refill};
 use crate::types::{AccountId, Seq};
 
-/// How far a right clock may be ahead of the voters' time as a home knows it, in milliseconds.
+/// How far a correct clock may be ahead of the voters' time as a home knows it, in milliseconds.
 pub(super) const LEAD_MAX_MS: u64 = 2_000;
 
 /// The sums that accounts of this home have spent while their refills were due.
@@ -54,6 +55,7 @@ impl EarlySales {
         sales.map_or(0, |sales| sales.spent)
     }
 
+    /// Counts one entry. Moves within an account, sweeps and forwarded money are not sales.
     fn count(&mut self, local: &LocalBank, operation: &Operation, time_ms: u64, details: Option<&Details>) {
         let Action::Transfer { from, to, amount } = operation.action else { return };
         let is_refund = details.is_some_and(|details| details.refund_of.is_some());
@@ -61,18 +63,22 @@ impl EarlySales {
         if local.bank.is_within_an_account(&operation.action) || !is_refund && details.is_some_and(empties) {
             return;
         }
+
         self.add(local, from, time_ms, amount.units().into());
-        // The repayment of an advance is the debit that counts.
+        // A refund cancels a sale. An advance does too, because its repayment is counted instead.
         if is_refund || details.is_some_and(|details| details.debt.is_some()) {
             self.add(local, to, time_ms, -i128::from(amount.units()));
         }
     }
 
+    /// Adds to the sales of an account, if its refill was due at `time_ms`.
     fn add(&mut self, local: &LocalBank, part: AccountId, time_ms: u64, amount: i128) {
         let account = local.bank.whole_of(part);
         let due = local.refill_of(account).filter(|refill| !refill.is_stopped && refill.next_ms <= time_ms);
         let Some(refill) = due else { return };
         let Some(at) = local.own_place(account) else { return };
+
+        // Only the latest period is kept, because missed periods are not refilled.
         let period_end_ms = refill.next_period_ms(time_ms);
         let sales = self.by_account.entry(at).or_default();
         if sales.period_end_ms < period_end_ms {
@@ -84,7 +90,7 @@ impl EarlySales {
     }
 }
 
-/// Returns the time of an entry, unless a clock that is ahead has given it.
+/// Returns the time of an entry, capped near the voters' time in case a fast clock has dated it.
 fn credible_ms(time_ms: Option<u64>, voters_ms: u64) -> u64 {
     time_ms.unwrap_or_default().min(voters_ms.saturating_add(LEAD_MAX_MS))
 }

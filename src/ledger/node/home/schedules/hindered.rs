@@ -1,4 +1,5 @@
-//! The accounts whose sweep or refill was tried and cannot be made, for the status of the home (F4).
+//! Tracks the *hindered* accounts: those whose sweep after expiry, or whose periodic refill, has failed. The node's
+//! status reports them (F4).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,17 +8,21 @@ use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::{DueWork, Overdue, OverdueReason};
 
-/// The most mistimed accounts that a status names.
+/// The most accounts with clock-related problems (E8) that a status lists.
 const MISTIMED_LISTED_MAX: usize = 100;
 
-/// The hindered accounts. Each kind is kept apart, so that many of one kind hide none of another.
+/// The hindered accounts. Each kind of problem has its own table, so that a frequent kind cannot hide a rare one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Hindered {
     sweeps: BTreeMap<Place, OverdueReason>,
     refills: BTreeMap<Place, OverdueReason>,
+    /// Refills with `up_to` whose source is empty.
     spent_sources: BTreeMap<Place, OverdueReason>,
+    /// Refills whose next time is more than two periods ahead.
     late_refills: BTreeSet<Place>,
+    /// Accounts whose expiry date was computed from a wrong clock.
     wrong_terms: BTreeSet<Place>,
+    /// Expired accounts that owe more than they have.
     debtors: BTreeSet<Place>,
 }
 
@@ -65,6 +70,7 @@ impl Hindered {
         let late_refills = self.late_refills.iter().map(|at| (name(at), OverdueReason::NextTooLate));
         let wrong_terms = self.wrong_terms.iter().map(|at| (name(at), OverdueReason::WrongTerm));
         let ends = wrong_terms.chain(self.debtors.iter().map(|at| (name(at), OverdueReason::OwesAdvance)));
+
         let overdue = |hindered: &BTreeMap<Place, OverdueReason>, mistimed_count: usize, first_mistimed| Overdue {
             count: (hindered.len() + mistimed_count) as u64,
             example: hindered.first_key_value().map(|(at, why)| (name(at), *why)).or(first_mistimed),
@@ -73,7 +79,7 @@ impl Hindered {
             sweeps: overdue(&self.sweeps, self.wrong_terms.len() + self.debtors.len(), ends.clone().next()),
             refills: overdue(&self.refills, self.late_refills.len(), late_refills.clone().next()),
             spent_sources: overdue(&self.spent_sources, 0, None),
-            // Debts come last, because a repair may leave some.
+            // Debts come last, because a repair may not clear them, and they must not crowd out the other accounts.
             mistimed: late_refills.chain(ends).take(MISTIMED_LISTED_MAX).collect(),
             ..DueWork::default()
         }

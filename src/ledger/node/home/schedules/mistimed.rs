@@ -1,7 +1,9 @@
-//! Finds the accounts that a wrong clock or a long outage has harmed (E8). Changes nothing.
+//! Finds the accounts whose expiry date or refill is wrong because of a bad clock or a long outage (E8). Changes
+//! nothing.
 //!
-//! A clock that leaps ahead looks like a bank that was off, so a home cannot avoid the harm. Nor does it repair it: after
-//! a clock was reset, it would pay all plans again. It reports these accounts, and an operator starts the repair.
+//! A home cannot prevent this, because a clock that jumps forward looks the same as a long shutdown. An automatic
+//! repair would be unsafe too, because it would pay all refills again after a clock was set back. So the home only
+//! reports these accounts, and an operator starts the repair.
 
 use super::Chore;
 use crate::ledger::AccountState;
@@ -10,8 +12,8 @@ use crate::ledger::entries::calendar::DAY_MS;
 use crate::ledger::node::home::{Clock, LocalBank};
 use crate::types::AccountId;
 
-/// The time by which a term may have been counted before its entry was dated, in milliseconds.
-const DATING_MS: u64 = 5_000;
+/// The longest time between computing an expiry date and dating its entry, in milliseconds.
+const DATING_DELAY_MAX_MS: u64 = 5_000;
 
 /// The state by which a home judges the times of its ends and refills.
 #[derive(Clone, Copy)]
@@ -37,28 +39,33 @@ impl Timing<'_> {
         self.local.refill_of(account).is_some_and(|refill| refill.is_mistimed(self.voters_ms))
     }
 
-    /// Returns true if the settled end of an account is the term of a rule, counted from a wrong date.
+    /// Returns true if an expiry rule has computed the account's settled expiry date from a wrong opening date.
     pub(super) fn has_wrong_term(self, account: AccountId) -> bool {
         let bank = &self.local.bank;
         let Some(&EndRecord(end, entry_ms)) = bank.schedules().ends.get(&account) else { return false };
+
         let rules = bank.expiry_history().filter(|rule| account.name().starts_with(&*rule.prefix));
-        let mut terms =
-            rules.flat_map(|rule| [entry_ms, entry_ms.saturating_sub(DATING_MS)].map(|ms| rule.end_of_new(ms)));
+        let mut terms = rules
+            .flat_map(|rule| [entry_ms, entry_ms.saturating_sub(DATING_DELAY_MAX_MS)].map(|ms| rule.end_of_new(ms)));
         self.is_wrong_date(entry_ms) && terms.any(|term| term == Some(end))
     }
 
-    /// Returns true if an account owes more than it has. A thief may have caused the debt of a frozen one.
+    /// Returns true if an account owes more than it has. Frozen accounts do not count, because a thief may have caused
+    /// their debts.
     pub(super) fn has_uncovered_debt(self, account: AccountId) -> bool {
         let local = self.local;
         if local.bank.marks().debts().is_empty() || local.state_of(account) == AccountState::Frozen {
             return false;
         }
+
         let balance = local.whole_balance(account);
         balance.owed > balance.total
     }
 
+    /// Returns true if an entry is dated more than a day before the bank's first entry, or by a shop whose estimate of
+    /// the time was more than a day behind.
     fn is_wrong_date(self, entry_ms: u64) -> bool {
-        // A first entry that is still to come proves only that its own clock was ahead, or that the present one is behind.
+        // Ignore a first entry that is dated in the future, because either its clock or the present one is wrong.
         let first_ms = self.local.bank.first_entry_ms().filter(|first_ms| *first_ms <= self.voters_ms);
         Some(entry_ms.saturating_add(DAY_MS)) < first_ms || self.clock.lag_of_entry_ms(entry_ms) > DAY_MS
     }

@@ -12,7 +12,8 @@ use crate::ledger::entries::encumbrances::AccountEvent;
 use crate::ledger::node::effect::{Effect, HaltReason, Record};
 use crate::ledger::node::home::schedules::Timing;
 use crate::ledger::node::home::{Home, HomeAction, Mode, Step};
-use crate::ledger::{Action, Answer, Approval, Block, Change};
+use crate::ledger::{Action, Answer, Approval, Block, Change, Delta};
+use crate::types::{AccountId, Seq};
 
 impl Home {
     /// Applies a chosen block. Ignores blocks that are already applied, and halts the node if the block does not fit
@@ -22,6 +23,8 @@ impl Home {
         if !applies || block.height() <= self.local.bank.height() {
             return Vec::new();
         }
+
+        // Reuse the check that preceded this node's vote, if there was one.
         let checked = self.next_block.checked.0.take().filter(|delta| delta.is_for_block(block));
         let delta = match checked.map_or_else(|| self.local.bank.check(block), Ok) {
             Ok(delta) => delta,
@@ -30,21 +33,54 @@ impl Home {
         if let Some(reason) = self.halt_reason_if_replaced(block) {
             return self.halt(reason);
         }
+
+        // The mode changes first, because an outdated node makes no repayments or other entries of its own (R17).
+        self.note_membership_change(block);
+
+        // A new store has no log with which the block could be compared.
+        if self.membership.has_new_store() {
+            return self.apply_to_new_store(block, delta);
+        }
+        if let Some(seq) = self.find_foreign_entry(block) {
+            return self.halt(HaltReason::ForeignOwnEntry(seq));
+        }
+
+        // The block's record precedes the entries that spend its money, and they are written together (R8).
+        let mut effects = self.advance_chain(block, delta);
+        let step = self.decide_after_block(block);
+        effects.extend(self.finish(step));
+        effects
+    }
+
+    /// Marks this process as outdated if a block changes the nodes, unless the process can take in a new shop (V6).
+    fn note_membership_change(&mut self, block: &Block) {
         if let Some(site) = self.grows_by(block) {
             self.links.set_link(site, false);
         } else if block.change().is_some_and(Change::has_other_nodes) {
             self.local.mode = Mode::Outdated { applies: block.change().is_some_and(Change::adds_site) };
         }
-        if self.membership.has_new_store() {
-            return self.apply_to_new_store(block, delta);
+    }
+
+    /// Returns the first of this node's entries in a block that differs from its log. Such an entry shows that the
+    /// store was rolled back or replaced (R13).
+    fn find_foreign_entry(&self, block: &Block) -> Option<Seq> {
+        // The fast path: this node has built the block directly from its log.
+        if self.next_block.composed.0 == Some(block.hash()) {
+            return None;
         }
+
         let own = block.run_of(self.local.me).map_or(&[][..], |run| &run.operations);
-        let extras = block.extras_of(self.local.me);
-        if self.next_block.composed.0 != Some(block.hash())
-            && let Some(seq) = self.local.book.first_difference(self.local.log_first(), own, extras)
-        {
-            return self.halt(HaltReason::ForeignOwnEntry(seq));
-        }
+        self.local.book.first_difference(self.local.log_first(), own, block.extras_of(self.local.me))
+    }
+
+    /// Adds a checked block to the settled state, and removes its entries from the log. Returns the answers and records
+    /// that follow from that.
+    fn advance_chain(&mut self, block: &Arc<Block>, delta: Delta) -> Vec<Effect<HomeAction>> {
+        let height = block.height();
+        let hash = block.hash();
+        let own = block.run_of(self.local.me).map_or(&[][..], |run| &run.operations);
+
+        // The bank advances first, because its new watermark says where the log begins.
         let last_seq = self.local.last_seq();
         self.local.bank.advance(delta);
         self.local.book.remove_settled(own.len(), self.local.log_first());
@@ -52,9 +88,10 @@ impl Home {
             self.local.last_seq() == last_seq || block.change().is_some(),
             "invariant R8: a block has moved the end of the log from {last_seq}"
         );
-        self.references.mark_settled(extras, block.height());
-        let height = block.height();
-        let hash = block.hash();
+        self.references.mark_settled(block.extras_of(self.local.me), height);
+
+        // Clients that wait for a settlement are answered before the write, because a majority has the block
+        // on disk (R3).
         let origin = self.local.me;
         let approval = |seq| Answer::Approved(Approval { origin, seq, height: Some(height) });
         let settled = self.pending.take_settled(self.local.bank.watermark(self.local.me));
@@ -63,29 +100,49 @@ impl Home {
             Effect::Act(HomeAction::Chosen { height, hash, settled }),
             Effect::Persist(Record::Block(block.clone())),
         ];
+
         self.apply_to_accounts(block, &mut effects);
         if !own.is_empty() {
             self.settled_at.note(self.local.bank.watermark(self.local.me), height);
         }
+
+        // A checkpoint comes last, because it copies the state that the steps above have updated.
         effects.extend(self.begin_checkpoint().map(Effect::Persist));
-        // Pending requests that the block allows are written together with it, and answered after it is durable.
+        effects
+    }
+
+    /// Makes the entries and the decisions that a newly applied block allows.
+    fn decide_after_block(&mut self, block: &Arc<Block>) -> Step {
         let mut step = Step::default();
         step.actions.push(HomeAction::Applied { block: block.clone() });
+
+        // Repay debts before deciding payments, which could otherwise spend the money that has just arrived (A6).
         self.repay_debts(&mut step);
+
+        // Another site may have made a payment or a refund that is pending here. Learn of it before the pending orders
+        // are tried again, so that none is paid twice (S10, C6).
         let paid_elsewhere = self.references.learn_references(&self.local, self.pending.reserved(), block);
         self.answer_paid_elsewhere(&mut step, &paid_elsewhere);
         self.references.learn_refunds(&self.local, block);
+
+        // Forward the money of replaced cards now, so that pending payments of their successors can use it (C2).
         self.forwarding.note_replaced_debtors(&self.local, block);
         self.forward_due(&mut step);
-        self.freezes.find_forgotten(&self.local, block);
+
+        // Nodes of release 0.3.0 lose a freeze when another site opens or reopens its part of the account (L9).
+        self.freezes.note_lost_freezes(&self.local, block);
         self.repeat_freezes(&mut step);
+
+        // A new unit changes the meaning of pending amounts in its accounts, so these orders must not be
+        // tried again (U5).
         if let Some(Change::FurtherUnit(further)) = block.change() {
-            self.return_pending_of(&mut step, *further);
+            self.reject_pending_in_unit(&mut step, *further);
         }
+
+        // Orders at this site use the money first. Sites that asked before this block get what is left.
         self.decide_pending(&mut step, None);
         self.decide_early_lacks(&mut step);
-        effects.extend(self.finish(step));
-        effects
+        step
     }
 
     /// Applies a settled block to the accounts of this home. Credits from other homes can be spent, and accounts that
@@ -95,13 +152,30 @@ impl Home {
         block: &Block,
         effects: &mut Vec<Effect<HomeAction>>,
     ) {
-        let mut opened = BTreeSet::new();
         self.local.bank.learn_ids(block);
         self.checkpoints.count(block);
         if block.change().is_some() {
-            self.limited.read_site_limits(&self.local);
+            self.limited.resolve_site_limits(&self.local);
         }
+
+        // The book needs the new accounts first, because the same block may credit them.
         self.local.book.add_accounts(&self.local.bank);
+        let opened = self.apply_entries(block);
+        self.credit_new_money(block);
+
+        if !self.local.bank.schedules().is_empty() {
+            self.apply_to_schedules(block);
+        }
+        if !opened.is_empty() {
+            self.move_ids_to_own_shelves(&opened, effects);
+        }
+    }
+
+    /// Applies the credits, state changes and openings in a block. Returns the accounts of this home that it has
+    /// opened.
+    fn apply_entries(&mut self, block: &Block) -> BTreeSet<AccountId> {
+        let mut opened = BTreeSet::new();
+
         // The book has the effects of this home's own entries already, except those of openings.
         let me = self.local.me;
         for (run, _) in block.summaries().filter(|(run, summary)| run.origin != me || summary.has_openings) {
@@ -136,6 +210,12 @@ impl Home {
                 }
             }
         }
+
+        opened
+    }
+
+    /// Credits the money that a block creates, if an account of this home gets it (L13).
+    fn credit_new_money(&mut self, block: &Block) {
         if let Some(Change::Supply(supply)) = block.change()
             && let Some(at) = self.local.own_place(supply.to)
         {
@@ -144,22 +224,20 @@ impl Home {
             self.agenda.note_money(&self.local, supply.to);
             self.forwarding.note_if_replaced(&self.local, supply.to);
         }
-        if !self.local.bank.schedules().is_empty() {
-            self.apply_to_schedules(block);
-        }
-        if opened.is_empty() {
-            return;
-        }
-        // From now on the memory keeps the ids of these accounts separately. The ids that it knows move along, and
-        // those that it has forgotten stay forgotten (R10).
+    }
+
+    /// Moves the ids of newly opened accounts out of the shelf that all unknown accounts share.
+    fn move_ids_to_own_shelves(&mut self, opened: &BTreeSet<AccountId>, effects: &mut Vec<Effect<HomeAction>>) {
+        // Each account inherits the shared horizon, so that a forgotten id cannot be executed again (R10).
         let shared = self.memory.horizon(None);
-        for account in &opened {
+        for account in opened {
             if let Some(id) = shared.max(self.local.inherited_above(*account)) {
                 self.memory.raise_horizon(Some(*account), id);
                 effects.push(Effect::Persist(Record::Horizon { owner: Some(*account), id }));
             }
         }
-        self.memory.give_shelves(self.local.bank.balances(), &opened);
+
+        self.memory.give_shelves(self.local.bank.balances(), opened);
     }
 
     /// Applies the ends and refills of a settled block, and finds the accounts that it makes due.

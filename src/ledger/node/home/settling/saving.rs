@@ -13,7 +13,7 @@ use crate::ledger::node::home::{HomeLimits, LocalBank};
 use crate::ledger::{Bank, Block, Memory, SettledAt};
 use crate::types::{Height, Seq};
 
-/// Size of the blocks after which a checkpoint is due, unless it is larger itself.
+/// Total size of the blocks after which a checkpoint is due. A larger checkpoint waits for its own size in blocks.
 const CHECKPOINT_AFTER_BYTES: usize = 64 << 20;
 
 /// Approximate size of an account, an end or an id in a checkpoint.
@@ -22,13 +22,15 @@ const ROW_BYTES: usize = 64;
 /// Number of blocks after which a checkpoint is due, unless it is large. Small blocks are slow to read for their size.
 const CHECKPOINT_AFTER_BLOCKS: usize = 32_768;
 
-/// Number of rows that a checkpoint may have for each of these blocks. Writing them costs a fifth of the block's syncs.
+/// A large checkpoint waits for one block for each this many rows, so that it costs about a fifth of the blocks' own
+/// syncs.
 const ROWS_PER_BLOCK: usize = 16;
 
 /// Largest number of entries in a tail, for each id that the home remembers.
 const TAIL_ENTRIES_PER_ID: u64 = 4;
 
-/// Largest number of blocks in a tail. Small blocks are slow to read, and a bank that makes them has time to list ids.
+/// Largest number of blocks in a tail. Many small blocks are slow to read, and they show that the bank is idle enough
+/// to write the ids into the checkpoint instead.
 const TAIL_BLOCKS_MAX: u64 = 65_536;
 
 /// A tail is worth reading if at least one in this number of its entries is the home's own.
@@ -89,10 +91,13 @@ impl Checkpoints {
             now.entries - passed.entries <= TAIL_ENTRIES_PER_ID.saturating_mul(ids)
                 && now.height.0 - passed.height.0 <= TAIL_BLOCKS_MAX
         };
+
         self.progress.push_back(now);
         while self.progress.get(1).is_some_and(|second| !is_near(second)) {
             self.progress.pop_front();
         }
+
+        // Begin the tail `ids` own entries ago. If that is too far back, take the oldest position that is near enough.
         let wanted = self.position_of(settled_at.last_up_to(Seq(now.own.0.saturating_sub(ids))));
         let tail = std::iter::once(wanted).chain(self.progress.iter().copied()).find(is_near).unwrap_or(now);
         let own_entries = now.own.0 - tail.own.0;
@@ -121,7 +126,9 @@ impl Checkpoints {
         let accounts = bank.balances().len();
         let entries_min = limits.checkpoint_entries.max(2 * accounts + memory.len() / 4);
         let rows = accounts + bank.schedules().ends.len() + memory.len();
-        // A node that catches up has no sync for each block, so checkpoints would be much of its work.
+
+        // The number of blocks does not count while the node catches up. It then writes many blocks with one sync, so
+        // checkpoints would dominate its work.
         let has_many_blocks =
             local.mode.is_ready() && self.blocks.0 >= CHECKPOINT_AFTER_BLOCKS.max(rows / ROWS_PER_BLOCK);
         bank.entries().saturating_sub(self.saved) >= entries_min as u64
@@ -143,11 +150,13 @@ impl Checkpoints {
         if self.is_saving() || !self.is_due(local, memory, limits) {
             return None;
         }
+
         let entries = local.bank.entries();
         let now = Progress { height: local.bank.height(), own: local.bank.watermark(local.me), entries };
         let tail = if is_limited { now } else { self.tail(now, limits.ids_remembered_max as u64, settled_at) };
         let rows_max = limits.checkpoint_part_rows;
         self.saving = Some(Saving::new(&local.bank, memory, settled_at, (tail.own, tail.height), rows_max));
+
         self.saved = entries;
         self.bytes.0 = 0;
         self.blocks.0 = 0;

@@ -12,7 +12,8 @@ use crate::ledger::node::home::{Links, LocalBank};
 use crate::ledger::{Block, DebtMark, Details};
 use crate::types::{AccountId, Amount, sum};
 
-/// The most unfinished accounts that are examined for one block. Debts that nobody pays add up over the years.
+/// The most unfinished accounts that are examined after one block. The bound is needed because unpaid debts accumulate
+/// over the years.
 const RETRIES_MAX: usize = 32;
 
 /// The replaced accounts that may need an entry of this site.
@@ -43,17 +44,18 @@ impl ForwardQueue {
         }
     }
 
-    /// Has all replaced accounts examined, because the state was computed again.
+    /// Queues all replaced accounts, after the state was recomputed.
     pub(in crate::ledger::node::home) fn note_all_replaced(&mut self, local: &LocalBank) {
         self.due = local.encumbrances.successors().map(|(part, _)| local.bank.whole_of(part)).collect();
     }
 
-    /// Has the unfinished accounts examined after a block, and those for which it brings a debt.
+    /// Queues the next unfinished accounts, and the replaced accounts for which a block brings a new debt.
     pub(in crate::ledger::node::home) fn note_replaced_debtors(&mut self, local: &LocalBank, block: &Block) {
         self.retry();
         if !local.encumbrances.has_successors() || local.bank.marks().debts().is_empty() {
             return;
         }
+
         for (entry, _, details) in block.entries() {
             if details.is_some_and(|details| details.debt == Some(DebtMark::Advance)) {
                 let (_, debtor, _) = entry.operation.parts();
@@ -115,12 +117,13 @@ impl Succession {
         DebtCover::new(local, part, self.old, paid_first_by_others(local, links, part))
     }
 
-    /// Returns the money with which the other sites of the old account still pay its debts. Returns `None` if the
-    /// successor has nothing to pay.
+    /// Returns the money that the old account still has for paying its own debts. Returns `None` if the successor need
+    /// not pay, because there are no debts or the successor is not open.
     pub(in crate::ledger::node::home) fn left_for_debts(self, local: &LocalBank) -> Option<Amount> {
         if !local.has_debts(self.old) || !local.state_of(self.new).is_open() {
             return None;
         }
+
         let others = local.usable_parts(self.old).filter(|(part, _)| local.owed_by(*part) == Amount::ZERO);
         Some(sum(others.map(|(part, at)| local.part_spendable(part, at))))
     }
@@ -166,8 +169,8 @@ pub(in crate::ledger::node::home) fn funded_parts(local: &LocalBank, account: Ac
     parts.filter(|part| local.spendable(*part) > Some(Amount::ZERO)).collect()
 }
 
-/// Returns the free money of the parts that pay a debt before `own`: those with smaller names, at sites that are on.
-/// If each paid all of it, the surplus could lie at a shop that is off.
+/// Returns the free money of the parts that pay a debt before `own` does: those with smaller names, at reachable sites.
+/// Without this order, each part would pay the whole debt, and the surplus could be stuck at an offline shop.
 fn paid_first_by_others(local: &LocalBank, links: &Links, own: AccountId) -> Amount {
     let pays_first = |part: AccountId| {
         part < own && local.owed_by(part) == Amount::ZERO && !links.is_out_of_reach(local, local.bank.home_of(part))
