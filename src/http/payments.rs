@@ -128,6 +128,12 @@ pub(super) fn json_response(status: StatusCode, body: &impl Serialize, outcomes:
 /// Sends an order with one leg, and returns its outcome.
 pub(super) async fn send(client: &Client, prepared: &PreparedLeg<'_>) -> Result<Box<OutcomeJson>, Problem> {
     match prepared.send(&|_, _| {}).await {
+        // The home is too old for metadata. A retry cannot help, so this is a rejection and no 503.
+        Ok((ref leg, (_, Err(ref error @ ClientError::WrongPlace(_)))))
+            if error.code() == "version" && !leg.payment.details.metadata.is_empty() =>
+        {
+            Err(Problem::forbidden("version", error.to_string()))
+        }
         Ok((ref leg, (id, ref result))) => {
             let mut outcome = outcome_of_order(id, asked(leg), prepared.delivery.wait, result)?;
             outcome.keep_to_leg(leg);
