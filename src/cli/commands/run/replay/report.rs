@@ -10,7 +10,7 @@ use crate::client::payments::Payment;
 use crate::client::{ClientError, Outcome, Receipt};
 use crate::input::approvals::{ApprovalKind, LostApproval};
 use crate::input::table::SkippedRows;
-use crate::ledger::Action;
+use crate::ledger::{Action, Details, Metadata};
 use crate::output::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::output::render::{action_text_of, details_text, transfer_text};
 use crate::types::{Amount, TransferId, Unit};
@@ -79,10 +79,12 @@ impl RowEnd {
         }
     }
 
-    /// Describes the row and its result, unless the bank has the row.
+    /// Describes the row and its result for a node's log, without note and metadata, unless the bank has the row.
     pub(super) fn complaint(&self, row: &LostApproval) -> Option<String> {
         let outcome = self.outcome(row);
-        (outcome.outcome != OutcomeCode::Approved).then(|| format!("{}: {}", row_text(row), sentence(&outcome)))
+        let details = Details { note: None, metadata: Metadata::default(), ..row.details.clone() };
+        let row = LostApproval { details, ..row.clone() };
+        (outcome.outcome != OutcomeCode::Approved).then(|| format!("{}: {}", row_text(&row), sentence(&outcome)))
     }
 
     fn outcome(&self, row: &LostApproval) -> OutcomeJson {
