@@ -151,6 +151,7 @@ interface ListedPayment {
     unsettled?: boolean;
     reference?: string;
     note?: string;
+    metadata?: Record<string, string>;
     refund_of?: string;
     due?: string;
     refunded_text?: string;

@@ -2,7 +2,7 @@
 
 import { ask, Failed, keepTrying, timeOf } from './ask.js';
 import { accountLink, accountText, count, el, isolated, lineUp, moment, put, sentence, sum } from './dom.js';
-import { isId, refundedOrder, wholePayments } from './payments.js';
+import { isId, metadataOf, refundedOrder, wholePayments } from './payments.js';
 import { refundForm, refundList, refundsOf } from './refund.js';
 import { resultArea } from './result.js';
 import { notice } from './warnings.js';
@@ -57,6 +57,7 @@ function card(one) {
             fact('Time', (one.amount_text || one.hold_text || one.state) && moment(one.time_ms ?? timeOf(one.id))), fact('Held until', one.until_ms && moment(one.until_ms)),
             fact('Out of the hold', one.from_hold && el('a', { href: `#/payments/${one.from_hold}` }, one.from_hold)),
             fact('Made together with', one.parts ? null : one.together && count(one.together - 1, 'more payment')), fact(one.refund_of ? 'Reference' : 'Order number', isolated(one.reference)), fact('Note', isolated(one.note)),
+            fact('Metadata', one.metadata && metadataOf(one)),
             fact('Refund of', one.refund_of && refundedOrder(one)), fact('Id', el('code', {}, one.id)),
             fact('Paid twice', one.duplicate_of && el('a', { href: `#/payments/${one.duplicate_of}` }, 'Another site was first'))));
 }

@@ -96,14 +96,20 @@ export function refundedOrder({ refund_of: id = '', to }) {
 }
 
 /**
- * Returns the site, the order number and the note of a payment, for a row of a list.
- * @param {{ at?: string, reference?: string, note?: string, refund_of?: string, to: string }} payment
+ * Returns an element for each pair of a payment's metadata.
+ * @param {{ metadata?: Record<string, string> }} payment
+ */
+export const metadataOf = ({ metadata = {} }) => Object.entries(metadata).map(([key, value]) => el('span', { class: 'pair' }, `${key}=`, isolated(value)));
+
+/**
+ * Returns the site, the order number, the note and the metadata of a payment, for a row of a list.
+ * @param {{ at?: string, reference?: string, note?: string, metadata?: Record<string, string>, refund_of?: string, to: string }} payment
  */
 export function purposeOf(payment) {
     const { at, reference, note, refund_of: refunded } = payment;
     // The console makes up such a reference for each refund, and for a card that it sells without an order number.
     const isGenerated = isId(/^(?:refund|card) (.+)/.exec(reference ?? '')?.[1] ?? '');
-    const parts = [at && `at ${at}`, refunded && el('span', {}, 'refund of ', refundedOrder(payment)), !isGenerated && isolated(reference), isolated(note)];
+    const parts = [at && `at ${at}`, refunded && el('span', {}, 'refund of ', refundedOrder(payment)), !isGenerated && isolated(reference), isolated(note), payment.metadata && el('span', {}, metadataOf(payment))];
     return parts.filter(Boolean).flatMap((part) => [' · ', part]).slice(1);
 }
 

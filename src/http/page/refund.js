@@ -5,7 +5,7 @@ import { when } from './days.js';
 import { certain, digitsOf, el, isolated, smallest, sum, unitName, wholeOf } from './dom.js';
 import { amountField, field, reasonField, taskForm } from './forms.js';
 import { table } from './list.js';
-import { addressOf, wholePayments } from './payments.js';
+import { addressOf, metadataOf, wholePayments } from './payments.js';
 import { Result } from './result.js';
 import { mayDebit, nameAndHome } from './rights.js';
 import { till } from './till.js';
@@ -29,7 +29,7 @@ export async function refundsOf(payment, made) {
 /** Returns the table of refunds. `rest` is the sum of others, such as those to a replacement card. */
 export const refundList = (payment, refunds, rest) => table([
     { head: 'When', role: 'title', cell: (one) => (one.id ? el('a', { href: addressOf(one) }, `Refund, ${when(one.time_ms)}`) : 'Other refunds') },
-    { head: 'Reason', cell: (one) => isolated(one.note) },
+    { head: 'Reason', cell: (one) => [isolated(one.note), ...metadataOf(one)] },
     { head: 'Amount', role: 'sum', cell: (one) => sum(one.amount_text, payment) },
 ], rest ? [...refunds, { amount_text: String(rest) }] : refunds);
 

@@ -252,6 +252,22 @@ test('on a phone a statement shows amounts first, and a payment that came back s
     await page.getByText('10 of it was refunded.').waitFor();
 });
 
+test('metadata is shown as text in lists, in statements, and with a payment and its refunds', async (test) => {
+    const { at } = await demo(test);
+    const metadata = { model: '<img src=x>', team: 'x'.repeat(200) };
+    const { id } = await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 30, metadata });
+    await post(at, '/v1/refunds?wait=settled', { of: id, amount: 5, reference: 'R-8', metadata: { cause: 'late' } });
+
+    for (const path of ['payments', 'accounts/A', `payments/${id}`]) {
+        const page = await open(test, `${at}/#/${path}`, { viewport: { width: 390, height: 800 } });
+        await page.getByText('model=<img src=x>').waitFor();
+        await page.getByText('cause=late').waitFor();
+        assert.equal(await page.locator('img[src=x]').count(), 0);
+        assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth), 0, path);
+        await shoot(page, 'metadata');
+    }
+});
+
 test('a payment is refunded in parts, once for each click, and not beyond its amount', async (test) => {
     const { at } = await demo(test);
     await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 30, reference: 'R-7' });
