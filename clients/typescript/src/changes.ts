@@ -6,7 +6,7 @@ import { UnavailableError } from './errors.js';
 import { NodeClock } from './ids.js';
 import type { Outcome } from './models.js';
 import type { PreparedRequest } from './operations.js';
-import { Orders, Row } from './orders.js';
+import { identityOf, Orders, Row } from './orders.js';
 import { isApproved, type Result, unknown } from './results.js';
 import type { Call } from './transport.js';
 
@@ -34,7 +34,7 @@ export class Changes {
 
     /** Returns the result of each row. Throws only if no attempt can have been executed. */
     async send(call: Call, sending: Sending): Promise<Result[]> {
-        const group = sending.batch?.together && createHash('sha256').update(JSON.stringify(sending.rows)).digest('hex');
+        const group = sending.batch?.together && createHash('sha256').update(JSON.stringify(sending.rows.map(identityOf))).digest('hex');
         const manner = { givesUp: sending.givesUp, awaitsSettlement: SETTLES.test(sending.path) };
         const rows = sending.rows.map((request, index) =>
             new Row(this.#orders.enter(request, group ? `${group}#${index}` : ''), request, manner));

@@ -1,8 +1,8 @@
 import { Changes } from './changes.js';
 import { confirm } from './confirm.js';
 import { UnavailableError } from './errors.js';
-import { type Account, accountOf, type Balance, type Found, type Hold, type Payment, serializable } from './models.js';
-import { type Change, checkReference, checkRows, type Fields, milliseconds, Operations, type PreparedRequest, segment } from './operations.js';
+import { type Account, accountOf, type Balance, type Found, type Hold, type Payment, serializable, type Totals } from './models.js';
+import { type Change, checkReference, checkRows, type Fields, milliseconds, Operations, pairsOf, type PreparedRequest, segment } from './operations.js';
 import { bareName, withId } from './orders.js';
 import { type ChangeResult, type PaymentResult, type Result, type Unknown, unknown } from './results.js';
 import { Call, type CallOptions, has, type Query, type Settings, Transport } from './transport.js';
@@ -28,13 +28,23 @@ export interface AccountFilter extends ListOptions {
     state?: 'open' | 'frozen' | 'closed';
 }
 
-export interface PaymentFilter extends ListOptions {
+interface PaymentConditions {
     account?: string;
     payer?: string;
     payee?: string;
     reference?: string;
     since?: Date;
     before?: Date;
+    /** Keys and whole values that a payment must all have. */
+    metadata?: Record<string, string>;
+}
+
+export interface TotalsFilter extends PaymentConditions, CallOptions {
+    /** Up to three metadata keys. Without any, there is one line for each unit. */
+    group_by?: string | string[];
+}
+
+export interface PaymentFilter extends PaymentConditions, ListOptions {
     /** Also lists the payments that this node has approved and that are not settled yet. */
     unsettled?: boolean;
 }
@@ -72,6 +82,16 @@ interface Rights {
 const ROUTES_TO_GIVE_UP = /^(transfers|refunds|holds|holds\/[^/]+\/(charge|replace))$/;
 
 const relative = (path: string) => path.replace(/^\/?(v1\/)?/, '');
+
+function paymentQuery({ since, before, metadata, ...others }: PaymentConditions): Query {
+    const query: Query = { ...others, from_ms: milliseconds(since), to_ms: milliseconds(before) };
+    for (const [key, value] of pairsOf(metadata)) {
+        // A missing value would be left out of the URL, and the filter would then match every payment.
+        if (typeof value !== 'string') throw new TypeError(`The metadata value of ${key} must be a string, and is ${value}.`);
+        query[`metadata[${key}]`] = value;
+    }
+    return query;
+}
 
 /** A client of one node. */
 export class Client extends Operations<Promise<PaymentResult>, Promise<ChangeResult>> {
@@ -170,9 +190,17 @@ export class Client extends Operations<Promise<PaymentResult>, Promise<ChangeRes
     }
 
     /** Lists settled payments, the newest first. */
-    payments({ since, before, ...filter }: PaymentFilter = {}): PagedListing<Payment> {
-        const query = { ...filter, from_ms: milliseconds(since), to_ms: milliseconds(before) };
+    payments({ page_size, deadline_ms, signal, ...conditions }: PaymentFilter = {}): PagedListing<Payment> {
+        const query = { ...paymentQuery(conditions), page_size, deadline_ms, signal };
         return this.#list('payments', 'payments', query, (cursor) => ({ before: cursor }));
+    }
+
+    /** Adds up settled payments by their metadata. Check `incomplete` before you bill. */
+    async totals({ group_by = [], deadline_ms, signal, ...conditions }: TotalsFilter = {}): Promise<Totals> {
+        const query = { ...paymentQuery(conditions), group_by: [group_by].flat().join() || undefined };
+        const call = this.#call({ deadline_ms, signal }).withLongAttempts();
+        const { body, incomplete } = await call.read<Totals>('payments/totals', has('skipped_refunds'), query);
+        return { ...body, incomplete };
     }
 
     /** Lists the open holds on an account, and those for which it is the payee. */

@@ -57,6 +57,28 @@ export interface Payment {
     refund_of?: string;
     refunded?: bigint;
     unsettled?: boolean;
+    metadata?: Record<string, string>;
+}
+
+/** The sums of the payments with the same values and the same unit. A refund counts under its sale. */
+export interface TotalsLine {
+    /** The value of each key in `group_by`. A key is absent if these payments lack it. */
+    metadata: Record<string, string | undefined>;
+    /** Absent if the ledger has no unit. */
+    unit?: { name: string; decimals: number };
+    payments: number;
+    paid: bigint;
+    refunded: bigint;
+    net: bigint;
+}
+
+/** The totals of settled payments, grouped by metadata. */
+export interface Totals {
+    lines: TotalsLine[];
+    /** The number of refunds that matched the filter. They are skipped, because a refund counts under its sale. */
+    skipped_refunds: number;
+    /** True if payments or refunds may be missing, for example because a site is offline. */
+    incomplete: boolean;
 }
 
 /** An open authorization hold. */

@@ -34,14 +34,19 @@ interface Described extends Change {
     unit?: string;
 }
 
-export interface CardParams extends Described {
+interface Paying extends Described {
+    /** Up to 16 pairs of your own, by which `payments` filters and `totals` groups. They can never be erased. */
+    metadata?: Record<string, string | null | undefined>;
+}
+
+export interface CardParams extends Paying {
     card: string;
     amount: Amount;
     /** The account that pays for the card. The default is `cash`. */
     source?: string;
 }
 
-export interface PayParams extends Described {
+export interface PayParams extends Paying {
     /** Several payers pay in their order. */
     payer: string | string[];
     payee: string;
@@ -50,7 +55,7 @@ export interface PayParams extends Described {
     up_to?: boolean;
 }
 
-export interface VoidParams extends Described {
+export interface VoidParams extends Paying {
     /** The reference or the id of the payment. */
     of: string;
     /** The payer of the payment. Name it with a reference, because another customer may have used the same one. */
@@ -63,7 +68,7 @@ export interface RefundParams extends VoidParams {
     amount: Amount;
 }
 
-export interface HoldParams extends PayParams {
+export interface HoldParams extends Omit<PayParams, 'metadata'> {
     until?: Date;
 }
 
@@ -73,11 +78,11 @@ export interface ReleaseHoldParams {
     reference: string;
 }
 
-export interface ChargeHoldParams extends ReleaseHoldParams, Described {
+export interface ChargeHoldParams extends ReleaseHoldParams, Paying {
     amount: Amount;
 }
 
-export interface AdjustHoldParams extends ChargeHoldParams {
+export interface AdjustHoldParams extends Omit<ChargeHoldParams, 'metadata'> {
     until?: Date;
 }
 
@@ -131,8 +136,17 @@ export function digits(amount: Amount): string {
     throw new TypeError(`The amount must be a bigint or a safe integer in minor units, and is ${amount}.`);
 }
 
+/** Returns the pairs of some metadata. Rejects a `Map`, `NaN` and other values that JSON would silently drop. */
+export function pairsOf(metadata: unknown): [key: string, value: string | null | undefined][] {
+    const pairs = Object.entries(metadata ?? {}) as [string, string | null | undefined][];
+    const isObject = Object.prototype.toString.call(metadata ?? {}) === '[object Object]';
+    if (isObject && pairs.every(([, value]) => typeof (value ?? '') === 'string')) return pairs;
+    throw new TypeError('The metadata must be a plain object whose values are strings.');
+}
+
 function build(path: string, { wait, ...body }: Change & Record<string, unknown>): PreparedRequest {
     checkReference(body);
+    if (body.metadata !== undefined) body.metadata = Object.fromEntries(pairsOf(body.metadata));
     return { path: wait ? `${path}?wait=${wait}` : path, body: JSON.stringify(body) };
 }
 

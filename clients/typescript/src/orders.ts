@@ -33,8 +33,8 @@ export class Orders {
     readonly #active = new Map<string, Order>();
     readonly #inDoubt = new Map<string, Order>();
 
-    enter({ path, body }: PreparedRequest, group: string): Order {
-        const key = JSON.stringify([group, path, Object.entries(JSON.parse(body)).sort()]);
+    enter(request: PreparedRequest, group: string): Order {
+        const key = JSON.stringify([group, identityOf(request)]);
         const order = this.#active.get(key) ?? this.#inDoubt.get(key) ?? new Order(key);
         this.#inDoubt.delete(key);
         this.#active.set(key, order);
@@ -219,4 +219,9 @@ export class Row {
     #isAhead({ code, message }: { code: string; message: string }): boolean {
         return code === 'not_ready' && message.includes(`${this.#sentId} is more than a minute ahead`);
     }
+}
+
+/** Returns the fields that identify an order. A retry with other metadata must keep the id of the first attempt. */
+export function identityOf({ path, body }: PreparedRequest): unknown {
+    return [path, Object.entries(JSON.parse(body)).filter(([name]) => name !== 'metadata').sort()];
 }

@@ -155,12 +155,19 @@ export class Call {
     readonly #deadlineMs: number;
     readonly #end: number;
     readonly #signal?: AbortSignal;
+    #attemptMs?: number;
 
     constructor(private readonly transport: Transport, { deadline_ms = transport.deadlineMs, signal }: CallOptions = {}) {
         if (!(deadline_ms > 0)) throw new TypeError('The deadline must be a positive number of milliseconds.');
         this.#deadlineMs = deadline_ms;
         this.#end = performance.now() + deadline_ms;
         this.#signal = signal;
+    }
+
+    /** Lets one attempt use all the time, for a long read that a retry would start over. */
+    withLongAttempts(): this {
+        this.#attemptMs = this.#deadlineMs;
+        return this;
     }
 
     isAborted(): boolean {
@@ -230,7 +237,7 @@ export class Call {
             if (value !== undefined) url.searchParams.set(name, String(value));
         }
 
-        const reply = await within(Math.min(timeoutMs, this.#leftMs()), this.#signal, async (signal) => {
+        const reply = await within(Math.min(this.#attemptMs ?? timeoutMs, this.#leftMs()), this.#signal, async (signal) => {
             const response = await fetch(url, { method, headers, body, signal, redirect: 'manual' });
             return { status: response.status, headers: response.headers, text: await response.text() };
         }).catch((error) => readError(error, url.host));

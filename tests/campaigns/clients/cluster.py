@@ -89,6 +89,7 @@ class Cluster:
             self.run(f"invite keys {shop} {listen} --peer hq=127.0.0.1:{self.links[shop].server_address[1]}")
             self.start_shop(shop)
         self.run("members add north south --deadline 60s")
+        self.until("upgrade")
         rows = [f"sales@{shop},0\ncash@{shop},20000.00\n" for shop in SHOPS]
         (self.folder / "accounts.csv").write_text("".join(rows) + "card-0@hq,0\n")
         self.run("open accounts.csv --from hq --deadline 60s")

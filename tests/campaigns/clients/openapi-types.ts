@@ -1,6 +1,6 @@
 // Compiles only if each field of the client's records is in the OpenAPI document, with a type that fits.
 
-import type { Account, Balance, Hold, Outcome, Payment, ReceiptAccount } from 'paxbank';
+import type { Account, Balance, Hold, Outcome, Payment, ReceiptAccount, TotalsLine } from 'paxbank';
 
 import type { components } from './openapi.js';
 
@@ -8,7 +8,7 @@ type Schemas = components['schemas'];
 
 /** A schema as the client parses it: without null, and with a bigint for each amount. */
 type Parsed<T> = T extends (infer Item)[] ? Parsed<Item>[]
-    : T extends object ? { [K in keyof T]: `${K & string}_text` extends keyof T ? bigint : Parsed<NonNullable<T[K]>> }
+    : T extends object ? { [K in keyof T]: string extends K ? NonNullable<T[K]> : `${K & string}_text` extends keyof T ? bigint : Parsed<NonNullable<T[K]>> }
     : T;
 
 /** The names of the fields of `Record` that the schema lacks, or has with another type. */
@@ -25,6 +25,7 @@ export type Checks = [
     None<Mismatches<Outcome, Parsed<Schemas['Outcome']>>>,
     None<Mismatches<Payment, Parsed<Schemas['ListedPayment']>>>,
     None<Mismatches<ReceiptAccount, Parsed<Schemas['ReceiptAccount']>>>,
+    None<Mismatches<TotalsLine, Parsed<Schemas['TotalsLine']>>>,
     // @ts-expect-error: the check notices an amount that is declared as a number.
     None<Mismatches<{ amount: number }, Parsed<Schemas['Hold']>>>,
 ];

@@ -459,3 +459,29 @@ a void reaches the payer that it names:
   - refund: {of: $n-1, payer: card-$n, amount: 1, reference: $n-2}
   - void: {of: $n-1, payer: [card-$n], reference: $n-3}
   - {balance: {account: card-$n}, expect: {available: 1000}}
+
+payments are filtered and totalled by their metadata:
+  - *sell
+  - pay: {<<: *sale, amount: 300, metadata: {run: $n, model: a&b=ü, unset: null}}
+  - {hold: {<<: *sale, reference: $n-2}, expect: {status: done}, save: hold}
+  - charge_hold: {hold: $hold, amount: 70, reference: $n-2, metadata: {run: $n}}
+  - refund: {of: $n-1, amount: 20, reference: $n-3, metadata: {run: $n}}
+  - {pay: {<<: *sale, reference: $n-4, metadata: {a b: c}}, expect: {raised: PaxbankError, code: usage}}
+  - {hold: {<<: *sale, reference: $n-4, metadata: {run: $n}}, expect: {raised: PaxbankError, code: usage}}
+  - load_card: {card: card-$n, amount: 1, reference: $n-load, wait: settled}
+  - payments: {metadata: {run: $n, model: a&b=ü}}
+    expect: {items: [{amount: 300, metadata: {model: a&b=ü}}]}
+  - {payments: {metadata: {run: null}}, expect: {raised: invalid}}
+  - totals: {group_by: [model], metadata: {run: $n}}
+    expect:
+      skipped_refunds: 1
+      lines:
+        - {metadata: {model: null}, payments: 1, paid: 70, refunded: 0, net: 70}
+        - {metadata: {model: a&b=ü}, payments: 1, paid: 300, refunded: 20, net: 280}
+
+a delayed attempt cannot pay after a retry with other metadata was refused:
+  - *sell
+  - {pay: {<<: *large, metadata: {attempt: first}}, faults: [delay, *not-found], expect: {status: unknown}}
+  - {pay: {<<: *large, metadata: {attempt: second}}, faults: [], ids: 2, expect: {status: refused}}
+  - *top-up
+  - deliver: {outcome: refused}

@@ -9,7 +9,7 @@ import sqlite3
 import subprocess
 import sys
 import typing
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from http.client import parse_headers
 from pathlib import Path
@@ -153,7 +153,7 @@ def test_the_python_types_match_openapi(demo: str) -> None:
         parts = schema.get("oneOf") or schema.get("allOf")
         return [leaf for part in parts for leaf in resolve(part)] if parts else [schema]
 
-    json_types = {int: "integer", str: "string", bool: "boolean", Sequence: "array"}
+    json_types = {int: "integer", str: "string", bool: "boolean", Sequence: "array", Mapping: "object"}
     derived = {"raw", "repeated", "settled", "insufficient_funds"}
     for model, name, own_fields in [
         (paxbank.Account, "ListedAccount", set[str]()),

@@ -3,9 +3,9 @@
 from ._client import AsyncClient, Client
 from ._config import Settings
 from ._errors import AccessError, CertificateError, PaxbankError, UnavailableError
-from ._lists import AccountFilter, AsyncListing, Listing, Page, PaymentFilter
-from ._models import Account, Balance, Found, Hold, Payment, ReceiptAccount
-from ._operations import ChangeOptions, Options, Request, prepare
+from ._lists import AccountFilter, AsyncListing, Listing, Page, PaymentFilter, TotalsFilter
+from ._models import Account, Balance, Found, Hold, Payment, ReceiptAccount, Totals, TotalsLine
+from ._operations import ChangeOptions, Options, PaymentOptions, Request, prepare
 from ._results import ChangeResult, Done, Paid, PaymentResult, Refunded, Refused, Unknown
 from ._units import Unit
 
@@ -30,12 +30,16 @@ __all__ = [
     "PaxbankError",
     "Payment",
     "PaymentFilter",
+    "PaymentOptions",
     "PaymentResult",
     "ReceiptAccount",
     "Refunded",
     "Refused",
     "Request",
     "Settings",
+    "Totals",
+    "TotalsFilter",
+    "TotalsLine",
     "UnavailableError",
     "Unit",
     "Unknown",

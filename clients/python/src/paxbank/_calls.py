@@ -15,7 +15,7 @@ from ._errors import AccessError, CertificateError, PaxbankError, UnavailableErr
 from ._ids import NodeClock
 from ._models import Json
 from ._operations import Request
-from ._orders import LOCK, Orders, Row
+from ._orders import LOCK, Orders, Row, without_metadata
 from ._results import Approval, Result, Unknown
 
 FIRST_PAUSE = 0.1
@@ -150,6 +150,13 @@ class Read(Call):
         return self._answer
 
 
+class LongRead(Read):
+    """A read that takes longer as the ledger grows. One attempt may use all the time, because a retry starts over."""
+
+    def timeout(self) -> float:
+        return self.left()
+
+
 class Post(Call):
     """A request that may lack an idempotency key, and so is not repeated once it may have arrived."""
 
@@ -196,7 +203,7 @@ class Change(Call):
         body = json.loads(request.body)
         self._batch: Json | None = body if route == "batches" else None
         self._is_group = bool(self._batch and body.get("together"))
-        group = hashlib.sha256(request.body.encode()).hexdigest() if self._is_group else ""
+        group = hash_of_group(body) if self._is_group else ""
         self._settles = "wait=settled" in query.split("&")
 
         self._rows: list[Row] = []
@@ -280,3 +287,8 @@ class Change(Call):
         if is_rejected and all(row.result is None and not row.is_in_doubt() for row in self._rows):
             raise self._error
         return [self._unknown() if row.result is None else row.result for row in self._rows]
+
+
+def hash_of_group(body: Json) -> str:
+    identity = body | {"transfers": [without_metadata(row) for row in body["transfers"]]}
+    return hashlib.sha256(json.dumps(identity).encode()).hexdigest()

@@ -12,11 +12,13 @@ from ._lists import (
     M,
     Pages,
     PaymentFilter,
+    TotalsFilter,
     account_pages,
     hold_pages,
     payment_pages,
+    payment_query,
 )
-from ._models import Account, Balance, Found, Hold, Json, Payment
+from ._models import Account, Balance, Found, Hold, Json, Payment, Totals
 from ._operations import Operations, Request, Wait, build_batch
 from ._results import ChangeResult, PaymentResult, Result, Unknown
 from ._session import Session, Steps, T
@@ -85,6 +87,12 @@ class Client(Operations[PaymentResult, ChangeResult]):
     def payments(self, **conditions: Unpack[PaymentFilter]) -> Listing[Payment]:
         """Lists settled payments, the newest first."""
         return self._list(payment_pages(**conditions))
+
+    def totals(
+        self, group_by: str | Sequence[str] = (), *, deadline: float | None = None, **conditions: Unpack[TotalsFilter]
+    ) -> Totals:
+        """Adds up settled payments by up to three metadata keys. Check `incomplete` before you bill."""
+        return self._run(self._session.totals(group_by, payment_query(**conditions), deadline))
 
     def holds(self, account: str, *, page_size: int | None = None, deadline: float | None = None) -> Listing[Hold]:
         """Lists the open holds on an account, and those for which it is the payee."""
@@ -178,6 +186,12 @@ class AsyncClient(Operations[Coroutine[Any, Any, PaymentResult], Coroutine[Any, 
     def payments(self, **conditions: Unpack[PaymentFilter]) -> AsyncListing[Payment]:
         """Lists settled payments, the newest first."""
         return self._list(payment_pages(**conditions))
+
+    async def totals(
+        self, group_by: str | Sequence[str] = (), *, deadline: float | None = None, **conditions: Unpack[TotalsFilter]
+    ) -> Totals:
+        """Adds up settled payments by up to three metadata keys. Check `incomplete` before you bill."""
+        return await self._run(self._session.totals(group_by, payment_query(**conditions), deadline))
 
     def holds(self, account: str, *, page_size: int | None = None, deadline: float | None = None) -> AsyncListing[Hold]:
         """Lists the open holds on an account, and those for which it is the payee."""

@@ -1,6 +1,6 @@
 """Iterators over the pages of a list."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Generic, TypedDict, TypeVar
@@ -20,13 +20,18 @@ class AccountFilter(TypedDict, total=False):
     """Seconds that each page may take."""
 
 
-class PaymentFilter(TypedDict, total=False):
+class TotalsFilter(TypedDict, total=False):
     account: str
     payer: str
     payee: str
     reference: str
     since: datetime
     before: datetime
+    metadata: Mapping[str, str]
+    """Keys and whole values that a payment must all have."""
+
+
+class PaymentFilter(TotalsFilter, total=False):
     unsettled: bool
     """Also lists the payments that this node has approved and that are not settled yet."""
     page_size: int
@@ -72,11 +77,23 @@ def account_pages(deadline: float | None = None, **query: Any) -> Pages[Account]
     return Pages(Account, "accounts", "accounts", "after", query, deadline)
 
 
-def payment_pages(
-    since: datetime | None = None, before: datetime | None = None, deadline: float | None = None, **query: Any
-) -> Pages[Payment]:
-    query |= {"count": query.pop("page_size", None), "from_ms": milliseconds(since), "to_ms": milliseconds(before)}
+def payment_pages(deadline: float | None = None, page_size: int | None = None, **conditions: Any) -> Pages[Payment]:
+    query = payment_query(**conditions) | {"count": page_size}
     return Pages(Payment, "payments", "payments", "before", query, deadline)
+
+
+def payment_query(
+    since: datetime | None = None,
+    before: datetime | None = None,
+    metadata: Mapping[str, str] | None = None,
+    **query: Any,
+) -> Json:
+    for key, value in (metadata or {}).items():
+        # None would be left out of the URL, and the filter would then match every payment.
+        if not isinstance(value, str):
+            raise TypeError(f"The metadata value of {key} must be a string, and is {value!r}.")
+        query[f"metadata[{key}]"] = value
+    return query | {"from_ms": milliseconds(since), "to_ms": milliseconds(before)}
 
 
 def hold_pages(account: str, page_size: int | None, deadline: float | None) -> Pages[Hold]:

@@ -1,6 +1,6 @@
 """Records that the node returns. Fields have the names of the OpenAPI document, and amounts are in minor units."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from typing import Any, Self
 
@@ -81,6 +81,32 @@ class Payment(Model):
     refund_of: str | None = None
     refunded: int = 0
     unsettled: bool = False
+    metadata: Mapping[str, str] = field(default_factory=dict, hash=False)
+
+
+@dataclass(frozen=True, kw_only=True)
+class TotalsLine(Model):
+    """The sums of the payments with the same values and the same unit. A refund counts under its sale."""
+
+    metadata: Mapping[str, str | None] = field(hash=False)
+    """The value of each key in `group_by`, or None if these payments lack that key."""
+    unit: str
+    """The name of the unit, which is empty if the ledger has none."""
+    payments: int
+    paid: int
+    refunded: int
+    net: int
+
+
+@dataclass(frozen=True, kw_only=True)
+class Totals(Model):
+    """The totals of settled payments, grouped by metadata."""
+
+    lines: Sequence[TotalsLine]
+    skipped_refunds: int
+    """The number of refunds that matched the filter. They are skipped, because a refund counts under its sale."""
+    incomplete: bool
+    """True if payments or refunds may be missing, for example because a site is offline."""
 
 
 @dataclass(frozen=True, kw_only=True)

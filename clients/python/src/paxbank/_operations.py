@@ -2,7 +2,7 @@
 
 import json
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any, Generic, Literal, NamedTuple, TypedDict, TypeVar, Unpack
 from urllib.parse import quote
@@ -36,6 +36,11 @@ class Options(ChangeOptions, total=False):
     """The unit in which the amount is meant, such as "EUR". The request fails if the payer has another one."""
 
 
+class PaymentOptions(Options, total=False):
+    metadata: Mapping[str, str | None]
+    """Up to 16 pairs of your own, by which `payments` filters and `totals` groups. They can never be erased."""
+
+
 def segment(name: str) -> str:
     """Escapes an account name or an id for the path of a URL."""
     if not name.strip("."):
@@ -60,6 +65,8 @@ def build(path: str, wait: Wait | None = None, **fields: Any) -> Request:
     for amount in (fields[name] for name in ("amount", "total") if name in fields):
         if not isinstance(amount, int) or isinstance(amount, bool):
             raise TypeError(f"The amount must be an int in minor units, such as cents, and is {amount!r}.")
+    if "metadata" in body:
+        body["metadata"] = {**body["metadata"]}
     return Request(f"{path}?wait={wait}" if wait else path, json.dumps(body))
 
 
@@ -88,13 +95,13 @@ class Operations(ABC, Generic[P, C]):
         return result
 
     def sell_card(
-        self, card: str, amount: int, *, reference: str, source: str = "cash", **options: Unpack[Options]
+        self, card: str, amount: int, *, reference: str, source: str = "cash", **options: Unpack[PaymentOptions]
     ) -> P:
         """Opens the account of a new card, and loads it from `source`. A card that exists is refused."""
         return self._pay("transfers", from_=source, to=card, amount=amount, reference=reference, open=True, **options)
 
     def load_card(
-        self, card: str, amount: int, *, reference: str, source: str = "cash", **options: Unpack[Options]
+        self, card: str, amount: int, *, reference: str, source: str = "cash", **options: Unpack[PaymentOptions]
     ) -> P:
         """Tops up an existing card from `source`."""
         return self._pay("transfers", from_=source, to=card, amount=amount, reference=reference, **options)
@@ -107,7 +114,7 @@ class Operations(ABC, Generic[P, C]):
         *,
         reference: str,
         up_to: bool = False,
-        **options: Unpack[Options],
+        **options: Unpack[PaymentOptions],
     ) -> P:
         """Makes a payment. Several payers pay in their order. With `up_to`, they pay as much as they have."""
         return self._pay("transfers", from_=payer, to=payee, amount=amount, reference=reference, up_to=up_to, **options)
@@ -120,7 +127,7 @@ class Operations(ABC, Generic[P, C]):
         reference: str,
         payer: str | Sequence[str] | None = None,
         up_to: bool = False,
-        **options: Unpack[Options],
+        **options: Unpack[PaymentOptions],
     ) -> P:
         """Refunds a part of the payment whose reference or id is `of`. `up_to` skips closed and expired payers.
 
@@ -135,7 +142,7 @@ class Operations(ABC, Generic[P, C]):
         reference: str,
         payer: str | Sequence[str] | None = None,
         up_to: bool = False,
-        **options: Unpack[Options],
+        **options: Unpack[PaymentOptions],
     ) -> P:
         """Like `refund`, for all that is left of a payment. If its result was `Unknown`, call `give_up` first."""
         return self._pay("refunds", of=of, from_=payer, reference=reference, up_to=up_to, **options)
@@ -162,7 +169,7 @@ class Operations(ABC, Generic[P, C]):
         path = f"holds/{segment(hold)}/replace"
         return self._change(path, amount=amount, reference=reference, until_ms=milliseconds(until), **options)
 
-    def charge_hold(self, hold: str, amount: int, *, reference: str, **options: Unpack[Options]) -> P:
+    def charge_hold(self, hold: str, amount: int, *, reference: str, **options: Unpack[PaymentOptions]) -> P:
         """Pays out of a hold, and frees the rest."""
         return self._pay(f"holds/{segment(hold)}/charge", amount=amount, reference=reference, **options)
 

@@ -51,7 +51,7 @@ class Orders:
         self._in_doubt: OrderedDict[str, Order] = OrderedDict()
 
     def enter(self, route: str, body: Json, group: str) -> Order:
-        key = json.dumps([group, route, body], sort_keys=True)
+        key = json.dumps([group, route, without_metadata(body)], sort_keys=True)
         if key not in self._active:
             self._active[key] = self._in_doubt.pop(key, Order(key))
         return self._active[key]
@@ -68,6 +68,11 @@ class Orders:
             self._in_doubt[order.key] = order
             if len(self._in_doubt) > DOUBTS_MAX:
                 self._in_doubt.popitem(last=False)
+
+
+def without_metadata(body: Json) -> Json:
+    """Returns the fields that identify an order. A retry with other metadata must keep the id of the first attempt."""
+    return {name: value for name, value in body.items() if name != "metadata"}
 
 
 def bare_name(account: object) -> str:

@@ -3,16 +3,16 @@
 import contextlib
 import json
 import re
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Sequence
 from dataclasses import replace
 from typing import TypeVar, cast
 
-from ._calls import Call, Change, ClockRead, Post, Read
+from ._calls import Call, Change, ClockRead, LongRead, Post, Read
 from ._config import Config
 from ._errors import PaxbankError
 from ._ids import NodeClock
 from ._lists import M, Page, Pages
-from ._models import Balance, Found, Json, Payment
+from ._models import Balance, Found, Json, Payment, Totals, TotalsLine
 from ._operations import Request, check_reference, segment
 from ._orders import Orders, bare_name
 from ._results import Done, PaymentResult, Refused, Result, Unknown
@@ -102,6 +102,15 @@ class Session:
         end = self._config.end(pages.deadline)
         raw, incomplete = yield from self._read(pages.path, pages.query_at(cursor), end, has(pages.field))
         return pages.page(raw, incomplete)
+
+    def totals(self, group_by: str | Sequence[str], query: Json, deadline: float | None) -> Steps[Totals]:
+        keys = group_by if isinstance(group_by, str) else ",".join(group_by)
+        query = query | {"group_by": keys or None}
+
+        end = self._config.end(deadline)
+        yield (call := LongRead(self._config, end, "payments/totals", query, has("skipped_refunds")))
+        raw, incomplete = call.answer()
+        return Totals.from_json(raw, lines=[totals_line(line) for line in raw["lines"]], incomplete=incomplete)
 
     def get(self, path: str, query: Json, deadline: float | None) -> Steps[Json]:
         raw, _ = yield from self._read(relative(path), query, self._config.end(deadline), lambda _: True)
@@ -193,6 +202,12 @@ class Session:
 def refusal(result: Done, code: str, message: str) -> Refused:
     accounts = [replace(account, amount=0) for account in result.accounts]
     return Refused(code=code, message=message, insufficient_funds=False, accounts=accounts, raw=result.raw)
+
+
+def totals_line(raw: Json) -> TotalsLine:
+    # Above 64 bits, only the text of a sum is exact.
+    sums = {name: int(raw[f"{name}_text"]) for name in ("paid", "refunded", "net")}
+    return TotalsLine.from_json(raw, unit=raw.get("unit", {}).get("name", ""), **sums)
 
 
 def has(field: str) -> Callable[[Json], bool]:
