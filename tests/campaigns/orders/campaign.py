@@ -37,7 +37,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--seed", type=int, default=1, help="determines the faults, but not their timing (default: 1)")
     parser.add_argument("--python", type=Path, help="adds tills that use the package, which this interpreter has")
     parser.add_argument("--typescript", type=Path, help="adds tills that use the package, with this built entry file")
-    parser.add_argument("--old-node", action="store_true", help="never give up, and send refunds without `from`")
+    parser.add_argument("--old-node", action="store_true", help="send no `give_up`, metadata or `from` of a refund")
     parser.add_argument("--old-packages", action="store_true", help="expect no ids and no giving up of the packages")
     return parser.parse_args()
 
@@ -98,8 +98,9 @@ class Campaign:
                 if driver
                 else HttpClient(port, token, self.random, sends_ids)
             )
-            can_give_up = is_current and not (driver and self.options.old_packages)
-            till = Till(kind, site, client, self.journal, self.random, can_give_up, names_payer=is_current)
+            are_both_current = is_current and not (driver and self.options.old_packages)
+            features = {"can_give_up": are_both_current, "sends_metadata": are_both_current, "names_payer": is_current}
+            till = Till(kind, site, client, self.journal, self.random, **features)
             tills += [till] * self.options.tills
         return tills
 

@@ -87,6 +87,7 @@ class Cluster:
         self.flags[SHOP] = f"--config {SHOP}.toml"
         self.spawn(SHOP)
         await self.run_until_done(f"members add {SHOP}")
+        await self.run_until_done("upgrade")
 
         rows = [f"sales@{site},0\ncash@{site},{10**9}\n" for site in SITES]
         rows += [f"{card},40\n" for site in SITES for card in CARDS[site]]

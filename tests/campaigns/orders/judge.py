@@ -7,7 +7,7 @@ import json
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from orders import Approved, Json, Order, Refused
 
@@ -24,6 +24,7 @@ class Entry:
     is_hold: bool = False
     of: str | None = None
     """The id of the payment that the entry refunds, or of the hold that it charges."""
+    metadata: Json = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -50,7 +51,9 @@ def read_export(lines: Iterable[str]) -> Iterator[Entry]:
             payer, payee = account_of(fields["from"]), account_of(fields["to"])
             if payer != payee:
                 of = fields.get("refund_of") or fields.get("from_hold")
-                yield Entry(fields["id"], fields.get("reference", ""), payer, payee, amount, "hold" in fields, of)
+                reference = fields.get("reference", "")
+                metadata = fields.get("metadata", {})
+                yield Entry(fields["id"], reference, payer, payee, amount, "hold" in fields, of, metadata)
 
 
 def account_of(site_balance: str) -> str:
@@ -111,6 +114,8 @@ def judge_terms(order: Order, entries: list[Entry]) -> str | None:
         return "paid to another payee"
     if order.kind == "charge" and order.of and any(entry.of != order.of.approval.id for entry in entries):
         return "not charged to its hold"
+    if not any(all(entry.metadata == sent for entry in entries) for sent in order.metadata or [{}]):
+        return "stored other metadata than one attempt had"
 
     paid = total(entries)
     if order.amount is not None and (paid > order.amount or (paid < order.amount and not order.up_to)):

@@ -46,6 +46,8 @@ class Order:
     till: str = ""
     told: Answer = None
     was_given_up: bool = False
+    metadata: list[Json] = field(default_factory=list)
+    """The metadata of each attempt that could pay. Empty if the order has none."""
 
     @property
     def approval(self) -> Approved:

@@ -37,6 +37,17 @@ class JudgeTest(unittest.TestCase):
         self.expect([SALE], [replace(PAID, payee="inn")], "paid to another payee")
         self.expect([replace(SALE, amount=31)], [PAID], "paid another amount than was ordered")
 
+    def test_all_entries_have_the_metadata_of_one_attempt(self) -> None:
+        first, second = {"attempt": "0"}, {"attempt": "1"}
+        tagged = replace(SALE, payers=["ann", "bob"], metadata=[first, second])
+        mixed = [replace(PAID, amount=10, metadata=first), replace(PAID, payer="bob", amount=20, metadata=second)]
+        wrong = "stored other metadata than one attempt had"
+
+        self.expect([tagged], [replace(PAID, metadata=second)])
+        self.expect([tagged], [PAID], wrong)
+        self.expect([tagged], mixed, wrong)
+        self.expect([SALE], [replace(PAID, metadata=first)], wrong)
+
     def test_up_to_may_pay_less_but_not_more(self) -> None:
         self.expect([replace(SALE, amount=31, up_to=True)], [PAID])
         self.expect([replace(SALE, amount=29, up_to=True)], [PAID], "paid another amount than was ordered")

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from random import Random
 
 from cluster import CARDS, HEAD_OFFICE, PATIENCE, SITES
-from orders import Kind, Order, Refused, request_for
+from orders import Kind, Order, Refused, Request, request_for
 
 from clients import Client
 
@@ -48,6 +48,7 @@ class Till:
     random: Random
     can_give_up: bool
     names_payer: bool
+    sends_metadata: bool
 
     async def serve_customer(self) -> None:
         [visit] = self.random.choices([self.sell, self.hold_and_charge, self.sell_many], [7, 2, 1])
@@ -106,13 +107,15 @@ class Till:
         """Repeats one request until a single response decides all of its orders, and records that response."""
         request = request_for(orders, self.names_payer)
         end = time.monotonic() + PATIENCE
+        tagged = [order for order in orders if self.sends_metadata and order.kind != "hold" and self.chance(0.5)]
+
         attempt = 0
-        answers = await self.client.send(request, attempt)
+        answers = await self.client.send(with_metadata(request, orders, tagged, attempt), attempt)
         while None in answers and time.monotonic() < end:
             await asyncio.sleep(self.random.uniform(0, min(0.01 * 3**attempt, 3)))
             attempt += 1
             request.gives_up |= self.can_give_up and self.chance(0.15)
-            answers = await self.client.send(request, attempt)
+            answers = await self.client.send(with_metadata(request, orders, tagged, attempt), attempt)
 
         for order, answer in zip(orders, answers, strict=True):
             # Without its payer, a refund may find the sale of another site, and be denied.
@@ -134,3 +137,13 @@ class Till:
 
     def chance(self, probability: float) -> bool:
         return self.random.random() < probability
+
+
+def with_metadata(request: Request, orders: list[Order], tagged: list[Order], attempt: int) -> Request:
+    """Gives the `tagged` orders other metadata in each attempt, which must not make a retry a new order."""
+    for order, row in zip(orders, request.rows, strict=True):
+        if order in tagged:
+            row["metadata"] = {"order": f"{order.reference} of {order.payers[0]}", "attempt": str(attempt)}
+            if not request.gives_up:
+                order.metadata.append(row["metadata"])
+    return request
