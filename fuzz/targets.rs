@@ -15,7 +15,7 @@ use paxos_banking::effect::Slot;
 use paxos_banking::genesis_file;
 use paxos_banking::genesis_table::GenesisTable;
 use paxos_banking::history::{self, History};
-use paxos_banking::ledger::{Block, Genesis};
+use paxos_banking::ledger::{Block, Genesis, Metadata};
 use paxos_banking::paxos::Message;
 use paxos_banking::shell::{self, Grammar};
 use paxos_banking::store::Head;
@@ -33,7 +33,7 @@ use serde::de::DeserializeOwned;
 type Target = fn(&[u8]);
 
 /// All targets, by the name of their corpus.
-pub const ALL: [(&str, Target); 15] = [
+pub const ALL: [(&str, Target); 16] = [
     ("calls", calls),
     ("replies", replies),
     ("messages", messages),
@@ -49,6 +49,7 @@ pub const ALL: [(&str, Target); 15] = [
     ("histories", histories),
     ("exports", exports),
     ("commands", commands),
+    ("metadata", metadata),
 ];
 
 /// Checks that a message has no line breaks and no invisible characters.
@@ -111,6 +112,33 @@ pub fn records(data: &[u8]) {
         8 => check_round_trip::<Horizon>(payload),
         _ => check_round_trip::<Epoch>(payload),
     }
+}
+
+/// Reads lines of `key=value` as stored metadata, as the pairs of a caller, and as the columns of a file.
+pub fn metadata(data: &[u8]) {
+    let text = String::from_utf8_lossy(data);
+    let mut stored = Vec::new();
+    codec::encode_into(&mut stored, &text);
+    let lines = |metadata: &Metadata| metadata.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>();
+    if let Ok(metadata) = codec::decode::<Metadata>(&stored) {
+        assert_eq!(lines(&metadata).join("\n"), text, "stored text is read unchanged");
+    }
+
+    let pairs: Vec<_> = text.split('\n').map(|line| line.split_once('=').unwrap_or((line, ""))).collect();
+    match Metadata::new(pairs.clone()) {
+        Ok(metadata) => {
+            assert_eq!(metadata.iter().count(), pairs.len(), "no pair is dropped or added");
+            assert_eq!(Metadata::new(metadata.iter()).as_ref(), Ok(&metadata), "a stored value can be searched");
+            stored.clear();
+            codec::encode_into(&mut stored, &metadata);
+            assert_eq!(codec::decode::<Metadata>(&stored).ok(), Some(metadata));
+        }
+        Err(error) => assert_printable(&error.to_string()),
+    }
+
+    let titles: String = pairs.iter().map(|(key, _)| format!(";metadata.{key}")).collect();
+    let cells: String = pairs.iter().map(|(_, value)| format!(";{value}")).collect();
+    triplets(format!("from;to;amount{titles}\nA;B;1{cells}").as_bytes());
 }
 
 /// Reads a file of transfers.

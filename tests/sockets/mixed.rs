@@ -8,7 +8,7 @@ use paxos_banking::client::{self, ClientError, ClientOptions};
 use paxos_banking::ledger::{AccountState, Answer, Change, Wait};
 use paxos_banking::node::server::Server;
 use paxos_banking::paxos::{Hello, KnownOfYou, Message, ReconcileAck};
-use paxos_banking::types::{Height, Incarnation, Seq};
+use paxos_banking::types::{Amount, Height, Incarnation, Seq};
 use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, ReplyBody};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -22,6 +22,7 @@ use crate::peers::{Stranger, cluster, hello};
 const OF_0_2_0: u32 = 4;
 const OF_0_3_0: u32 = 5;
 const OF_0_4_0: u32 = 6;
+const PEER_OF_0_9_0: u32 = 9;
 
 /// Plays a node without blocks that greets with this HELLO. It reports the changes for which it is asked to vote.
 fn play(address: String, own: Hello, proposed: mpsc::UnboundedSender<Change>) -> JoinHandle<()> {
@@ -163,4 +164,19 @@ async fn n2_a_freeze_waits_for_the_home_if_the_chain_has_no_room_for_the_shares(
         matches!(error, client::OrderError::Client(ClientError::NoNode(_))),
         "the home may be back in a moment: {error:?}"
     );
+}
+
+#[actix_rt::test]
+async fn r21_metadata_is_rejected_while_any_node_could_not_read_it() {
+    let bank = MixedBank::start(PEER_OF_0_9_0).await;
+    let address = bank.servers["A"].client_address().to_string();
+    let client = client::Client::new([address], ClientOptions::default()).unwrap();
+
+    let sale = client::Order::pay(account("A"), account("C"), Amount::new(5)).metadata("model", "large");
+    let error = client.send(&sale.within(PATIENCE)).await.unwrap_err();
+    assert_eq!(error.code(), "version");
+    assert!(error.to_string().contains("B runs an old version"), "{error}");
+
+    let status = bank.client("A", OF_0_4_0).await.status().await;
+    assert_eq!((status.height, status.log), (Height(0), Some(0)), "nothing is paid, and no level is raised");
 }

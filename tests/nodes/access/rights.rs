@@ -137,6 +137,7 @@ pub const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("get /v1/transfers/{id}", Nothing, "/v1/transfers/NEW", ""),
     ("get /v1/payments", Nothing, "/v1/payments?account=A", ""),
     ("get /v1/payments.csv", Nothing, "/v1/payments.csv?unsettled=true", ""),
+    ("get /v1/payments/totals", Nothing, "/v1/payments/totals?group_by=model", ""),
     ("get /v1/accounts", Nothing, "/v1/accounts", ""),
     ("get /v1/accounts.csv", Nothing, "/v1/accounts.csv", ""),
     ("get /v1/report", Nothing, "/v1/report?from_ms=0&to_ms=1", ""),

@@ -144,6 +144,7 @@ async fn t4_a_till_works_only_at_its_shop_whose_sales_above_the_limit_wait() {
     office.ok(day).await;
     office.edit("at = \"north\"", "at = \"north\"\nnotes = false");
     office.until("till transfer card-4@north sales@north 1 --note Ann 2>&1 | grep 'may not write notes'").await;
+    office.fails("till transfer card-4@north sales@north 1 --metadata name=Ann", "notes or metadata").await;
     office.fails("thief transfer card-1@A sales@north 1 --at A", "can only read at this node").await;
     office.fails("thief freeze card-1@A --at A", "can only read at this node").await;
     office.fails("paxbank transfer B sales@north 1 --at north", "limits of this site").await;

@@ -20,6 +20,7 @@ const ALWAYS_MS: &str = "from_ms=946684800000&to_ms=4102444800000";
 /// Texts that would be a formula, a comment, a tag, a date or the end of a string if they were not escaped.
 const REFERENCE: &str = "=1+1 | (x); id:forged";
 const NOTE: &str = r#"Crème "brûlée", \ ; date:2001-02-03 [2001-02-03]"#;
+const VALUE: &str = r#"=2 "é" \, date:2001-02-04; [2001-02-04]"#;
 
 async fn run_all(bank: &Bank, commands: &[&str]) {
     for command in commands {
@@ -141,7 +142,8 @@ async fn bank_with_all_movements() -> Bank {
         "replace Card-1@A card-3@B",
     ];
     run_all(&bank, &setup).await;
-    let texts = ["transfer", "card-1@A", "B", "1", "--reference", REFERENCE, "--note", NOTE];
+    let pair = format!("Item-1={VALUE}");
+    let texts = ["transfer", "card-1@A", "B", "1", "--reference", REFERENCE, "--note", NOTE, "--metadata", &pair];
     assert_eq!(bank.json(&texts).await.0, 0);
     until(&bank, "balance gift-1@A", |balance| balance["total"] == 0).await;
     bank.settled().await;
@@ -204,13 +206,16 @@ async fn assert_texts_stay_texts(files: &BTreeMap<&str, String>) {
     let cells = format!(r#",B@B,B,,1,,"'{REFERENCE}","{}","#, NOTE.replace('"', "\"\""));
     assert!(files["csv"].contains(&cells), "{}", files["csv"]);
 
-    assert_eq!(stdout(tool("hledger", &["-f", "FILE", "tags"], &files["hledger"]).await), "refund_of\ntime\n");
+    let tags = stdout(tool("hledger", &["-f", "FILE", "tags"], &files["hledger"]).await);
+    assert_eq!(tags, "meta_Item-1\nrefund_of\ntime\n");
+    let values = stdout(tool("hledger", &["-f", "FILE", "tags", "meta_", "--values"], &files["hledger"]).await);
+    assert_eq!(values.trim_end(), VALUE.replace(',', "\\u{2c}"));
     let notes = stdout(tool("hledger", &["-f", "FILE", "notes", "desc:forged"], &files["hledger"]).await);
     assert_eq!(notes.trim_end(), NOTE.replace(';', "\\u{3b}"));
 
-    let query = "SELECT entry_meta('reference'), entry_meta('note')";
+    let query = "SELECT entry_meta('reference'), entry_meta('note'), entry_meta('meta_Item-1')";
     let texts = stdout(tool("bean-query", &["FILE", query], &files["beancount"]).await);
-    assert!(texts.lines().any(|line| line.contains(REFERENCE) && line.contains(NOTE)), "{texts}");
+    assert!(texts.lines().any(|line| [REFERENCE, NOTE, VALUE].iter().all(|text| line.contains(text))), "{texts}");
 }
 
 /// Starts a bank in euros, whose cards of A and B have paid at all three sites.

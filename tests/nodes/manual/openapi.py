@@ -34,6 +34,8 @@ def allows(schema: Any, value: Any) -> bool:
     kinds = schema["type"] if isinstance(schema["type"], list) else [schema["type"]]
     if type(value) not in [TYPES[kind] for kind in kinds] or value not in schema.get("enum", [value]):
         return False
+    if isinstance(value, dict) and "properties" not in schema:
+        return all(allows(schema["additionalProperties"], item) for item in value.values())
     if isinstance(value, dict):
         fields = schema["properties"]
         return set(schema.get("required", [])) <= set(value) <= set(fields) and all(allows(fields[k], value[k]) for k in value)

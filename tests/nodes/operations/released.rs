@@ -177,6 +177,23 @@ async fn k5_an_older_bank_takes_requests_without_their_keys_until_it_is_upgraded
     assert_eq!([client.send(&opening("fay@A")).await.unwrap().id, client.send(&hold).await.unwrap().id], first);
 }
 
+#[tokio::test]
+async fn r21_an_older_bank_rejects_metadata_until_it_is_upgraded() {
+    let directory = tempfile::tempdir().unwrap();
+    unpack("0.1.0-embedded", directory.path());
+    let (_node, client) = start(&["--store", &format!("redb:{}", directory.path().display())]).await;
+    let sale = Order::pay(account("A"), account("bob@A"), Amount::new(5)).metadata("model", "large").within(PATIENCE);
+
+    let error = client.send(&sale).await.unwrap_err().to_string();
+    assert!(error.contains("does not support metadata") && error.contains("paxbank upgrade"), "{error}");
+    let given_up = client.send(&sale.clone().id(client.new_id()).give_up()).await.unwrap();
+    assert_eq!(given_up.code(), Some("too_late"), "giving up still gets a final answer");
+
+    client.upgrade(&[].into(), PATIENCE).await.unwrap();
+    assert_eq!(client.send(&sale.settled()).await.unwrap().code(), None);
+    assert_balances(&client, [("A", 875), ("bob@A", 349), ("dora@A", 26)]).await;
+}
+
 /// In this store, `bob@A,A` have paid 300 to `dora@A`, and got a refund of 80.
 #[tokio::test]
 async fn the_index_of_0_5_0_is_kept_with_its_references_and_refunds() {

@@ -1,5 +1,6 @@
 //! Tests that `members lost` and `run` lead to the balances and states that a lost store had.
 
+mod metadata;
 mod random;
 mod refills;
 

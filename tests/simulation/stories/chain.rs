@@ -53,6 +53,12 @@ impl Facts {
             let leg = legs.iter().find(|leg| leg.id == Some(id) || details.note.as_deref() == Some(&leg.name));
             let Some(leg) = leg else { continue };
             let (from, to, amount) = (from.whole(), to.whole(), amount.units());
+            // An advance may have the id of its sale, but has no metadata.
+            if amount > 0 && from != to {
+                let expected = (leg.has_metadata() && details.debt.is_none()).then_some(leg.name.as_str());
+                assert_eq!(details.metadata.get("leg"), expected, "the metadata of {origin}:{seq}");
+            }
+
             let executions = facts.by_leg.entry(leg.name.clone()).or_default();
             let follows = previous.replace((&leg.name, origin, seq.next())) == Some((&leg.name, origin, seq));
             // The entries of a refund have an id each, and only the first has the reference.

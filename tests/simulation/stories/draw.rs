@@ -58,6 +58,11 @@ impl Leg {
         }
     }
 
+    /// Returns true for the legs at even positions of their orders that can have metadata. Its value is their name.
+    pub fn has_metadata(&self) -> bool {
+        !matches!(self.kind, Kind::Hold | Kind::Release) && self.name.ends_with(['0', '2'])
+    }
+
     /// Returns the leg for a site that decides alone. A till chooses the payee's part only at its own site.
     pub fn alone_at(&self, site: NodeId) -> Self {
         self.clone().with(|order| self.payee_site.into_iter().fold(order.at(site).alone(), Order::to_at))
@@ -274,6 +279,9 @@ impl Dice {
         }
         if leg.reference.is_some() || leg.kind != Kind::Payment {
             leg.order = leg.order.note(&leg.name);
+        }
+        if leg.has_metadata() {
+            leg.order = leg.order.metadata("leg", &leg.name);
         }
         leg
     }

@@ -73,7 +73,8 @@ impl Till {
 
         while sale.is_approved.is_none() && !self.context.is_stopped.get() {
             sale.attempts += 1;
-            sale.is_approved = self.attempt(order.clone().note(&format!("attempt {}", sale.attempts))).await;
+            let text = format!("attempt {}", sale.attempts);
+            sale.is_approved = self.attempt(order.clone().note(&text).metadata("sent_as", &text)).await;
             sleep(Duration::from_millis(1)).await;
         }
         sale

@@ -1,4 +1,4 @@
-//! Tests of the recipe for the credits of an API, and of the page on expiry and refills.
+//! Tests of the recipe for the credits of an API, and of the pages on metadata, expiry and refills.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -23,6 +23,16 @@ async fn the_recipe_credits_of_an_api_works_as_the_manual_shows_it() {
     let directory = tempfile::tempdir().unwrap();
     let demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
     follow(PAGE, directory.path(), &demo.nodes).await;
+}
+
+#[tokio::test]
+async fn metadata_works_as_the_manual_shows_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
+    let parts = include_str!("../../../../docs/metadata.md").split("```");
+    for block in parts.filter_map(|part| part.strip_prefix("console\n")) {
+        run_examples(block, directory.path(), &demo.nodes, &mut BTreeMap::new()).await;
+    }
 }
 
 #[tokio::test]
