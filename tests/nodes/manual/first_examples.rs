@@ -42,3 +42,12 @@ async fn a_hold_is_raised_and_charged_as_shown() {
     let block = first_block(include_str!("../../../docs/holds.md"), "console");
     run_examples(block, directory.path(), &demo.nodes, &mut BTreeMap::new()).await;
 }
+
+#[tokio::test]
+async fn each_http_request_gets_the_response_that_is_shown() {
+    let script = "python3 tests/nodes/manual/responses.py paxbank docs/http.md";
+    let output = shell(script, Path::new(env!("CARGO_MANIFEST_DIR")), &[]).await;
+
+    let checked = String::from_utf8_lossy(&output.stdout).trim().parse::<usize>();
+    assert!(checked.is_ok_and(|requests| requests >= 10), "{output:?}");
+}
