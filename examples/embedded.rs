@@ -25,7 +25,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     // The closure sees each message between the nodes, and would drop it by returning false.
     let mut cluster = Cluster::start(config, Entropy::from_os(), Box::new(|_message| true)).await?;
     // Wait until all nodes are connected and serve clients.
-    cluster.complete().await?;
+    cluster.wait_until_connected().await?;
     let bank = cluster.client();
 
     pay(&bank, "A", "B", 30).await?;

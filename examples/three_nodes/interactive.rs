@@ -312,7 +312,7 @@ impl Interactive {
     /// Waits until the nodes have noticed which others run.
     async fn noticed(&self) {
         // A node that is cut off may never be ready.
-        drop(timeout(NOTICED_WITHIN, self.bank.cluster.complete()).await);
+        drop(timeout(NOTICED_WITHIN, self.bank.cluster.wait_until_connected()).await);
     }
 
     /// Waits until all nodes that are connected with a node have applied the same blocks.

@@ -24,7 +24,7 @@ fn genesis(opening: Amount) -> Result<Genesis> {
 /// Starts the nodes, and waits until they serve clients. `tap` sees each message between them, and may drop it.
 async fn start(config: ClusterConfig, tap: Tap) -> Result<Cluster> {
     let cluster = Cluster::start(config, Entropy::from_os(), tap).await?;
-    cluster.complete().await?;
+    cluster.wait_until_connected().await?;
     // The stores may be those of an earlier run, which ended while one node was behind.
     wait_for_same_height(&cluster, cluster.nodes()).await?;
     Ok(cluster)

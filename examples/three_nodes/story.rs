@@ -60,7 +60,7 @@ pub async fn play(genesis: Genesis, store: StoreAddress, report: Report) -> Resu
     story.say(&format!("\n{}", start_text(c, true)));
     let began = Instant::now();
     story.bank.revive(c).await?;
-    story.bank.cluster.complete().await?;
+    story.bank.cluster.wait_until_connected().await?;
     let height = story.bank.level().await?;
     story.messages();
     story.say(&format!("  C is ready at height {height} after {}.", ms(began.elapsed())));

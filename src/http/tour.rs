@@ -162,7 +162,7 @@ impl Stage {
         let tap = Box::new(move |message: &Outgoing| recorder.borrow_mut().pass(message));
         let config = ClusterConfig { genesis: genesis.clone(), limits, timing, store: StoreAddress::Memory };
         let cluster = Cluster::start(config, entropy.split(), tap).await?;
-        cluster.complete().await?;
+        cluster.wait_until_connected().await?;
         wire.borrow_mut().recorded.clear();
         Ok(Self { cluster, genesis, wire, entropy, height: Height(0) })
     }
@@ -174,7 +174,7 @@ impl Stage {
             TourEvent::PayWhileDying(from, to, amount, victim) => Some(self.pay(from, to, amount, Some(victim)).await?),
             TourEvent::Revive(node) => {
                 self.cluster.revive(node.parse().expect("a node's name")).await?;
-                self.cluster.complete().await?;
+                self.cluster.wait_until_connected().await?;
                 None
             }
         };

@@ -3,7 +3,7 @@
 //! - [`Cluster::start`] starts the nodes of a [`ClusterConfig`]. A [`Tap`] sees, and may drop, each message.
 //! - [`Cluster::client`] returns a [`Client`], as for a remote bank. [`Cluster::node`] returns a node to inspect.
 //! - [`Cluster::kill`], [`Cluster::revive`] and [`Cluster::partition`] cause faults.
-//! - [`Cluster::ready`], [`Cluster::complete`] and [`Cluster::applied`] wait for the nodes.
+//! - [`Cluster::ready`], [`Cluster::wait_until_connected`] and [`Cluster::applied`] wait for the nodes.
 //!
 //! Each node runs on its own `LocalSet`. Dropping this simulates a crash: the node's actors and queues are lost, and
 //! only its store is left. `examples/embedded.rs` is a complete program.
@@ -196,7 +196,7 @@ impl Cluster {
     }
 
     /// Separates the network into groups of nodes. Nodes in none of them form another group. An empty list connects all
-    /// nodes again. [`Cluster::complete`] waits until the nodes have noticed.
+    /// nodes again. [`Cluster::wait_until_connected`] waits until the nodes have noticed.
     pub fn partition(&mut self, groups: &[Vec<NodeId>]) {
         self.cut = Cut::into(groups);
         self.network.do_send(self.cut.clone());
@@ -220,7 +220,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`ClusterError::Halted`] or [`ClusterError::NotRunning`] if a node has stopped.
-    pub async fn complete(&self) -> Result<(), ClusterError> {
+    pub async fn wait_until_connected(&self) -> Result<(), ClusterError> {
         for id in self.nodes() {
             self.ready(id).await?;
             let mut peers = self.nodes();
@@ -228,6 +228,15 @@ impl Cluster {
             self.wait_for(id, NodeCondition::Voters(peers)).await?;
         }
         Ok(())
+    }
+
+    /// The former name of [`Cluster::wait_until_connected`].
+    ///
+    /// # Errors
+    /// [`ClusterError::Halted`] or [`ClusterError::NotRunning`] if a node has stopped.
+    #[deprecated(since = "0.10.0", note = "renamed to `wait_until_connected`")]
+    pub async fn complete(&self) -> Result<(), ClusterError> {
+        self.wait_until_connected().await
     }
 
     /// Waits until a node has applied the block at `height`.

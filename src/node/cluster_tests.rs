@@ -16,7 +16,7 @@ async fn all_nodes_know_and_use_a_new_account() {
     let genesis = Genesis::with_equal_openings(nodes, Amount::new(100)).unwrap();
     let config = ClusterConfig::new(genesis, StoreAddress::Memory);
     let mut cluster = Cluster::start(config, Entropy::from_seed(1), Box::new(|_| true)).await.unwrap();
-    cluster.complete().await.unwrap();
+    cluster.wait_until_connected().await.unwrap();
     let opening = |id: u128, wait| Opening { id: id.into(), account: account("new@B"), wait };
     let approved = cluster.open(opening(1, Wait::Settled)).await.unwrap();
     let Answer::Approved(Approval { height: Some(height), seq: Seq(1), .. }) = approved else { panic!("{approved:?}") };
@@ -48,7 +48,7 @@ async fn a_caller_that_waits_for_a_cluster_misses_no_event_of_its_start() {
     for seed in 0..100 {
         let config = ClusterConfig::new(genesis.clone(), StoreAddress::Memory);
         let cluster = Cluster::start(config, Entropy::from_seed(seed), Box::new(|_| true)).await.unwrap();
-        let complete = tokio::time::timeout(Duration::from_secs(30), cluster.complete()).await;
+        let complete = tokio::time::timeout(Duration::from_secs(30), cluster.wait_until_connected()).await;
         assert!(matches!(complete, Ok(Ok(()))), "start {seed}: {complete:?}");
     }
 }
@@ -59,10 +59,10 @@ async fn links_notice_a_partition_and_its_end() {
     let genesis = Genesis::with_equal_openings([a, b, c], Amount::new(100)).unwrap();
     let config = ClusterConfig::new(genesis, StoreAddress::Memory);
     let mut cluster = Cluster::start(config, Entropy::from_seed(1), Box::new(|_| true)).await.unwrap();
-    cluster.complete().await.unwrap();
+    cluster.wait_until_connected().await.unwrap();
     cluster.partition(&[vec![c]]);
     assert!(cluster.hears(a, b) && !cluster.hears(b, c) && cluster.hears(c, c));
-    cluster.complete().await.unwrap();
+    cluster.wait_until_connected().await.unwrap();
     let collected = cluster.node(a).unwrap().collect().await.unwrap();
     assert_eq!(collected.not_heard, [c].into(), "nobody waits for who is cut off");
     let transfer = |id: u128, from: &str, to: &str, wait| {
@@ -76,7 +76,7 @@ async fn links_notice_a_partition_and_its_end() {
     cluster.kill(c).await;
     cluster.revive(c).await.unwrap();
     cluster.partition(&[]);
-    cluster.complete().await.unwrap();
+    cluster.wait_until_connected().await.unwrap();
     cluster.applied(c, height).await.unwrap();
     assert!(cluster.node(a).unwrap().collect().await.unwrap().not_heard.is_empty());
 }
@@ -88,7 +88,7 @@ async fn cluster_with_client() -> (Cluster, Client) {
     let mut config = ClusterConfig::new(genesis, StoreAddress::Memory);
     config.limits.ids_remembered_max = 8;
     let cluster = Cluster::start(config, Entropy::from_seed(1), Box::new(|_| true)).await.unwrap();
-    cluster.complete().await.unwrap();
+    cluster.wait_until_connected().await.unwrap();
     let client = cluster.client();
     (cluster, client)
 }
@@ -119,7 +119,7 @@ async fn use_a_client_across_a_crash() {
     assert_eq!(result(pay("A", "card@B", 5).settled()).await, paid(5));
 
     cluster.revive(b).await.unwrap();
-    cluster.complete().await.unwrap();
+    cluster.wait_until_connected().await.unwrap();
     assert_eq!(result(sale).await, OrderResult::Refunded { amount: Amount::new(20) });
     let balance = client.whole_balance(account("card@B"), ReadLevel::Fresh, within).await.unwrap();
     assert_eq!(balance.told.total, Amount::new(55));
@@ -171,7 +171,7 @@ async fn a_till_of_a_cluster_sells_during_a_partition() {
     let till = client.till_at(c);
     assert_eq!(till.send(&pay("C", "A", 1).settled()).await.unwrap().result(), paid(1));
     cluster.partition(&[vec![c]]);
-    cluster.complete().await.unwrap();
+    cluster.wait_until_connected().await.unwrap();
     assert_eq!(till.send(&pay("C", "A", 5)).await.unwrap().result(), paid(5));
     let refused = till.send(&pay("B", "C", 5)).await.unwrap().result();
     assert!(matches!(refused, OrderResult::Refused(Refusal::CutOff { .. })), "{refused:?}");
