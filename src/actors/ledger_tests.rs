@@ -5,12 +5,12 @@ use std::rc::Rc;
 use actix::{AsyncContext as _, WrapFuture};
 use tokio::sync::oneshot;
 
-use super::super::message::{Examine, Examined, StopWaiting, Submit};
+use super::super::message::{Examine, Examined, ReadBank, StopWaiting, Submit};
 use super::*;
 use crate::ledger::effect::{HaltReason, Record, Urgency};
 use crate::ledger::{
-    Action, Answer, Answers, Approval, Bank, Block, Candidate, Checkpoint, Composition, EntryFault, Genesis, LogOffer,
-    Logs, Operation, Reason, RefusedRequest, Request, Value, Wait,
+    Action, Answer, Answers, Approval, Bank, Block, Candidate, Checkpoint, Composition, Entry, EntryFault, Genesis,
+    LogOffer, Logs, Operation, Reason, RefusedRequest, Request, Value, Wait,
 };
 use crate::node::testing::{
     Recorder, Role, Sent, TestNode, ballot, bank, block, chain, genesis, node, prepare, transfer,
@@ -19,7 +19,7 @@ use crate::paxos::roles::RoleMessage::{
     Applied, Apply, Chosen, CollectionDone, Compose, Composed, EntriesDurable, Halt, Ready, Settle, Witness,
 };
 use crate::paxos::{CollectionOutcome, EntryFailed, KnownOfYou, PrepareView};
-use crate::types::{Amount, CollectionNumber, Height};
+use crate::types::{Amount, CollectionNumber, Height, Seq};
 
 const AGE: Duration = Duration::from_secs(20);
 pub(super) const HOURS: Duration = Duration::from_secs(10_000);

@@ -33,7 +33,7 @@ impl Handler<KeepBankFacts> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, KeepBankFacts(accounts): KeepBankFacts, _: &mut Context<Self>) {
-        let tracker = self.facts.insert(BankFactsTracker { accounts, looked_at: 0 });
+        let tracker = self.bank_facts.insert(BankFactsTracker { accounts, looked_at: 0 });
         tracker.update(self.core.bank());
     }
 }

@@ -7,7 +7,6 @@
 use super::held::HeldAction;
 use super::{LedgerActor, VIEWS_MAX};
 use crate::actors::message::{Examine, Examined};
-use crate::ledger::effect::WaitsFor;
 use crate::ledger::{Home, LogOffer};
 use crate::paxos::{BlockVerdict, Prepare, PrepareView};
 use crate::types::{Height, NodeId};
@@ -40,6 +39,7 @@ impl Examiner {
     fn examine(&mut self, home: &mut Home, examine: Examine) -> Examined {
         let height = home.bank().height();
         let state = home.bank().state();
+
         let (asked, examined) = match examine {
             Examine::Prepare(from, prepare) => {
                 if from == self.me {
@@ -54,6 +54,8 @@ impl Examiner {
                 (accept.block.height(), Examined::Accept(from, accept, BlockVerdict { height, state, fault }))
             }
         };
+
+        // The proposer is ahead, and gets its answer once this node has the blocks in between (R1).
         if asked > height.next() {
             self.awaited = self.awaited.max(Height(asked.0 - 1));
         }
@@ -68,12 +70,7 @@ impl LedgerActor {
             return;
         }
         let examined = self.examiner.examine(&mut self.core, examine);
-        match examined.waits_for() {
-            WaitsFor::Nothing if self.outbox.is_halted() => {}
-            WaitsFor::Nothing => self.neighbours.send(examined.into()),
-            WaitsFor::Log => self.act_when_log_is_durable(HeldAction::Examined(examined)),
-            WaitsFor::All => self.act_when_durable(HeldAction::Examined(examined)),
-        }
+        self.perform_after(examined.waits_for(), HeldAction::Examined(examined));
     }
 
     /// Answers the PREPARE of this node's own collection again, because the log has grown (S6). The second PROMISE
@@ -82,7 +79,7 @@ impl LedgerActor {
         // Other proposers need room for their views.
         let has_room = self.outbox.held().views < VIEWS_MAX / 2;
         if let Some(prepare) = self.examiner.own_prepare
-            && self.settlements.far.has_far_peers()
+            && self.settlements.pacing.has_far_peers()
             && has_room
         {
             self.examine(Examine::Prepare(self.me, prepare));

@@ -46,7 +46,7 @@ impl Handler<UseFloats> for LedgerActor {
 
     fn handle(&mut self, UseFloats(floats): UseFloats, ctx: &mut Context<Self>) {
         self.core.set_floats(floats);
-        if std::mem::replace(&mut self.checks_floats, true) {
+        if std::mem::replace(&mut self.has_float_timer, true) {
             return;
         }
         let mut logged = None;

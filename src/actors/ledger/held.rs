@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::actors::message::{BankView, Durable, Examined};
 use crate::actors::outbox::Outbox;
 use crate::ledger::HomeAction;
-use crate::ledger::effect::{Effect, Urgency};
+use crate::ledger::effect::{Effect, Urgency, WaitsFor};
 use crate::types::CollectionNumber;
 
 /// An action that waits in the outbox until earlier writes are durable.
@@ -23,12 +23,12 @@ pub(super) enum HeldAction {
     /// Tells the Proposer that this home's own entries in the block of this collection are durable.
     EntriesDurable(CollectionNumber),
     /// Marks the end of a write of decisions, for the pacing in `Turns`.
-    Written {
+    DecisionsWritten {
         decisions: usize,
         decided_at: Instant,
     },
     /// Marks the end of a write that has taken over a part of a checkpoint.
-    PartWritten,
+    CheckpointPartWritten,
     /// Lines for people who watch the node.
     Narrate(Vec<String>),
     View(oneshot::Sender<BankView>, Box<BankView>),
@@ -49,7 +49,7 @@ pub(super) struct HeldCounts {
     /// Views and verdicts.
     pub(super) views: usize,
     /// Checkpoint parts that Persistence has not confirmed.
-    pub(super) parts: usize,
+    pub(super) checkpoint_parts: usize,
     /// Total size of the answers to readers.
     pub(super) reader_replies: usize,
     /// Times of the decisions that are not written yet, the oldest first.
@@ -67,9 +67,9 @@ impl HeldCounts {
             HeldAction::Home(HomeAction::Reply(_, answers)) => self.answers += answers.len(),
             HeldAction::Home(HomeAction::Applied { .. }) => self.blocks += 1,
             HeldAction::Examined(_) | HeldAction::View(..) => self.views += 1,
-            HeldAction::PartWritten => self.parts += 1,
+            HeldAction::CheckpointPartWritten => self.checkpoint_parts += 1,
             HeldAction::ReaderReply { size, .. } => self.reader_replies += size,
-            HeldAction::Written { decided_at, .. } => self.unwritten.push_back(*decided_at),
+            HeldAction::DecisionsWritten { decided_at, .. } => self.unwritten.push_back(*decided_at),
             HeldAction::Home(_) | HeldAction::EntriesDurable(_) | HeldAction::Narrate(_) => {}
         }
     }
@@ -79,9 +79,9 @@ impl HeldCounts {
             HeldAction::Home(HomeAction::Reply(_, answers)) => self.answers -= answers.len(),
             HeldAction::Home(HomeAction::Applied { .. }) => self.blocks -= 1,
             HeldAction::Examined(_) | HeldAction::View(..) => self.views -= 1,
-            HeldAction::PartWritten => self.parts -= 1,
+            HeldAction::CheckpointPartWritten => self.checkpoint_parts -= 1,
             HeldAction::ReaderReply { size, .. } => self.reader_replies -= size,
-            HeldAction::Written { .. } => {
+            HeldAction::DecisionsWritten { .. } => {
                 self.unwritten.pop_front();
             }
             HeldAction::Home(_) | HeldAction::EntriesDurable(_) | HeldAction::Narrate(_) => {}
@@ -126,19 +126,16 @@ impl CountingOutbox {
         self.release(released)
     }
 
-    /// Holds an action until all earlier writes are durable.
+    /// Holds an action until the earlier writes that it waits for are durable.
     #[must_use]
-    pub(super) fn hold(&mut self, action: HeldAction) -> Vec<HeldAction> {
-        let effect = self.count(action);
-        let released = self.outbox.push([effect]);
-        self.release(released)
-    }
-
-    /// Holds an action until all earlier writes are durable, except those of blocks.
-    #[must_use]
-    pub(super) fn hold_for_log(&mut self, action: HeldAction) -> Vec<HeldAction> {
+    pub(super) fn hold(&mut self, writes: WaitsFor, action: HeldAction) -> Vec<HeldAction> {
         self.counts.add(&action);
-        let released = self.outbox.push_past_blocks(action).into_iter().collect();
+        let released = match writes {
+            WaitsFor::Nothing if self.is_halted() => Vec::new(),
+            WaitsFor::Nothing => vec![action],
+            WaitsFor::Log => self.outbox.push_past_blocks(action).into_iter().collect(),
+            WaitsFor::All => self.outbox.push([Effect::Act(action)]),
+        };
         self.release(released)
     }
 

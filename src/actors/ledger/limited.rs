@@ -47,7 +47,7 @@ pub(crate) struct ShareBacklogs {
 pub(crate) struct ReadLeftBehind(pub(crate) NodeId);
 
 /// The state of the ALLOWANCEs that a voter sends.
-pub(super) struct Notices {
+pub(super) struct AllowanceNotices {
     neighbours: Arc<dyn Neighbours>,
     /// The sites that were told last that their entries wait.
     held: BTreeSet<NodeId>,
@@ -60,7 +60,7 @@ pub(super) struct Notices {
     lines: LogLimiter,
 }
 
-impl Notices {
+impl AllowanceNotices {
     pub(super) fn new(neighbours: Arc<dyn Neighbours>) -> Self {
         Self {
             neighbours,
@@ -76,7 +76,7 @@ impl Notices {
     /// Tells the allowances now and then, because a message may be lost.
     pub(super) fn tick(&mut self, home: &Home) {
         self.ticks += 1;
-        self.tell_held_sites(home);
+        self.notify_held_sites(home);
         if self.ticks.is_multiple_of(TICKS_PER_NOTICE) {
             self.notified.clear();
         }
@@ -86,7 +86,7 @@ impl Notices {
     }
 
     /// Tells the Board if the backlogs have changed. A voter also tells its peers of each that is new or has grown.
-    pub(super) fn tell_backlogs(&mut self, home: &Home) {
+    pub(super) fn publish_backlogs(&mut self, home: &Home) {
         let known = home.backlogs();
         let reported = &self.backlogs;
         if known == reported {
@@ -100,7 +100,7 @@ impl Notices {
     }
 
     /// Informs the sites whose entries wait, or wait no longer.
-    pub(super) fn tell_held_sites(&mut self, home: &Home) {
+    pub(super) fn notify_held_sites(&mut self, home: &Home) {
         let held = home.held_sites();
         held.union(&self.held).for_each(|site| self.send_allowance(home, *site));
         for site in held.difference(&self.held) {
@@ -123,8 +123,8 @@ impl LedgerActor {
         let lacks = self.core.allowed_lacks(by, lacks);
         let is_urgent = lacks.iter().any(Lack::is_urgent);
         if giver == self.me {
-            self.keep_time();
-            self.give(by, &lacks, Vec::new(), ctx);
+            self.update_time();
+            self.give_funds(by, &lacks, Vec::new(), ctx);
         } else if !lacks.is_empty() {
             self.neighbours.send(RoleMessage::TransmitShop(giver, ShopMessage::Pull(Pull { by, giver, lacks })));
         }
@@ -148,9 +148,9 @@ impl Handler<ShareBacklogs> for LedgerActor {
 
     fn handle(&mut self, ShareBacklogs { saved, board }: ShareBacklogs, _: &mut Context<Self>) {
         self.core.add_backlogs(&saved);
-        self.notices.tell_backlogs(&self.core);
+        self.allowances.publish_backlogs(&self.core);
         board.do_send(BacklogsKnown(self.core.backlogs().clone()));
-        self.notices.board = Some(board);
+        self.allowances.board = Some(board);
     }
 }
 

@@ -1,27 +1,26 @@
 //! Queries to the Ledger, which change nothing. Each answer waits until the state that it reveals is durable (R3),
 //! except for [`Recall`], [`FindUse`] and [`ReadReplacements`], whose answers are no outcomes.
 //!
-//! Some callers wait for a *collection*: a round of Paxos that settles the logs of all nodes. Changes of the bank are
-//! requested here too, because they end with a collection. A [`Ticket`] identifies such a caller in the ledger.
+//! Some callers wait for a *collection*: a round of Paxos that settles the logs of all nodes. A [`Ticket`]
+//! identifies such a caller in the ledger.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::time::Duration;
 
-use actix::{AsyncContext as _, Context, Handler, MessageResult};
+use actix::{Context, Handler, MessageResult};
 use tokio::sync::oneshot;
 
-use super::LedgerActor;
 use super::held::HeldAction;
+use super::{LedgerActor, VIEWS_MAX};
 use crate::actors::message::{
-    AccountView, AdminCommand, ChangeBank, Collect, Collected, FindUse, ReadAccount, ReadHoldTrace, ReadHolds,
+    AccountView, BankView, Collect, Collected, FindUse, ReadAccount, ReadBank, ReadHoldTrace, ReadHolds,
     ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadUnsettled, ReadWholeBalance,
     Recall,
 };
 use crate::actors::task::next_turn;
-use crate::ledger::effect::Effect;
+use crate::ledger::effect::WaitsFor;
 use crate::ledger::home::Tracing;
-use crate::ledger::{Action, Change, Found, Home, HomeAction, Ticket};
-use crate::types::{Amount, sum};
+use crate::ledger::{Action, Entry, Found, Home, Ticket};
+use crate::types::{Amount, Seq, sum};
 use crate::wire::client::{AccountsPage, Condition, ListedAccount};
 
 /// Maximum size of the answers that wait for a store that does not answer. Further readers have to ask again.
@@ -60,7 +59,11 @@ impl Readers {
     }
 
     /// Returns a ticket for a client that waits for a collection, or `None` if there are too many.
-    fn wait_for_collection(&mut self, home: &mut Home, reply_to: oneshot::Sender<Collected>) -> Option<Ticket> {
+    pub(super) fn wait_for_collection(
+        &mut self,
+        home: &mut Home,
+        reply_to: oneshot::Sender<Collected>,
+    ) -> Option<Ticket> {
         self.forget_disconnected(home);
         if self.collecting.len() >= HELD_MAX {
             return None;
@@ -70,7 +73,7 @@ impl Readers {
         Some(Ticket { batch: READERS_BATCH, index: self.last_index })
     }
 
-    fn stop_collecting(&mut self, home: &mut Home, ticket: Ticket) {
+    pub(super) fn stop_collecting(&mut self, home: &mut Home, ticket: Ticket) {
         self.collecting.remove(&ticket.index);
         home.stop_collecting(ticket);
     }
@@ -83,7 +86,22 @@ impl LedgerActor {
             return;
         }
         let reply = Box::new(move || drop(reply_to.send(answer)));
-        self.act_when_durable(HeldAction::ReaderReply { size, reply });
+        self.perform_after(WaitsFor::All, HeldAction::ReaderReply { size, reply });
+    }
+
+    fn bank_view(&self) -> BankView {
+        let seqs = (self.core.log_first().0..).map(Seq);
+        let entry = |(seq, operation): (Seq, &_)| Entry { origin: self.me, seq, operation: *operation };
+        BankView {
+            height: self.core.bank().height(),
+            tip: self.core.bank().tip(),
+            state: self.core.bank().state(),
+            settled: self.core.bank().balances().sorted().map(|(account, amount)| (account, *amount)).collect(),
+            spendable: self.core.all_spendable().collect(),
+            log: seqs.zip(self.core.log()).map(entry).collect(),
+            waiting: self.core.waiting_len(),
+            remembered: self.core.remembered_len(),
+        }
     }
 
     /// Continues the lookup of the first id. Other messages are handled between two parts of it.
@@ -91,14 +109,29 @@ impl LedgerActor {
         let waiting = &mut self.readers.tracing;
         waiting.retain(|(_, reply_to)| !reply_to.is_closed());
         let Some((tracing, _)) = waiting.front_mut() else { return };
+
         if let Some(traces) = self.core.go_on_tracing(tracing)
             && let Some((_, reply_to)) = waiting.pop_front()
         {
             self.reply_to_reader(reply_to, traces, 1);
         }
+
         if !self.readers.tracing.is_empty() {
             next_turn(ctx, Self::continue_tracing);
         }
+    }
+}
+
+impl Handler<ReadBank> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, ReadBank(reply_to): ReadBank, _: &mut Context<Self>) {
+        if self.outbox.held().views >= VIEWS_MAX {
+            return;
+        }
+
+        let view = Box::new(self.bank_view());
+        self.perform_after(WaitsFor::All, HeldAction::View(reply_to, view));
     }
 }
 
@@ -106,7 +139,7 @@ impl Handler<ReadAccount> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, ReadAccount { account, reply_to }: ReadAccount, _: &mut Context<Self>) {
-        self.keep_time();
+        self.update_time();
         let bank = self.core.bank();
         let spendable =
             self.core.spendable(account).map(|free| if self.core.has_expired(account) { Amount::ZERO } else { free });
@@ -120,7 +153,7 @@ impl Handler<ReadHolds> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, ReadHolds { account, reply_to }: ReadHolds, _: &mut Context<Self>) {
-        self.keep_time();
+        self.update_time();
         let holds = self.core.holds_about(account);
         let size = 1 + holds.len() / ENTRIES;
         self.reply_to_reader(reply_to, holds, size);
@@ -131,8 +164,9 @@ impl Handler<ReadListed> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, ReadListed { accounts, may_read, reply_to }: ReadListed, _: &mut Context<Self>) {
-        self.keep_time();
+        self.update_time();
         let bank = self.core.bank();
+
         let row = |account| {
             let parts: Vec<_> =
                 bank.parts_of(account).filter(|(part, _)| *part == account || may_read(*part)).collect();
@@ -150,6 +184,7 @@ impl Handler<ReadListed> for LedgerActor {
                 refill: self.core.refill_of(account),
             }
         };
+
         let page = AccountsPage {
             height: bank.height(),
             accounts: accounts.into_iter().map(row).collect(),
@@ -164,7 +199,7 @@ impl Handler<ReadWholeBalance> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, ReadWholeBalance { account, reply_to }: ReadWholeBalance, _: &mut Context<Self>) {
-        self.keep_time();
+        self.update_time();
         self.reply_to_reader(reply_to, self.core.whole_balance(account), 1);
     }
 }
@@ -266,7 +301,7 @@ impl Handler<Collect> for LedgerActor {
     fn handle(&mut self, Collect(reply_to): Collect, ctx: &mut Context<Self>) {
         let Some(ticket) = self.readers.wait_for_collection(&mut self.core, reply_to) else { return };
         let effects = self.core.collect(ticket);
-        self.run(effects, ctx);
+        self.enqueue(effects, ctx);
     }
 }
 
@@ -275,60 +310,6 @@ impl Handler<ReadMembers> for LedgerActor {
 
     fn handle(&mut self, ReadMembers(reply_to): ReadMembers, _: &mut Context<Self>) {
         self.reply_to_reader(reply_to, self.core.bank().members().clone(), 1);
-    }
-}
-
-impl Handler<ChangeBank> for LedgerActor {
-    type Result = ();
-
-    fn handle(&mut self, ChangeBank { wish, within, reply_to }: ChangeBank, ctx: &mut Context<Self>) {
-        self.request_change(within, reply_to, ctx, |core, ticket| match wish {
-            AdminCommand::Drain => core.drain(ticket),
-            AdminCommand::Level(level) => core.change(ticket, Change::Level(level)),
-            AdminCommand::Unit(unit) => core.change(ticket, Change::Unit(unit)),
-            AdminCommand::Supply(to, total) => core.supply(ticket, to, total),
-            AdminCommand::Store { node, incarnation, known } => core.replace(ticket, (node, incarnation), known),
-            AdminCommand::Node { node, incarnation, known } => core.add(ticket, (node, incarnation), known),
-            AdminCommand::Leave { node, heir, known } => core.remove(ticket, (node, heir), known),
-        });
-    }
-}
-
-/// Like [`ChangeBank`], for a change that the caller has built.
-#[derive(Debug, actix::Message)]
-#[rtype(result = "()")]
-pub struct ProposeChange {
-    /// The change.
-    pub change: Change,
-    /// Time after which the node gives up.
-    pub within: Duration,
-    /// Receives the end of the collection.
-    pub reply_to: oneshot::Sender<Collected>,
-}
-
-impl Handler<ProposeChange> for LedgerActor {
-    type Result = ();
-
-    fn handle(&mut self, ProposeChange { change, within, reply_to }: ProposeChange, ctx: &mut Context<Self>) {
-        self.request_change(within, reply_to, ctx, |core, ticket| core.change(ticket, change));
-    }
-}
-
-impl LedgerActor {
-    /// Requests a change of the bank with `request`, and answers when its collection ends.
-    pub(super) fn request_change(
-        &mut self,
-        within: Duration,
-        reply_to: oneshot::Sender<Collected>,
-        ctx: &mut Context<Self>,
-        request: impl FnOnce(&mut Home, Ticket) -> Vec<Effect<HomeAction>>,
-    ) {
-        let Some(ticket) = self.readers.wait_for_collection(&mut self.core, reply_to) else { return };
-        self.keep_time();
-        let effects = request(&mut self.core, ticket);
-        self.run(effects, ctx);
-        // A change that was not made in time is given up, so that it surprises nobody later.
-        ctx.run_later(within, move |actor, _| actor.readers.stop_collecting(&mut actor.core, ticket));
     }
 }
 

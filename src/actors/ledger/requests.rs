@@ -1,8 +1,8 @@
 //! Orders to the Ledger. Each order is a batch of requests, and each request gets one answer.
 //!
-//! Plain transfers come by the thousand, so they queue and are decided in *turns* of limited length (`turns.rs`). Single
-//! sales that wait in the mailbox together are decided in one step, which makes one record. Any other order is decided
-//! at once. If the store does not keep up, requests are rejected without a decision.
+//! Plain transfers come by the thousand, so they queue and are decided in *turns* of limited length (`turns.rs`).
+//! Single sales that wait in the mailbox together are decided in one step, which makes one record. Any other order is
+//! decided at once. If the store does not keep up, requests are rejected without a decision.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ const STALLED: Duration = Duration::from_secs(1);
 
 /// Orders of one leg, which are decided when the mailbox is empty, or before any other order.
 #[derive(Default)]
-pub(super) struct GatheredLegs {
+pub(super) struct SingleOrders {
     legs: Vec<Leg>,
     /// The ticket of each leg.
     tickets: Vec<Ticket>,
@@ -39,44 +39,46 @@ impl LedgerActor {
         if !is_single || !may_wait {
             return self.handle(submit, ctx);
         }
+
         let SubmitOrder { tag, order, reply_to } = submit;
         let batch = self.batches.open(UnansweredBatch { tag, ids: log_requests(&order), open: 1, reply_to });
-        if self.gathered.legs.is_empty() {
+
+        if self.single_orders.legs.is_empty() {
             after_mailbox(ctx, Self::decide_gathered);
         }
         if let Order::Legs { mut legs, .. } = order {
-            self.gathered.legs.append(&mut legs);
-            self.gathered.tickets.push(Ticket { batch, index: 0 });
+            self.single_orders.legs.append(&mut legs);
+            self.single_orders.tickets.push(Ticket { batch, index: 0 });
         }
     }
 
     /// Decides the gathered legs, in the order of their arrival.
     pub(super) fn decide_gathered(&mut self, ctx: &mut Context<Self>) {
-        if self.gathered.legs.is_empty() {
+        if self.single_orders.legs.is_empty() {
             return;
         }
-        self.keep_time();
-        let effects = self.core.submit_legs(self.gathered.tickets.drain(..), &self.gathered.legs, false);
-        self.gathered.legs.clear();
+        self.update_time();
+        let effects = self.core.submit_legs(self.single_orders.tickets.drain(..), &self.single_orders.legs, false);
+        self.single_orders.legs.clear();
         self.clocks.record_untimely(&mut self.core);
-        self.run(effects, ctx);
+        self.enqueue(effects, ctx);
     }
 
     /// Decides small calls together with others that wait in the mailbox, which saves writes and memory accesses. Large
     /// calls are decided at once.
     fn decide_with_others(&mut self, ctx: &mut Context<Self>) {
         if !self.turns.are_few() {
-            self.decide(ctx);
+            self.decide_turn(ctx);
         } else if self.turns.begin_gathering() {
             after_mailbox(ctx, |actor: &mut Self, ctx| {
                 actor.turns.end_gathering();
-                actor.decide(ctx);
+                actor.decide_turn(ctx);
             });
         }
     }
 
     /// Decides as many requests as this turn allows. Other messages are handled before the next turn.
-    pub(super) fn decide(&mut self, ctx: &mut Context<Self>) {
+    pub(super) fn decide_turn(&mut self, ctx: &mut Context<Self>) {
         if self.turns.is_empty() {
             return;
         }
@@ -85,7 +87,7 @@ impl LedgerActor {
         if self.turns.end() {
             next_turn(ctx, |actor: &mut Self, ctx| {
                 actor.turns.begin();
-                actor.decide(ctx);
+                actor.decide_turn(ctx);
             });
         }
     }
@@ -108,10 +110,10 @@ impl LedgerActor {
             requests.iter().for_each(|(_, request, until)| self.core.bring_deadline(request, *until));
             self.batches.reject(requests.into_iter().map(|(ticket, ..)| ticket), &Answer::Busy);
         } else {
-            self.keep_time();
+            self.update_time();
             let effects = self.core.submit_until(requests);
             self.clocks.record_untimely(&mut self.core);
-            self.run(effects, ctx);
+            self.enqueue(effects, ctx);
         }
     }
 
@@ -122,10 +124,11 @@ impl LedgerActor {
             let tickets = (0..).map(|index| Ticket { batch, index }).take(order.len());
             return self.batches.reject(tickets, &answer);
         }
-        self.keep_time();
+
+        self.update_time();
         let effects = self.core.execute(batch, order);
         self.clocks.record_untimely(&mut self.core);
-        self.run(effects, ctx);
+        self.enqueue(effects, ctx);
     }
 
     /// Returns the answer to an order that must not be decided now, because the store does not keep up.
@@ -187,10 +190,14 @@ impl Handler<SubmitOrder> for LedgerActor {
         if order.is_empty() {
             return;
         }
+
+        // Sales that were gathered arrived earlier, so they are decided first.
         self.decide_gathered(ctx);
+
         let order = order.into_current();
         let ids = log_requests(&order);
         let batch = self.batches.open(UnansweredBatch { tag, ids, open: order.len(), reply_to: reply_to.clone() });
+
         match order {
             // Clients send thousands of these, so they take turns. A batch that keeps its order needs one step.
             Order::Transfers(requests, until) if until != Deadline::AT_ONCE => {
@@ -235,13 +242,15 @@ impl Handler<StopWaiting> for LedgerActor {
     fn handle(&mut self, StopWaiting { tags, reply_to }: StopWaiting, ctx: &mut Context<Self>) {
         self.decide_gathered(ctx);
         let batches = self.batches.numbers_by_tags(&reply_to, &tags);
+
         // Requests that wait for their turn are decided first, because the client needs their outcome.
         let undecided = self.turns.take_all_of(&reply_to, |batch| batches.contains(&batch));
-        self.keep_time();
+        self.update_time();
         let mut effects = self.core.submit_until(undecided.iter().flat_map(Undecided::requests));
         self.clocks.record_untimely(&mut self.core);
+
         effects.extend(self.core.stop_waiting(&batches));
-        self.run(effects, ctx);
+        self.enqueue(effects, ctx);
     }
 }
 

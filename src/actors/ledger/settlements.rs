@@ -1,8 +1,17 @@
 //! Decides when the Ledger asks for a settlement.
 //!
 //! Such a request may be deferred until applied blocks are written, or until clients that were just answered have sent
-//! their next payments (`far.rs`). An entry that has been in the log for too long starts a settlement, too
-//! (`pace.rs`).
+//! their next payments (`pacing.rs`).
+//!
+//! An entry that nobody waits for is settled by its age:
+//!
+//! | node | age of the oldest entry | step |
+//! |---|---|---|
+//! | a shop | the maximum, less the beat and a margin | it asks a voter to collect its log on the next beat (D9) |
+//! | a shop | the maximum | it asks for a settlement at once, because the beat has failed |
+//! | any other node, or a shop whose maximum is too short for a beat | the maximum, or less if its peers are far away | it asks for a settlement |
+//!
+//! The *beat* is a round in which a voter settles the logs of many shops together.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,24 +19,28 @@ use std::time::Duration;
 use actix::{AsyncContext as _, Context};
 use tokio::time::Instant;
 
-use super::far::Far;
-use super::{LedgerActor, pace};
+use super::LedgerActor;
+use super::pacing::SettlementPacing;
 use crate::actors::message::RoleMessage;
 use crate::actors::narration;
 use crate::actors::neighbours::Neighbours;
 use crate::ledger::home::Demand;
 use crate::ledger::{ArrivalNumber, BLOCKS_AHEAD_MAX, Home};
+use crate::paxos::liaison::BEAT;
 use crate::types::Seq;
+
+/// Time for the request of a shop, and for the round that follows the beat.
+const BEAT_MARGIN: Duration = Duration::from_millis(200);
 
 /// The requests for a settlement that are not sent yet, and their timing.
 pub(super) struct Settlements {
     neighbours: Arc<dyn Neighbours>,
     /// True at a shop whose Liaison has the voters settle (D1).
-    pub(super) delegates: bool,
-    pub(super) far: Far,
+    pub(super) is_shop: bool,
+    pub(super) pacing: SettlementPacing,
     /// A request that waits for applied blocks to become durable.
     deferred: Option<DeferredSettlement>,
-    /// True while a request waits for the clients that `far` expects.
+    /// True while a request waits for the clients that `pacing` expects.
     is_waiting_for_clients: bool,
     /// Maximum age of an unsettled entry. With `None`, only a lack of money or the size of the log starts a settlement.
     age_max: Option<Duration>,
@@ -58,11 +71,11 @@ struct AgeTimer {
 }
 
 impl Settlements {
-    pub(super) fn new(neighbours: Arc<dyn Neighbours>, far: Far, age_max: Option<Duration>) -> Self {
+    pub(super) fn new(neighbours: Arc<dyn Neighbours>, pacing: SettlementPacing, age_max: Option<Duration>) -> Self {
         Self {
             neighbours,
-            delegates: false,
-            far,
+            is_shop: false,
+            pacing,
             deferred: None,
             is_waiting_for_clients: false,
             age_max,
@@ -74,7 +87,7 @@ impl Settlements {
 
     /// Asks the Proposer for a settlement, or at a shop the Liaison.
     pub(super) fn request(&self, home: &Home, all_logs_for: Option<ArrivalNumber>) {
-        let demand = home.demand(all_logs_for).filter(|_| self.delegates);
+        let demand = home.demand(all_logs_for).filter(|_| self.is_shop);
         if narration::is_on() && demand.is_none() && all_logs_for.is_some() {
             narration::ledger::announce_round(home);
         }
@@ -88,9 +101,10 @@ impl Settlements {
 
     /// Sends the request that waited for clients, if it need not wait longer.
     pub(super) fn request_if_clients_are_back(&mut self, home: &Home, unwritten_blocks: usize) {
-        if !self.is_waiting_for_clients || self.far.remaining_wait(home.waiting_len()).is_some() {
+        if !self.is_waiting_for_clients || self.pacing.remaining_wait(home.waiting_len()).is_some() {
             return;
         }
+
         self.is_waiting_for_clients = false;
         if unwritten_blocks <= BLOCKS_AHEAD_MAX {
             self.request(home, None);
@@ -101,7 +115,7 @@ impl Settlements {
 
     /// Returns how much longer a request waits for clients, or `None` if none has to.
     fn remaining_wait(&self, home: &Home) -> Option<Duration> {
-        self.far.remaining_wait(home.waiting_len()).filter(|_| self.is_waiting_for_clients)
+        self.pacing.remaining_wait(home.waiting_len()).filter(|_| self.is_waiting_for_clients)
     }
 
     /// Notes the first entry of the log, and returns a timer for it unless one is running.
@@ -110,23 +124,26 @@ impl Settlements {
         let seq = home.log_first();
         self.oldest.take_if(|oldest| oldest.seq != seq);
         let since = self.oldest.get_or_insert_with(|| OldestEntry { seq, since: Instant::now() }).since;
+
         if std::mem::replace(&mut self.is_age_timer_running, true) {
             return None;
         }
+
         let left = age_max.saturating_sub(since.elapsed());
-        Some(AgeTimer { seq, delay: if self.age_for_beat().is_some() { left } else { self.far.settles_after(left) } })
+        let delay = if self.age_for_beat().is_some() { left } else { self.pacing.settles_after(left) };
+        Some(AgeTimer { seq, delay })
     }
 
     /// Returns the age at which this node asks for the beat, if it is a shop whose entries can wait for one.
     fn age_for_beat(&self) -> Option<Duration> {
-        self.age_max.filter(|_| self.delegates).and_then(pace::age_for_beat)
+        self.age_max.filter(|_| self.is_shop).and_then(age_for_beat)
     }
 
     /// Returns true if the entry `seq`, whose timer has ended, is still unsettled. Otherwise later entries get a timer
     /// for the rest of their time.
     fn end_age_timer(&mut self, home: &Home, seq: Seq) -> bool {
         self.is_age_timer_running = false;
-        self.far.settles();
+        self.pacing.record_settlement();
         self.oldest.take_if(|oldest| oldest.seq == seq).is_some() && home.log_first() == seq
     }
 }
@@ -134,8 +151,8 @@ impl Settlements {
 impl LedgerActor {
     /// Requests a settlement of this home's own entries, as soon as clients have sent their next requests. Returns true
     /// if that is now.
-    pub(super) fn settle_own(&mut self, ctx: &mut Context<Self>) -> bool {
-        let left = self.settlements.far.remaining_wait(self.core.waiting_len());
+    pub(super) fn request_own_settlement(&mut self, ctx: &mut Context<Self>) -> bool {
+        let left = self.settlements.pacing.remaining_wait(self.core.waiting_len());
         match left {
             Some(left) => self.wait_for_clients(left, ctx),
             None => self.settlements.request(&self.core, None),
@@ -157,15 +174,15 @@ impl LedgerActor {
     /// Sends a request for a settlement that had to wait for unwritten blocks, unless these have settled everything.
     pub(super) fn send_deferred_settlement(&mut self, ctx: &mut Context<Self>) {
         let Some(DeferredSettlement { all_logs_for }) = self.settlements.deferred.take() else { return };
-        self.keep_time();
+        self.update_time();
         match self.core.end_needless_settlement(all_logs_for) {
-            Some(effects) => self.run(effects, ctx),
+            Some(effects) => self.enqueue(effects, ctx),
             None => self.settlements.request(&self.core, all_logs_for),
         }
     }
 
     /// Has a shop ask for the beat, once for each entry that stays the first of its log.
-    pub(super) fn watch_beat(&mut self, ctx: &mut Context<Self>) {
+    pub(super) fn schedule_shop_settlement(&mut self, ctx: &mut Context<Self>) {
         let Some(age) = self.settlements.age_for_beat().filter(|_| self.core.log().len() > 0) else { return };
         let seq = self.core.log_first();
         if self.settlements.beat_for.replace(seq) == Some(seq) {
@@ -180,12 +197,28 @@ impl LedgerActor {
 
     /// Keeps a timer running while the log has entries, so that a settlement starts when the oldest one reaches its
     /// maximum age, or earlier if peers are far away.
-    pub(super) fn watch_age(&mut self, ctx: &mut Context<Self>) {
+    pub(super) fn schedule_settlement(&mut self, ctx: &mut Context<Self>) {
         let Some(AgeTimer { seq, delay }) = self.settlements.start_age_timer(&self.core) else { return };
         ctx.run_later(delay, move |actor, ctx| {
             let is_due = actor.settlements.end_age_timer(&actor.core, seq);
             let effects = if is_due { actor.core.settle_log() } else { Vec::new() };
-            actor.run(effects, ctx);
+            actor.enqueue(effects, ctx);
         });
+    }
+}
+
+/// Returns the age at which a shop asks for the next beat, or `None` if its entries cannot wait for one.
+fn age_for_beat(age_max: Duration) -> Option<Duration> {
+    age_max.checked_sub(BEAT + BEAT_MARGIN)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn d9_age_and_beat_together_stay_below_the_maximum_age() {
+        assert_eq!(age_for_beat(Duration::from_secs(2)), Some(Duration::from_millis(100)));
+        assert_eq!(age_for_beat(Duration::from_secs(1)), None);
     }
 }

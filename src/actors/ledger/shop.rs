@@ -40,10 +40,10 @@ impl LedgerActor {
     /// Asks once for the money, one interval after the node has become ready. If the request is lost, each account gets
     /// its money with its first payment.
     fn take_funds_back(&mut self, was_ready: bool, ctx: &mut Context<Self>) {
-        self.keep_time();
+        self.update_time();
         // The links to the last voters come up a moment after those to a majority.
         if was_ready && let Some(effects) = self.core.take_funds_back() {
-            return self.run(effects, ctx);
+            return self.enqueue(effects, ctx);
         }
         let is_ready = self.core.is_ready();
         ctx.run_later(CHECK_INTERVAL, move |actor, ctx| actor.take_funds_back(is_ready, ctx));

@@ -128,9 +128,11 @@ impl Turns {
         self.undecided += count;
         self.left = self.left.max(self.undecided.saturating_sub(UNDECIDED_MAX));
         let batch = Undecided { batch, range: 0..count, requests: Rc::new(requests), until };
+
         if let Some(client) = self.clients.iter_mut().find(|client| client.reply_to == reply_to) {
             return client.batches.push_back(batch);
         }
+
         let client = ClientQueue { reply_to, batches: [batch].into() };
         if count <= SMALL_CALL_MAX {
             self.clients.insert(self.small_clients, client);
@@ -229,6 +231,7 @@ impl Turns {
     pub(super) fn take(&mut self) -> Vec<Undecided> {
         let mut turn = Vec::new();
         self.is_held_back = self.is_far_ahead_of_store();
+
         while self.left > 0 {
             // While clients with large calls wait, the end of the turn is reserved for them.
             let left_for_small = if self.small_clients == self.clients.len() {
@@ -237,6 +240,7 @@ impl Turns {
                 self.left.saturating_sub(SMALL_CALL_MAX)
             };
             let is_small = self.small_clients > 0 && left_for_small > 0;
+
             if is_small && self.small_quota == 0 {
                 // The client has used up its quota with many small calls. It now queues with the large ones.
                 let client = self.pop_small_client();
@@ -246,6 +250,7 @@ impl Turns {
             if self.is_held_back && !is_small {
                 break;
             }
+
             let position = if is_small { 0 } else { self.small_clients };
             let Some(client) = self.clients.get_mut(position) else { break };
             match client.batches.front_mut() {
@@ -273,6 +278,7 @@ impl Turns {
                 None => drop(self.pop_large_client()),
             }
         }
+
         turn
     }
 

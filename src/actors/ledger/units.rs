@@ -78,7 +78,7 @@ impl LedgerActor {
         let undecided = self.turns.take_all();
         let effects = self.core.submit_until(undecided.iter().flat_map(Undecided::requests));
         self.clocks.record_untimely(&mut self.core);
-        self.run(effects, ctx);
+        self.enqueue(effects, ctx);
     }
 }
 

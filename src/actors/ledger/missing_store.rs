@@ -48,6 +48,6 @@ impl Handler<StoreMissing> for LedgerActor {
         if self.missing_store.check(&self.core) {
             effects.push(Effect::Halt(HaltReason::Store(what)));
         }
-        self.run(effects, ctx);
+        self.enqueue(effects, ctx);
     }
 }

@@ -18,7 +18,7 @@ const CLIENT_WAIT_DIVISOR: u32 = 8;
 
 /// The distances to the peers, and the timing of settlements that follows from them.
 #[derive(Default)]
-pub(super) struct Far {
+pub(super) struct SettlementPacing {
     pub(super) distances: Distances,
     /// Clients that were answered, and may send another request.
     expected: Option<Expected>,
@@ -33,7 +33,7 @@ struct Expected {
     until: Instant,
 }
 
-impl Far {
+impl SettlementPacing {
     pub(super) fn among(voters: Voters) -> Self {
         Self { distances: Distances::among(voters), ..Self::default() }
     }
@@ -44,7 +44,7 @@ impl Far {
     }
 
     /// Records that `count` clients were answered while `waiting` requests were open.
-    pub(super) fn answered(&mut self, count: usize, waiting: usize) {
+    pub(super) fn expect_next_requests(&mut self, count: usize, waiting: usize) {
         let patience = self.distances.majority_answers_within() / CLIENT_WAIT_DIVISOR;
         let expected = Expected { waiting: waiting + count, until: Instant::now() + patience };
         self.expected = (count > 0 && !patience.is_zero()).then_some(expected);
@@ -68,7 +68,7 @@ impl Far {
     }
 
     /// Records that a settlement begins, here or at a peer, so that `settles_after` delays the next one.
-    pub(super) fn settles(&mut self) {
+    pub(super) fn record_settlement(&mut self) {
         self.last_early_settlement = Some(Instant::now());
     }
 }
