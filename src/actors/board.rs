@@ -220,9 +220,11 @@ impl Board {
             voteless: None,
             access: None,
         };
+
         let now = Instant::now();
         let down_since = nodes.iter().filter(|peer| **peer != node).map(|peer| (*peer, now)).collect();
         let dials = nodes.iter().filter(|peer| **peer > node).copied().collect();
+
         Self {
             status,
             heights: BTreeMap::new(),

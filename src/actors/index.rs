@@ -164,30 +164,36 @@ impl IndexActor {
                 Err(error) => return self.record_failure(error.to_string(), ctx),
             }
         }
+
         let Some(feed) = &self.feed else { return };
         let (reply_to, view) = oneshot::channel();
         feed.head.do_send(ReadHead(reply_to));
-        ctx.spawn(view.into_actor(self).map(|view, actor, ctx| match (view, &actor.thread) {
-            (Ok(view), Some(thread)) => {
-                let tip = (view.head.height, view.head.tip);
-                actor.durable = actor.durable.max(tip.0);
-                let added = actor.feed.as_ref().map(|feed| feed.added.clone()).unwrap_or_default();
-                let opened = thread.open(tip, added).into_actor(actor);
-                ctx.spawn(opened.map(|reached, actor, ctx| match reached.unwrap_or_else(|_| Err(thread_ended())) {
-                    Ok(height) => {
-                        if actor.has_failed() {
-                            info!("the index is available again");
-                            actor.state.send_replace(IndexState::Building(Instant::now(), None));
-                        }
-                        actor.indexed = Some(height);
-                        actor.feed_next(ctx);
-                    }
-                    Err(reason) => actor.record_failure(reason, ctx),
-                }));
-            }
-            // The store is busy.
-            _ => drop(ctx.run_later(RETRY_DELAY, Self::open)),
+        ctx.spawn(view.into_actor(self).map(|view, actor, ctx| {
+            let (Ok(view), Some(thread)) = (view, &actor.thread) else {
+                // The store is busy.
+                ctx.run_later(RETRY_DELAY, Self::open);
+                return;
+            };
+            actor.durable = actor.durable.max(view.head.height);
+
+            let added = actor.feed.as_ref().map(|feed| feed.added.clone()).unwrap_or_default();
+            let opened = thread.open((view.head.height, view.head.tip), added).into_actor(actor);
+            ctx.spawn(opened.map(|reached, actor, ctx| match reached.unwrap_or_else(|_| Err(thread_ended())) {
+                Ok(height) => actor.on_opened(height, ctx),
+                Err(reason) => actor.record_failure(reason, ctx),
+            }));
         }));
+    }
+
+    /// Continues with an index that has the blocks up to `height`.
+    fn on_opened(&mut self, height: Height, ctx: &mut Context<Self>) {
+        if self.has_failed() {
+            info!("the index is available again");
+            self.state.send_replace(IndexState::Building(Instant::now(), None));
+        }
+
+        self.indexed = Some(height);
+        self.feed_next(ctx);
     }
 
     /// Records that the index cannot be used, and tries to open it again later.
@@ -210,15 +216,18 @@ impl IndexActor {
         while self.recent.front().is_some_and(|block| block.height() <= indexed) {
             self.forget_oldest();
         }
+
         let follows = self.recent.front().is_some_and(|block| block.height() == indexed.next());
         if !follows && indexed < self.durable {
             self.report_progress(indexed);
             return self.read(indexed, ctx);
         }
+
         self.state.send_if_modified(|state| std::mem::replace(state, IndexState::Usable) != IndexState::Usable);
         if !follows {
             return;
         }
+
         // A question may arrive before the last block that it waits for.
         if self.is_due || !self.waiting.is_empty() || self.entries >= BATCH_ENTRIES {
             self.is_due = false;

@@ -3,7 +3,8 @@
 //!
 //! - [`TcpNetwork`] accepts and dials peers, after [`Attach`] has given it the links of its node.
 //! - It sends each [`Outgoing`] message, and passes what arrives to the peer's [`LinkPort`].
-//! - For shops, it forwards clients (`calls.rs`), and passes on settings (`settings.rs`) and the genesis (`genesis.rs`).
+//! - For shops, it forwards clients (`calls.rs`), and passes on settings (`settings.rs`) and the genesis
+//! (`genesis.rs`).
 //! - It carries the reports of shops to the voters (`reports.rs`).
 //! - [`NetworkTiming`] has its timeouts. [`ReadSent`] returns the last messages, for people who watch.
 //!
@@ -11,9 +12,9 @@
 //! node dials only while it is connected to no peer, or if it is a shop that a voter does not reach (`peers.rs`).
 //!
 //! Both sides begin with a HELLO, which says who they are. Each peer has a link: an actor, PeerLink, that outlives the
-//! connections. It accepts or refuses each new connection ([`crate::paxos::handshake::Link::judge`]). So a wrong address,
-//! another bank or an older process does not disturb a working link, and a restarted peer replaces the connection of
-//! its older process at once.
+//! connections. It accepts or refuses each new connection ([`crate::paxos::handshake::Link::judge`]). So a wrong
+//! address, another bank or an older process does not disturb a working link, and a restarted peer replaces the
+//! connection of its older process at once.
 //!
 //! Two things are *shown* here. A peer's store is shown to operators, in the status (`StoreShown`). A peer shows its
 //! certificate in the TLS handshake.
@@ -110,8 +111,8 @@ const HELLO_BYTES_MAX: usize = 4 << 10;
 const QUEUE_MAX: usize = 64;
 
 impl NetworkTiming {
-    /// Returns the timeout for the TLS handshake. The modem of a satellite line may accept a connection at once, so that
-    /// the time for connecting is spent here, too.
+    /// Returns the timeout for the TLS handshake. The modem of a satellite line may accept a connection at once, so
+    /// that the time for connecting is spent here, too.
     fn handshake(&self) -> Duration {
         2 * self.connect
     }
@@ -223,12 +224,14 @@ impl TcpNetwork {
             configured: addresses,
             bank: None,
             newcomers: BTreeMap::new(),
+
             ports: BTreeMap::new(),
             shop_ports: BTreeMap::new(),
             timing,
             entropy,
             connections: BTreeMap::new(),
             opened: 0,
+
             troubles: BTreeMap::new(),
             board,
             stores: None,
@@ -241,9 +244,11 @@ impl TcpNetwork {
             access: None,
             sent: sent::SentLog::default(),
             will_flush: false,
+
             calls: BTreeMap::new(),
             call_backs: Arc::new(Semaphore::new(calls::CALL_BACKS_MAX)),
             client_listener: None,
+
             settings: Arc::default(),
             settings_for_older: Arc::default(),
             told: ToldSettings::default(),

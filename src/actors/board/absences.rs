@@ -131,8 +131,10 @@ impl Absences {
             Happened::Heard(HelloHeard { peer, .. }) => {
                 self.contacts.entry(*peer).or_default().heard_ms = wall_clock_ms()
             }
+
             Happened::Link(LinkChanged { peer, up: true, .. }) => {
                 self.set(*peer, None);
+
                 // The shop runs again, perhaps with a release that sends no reports.
                 let report = self.contacts.get_mut(peer).and_then(|contact| contact.news.report.as_mut());
                 if let Some(report) = report.filter(|report| report.state == State::Stopped) {
@@ -141,11 +143,13 @@ impl Absences {
                 }
             }
             Happened::Link(_) => self.saved_ms = None,
+
             Happened::Applied(block) => {
                 // An operator has chosen between the two boxes.
                 if let Some(Change::Replace(replacement)) = block.change() {
                     self.contacts.entry(replacement.node).or_default().news.second_box_ms = None;
                 }
+
                 // The site has run again while this node was away.
                 for run in block.runs() {
                     if let Some(contact) = self.contacts.get_mut(&run.origin)

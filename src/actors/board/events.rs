@@ -60,6 +60,7 @@ impl Board {
                 narrate(|| format!("  {} is ready at height {}.", status.node, status.height));
             }
             Happened::Admitted | Happened::Ready | Happened::Voters(_) => {}
+
             Happened::Link(LinkChanged { peer, up, .. }) => {
                 if up {
                     self.links_up.insert(peer);
@@ -69,26 +70,31 @@ impl Board {
                 }
                 self.update_peer(peer);
             }
+
             Happened::Heard(HelloHeard { peer, knows, height, client_address, newest, .. }) => {
                 self.peer_versions.insert(peer, newest);
                 if knows.is_some() {
                     self.confirmed_by.insert(peer);
                 }
+
                 let highest = self.heights.entry(peer).or_default();
                 *highest = height.max(*highest);
                 if self.voters.is_empty() || self.voters.contains(&peer) {
                     self.voters_height = height.max(self.voters_height);
                 }
+
                 // A node that has left stays removed.
                 if let Some(at) = status.homes.get_mut(&peer) {
                     *at = client_address;
                 }
             }
+
             Happened::Applied(block) => self.record_block(block),
             Happened::Halted(reason) => {
                 status.state = State::Stopped;
                 status.reason = Some(halt_text(status.node, &reason));
                 status.peers_up.clear();
+
                 for waiting in self.waiting.drain(..) {
                     drop(waiting.send(reason.clone()));
                 }

@@ -93,7 +93,8 @@ impl Board {
     /// Returns the status of access control, or `None` if there is nothing to report.
     ///
     /// `AccessStatus` also carries unrelated facts: the address for peers, the sites that wait for their limits,
-    /// guessed times, the risk of beginning the bank again (V7), and the warnings of a filling disk and a missing index.
+    /// guessed times, the risk of beginning the bank again (V7), and the warnings of a filling disk and a missing
+    /// index.
     fn access(&self) -> Option<AccessStatus> {
         let mut status = AccessStatus::default();
         match &self.access {
@@ -146,6 +147,7 @@ impl Board {
         if let Some(successor) = self.status.heirs.get(&self.status.node) {
             return Some(format!("this node has left the bank, and {successor} serves its customers. Stop this node"));
         }
+
         let has_vote = self.voters.is_empty() || self.voters.contains(&self.status.node);
         match state {
             State::Baby if self.no_new_bank && self.is_founder => Some(format!(
@@ -157,6 +159,7 @@ impl Board {
                 let rule = "its store is new, so it starts only after it has connected to all other nodes";
                 Some(format!("{rule}{}", self.missing("; missing: ", &self.confirmed_by)))
             }
+
             State::Zombie | State::Ready if !self.has_majority() => {
                 let rule = if *state == State::Zombie {
                     "no majority can be reached, so it cannot fetch the blocks that it missed, and approves nothing yet"
@@ -166,6 +169,7 @@ impl Board {
                 };
                 Some(format!("{rule}{}", self.missing("; not reached: ", peers_up)))
             }
+
             State::Ready if self.waiting_sites.contains(&self.status.node) => Some(
                 "its entries wait for its limits: it keeps selling, but receives no funds from other sites until the \
                  limits are raised or have recovered"
@@ -178,6 +182,7 @@ impl Board {
                 "it is a voter, but other nodes cannot connect to it. Remove --dial-out, or choose other voters"
                     .to_owned(),
             ),
+
             // The warning comes before the disk is full.
             _ => self.room.critical_space_warning(),
         }

@@ -59,6 +59,7 @@ impl IndexActor {
                 format!("This node has no index now ({reason}). Ask another node, or retry after the repair.");
             return failure(FailureCode::Store, message);
         }
+
         if height < seen {
             let message = format!(
                 "This node is behind: it is at height {height}, but the client has seen {seen}. Try again, or ask \
@@ -66,6 +67,7 @@ impl IndexActor {
             );
             return failure(FailureCode::NotReady, message);
         }
+
         if self.indexed.is_none_or(|indexed| indexed < height) {
             let reached = self.thread.as_ref().map_or(Height(0), IndexThread::reached);
             let message = format!(

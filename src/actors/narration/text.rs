@@ -91,6 +91,7 @@ fn contents(message: &Message) -> String {
             let with = if commit.block.is_some() { ", and the block itself" } else { "" };
             format!("height {}, block {}{with}", commit.height, commit.hash.short())
         }
+
         Message::Nack(nack) => {
             let kind = match nack.kind {
                 NackKind::Outbid { .. } => "outbid",
@@ -102,6 +103,7 @@ fn contents(message: &Message) -> String {
         }
         Message::Idle(idle) => format!("ballot {}, height {}: the round is over", idle.ballot, idle.height),
         Message::EntryFailed(failed) => format!("entry {}: {}", failed.seq, failed.fault),
+
         Message::ReconcileAck(ack) => {
             let held = ack.held.iter().map(|(from, to)| format!("{from} to {to}"));
             format!("holds {}, tip {}", list(held, ack.held.len(), ", "), ack.tip.short())

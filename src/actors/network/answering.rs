@@ -18,9 +18,9 @@ use crate::actors::advice::link_refusal_text;
 use crate::actors::links::LinkPort;
 use crate::actors::message::Introduced;
 use crate::paxos::{Hello, Message};
-use crate::types::codec;
 use crate::types::shell::paxbank;
 use crate::types::text::brief;
+use crate::types::{NodeId, codec};
 use crate::wire::FrameError;
 use crate::wire::access::Access;
 
@@ -60,12 +60,14 @@ pub(super) async fn serve(
     let mut lines = LogLimiter::default();
     let mut connections = JoinSet::new();
     let mut number = 0_u64;
+
     loop {
         let (stream, from) = tokio::select! {
             biased;
             Some(_) = connections.join_next() => continue,
             accepted = accept(&listener, "peer", &mut lines) => accepted,
         };
+
         number += 1;
         let network = network.clone();
         let place = openings.place(number);
@@ -77,9 +79,11 @@ pub(super) async fn serve(
             let what = Some(brief(&ended.to_string(), REASON_MAX));
             network.do_send(ConnectionReport { who, what, serious: ended.is_serious(), dialled: false });
         });
+
         if openings.enter(number, from.ip(), task) {
             debug!(%from, "too many connections in their handshake: closing an older one");
         }
+
         // Connections whose first frame is there leave the openings before hundreds of shops push them out.
         if number.is_multiple_of(ACCEPTED_AT_ONCE) {
             tokio::task::yield_now().await;
@@ -99,9 +103,12 @@ async fn answer(
 ) -> Option<(String, Ended)> {
     // The port is omitted, because it differs with each attempt.
     let mut who = from.ip().to_string();
+
     let served = async {
         let mut connection = Connection::accept(stream, access, timing).await?;
         let first = connection.read_first().await?;
+
+        // The first frame is either a single request that needs no link, or a HELLO.
         match codec::decode(&first) {
             Ok(Errand::GenesisRequest { node, cluster, takes_restored }) => {
                 return send_genesis(connection, network, node, cluster, takes_restored).await;
@@ -114,49 +121,60 @@ async fn answer(
             }
             Err(_) => {}
         }
+
+        // Check the certificate before the network learns anything from the HELLO.
         let (hello, address) = connection.hello_in(&first).await?;
         let peer = hello.node;
         if let Err(reason) = connection.check_identity(peer) {
             return Err(connection.refuse(reason).await);
         }
+
         let find = FindLink { hello: hello.clone().into(), address, is_limited: connection.is_limited() };
         let port = match network.send(find).await.map_err(|_| Ended::Stopping)? {
             Ok(port) => port,
-            Err(NoLink::Newcomer) => {
-                who = peer.to_string();
-                let add = paxbank("members add").arg(peer);
-                let reason = format!("the bank has no node {peer}. To add it, run {add}");
-                return Err(connection.refuse(reason).await);
-            }
-            Err(NoLink::LostBank(reason)) => {
-                who = peer.to_string();
-                return Err(connection.refuse(reason).await);
-            }
-            Err(NoLink::WouldVote) => {
-                let reason =
-                    format!("{peer} is a limited site, but no voters have been chosen in this node's chain yet");
-                return Err(connection.refuse(reason).await);
-            }
-            Err(NoLink::OtherBank) => {
-                let advice = "compare the lists of nodes, --genesis and --opening";
-                return Err(connection.refuse(format!("{peer} is not a peer of this node; {advice}")).await);
+            Err(no_link) => {
+                if matches!(no_link, NoLink::Newcomer | NoLink::LostBank(_)) {
+                    who = peer.to_string();
+                }
+                return Err(connection.refuse(no_link_text(no_link, peer)).await);
             }
         };
         who = peer.to_string();
+
+        // A refused peer gets the HELLO too, because it shows the peer whether its store was lost (R11).
         let introduction = port.introduced.send(Introduced(hello.clone())).await.map_err(|_| Ended::Stopping)?;
         connection.send(&Message::from(introduction.hello)).await?;
         if let Some(refusal) = introduction.refusal {
             show_newcomer(network, &refusal, &hello);
             return Err(connection.refuse(link_refusal_text(&refusal)).await);
         }
+
         // A link that begins and ends at once would be news for all shops.
         if connection.is_abandoned() {
             return Ok(());
         }
+
         // The handshake is over, so this connection can no longer be closed to make room for other handshakes.
         drop(opening);
         Err(connection.exchange_messages(network, peer, &port, hello).await)
     };
+
     let ended = served.await.err()?;
     Some((who, ended))
+}
+
+fn no_link_text(no_link: NoLink, peer: NodeId) -> String {
+    match no_link {
+        NoLink::Newcomer => {
+            let add = paxbank("members add").arg(peer);
+            format!("the bank has no node {peer}. To add it, run {add}")
+        }
+        NoLink::LostBank(reason) => reason,
+        NoLink::WouldVote => {
+            format!("{peer} is a limited site, but no voters have been chosen in this node's chain yet")
+        }
+        NoLink::OtherBank => {
+            format!("{peer} is not a peer of this node; compare the lists of nodes, --genesis and --opening")
+        }
+    }
 }

@@ -278,6 +278,7 @@ impl Connection {
             return Ended::Stopping;
         };
         network.do_send(ConnectionReport { who: peer.to_string(), what: None, serious: false, dialled: false });
+
         if saves_traffic {
             timing.silence += EMPTY_FRAME_DELAY;
         }
@@ -287,6 +288,7 @@ impl Connection {
             ended = transmit(to, waiting, saves_traffic, &timing) => ended,
             () = wait_until_revoked(access, shown) => Ended::Unwelcome,
         };
+
         if let Ended::Farewell(height) = ended {
             network.do_send(SiteClosed(peer, height));
         }

@@ -75,6 +75,7 @@ impl Dialler {
         // The node whose turn is first dials at once, and backs off after each failure. The other node is a fallback:
         // it checks at a fixed interval whether it has to dial.
         let is_first = matches!(self.turn, Turn::First | Turn::FirstUnlessLinked);
+
         for attempt in 0.. {
             if !is_first {
                 sleep(ISOLATION_CHECK_INTERVAL).await;
@@ -85,10 +86,12 @@ impl Dialler {
                 sleep(if is_first { self.timing.retry_max } else { Duration::ZERO }).await;
                 continue;
             }
+
             // The peer's addresses are tried in turn.
             self.address = addresses.swap_remove(attempt % addresses.len());
             let began = Instant::now();
             let ended = self.dial_and_exchange().await.err().unwrap_or(Ended::Replaced);
+
             match &ended {
                 Ended::Stopping => return,
                 // The peer belongs to a bank that was restored from a backup of this one.
@@ -97,17 +100,21 @@ impl Dialler {
                 }
                 _ => {}
             }
+
             // The peer has to dial, so its mere absence is not reported.
             if !is_first && !ended.is_serious() {
                 continue;
             }
+
             // A connection that was refused soon after it was opened counts as a failure.
             failures = if began.elapsed() > self.timing.silence { 0 } else { failures + 1 };
             let delay = self.timing.retry_min.saturating_mul(1 << failures.min(16)).min(self.timing.retry_max);
+
             let serious = ended.is_serious();
             let what = brief(&format!("at {}: {ended}; retrying", self.address), REASON_MAX);
             let who = self.peer.to_string();
             self.network.do_send(ConnectionReport { who, what: Some(what), serious, dialled: true });
+
             // Jitter: a random pause between half of the delay and all of it.
             sleep(self.entropy.upper_half(delay)).await;
         }
@@ -142,6 +149,7 @@ impl Dialler {
                 ended = &mut exchange => return Err(ended),
                 () = sleep(delay) => delay = (delay * 2).min(TLS_RETRY_MAX),
             }
+
             let mut attempt = pin!(self.open(Some(access)));
             tokio::select! {
                 secured = &mut attempt => match secured {

@@ -127,10 +127,12 @@ impl Handler<MetRestored> for TcpNetwork {
         // The restore may have named other voters. The settings of a shop that dials out name only voters.
         let is_voter = self.is_voter(peer) || self.keeper.is_some() && self.configured.contains_key(&peer);
         let Some(bank) = self.bank.as_ref().filter(|_| is_voter && !self.is_voter(self.me)) else { return };
+
         // If a majority of its voters is still connected, this bank is not lost: somebody is rehearsing a restore.
         if Voters::named(&bank.voters).are_enough(self.connections.keys()) {
             return;
         }
+
         let replace = paxbank("members replace").arg(self.me);
         let advice = match self.returned {
             Some(_) => format!("Leave this node running: {replace} brings it back with its unsettled sales"),
@@ -143,6 +145,7 @@ impl Handler<MetRestored> for TcpNetwork {
             "{refusal}, according to {peer}. This node has stopped, because its sales would never be settled. {advice}"
         );
         bank.restore.root.do_send(Halt(HaltReason::Store(why)));
+
         let Some(reply_to) = self.returned.take() else { return };
         let genesis = bank.genesis.clone();
         let incarnation = Incarnation(self.entropy.number());

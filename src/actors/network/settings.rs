@@ -29,8 +29,8 @@ pub(crate) struct ToldSettings {
     /// The number of all voters.
     pub(crate) voters: usize,
     pub(crate) by_voter: BTreeMap<NodeId, Arc<VoterSettings>>,
-    /// The addresses that a voter had when it first answered at its configured one. They name the same place from inside
-    /// the voters' network, so a shop does not dial them (D5).
+    /// The addresses that a voter had when it first answered at its configured one. They name the same place from
+    /// inside the voters' network, so a shop does not dial them (D5).
     pub(crate) aliases: VoterAddresses,
 }
 
@@ -70,17 +70,20 @@ impl TcpNetwork {
     /// Sends the settings of this voter to the nodes of the bank that lack them.
     pub(super) fn pass_on_settings(&mut self) {
         let Some(bank) = self.bank.as_ref().filter(|bank| bank.voters.contains(&self.me)) else { return };
+
         let mut settings = VoterSettings { voters: self.voter_addresses(), ..VoterSettings::default() };
         let mut for_older = None;
         if let Some(credentials) = self.access.as_ref().map(|access| access.now()) {
             (settings.access, for_older) = credentials.access_text().map(|text| (text.whole, text.for_older)).unzip();
             settings.withdrawn = credentials.withdrawn().iter().map(ToString::to_string).collect();
         }
+
         if settings != *self.settings {
             self.settings_for_older = Arc::new(VoterSettings { access: for_older, ..settings.clone() });
             self.settings = Arc::new(settings);
             self.connections.values_mut().for_each(|connection| connection.has_settings = false);
         }
+
         for (peer, connection) in &mut self.connections {
             let is_trusted = || bank.nodes.contains(peer) && (connection.secured || self.access.is_none());
             if !connection.has_settings && connection.knows_shops && is_trusted() {
@@ -97,13 +100,16 @@ impl TcpNetwork {
         if !self.connections.get(&voter).is_some_and(|connection| connection.secured || self.access.is_none()) {
             return;
         }
+
         self.told.voters = bank.voters.len();
         self.told.by_voter.retain(|voter, _| self.connections.contains_key(voter));
         self.told.by_voter.insert(voter, settings);
+
         if let Some(access) = self.access.as_ref().filter(|_| !self.is_voter(self.me)) {
             let withdrawn = self.told.by_voter.values().flat_map(|settings| &settings.withdrawn);
             access.set_withdrawn_by_voters(withdrawn.filter_map(|fingerprint| fingerprint.parse().ok()).collect());
         }
+
         let addresses = self.told.addresses().into_iter();
         self.told_addresses.extend(addresses.filter(|(voter, _)| self.ports.contains_key(voter)));
         let dialled = self.connections.get(&voter).and_then(|connection| connection.dialled.as_ref());
@@ -111,6 +117,7 @@ impl TcpNetwork {
             let learnt = self.learnt_addresses(voter);
             self.told.aliases.entry(voter).or_insert(learnt);
         }
+
         if let Some(keeper) = &self.keeper {
             drop(keeper.send(self.told.clone()));
         }

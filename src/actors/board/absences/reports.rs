@@ -46,6 +46,7 @@ impl Contact {
             SiteEvent::Reported(site, report) => {
                 let mut report = SiteReport { received_ms: wall_clock_ms(), ..report.bounded(site) };
                 let earlier = self.news.report.take();
+
                 // A shop that has stopped cannot read its floats.
                 if let Some(earlier) = earlier.as_ref().filter(|_| report.state == State::Stopped) {
                     report.floats.clone_from(&earlier.floats);
@@ -54,6 +55,7 @@ impl Contact {
                 if let Some(earlier) = earlier.as_ref().filter(|_| report.guesses.is_empty()) {
                     report.guesses.clone_from(&earlier.guesses);
                 }
+
                 let report = self.news.report.insert(report);
                 earlier.is_none_or(|earlier| report.differs_from(&earlier))
             }

@@ -38,19 +38,21 @@ pub(super) async fn receive(
     timing: &NetworkTiming,
 ) -> Ended {
     let mut last_notice = Instant::now();
-    let mut part = || {
+    let mut on_partial_frame = || {
         if last_notice.elapsed() >= ARRIVING_INTERVAL {
             last_notice = Instant::now();
             drop(port.arriving.try_send(Arriving(peer)));
         }
     };
+
     let mut repeats = Repeats::default();
     loop {
-        let received = read_frame_in_parts(&mut from, &timing.message_limits(), &mut part).await;
+        let received = read_frame_in_parts(&mut from, &timing.message_limits(), &mut on_partial_frame).await;
         let frames = match received.and_then(|bytes| Ok(repeats.expand(&bytes)?)) {
             Ok(frames) => frames,
             Err(error) => return error.into(),
         };
+
         for frame in frames.into_iter().flatten() {
             // If the receiver is busy, this waits, and so the peer is slowed down.
             let delivered = match (frame, &shop_port) {
