@@ -143,6 +143,7 @@ impl RoundTripTimer {
         let Some(question) = PeerRequest::of(message) else { return true };
         let now = Instant::now();
         let is_far = self.is_far();
+
         // All RECONCILE_REQUESTs are equal, and each is answered in turn. Matching an answer with an older request
         // would make a far peer look near.
         let is_reconcile = question == PeerRequest::Reconcile;
@@ -151,6 +152,7 @@ impl RoundTripTimer {
             |asked: &SentRequest| is_reconcile && asked.question == question && asked.first + ROUND_TRIP_MAX <= now;
         self.asked.retain(|asked| !is_given_up(asked));
         self.overdue |= self.asked.len() < before;
+
         if let Some(asked) = self.asked.iter_mut().find(|asked| !is_reconcile && asked.question == question) {
             let is_block = matches!(question, PeerRequest::Accept(..));
             if is_block && is_far && now - asked.last < BLOCK_RESEND_DELAY {
@@ -159,6 +161,7 @@ impl RoundTripTimer {
             asked.last = now;
             return true;
         }
+
         if self.asked.len() == PENDING_MAX {
             self.asked.pop_front();
         }
@@ -177,7 +180,7 @@ impl RoundTripTimer {
     }
 
     /// Returns true if the peer has been near, and its last answer was slow.
-    pub(super) fn may_have_moved(&self) -> bool {
+    pub(super) fn has_slowed_down(&self) -> bool {
         self.is_near() && self.last > SLOW
     }
 
@@ -191,15 +194,18 @@ impl RoundTripTimer {
         let position = self.asked.iter().position(|asked| asked.question.is_answered_by(message))?;
         let SentRequest { question, first, .. } = self.asked.remove(position)?;
         let took = first.elapsed().min(ROUND_TRIP_MAX);
+
         // The answer to a request that was given up can still come, and says nothing about later requests.
         if question == PeerRequest::Reconcile && std::mem::take(&mut self.overdue) {
             return None;
         }
+
         if question == PeerRequest::Reconcile {
             self.shortest = Some(self.shortest.map_or(took, |shortest| shortest.min(took)));
         }
         self.last = took;
         let within = self.add_sample(took);
+
         // Nothing is reported before an answer without a write has shown whether the peer is near.
         self.shortest?;
         let within = if self.is_near() { Duration::ZERO } else { within };

@@ -1,6 +1,16 @@
-//! The Learner: counts votes, sends COMMIT, and passes chosen blocks to the Ledger in the order of their heights.
+//! The Learner finds out which blocks Paxos has chosen, and passes them to the Ledger actor in the order of the chain.
 //!
-//! It upholds R3, R5 and R6 through [`crate::paxos::Learner`], and waits for the Ledger.
+//! It learns of a chosen block in one of three ways:
+//!
+//! - It counts the votes (ACCEPTED) of a majority. If this node proposed the block, it then sends COMMIT to the peers.
+//! - A peer sends COMMIT.
+//! - The Reconcile actor fetches the block from a peer, for example after the Learner has reported a gap in the chain.
+//!
+//! The *core*, [`crate::paxos::Learner`], makes all decisions without I/O, and this actor only sends its messages. The
+//! Learner writes nothing, because a chosen block is already durable at a majority, and the Ledger stores this node's
+//! copy.
+//!
+//! The core upholds rules R3, R5 and R6 of `docs/internals/protocol.md`.
 
 use std::sync::Arc;
 
@@ -12,14 +22,14 @@ use super::neighbours::Neighbours;
 use crate::paxos::roles::ToLearner;
 use crate::paxos::{Learner, LearnerAction};
 
-/// The actor of the Learner role.
+/// The actor that learns which blocks are chosen.
 pub struct LearnerActor {
     core: Learner,
+    /// The other actors of this node. Messages for peers go through them, too.
     neighbours: Arc<dyn Neighbours>,
 }
 
 impl LearnerActor {
-    /// Creates the actor around `core`.
     pub(crate) fn new(core: Learner, neighbours: Arc<dyn Neighbours>) -> Self {
         Self { core, neighbours }
     }
@@ -40,9 +50,11 @@ impl Handler<ToLearner> for LearnerActor {
         for action in self.core.handle(message) {
             match &action {
                 LearnerAction::Apply(block, _) => debug!(height = %block.height(), hash = %block.hash(), "chosen"),
+                // The chains have diverged. Stop now, so that no further block is passed on while the node halts.
                 LearnerAction::Halt(_) => ctx.stop(),
                 LearnerAction::Send(..) | LearnerAction::Gap(_) => {}
             }
+
             self.neighbours.send(action.into_message());
         }
     }

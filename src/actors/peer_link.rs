@@ -1,5 +1,20 @@
-//! The link to one peer. A HELLO opens it, and then it carries messages both ways. It follows R3, R11 and R13 through
-//! [`crate::paxos::handshake::Link`], and waits on Persistence.
+//! A PeerLink carries all messages between this node's actors and one peer. A separate network actor owns the socket.
+//!
+//! The link has three jobs:
+//!
+//! - **The handshake.** Each side sends a HELLO that identifies its store and its process, and repeats that HELLO as a
+//!   heartbeat. A HELLO also reports what its sender has seen of the receiver, so that a node notices if its own store
+//!   was lost or rolled back.
+//! - **Passing messages** in both directions. Any message may be dropped, because senders repeat what is unanswered.
+//! - **Measuring the peer's response time,** its *distance*. The other actors lengthen their timeouts for a *far* peer,
+//!   and keep the defaults for a *near* one.
+//!
+//! Either end may be a *shop*, which is a node without a vote. A shop uses a second set of messages, with which it asks
+//! a voter to run Paxos on its behalf. A *limited* shop is not trusted, because its key could be stolen.
+//!
+//! The *core*, [`crate::paxos::handshake::Link`], decides without I/O which messages may pass, and upholds rules R3,
+//! R11 and R13 of `docs/internals/protocol.md`. This actor waits only for Persistence, which stores the peer's
+//! identity.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +35,6 @@ use super::neighbours::Neighbours;
 use super::outbox::Outbox;
 use crate::actors::advice::link_refusal_text;
 use crate::ledger::effect::Effect;
-use crate::ledger::voters::FIFTH_LEVEL_SITES_MAX;
 use crate::paxos::handshake::{Link, LinkAction, LinkRefusal};
 use crate::paxos::liaison::{Serial, ShopMessage};
 use crate::paxos::roles::ToLink;
@@ -28,200 +42,101 @@ use crate::paxos::{Hello, Message, ReconcileRequest};
 use crate::types::{Epoch, NodeId};
 use crate::wire::connect::dial_out_address;
 
-/// The number of messages that wait for a store that does not answer. Further ones are dropped, and the peer repeats
-/// what matters.
+/// Maximum number of actions that wait for the store. Further messages from the peer are dropped.
 const HELD_MAX: usize = 256;
 
-/// A link with a shop is measured this many times, and then once in [`SHOP_PROBE_INTERVAL`] heartbeats. Most shops are
-/// far, and probes would be most of their traffic (D8).
+/// Number of probes that a link with a shop sends at the full rate, which is one for each heartbeat.
 const SHOP_PROBES: u64 = 16;
+
+/// Number of heartbeats between the later probes. At the full rate, probes would be most of a far shop's traffic (D8).
 const SHOP_PROBE_INTERVAL: u64 = 240;
 
-/// The longest time for which collections wait for a limited site, which may be slow on purpose (T2).
+/// The longest response time that is reported for a limited shop, which could otherwise delay rounds on purpose (T2).
 const LIMITED_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// The link to one peer.
+/// The actor that links this node to one peer.
 pub struct PeerLinkActor {
     me: NodeId,
+    /// The identity of this process, which changes with each restart.
     epoch: Epoch,
     peer: NodeId,
     core: Link,
+    /// Actions that wait until the records before them are durable.
+    outbox: Outbox<LinkAction>,
+    /// The recipient of [`LetIn`], once the node has halted and sent [`WaitOutside`].
+    halted_node: Option<Recipient<LetIn>>,
+
+    /// The other actors of this node.
     neighbours: Arc<dyn Neighbours>,
     network: Recipient<Outgoing>,
+    /// The network's address for the messages between shops and voters, if it supports them.
     shop_network: Option<Recipient<ToShopNetwork>>,
-    outbox: Outbox<LinkAction>,
-    heartbeat: Duration,
-    /// Limits the log lines about refused messages.
-    lines: LogLimiter,
-    narrator: LinkNarrator,
+
+    heartbeat_interval: Duration,
+    /// Measures the distance, by matching the peer's responses with this node's requests.
     round_trips: RoundTripTimer,
-    /// The time of a request that only measures the peer. No role gets the response.
-    probe_sent_at: Option<Instant>,
-    /// The number of heartbeats on this connection at which the peer was not known to be near.
-    probes_due: u64,
-    /// The number of the last SETTLE that was sent.
+    probes: Probes,
+    /// At a shop, the number of its last request for a round of Paxos (SETTLE).
     last_settle: Option<Serial>,
-    /// Set after `WaitOutside`: the node has stopped, and the link only introduces it. The recipient is told when the
-    /// peer knows the node's new store.
-    outside: Option<Recipient<LetIn>>,
+
+    refusal_log: LogLimiter,
+    /// Prints the messages if the node runs with `--narrate`.
+    narrator: LinkNarrator,
 }
 
+/// The state of the *probes*, which are requests that serve only to measure the distance.
+#[derive(Default)]
+struct Probes {
+    unanswered_since: Option<Instant>,
+    /// Number of heartbeats at which a probe was due, whether or not it was sent.
+    times_due: u64,
+}
+
+/// Tells a link that its node has halted, because the peers know the node with another store.
+///
+/// The link then passes no messages, but still sends its HELLO on new connections, so that an operator can see and
+/// admit the new store.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub struct WaitOutside(pub Recipient<LetIn>);
+
+/// Tells a node that has sent [`WaitOutside`] that a peer now accepts its new store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ActixMessage)]
+#[rtype(result = "()")]
+pub struct LetIn;
+
 impl PeerLinkActor {
-    /// Returns the link of process `epoch` of node `me` to `peer`. It repeats its HELLO at each `heartbeat`.
+    /// Creates the actor. Persistence confirms its writes to `own_address`.
     pub(crate) fn new(
-        (me, epoch, peer): (NodeId, Epoch, NodeId),
         core: Link,
         neighbours: Arc<dyn Neighbours>,
         network: Recipient<Outgoing>,
-        own: Recipient<Durable>,
-        heartbeat: Duration,
+        own_address: Recipient<Durable>,
+        heartbeat_interval: Duration,
     ) -> Self {
-        let outbox = Outbox::new(neighbours.clone(), own);
+        let me = core.identity().node;
+        let peer = core.peer();
         Self {
             me,
-            epoch,
+            epoch: core.identity().epoch,
             peer,
             core,
+            outbox: Outbox::new(neighbours.clone(), own_address),
+            halted_node: None,
             neighbours,
             network,
             shop_network: None,
-            outbox,
-            heartbeat,
-            lines: LogLimiter::default(),
-            narrator: LinkNarrator::new(me, peer),
+            heartbeat_interval,
             round_trips: RoundTripTimer::default(),
-            probe_sent_at: None,
-            probes_due: 0,
+            probes: Probes::default(),
             last_settle: None,
-            outside: None,
+            refusal_log: LogLimiter::default(),
+            narrator: LinkNarrator::new(me, peer),
         }
     }
 
-    /// Sets the receiver of the messages between shops and voters.
     pub(crate) fn with_shop_network(self, shop_network: Option<Recipient<ToShopNetwork>>) -> Self {
         Self { shop_network, ..self }
-    }
-
-    fn run(&mut self, effects: Vec<Effect<LinkAction>>) {
-        if self.outside.is_some() {
-            return;
-        }
-        let free = self.outbox.push(effects);
-        self.act(free);
-    }
-
-    fn act(&mut self, actions: Vec<LinkAction>) {
-        let peer = self.peer;
-        for action in actions {
-            match action {
-                // A vote for another node's ballot only serves to tell the peer early that the block is chosen. A near
-                // peer gets the COMMIT at almost the same time, so the vote is not sent to it.
-                LinkAction::Send(Message::Accepted(vote)) if vote.ballot.node != peer && !self.round_trips.is_far() => {
-                }
-                LinkAction::Send(message) => {
-                    if !self.round_trips.on_send(&message) {
-                        continue;
-                    }
-                    self.narrator.on_send(&message);
-                    let outgoing = Outgoing { from: self.me, epoch: self.epoch, to: peer, message };
-                    drop(self.network.try_send(outgoing));
-                }
-                LinkAction::Deliver(message) => {
-                    if let Some(answers_within) = self.round_trips.on_receive(&message) {
-                        self.report_distance(Some(answers_within));
-                    }
-                    let is_own = matches!(message, Message::ReconcileAck(_))
-                        && (self.probe_sent_at.take().is_some() || self.core.is_limited());
-                    if !is_own {
-                        self.narrator.on_deliver(&message);
-                        self.neighbours.send(RoleMessage::Delivered(peer, message));
-                    }
-                }
-                LinkAction::SendShop(message) => {
-                    if let ShopMessage::Settle(settle) = &message {
-                        self.note_settle(settle.number);
-                    }
-                    let outgoing = ToShopNetwork::Outgoing { from: self.me, epoch: self.epoch, to: peer, message };
-                    drop(self.shop_network.as_ref().map(|network| network.try_send(outgoing)));
-                }
-                LinkAction::DeliverShop(ShopMessage::Pull(pull)) if self.core.is_limited() => {
-                    self.neighbours.send(RoleMessage::LimitedPull(pull));
-                }
-                LinkAction::DeliverShop(message) => self.neighbours.send(RoleMessage::DeliveredShop(peer, message)),
-                LinkAction::Heard { knows, height, client_address, newest, members } => {
-                    self.narrator.on_hello(height);
-                    let client_address = client_address.or(self.core.is_limited().then(|| dial_out_address(peer)));
-                    let heard = HelloHeard { peer, knows, height, client_address, newest, members };
-                    self.neighbours.send(heard.into());
-                }
-                LinkAction::Witness(known) => self.neighbours.send(RoleMessage::Witness(peer, known)),
-                LinkAction::Up { votes } => {
-                    info!(%peer, votes, "link up");
-                    self.neighbours.send(LinkChanged { peer, up: true, votes }.into());
-                }
-                LinkAction::Down => {
-                    info!(%peer, "link down");
-                    self.narrator.on_down();
-                    self.neighbours.send(LinkChanged { peer, up: false, votes: false }.into());
-                }
-                LinkAction::Refused(refusal) => {
-                    if let Some(unsaid) = self.lines.admit() {
-                        warn!(%peer, unsaid, "{}", link_refusal_text(&refusal));
-                    }
-                }
-            }
-        }
-    }
-
-    /// Sends the smallest request, for which no node writes anything, to measure the peer. A single slow response, as
-    /// after a cold start, does not make the peer far for good: requests are sent until it turns out to be near.
-    fn probe(&mut self) -> Vec<Effect<LinkAction>> {
-        // A shop's router may change to a slower line, and keep its connections.
-        if self.core.has_shop() && self.round_trips.may_have_moved() {
-            self.round_trips.forget();
-            self.probes_due = 0;
-        }
-        let is_probing = self.probe_sent_at.is_some_and(|since| since.elapsed() < ROUND_TRIP_MAX);
-        if is_probing || self.round_trips.is_near() || !self.core.is_up() {
-            return Vec::new();
-        }
-        self.probes_due += 1;
-        if self.core.has_shop() && self.probes_due > SHOP_PROBES && !self.probes_due.is_multiple_of(SHOP_PROBE_INTERVAL)
-        {
-            return Vec::new();
-        }
-        self.probe_sent_at = Some(Instant::now());
-        self.core.send(Message::ReconcileRequest(ReconcileRequest {}))
-    }
-
-    /// Measures a near voter again if a SETTLE has to be repeated. A shop has no other sign that its connection has become
-    /// slow, and would keep turning to other voters, which then compete for the ballot.
-    fn note_settle(&mut self, number: Serial) {
-        if self.last_settle.replace(number) == Some(number) && self.round_trips.is_near() {
-            self.round_trips.forget();
-            self.probes_due = 0;
-        }
-    }
-
-    fn report_distance(&self, answers_within: Option<Duration>) {
-        let most = if self.core.is_limited() { LIMITED_WAIT_MAX } else { Duration::MAX };
-        let answers_within = answers_within.map(|within| within.min(most));
-        self.neighbours.send(Distance { peer: self.peer, answers_within }.into());
-    }
-
-    /// Returns the HELLO for a new connection. It leaves at once, while later HELLOs wait for earlier writes. So it
-    /// omits an incarnation that is still being written: the peer may vote because this node knows it, and a crash
-    /// would forget that (R11).
-    fn introduction(&self) -> Hello {
-        let mut hello = self.core.hello();
-        // The first frame is short. The clocks of a large bank follow with the next HELLO.
-        if hello.known.clocks.len() > FIFTH_LEVEL_SITES_MAX {
-            hello.known.clocks.retain(|node, _| *node == self.me);
-        }
-        if !self.outbox.is_empty() {
-            hello.known.incarnation = None;
-        }
-        hello
     }
 }
 
@@ -230,72 +145,59 @@ impl Actor for PeerLinkActor {
 
     fn started(&mut self, ctx: &mut Context<Self>) {
         ctx.set_mailbox_capacity(ROLE_MAILBOX);
-        ctx.run_interval(self.heartbeat, |actor, _| {
+
+        ctx.run_interval(self.heartbeat_interval, |actor, _| {
             let mut effects = actor.core.on_heartbeat();
-            effects.extend(actor.probe());
-            actor.run(effects);
+            effects.extend(actor.probe_if_due());
+            actor.enqueue(effects);
         });
     }
 }
 
-impl Handler<Connected> for PeerLinkActor {
-    type Result = ();
-
-    fn handle(&mut self, Connected(connected): Connected, _: &mut Context<Self>) {
-        self.round_trips.forget();
-        self.probe_sent_at = None;
-        self.probes_due = 0;
-        self.report_distance(None);
-        let effects = self.core.on_connection(connected);
-        self.run(effects);
-    }
-}
-
+/// The network has dialled the peer, and needs the HELLO that opens the connection.
 impl Handler<Introduce> for PeerLinkActor {
     type Result = Introduction;
 
     fn handle(&mut self, _: Introduce, _: &mut Context<Self>) -> Introduction {
-        Introduction { hello: self.introduction(), refusal: None }
+        Introduction { hello: self.first_hello(), refusal: None }
     }
 }
 
+/// The network has received a HELLO on a new connection, and asks whether to accept it.
 impl Handler<Introduced> for PeerLinkActor {
     type Result = Introduction;
 
-    fn handle(&mut self, Introduced(hello): Introduced, _: &mut Context<Self>) -> Introduction {
-        let hello_back = self.introduction();
-        let refusal = match &self.outside {
-            None => self.core.judge(&hello).err(),
-            Some(node) => {
-                if hello.known.incarnation == Some(hello_back.incarnation) && !self.core.is_limited() {
-                    node.do_send(LetIn);
-                }
-                Some(LinkRefusal::Outside { own: self.me })
-            }
+    fn handle(&mut self, Introduced(peer_hello): Introduced, _: &mut Context<Self>) -> Introduction {
+        let hello = self.first_hello();
+        let Some(halted_node) = &self.halted_node else {
+            return Introduction { hello, refusal: self.core.judge(&peer_hello).err() };
         };
-        Introduction { hello: hello_back, refusal }
+
+        // A halted node refuses all connections, but watches for its admission. An incarnation is the id of a store.
+        let peer_knows_new_store = peer_hello.known.incarnation == Some(hello.incarnation);
+        if peer_knows_new_store && !self.core.is_limited() {
+            halted_node.do_send(LetIn);
+        }
+        Introduction { hello, refusal: Some(LinkRefusal::Outside { own: self.me }) }
     }
 }
 
-/// This node has stopped, because its peers know it with another store. Its links still introduce it, so that an
-/// operator can let the new store in.
-#[derive(ActixMessage)]
-#[rtype(result = "()")]
-pub struct WaitOutside(pub Recipient<LetIn>);
-
-/// A peer knows this node with its current store.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ActixMessage)]
-#[rtype(result = "()")]
-pub struct LetIn;
-
-impl Handler<WaitOutside> for PeerLinkActor {
+/// The connection has opened or closed.
+impl Handler<Connected> for PeerLinkActor {
     type Result = ();
 
-    fn handle(&mut self, WaitOutside(node): WaitOutside, _: &mut Context<Self>) {
-        self.outside = Some(node);
+    fn handle(&mut self, Connected(is_connected): Connected, _: &mut Context<Self>) {
+        // A new connection may take another route, so its distance is unknown.
+        self.restart_measurement();
+        self.probes.unanswered_since = None;
+        self.report_distance(None);
+
+        let effects = self.core.on_connection(is_connected);
+        self.enqueue(effects);
     }
 }
 
+/// The peer has sent a message.
 impl Handler<Incoming> for PeerLinkActor {
     type Result = ();
 
@@ -303,11 +205,13 @@ impl Handler<Incoming> for PeerLinkActor {
         if self.outbox.len() >= HELD_MAX {
             return;
         }
+
         let effects = self.core.receive(message);
-        self.run(effects);
+        self.enqueue(effects);
     }
 }
 
+/// The peer has shown the certificate of a limited shop, or has sent one of the messages between shops and voters.
 impl Handler<IncomingShop> for PeerLinkActor {
     type Result = ();
 
@@ -320,22 +224,24 @@ impl Handler<IncomingShop> for PeerLinkActor {
             IncomingShop::Message(_) if self.outbox.len() >= HELD_MAX => {}
             IncomingShop::Message(message) => {
                 let effects = self.core.receive_shop(message);
-                self.run(effects);
+                self.enqueue(effects);
             }
         }
     }
 }
 
+/// A part of a long message has arrived. The peer is alive, although its heartbeats are queued behind that message.
 impl Handler<Arriving> for PeerLinkActor {
     type Result = ();
 
     fn handle(&mut self, Arriving(peer): Arriving, _: &mut Context<Self>) {
         let effects = self.core.on_bytes();
-        self.run(effects);
+        self.enqueue(effects);
         self.neighbours.send(RoleMessage::Arriving(peer));
     }
 }
 
+/// Another actor of this node has something for the peer.
 impl Handler<ToLink> for PeerLinkActor {
     type Result = ();
 
@@ -345,22 +251,35 @@ impl Handler<ToLink> for PeerLinkActor {
                 self.narrator.on_transmit(&message);
                 self.core.send(message)
             }
-            ToLink::Applied(block) => self.core.on_applied(&block),
             ToLink::TransmitShop(message) => self.core.send_shop(message),
+
+            // A *pull* asks the peer to move funds to this node, for accounts that have too little here.
+            ToLink::Lacks(shortfalls) => self.core.pull(shortfalls),
+
+            // These events change what the next HELLO reports.
+            ToLink::Applied(block) => self.core.on_applied(&block),
             ToLink::Admitted => self.core.admit(),
-            ToLink::Lacks(lacks) => self.core.pull(lacks),
             ToLink::Clocks(clocks) => return self.core.set_clocks(&clocks),
         };
-        self.run(effects);
+        self.enqueue(effects);
     }
 }
 
+/// Persistence confirms a write.
 impl Handler<Durable> for PeerLinkActor {
     type Result = ();
 
     fn handle(&mut self, durable: Durable, _: &mut Context<Self>) {
         let released = self.outbox.on_durable(durable);
-        self.act(released);
+        self.perform(released);
+    }
+}
+
+impl Handler<WaitOutside> for PeerLinkActor {
+    type Result = ();
+
+    fn handle(&mut self, WaitOutside(node): WaitOutside, _: &mut Context<Self>) {
+        self.halted_node = Some(node);
     }
 }
 
@@ -369,6 +288,172 @@ impl Handler<Stop> for PeerLinkActor {
 
     fn handle(&mut self, _: Stop, ctx: &mut Context<Self>) {
         ctx.stop();
+    }
+}
+
+// ---- Passing messages
+
+impl PeerLinkActor {
+    /// Returns the HELLO that opens a connection. Unlike all other messages, it does not wait in the outbox.
+    fn first_hello(&self) -> Hello {
+        let mut hello = self.core.short_hello();
+
+        // The id of the peer's store may not be durable yet. Confirming it could allow the peer to vote, although a
+        // crash would make this node forget the store (R11).
+        if !self.outbox.is_empty() {
+            hello.known.incarnation = None;
+        }
+        hello
+    }
+
+    /// Sends the core's records to Persistence, and performs each action once the records before it are durable.
+    fn enqueue(&mut self, effects: Vec<Effect<LinkAction>>) {
+        if self.halted_node.is_some() {
+            return;
+        }
+
+        let released = self.outbox.push(effects);
+        self.perform(released);
+    }
+
+    /// Performs actions that the outbox has released.
+    fn perform(&mut self, actions: Vec<LinkAction>) {
+        let peer = self.peer;
+        for action in actions {
+            match action {
+                LinkAction::Send(message) => self.send_to_peer(message),
+                LinkAction::Deliver(message) => self.deliver_to_actors(message),
+                LinkAction::SendShop(message) => self.send_shop_message(message),
+                LinkAction::DeliverShop(message) => self.deliver_shop_message(message),
+
+                // The peer has sent a HELLO. Clients reach a limited shop only through a voter, so that shop gets a
+                // placeholder for its address.
+                LinkAction::Heard { knows, height, client_address, newest, members } => {
+                    self.narrator.on_hello(height);
+                    let client_address = client_address.or(self.core.is_limited().then(|| dial_out_address(peer)));
+                    let heard = HelloHeard { peer, knows, height, client_address, newest, members };
+                    self.neighbours.send(heard.into());
+                }
+
+                // The Ledger and the Acceptor halt the node if the peer has seen data that the store has lost (R13).
+                LinkAction::Witness(seen_by_peer) => self.neighbours.send(RoleMessage::Witness(peer, seen_by_peer)),
+
+                LinkAction::Up { votes } => {
+                    info!(%peer, votes, "link up");
+                    self.neighbours.send(LinkChanged { peer, up: true, votes }.into());
+                }
+                LinkAction::Down => {
+                    info!(%peer, "link down");
+                    self.narrator.on_down();
+                    self.neighbours.send(LinkChanged { peer, up: false, votes: false }.into());
+                }
+                LinkAction::Refused(refusal) => {
+                    if let Some(suppressed_lines) = self.refusal_log.admit() {
+                        warn!(%peer, unsaid = suppressed_lines, "{}", link_refusal_text(&refusal));
+                    }
+                }
+            }
+        }
+    }
+
+    fn send_to_peer(&mut self, message: Message) {
+        if !self.core.is_worth_sending(&message, self.round_trips.is_far()) {
+            return;
+        }
+
+        // The timer tracks the unanswered requests, so it also recognizes a block that is still on its way.
+        let is_needed = self.round_trips.on_send(&message);
+        if !is_needed {
+            return;
+        }
+
+        self.narrator.on_send(&message);
+        let outgoing = Outgoing { from: self.me, epoch: self.epoch, to: self.peer, message };
+        drop(self.network.try_send(outgoing));
+    }
+
+    fn deliver_to_actors(&mut self, message: Message) {
+        if let Some(response_time) = self.round_trips.on_receive(&message) {
+            self.report_distance(Some(response_time));
+        }
+
+        // This response describes the peer's chain. No actor needs it if it answers a probe, and none may believe it if
+        // it comes from a limited shop (T2).
+        if matches!(message, Message::ReconcileAck(_)) {
+            let answers_probe = self.probes.unanswered_since.take().is_some();
+            if answers_probe || self.core.is_limited() {
+                return;
+            }
+        }
+
+        self.narrator.on_deliver(&message);
+        self.neighbours.send(RoleMessage::Delivered(self.peer, message));
+    }
+
+    fn send_shop_message(&mut self, message: ShopMessage) {
+        // A repeated request is a shop's only sign that its connection has become slow. With the timeouts for a near
+        // voter, the shop would keep turning to other voters, whose rounds would then compete.
+        if let ShopMessage::Settle(settle) = &message {
+            let is_repeated = self.last_settle.replace(settle.number) == Some(settle.number);
+            if is_repeated && self.round_trips.is_near() {
+                self.restart_measurement();
+            }
+        }
+
+        if let Some(network) = &self.shop_network {
+            let outgoing = ToShopNetwork::Outgoing { from: self.me, epoch: self.epoch, to: self.peer, message };
+            drop(network.try_send(outgoing));
+        }
+    }
+
+    fn deliver_shop_message(&self, message: ShopMessage) {
+        self.neighbours.send(match message {
+            // The Ledger must first check this request for funds against the shop's spending limits (T3).
+            ShopMessage::Pull(pull) if self.core.is_limited() => RoleMessage::LimitedPull(pull),
+            message => RoleMessage::DeliveredShop(self.peer, message),
+        });
+    }
+}
+
+// ---- Measuring the distance
+
+impl PeerLinkActor {
+    /// Returns the effects that send a probe, if one is due at this heartbeat.
+    ///
+    /// Probing continues until the peer proves to be near, so that a slow response after a cold start does not make the
+    /// peer far for good.
+    fn probe_if_due(&mut self) -> Vec<Effect<LinkAction>> {
+        // A shop's router may fail over to a slower uplink without closing its connections.
+        if self.core.has_shop() && self.round_trips.has_slowed_down() {
+            self.restart_measurement();
+        }
+
+        let awaits_response = self.probes.unanswered_since.is_some_and(|since| since.elapsed() < ROUND_TRIP_MAX);
+        if awaits_response || self.round_trips.is_near() || !self.core.is_up() {
+            return Vec::new();
+        }
+
+        self.probes.times_due += 1;
+        let is_throttled = self.core.has_shop() && self.probes.times_due > SHOP_PROBES;
+        if is_throttled && !self.probes.times_due.is_multiple_of(SHOP_PROBE_INTERVAL) {
+            return Vec::new();
+        }
+
+        // The peer answers this request without a write, so a slow disk does not distort the measurement.
+        self.probes.unanswered_since = Some(Instant::now());
+        self.core.send(Message::ReconcileRequest(ReconcileRequest {}))
+    }
+
+    fn restart_measurement(&mut self) {
+        self.round_trips.forget();
+        self.probes.times_due = 0;
+    }
+
+    /// Tells the other actors the peer's response time, or with `None` that it is unknown.
+    fn report_distance(&self, response_time: Option<Duration>) {
+        let limit = if self.core.is_limited() { LIMITED_WAIT_MAX } else { Duration::MAX };
+        let answers_within = response_time.map(|time| time.min(limit));
+        self.neighbours.send(Distance { peer: self.peer, answers_within }.into());
     }
 }
 

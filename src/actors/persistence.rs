@@ -1,16 +1,17 @@
-//! Persistence, the only actor that writes to the store.
+//! Persistence is the only actor that writes to the node's store, so the records of all actors have a single order.
 //!
-//! - [`PersistenceActor`] takes [`Persist`], and answers with [`Durable`] or stops the node with [`Halt`].
-//! - [`ReadBlocks`] reads the stored chain, `head.rs` its head, and [`CloseStore`] ends all writes.
-//! - [`PersistenceTiming`] has its delays. `search.rs` notices a store that was deleted or moved.
+//! An actor sends its records in a [`Persist`], and gets [`Durable`] once they are on disk. The store does one job at a
+//! time, and all records that arrive meanwhile share the next write (group commit). Records that nobody waits for are
+//! postponed for a moment, so that they can share a write, too.
 //!
-//! It writes the records of all roles in one order. Records that arrive during a write are combined in the next one,
-//! and a busy node also waits a moment for more records. Upholds R3, R7, R8 and R13. It waits for nothing but the
-//! store.
-
-mod head;
-mod health;
-mod search;
+//! A write that fails with a transient error is retried until it succeeds, and nothing is confirmed in the meantime. A
+//! permanent error stops the node with [`Halt`]. The actor also checks regularly that the store still exists, and that
+//! no other process has taken it over.
+//!
+//! Two kinds of reads go through this actor. [`ReadBlocks`] returns blocks of the chain, and [`ReadHead`] returns the
+//! store's *head*, a summary that includes the number of its last block, the *height*.
+//!
+//! The actor waits only for the store, and upholds rules R3, R7, R8 and R13 of `docs/internals/protocol.md`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,16 +20,18 @@ use std::time::Duration;
 use actix::{Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler, Recipient, WrapFuture};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
-use tracing::{debug, warn};
+use tracing::{debug, error, info, warn};
 
-use super::message::{BlocksReader, CloseStore, Durable, Halt, IsHindered, Persist, ROLE_MAILBOX, ReadBlocks, Stop};
+use super::advice::store_error_text;
+use super::message::{
+    BlocksReader, CloseStore, Durable, Halt, IsHindered, Persist, ROLE_MAILBOX, ReadBlocks, ReadHead, Stop,
+    StoreMissing, StoreView,
+};
 use super::store_health::StoreHealth;
 use super::task::next_turn;
-use crate::ledger::effect::{Record, Urgency};
+use crate::ledger::effect::{HaltReason, Record, Urgency};
 use crate::store::{DamagedBlocks, Head, Journal, Plan, StoreError, StoreFuture, StoreHost};
-use head::HeadReader;
-use health::trouble;
-use search::StoreSearch;
+use crate::types::Height;
 
 /// Delays of Persistence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,78 +40,116 @@ pub struct PersistenceTiming {
     pub retry_min: Duration,
     /// The longest delay before a failed write is repeated.
     pub retry_max: Duration,
-    /// Longest time that a write of [`Urgency::Later`] waits for an urgent one. If the store is slow, it waits for the
-    /// duration of a few writes instead, because it would delay the next urgent one.
+    /// Time for which records of [`Urgency::Later`] wait for an urgent write that they can share. A slow store extends
+    /// it to the duration of a few writes.
     pub put_off_max: Duration,
 }
 
-/// The actor of the Persistence role.
-pub struct PersistenceActor {
-    store: Box<dyn StoreHost>,
-    journal: Journal,
-    /// The durable head of the store.
-    durable: Head,
-    node: Recipient<Halt>,
-    timing: PersistenceTiming,
-    /// The records for the next write, with the roles that wait for them.
-    waiting: Vec<Persist>,
-    /// Number of urgent requests in `waiting`. The timer of postponed records raises it to 1, so that they are written.
-    urgent: usize,
-    /// True if a timer is running for the writes that are not urgent.
-    is_timer_running: bool,
-    last_write_took: Duration,
-    reads: VecDeque<ReadBlocks>,
-    head_readers: Vec<HeadReader>,
-    under_way: Option<UnderWay>,
-    /// True if the last write contained more than one urgent request. Then more are likely to come, and the next write
-    /// gathers them first.
-    was_write_shared: bool,
-    /// True while a write waits for requests that are about to arrive.
-    gathering: bool,
-    /// True while the store reads blocks or checks its owner. No write starts meanwhile.
-    reading: bool,
-    /// Number of writes in a row that were done while a reader was waiting.
-    writes_before_read: u32,
-    /// Number of failed attempts of the current write, which determines the delay before the next one.
-    failures: u32,
-    /// The message for the operator while the store accepts no writes.
-    trouble: Option<String>,
-    health: StoreHealth,
-    /// Notices if the store was deleted or moved.
-    search: StoreSearch,
-    /// Damaged blocks in the store, which the node can run without.
-    damaged: DamagedBlocks,
-    halted: bool,
-}
+/// Number of write durations for which a slow store postpones records. A postponed block should share the write of the
+/// next vote, and the proposer makes one or two writes before it asks for that vote.
+const POSTPONED_WRITES: u32 = 4;
 
-/// The current write, and the roles to inform when it is done.
-struct UnderWay {
-    began: Instant,
-    plan: Arc<Plan>,
-    /// Each role with the ticket that it gets back in [`Durable`].
-    acks: Vec<(Recipient<Durable>, u64)>,
-}
+/// Upper limit of that extension. If a block stayed unwritten for longer, the nodes that voted for it would suspect a
+/// crashed proposer, and start a needless round of Paxos.
+const POSTPONED_MAX: Duration = Duration::from_millis(500);
 
-/// Number of writes that may go before a waiting reader. Writes go first because approvals wait for them, but a busy
-/// node must still serve readers.
+/// Number of writes that may overtake a queued read. Payments wait for writes, but a busy node must not starve readers.
 const WRITES_BEFORE_READ_MAX: u32 = 8;
 
-/// Time between two checks that no other process has taken over the store.
+/// Maximum number of queued reads. Further readers are dropped, and try again or ask another node.
+const READS_MAX: usize = 64;
+
+/// Longest time that a reader of the head waits for a write, because the status must be available on a hung disk.
+const HEAD_WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// Time between two checks of the store's owner and location.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Duration of a write after which the node's status reports that the store does not answer.
-const SILENT_AFTER: Duration = Duration::from_secs(10);
+/// Duration after which an unfinished write counts as hung.
+const HUNG_AFTER: Duration = Duration::from_secs(10);
 
-/// Number of writes that a write of [`Urgency::Later`] waits for if the store is slow. Between a COMMIT and the next
-/// vote, the proposer makes one or two writes.
-const PUT_OFF_WRITES: u32 = 4;
+/// The actor that owns the node's store.
+pub struct PersistenceActor {
+    store: Box<dyn StoreHost>,
+    /// Encodes records as writes. Its head already includes the write in progress.
+    journal: Journal,
+    /// The head after the last completed write.
+    durable_head: Head,
+    timing: PersistenceTiming,
 
-/// Upper limit of the wait for `PUT_OFF_WRITES`. After more time, nodes that voted for the block would start a
-/// round to find its outcome.
-const PUT_OFF_LONGEST: Duration = Duration::from_millis(500);
+    next_write: NextWrite,
+    current_write: Option<CurrentWrite>,
+    last_write: LastWrite,
+    reads: Reads,
 
-/// Largest number of waiting readers. Others are rejected, and ask another node or try again.
-const READS_MAX: usize = 64;
+    node: Recipient<Halt>,
+    /// True after a permanent error, or once the store is closed.
+    is_halted: bool,
+    /// The message for the operator while the store fails with a transient error.
+    failure: Option<String>,
+    /// A flag that tells other actors that the store is down, so that they can turn new payments away.
+    health: StoreHealth,
+    location: LocationCheck,
+    /// Corrupt blocks that the node can run without, until peers supply copies.
+    damaged: DamagedBlocks,
+}
+
+/// The records that wait for the next write.
+#[derive(Default)]
+struct NextWrite {
+    queue: Vec<Persist>,
+    /// Number of requests that wait for these records. The write is due once this is above zero.
+    waiters: usize,
+    /// True while the write is held back for one turn of the event loop, so that more requests can join it.
+    is_gathering: bool,
+    has_postponement_timer: bool,
+}
+
+/// The write that the store is doing, or that waits for a retry.
+struct CurrentWrite {
+    began: Instant,
+    /// The encoded records.
+    plan: Arc<Plan>,
+    /// The actors to notify, each with its own number for this write, the *ticket*.
+    acks: Vec<(Recipient<Durable>, u64)>,
+    failed_attempts: u32,
+}
+
+/// Observations of the latest write, which determine how long the next one waits for more records.
+#[derive(Default)]
+struct LastWrite {
+    duration: Duration,
+    had_several_waiters: bool,
+}
+
+#[derive(Default)]
+struct Reads {
+    queue: VecDeque<ReadBlocks>,
+    /// True while the store reads blocks or checks its owner.
+    is_in_progress: bool,
+    /// Number of writes that have overtaken the first read in the queue.
+    overtaken_by: u32,
+    head_readers: Vec<HeadReader>,
+}
+
+/// A reader of the head that waits until the block at `height` is durable.
+struct HeadReader {
+    height: Height,
+    deadline: Instant,
+    reply_to: oneshot::Sender<StoreView>,
+}
+
+/// The state of the check that the store's files have not been deleted or moved.
+#[derive(Default)]
+struct LocationCheck {
+    /// The Ledger actor, which approves no payments while the store is missing.
+    ledger: Option<Recipient<StoreMissing>>,
+    /// True if no other node has the chain, which changes the advice for the operator.
+    has_only_copy: bool,
+    is_in_progress: bool,
+    /// The message for the operator while the store is missing.
+    missing: Option<String>,
+}
 
 impl PersistenceActor {
     /// Creates the actor for a store that was recovered into `journal`.
@@ -116,160 +157,33 @@ impl PersistenceActor {
         Self {
             damaged: store.damaged_blocks(),
             store,
-            durable: journal.head().clone(),
+            durable_head: journal.head().clone(),
             journal,
-            node,
             timing,
-            waiting: Vec::new(),
-            urgent: 0,
-            is_timer_running: false,
-            last_write_took: Duration::ZERO,
-            reads: VecDeque::new(),
-            head_readers: Vec::new(),
-            under_way: None,
-            was_write_shared: false,
-            gathering: false,
-            reading: false,
-            writes_before_read: 0,
-            failures: 0,
-            trouble: None,
+            next_write: NextWrite::default(),
+            current_write: None,
+            last_write: LastWrite::default(),
+            reads: Reads::default(),
+            node,
+            is_halted: false,
+            failure: None,
             health: StoreHealth::default(),
-            search: StoreSearch::default(),
-            halted: false,
+            location: LocationCheck::default(),
         }
     }
 
-    /// Postpones the next write until all sockets that are readable now have been read. Their requests then need no
-    /// sync of their own.
-    ///
-    /// This is only done if several requests arrive at a time: it would make a single client 10 % slower.
-    fn gather(&mut self, ctx: &mut Context<Self>) {
-        self.gathering = true;
-        next_turn(ctx, |actor: &mut Self, ctx| {
-            actor.gathering = false;
-            actor.proceed(ctx);
-        });
+    /// Makes the actor keep `health` up to date.
+    pub(crate) fn with_health(self, health: StoreHealth) -> Self {
+        Self { health, ..self }
     }
 
-    /// Starts the timer after which all waiting records are written.
-    fn put_off(&mut self, ctx: &mut Context<Self>) {
-        if std::mem::replace(&mut self.is_timer_running, true) {
-            return;
-        }
-        let some_writes = self.last_write_took.saturating_mul(PUT_OFF_WRITES).min(PUT_OFF_LONGEST);
-        ctx.run_later(self.timing.put_off_max.max(some_writes), |actor, ctx| {
-            actor.is_timer_running = false;
-            if !actor.waiting.is_empty() {
-                actor.urgent = actor.urgent.max(1);
-            }
-            actor.proceed(ctx);
-        });
-    }
-
-    /// Gives the store its next job, unless it is busy: an urgent write, or else a read, or else the next part of a
-    /// checkpoint. A reader goes first once it has waited for `WRITES_BEFORE_READ_MAX` writes.
-    fn proceed(&mut self, ctx: &mut Context<Self>) {
-        if self.under_way.is_some() || self.gathering || self.reading || self.halted {
-            return;
-        }
-        if self.urgent > 0 && self.writes_before_read < WRITES_BEFORE_READ_MAX {
-            self.writes_before_read += u32::from(!self.reads.is_empty());
-            self.was_write_shared = std::mem::take(&mut self.urgent) > 1;
-            self.write_waiting(ctx);
-        } else if let Some(ReadBlocks { mut request, bytes_max, reader }) = self.reads.pop_front() {
-            self.writes_before_read = 0;
-            // No write is in progress, so all blocks up to the head are durable. Later ones do not exist yet, and must
-            // not be reported as missing.
-            request.to = request.to.min(self.journal.head().height);
-            self.reading = true;
-            match reader {
-                BlocksReader::Blocks(reader) => {
-                    let read = self.store.read_blocks(request, bytes_max);
-                    self.reply_when_read(read, reader, ctx);
-                }
-                BlocksReader::Stored(reader) => {
-                    let read = self.store.read_stored(request, bytes_max);
-                    self.reply_when_read(read, reader, ctx);
-                }
-            }
-        } else if self.journal.is_saving() {
-            self.write_waiting(ctx);
-        }
-    }
-
-    /// Sends the result of a read to its reader. A lasting error halts the node, unless it is about a damaged block
-    /// that the node can run without.
-    fn reply_when_read<T: 'static>(
-        &self,
-        read: StoreFuture<T>,
-        reader: oneshot::Sender<Result<T, StoreError>>,
-        ctx: &mut Context<Self>,
-    ) {
-        let done = read.into_actor(self).map(move |blocks, actor, ctx| {
-            actor.reading = false;
-            if let Err(error) = blocks.as_ref()
-                && !error.may_be_retried()
-                && actor.damaged.height_of(error).is_none()
-            {
-                actor.halt(error);
-            }
-            // The reader may have gone away.
-            drop(reader.send(blocks));
-            actor.proceed(ctx);
-        });
-        ctx.spawn(done);
-    }
-
-    /// Writes all waiting records, and the next part of a checkpoint.
-    fn write_waiting(&mut self, ctx: &mut Context<Self>) {
-        let waiting = std::mem::take(&mut self.waiting);
-        let mut records = Vec::new();
-        let mut acks = Vec::with_capacity(waiting.len());
-        for persist in waiting {
-            records.extend(persist.records);
-            acks.push((persist.reply_to, persist.ticket));
-        }
-        let plan = Arc::new(self.journal.plan(records));
-        debug!(number = plan.number, requests = acks.len(), "writing");
-        self.under_way = Some(UnderWay { began: Instant::now(), plan, acks });
-        self.write(ctx);
-    }
-
-    /// Sends the current write to the store. A repeated write is identical to the first one (R13).
-    fn write(&mut self, ctx: &mut Context<Self>) {
-        let Some(UnderWay { plan, .. }) = &self.under_way else { return };
-        let written = self.store.write(plan.clone()).into_actor(self);
-        let began = Instant::now();
-        ctx.spawn(written.map(move |result, actor, ctx| match result {
-            Ok(()) => {
-                actor.failures = 0;
-                actor.last_write_took = began.elapsed();
-                actor.recovered();
-                actor.durable = actor.journal.head().clone();
-                let acks = actor.under_way.take().map(|done| done.acks).unwrap_or_default();
-                for (reply_to, ticket) in acks {
-                    reply_to.do_send(Durable(ticket));
-                }
-                actor.answer_head_readers();
-                actor.proceed(ctx);
-            }
-            // The node has already halted.
-            Err(_) if actor.halted => {}
-            Err(error) if error.may_be_retried() => {
-                let delay = actor.timing.retry_min.saturating_mul(1 << actor.failures.min(16));
-                let delay = delay.min(actor.timing.retry_max);
-                actor.failures += 1;
-                actor.trouble = Some(trouble(&error));
-                actor.publish_health();
-                // Log the first failures, and then fewer and fewer: a store may be unavailable for hours.
-                if actor.failures.is_power_of_two() {
-                    let attempt = actor.failures;
-                    warn!(%error, attempt, "retrying a failed write; the replies that depend on it are delayed");
-                }
-                ctx.run_later(delay, |actor, ctx| actor.write(ctx));
-            }
-            Err(error) => actor.halt(&error),
-        }));
+    /// Makes the actor inform `ledger` if the store goes missing. `has_only_copy` is true if no other node has the
+    /// chain.
+    #[must_use]
+    pub fn watching_for(mut self, ledger: Recipient<StoreMissing>, has_only_copy: bool) -> Self {
+        self.location.ledger = Some(ledger);
+        self.location.has_only_copy = has_only_copy;
+        self
     }
 }
 
@@ -279,7 +193,7 @@ impl Actor for PersistenceActor {
     fn started(&mut self, ctx: &mut Context<Self>) {
         ctx.set_mailbox_capacity(ROLE_MAILBOX);
         ctx.run_interval(CHECK_INTERVAL, Self::check_ownership);
-        ctx.run_interval(CHECK_INTERVAL, Self::search);
+        ctx.run_interval(CHECK_INTERVAL, Self::check_location);
     }
 }
 
@@ -287,29 +201,37 @@ impl Handler<Persist> for PersistenceActor {
     type Result = ();
 
     fn handle(&mut self, persist: Persist, ctx: &mut Context<Self>) {
-        if self.halted {
+        if self.is_halted {
             return;
         }
-        // A message without records only waits for earlier ones, which are written, or are being written.
-        if persist.records.is_empty() && self.waiting.is_empty() {
-            match &mut self.under_way {
-                Some(under_way) => under_way.acks.push((persist.reply_to, persist.ticket)),
+
+        // A message without records asks to flush the earlier ones. If none are queued, it needs no write of its own.
+        if persist.records.is_empty() && self.next_write.queue.is_empty() {
+            match &mut self.current_write {
+                Some(write) => write.acks.push((persist.reply_to, persist.ticket)),
                 None => persist.reply_to.do_send(Durable(persist.ticket)),
             }
             return;
         }
+
+        // Urgent records never overtake postponed ones, because a vote must be written after the block before it (R3).
         let urgency = persist.urgency;
-        let requests = persist.records.iter().map(Record::requests).sum::<usize>();
-        self.waiting.push(persist);
+        let client_requests = persist.records.iter().map(Record::requests).sum::<usize>();
+        self.next_write.queue.push(persist);
         if urgency == Urgency::Later {
-            return self.put_off(ctx);
+            return self.start_postponement_timer(ctx);
         }
-        let first = self.urgent == 0;
-        self.urgent += requests.max(1);
-        if (urgency == Urgency::Soon || self.was_write_shared) && first && self.under_way.is_none() {
-            self.gather(ctx);
+
+        // Records that answer no client, such as a vote, count as one waiter.
+        let was_idle = self.next_write.waiters == 0 && self.current_write.is_none();
+        self.next_write.waiters += client_requests.max(1);
+
+        // Gathering would make a single client 10 % slower, so it is only done if more records are likely to follow.
+        let expects_more = urgency == Urgency::Soon || self.last_write.had_several_waiters;
+        if was_idle && expects_more {
+            self.gather_more_records(ctx);
         } else {
-            self.proceed(ctx);
+            self.start_next_job(ctx);
         }
     }
 }
@@ -318,20 +240,45 @@ impl Handler<ReadBlocks> for PersistenceActor {
     type Result = ();
 
     fn handle(&mut self, read: ReadBlocks, ctx: &mut Context<Self>) {
-        if self.reads.len() < READS_MAX {
-            self.reads.push_back(read);
-            self.proceed(ctx);
+        if self.reads.queue.len() < READS_MAX {
+            self.reads.queue.push_back(read);
+            self.start_next_job(ctx);
         }
     }
 }
 
+/// A client can learn that its payment is in a block before this node has written that block (R3). The status that the
+/// client reads next must include the block, so a reader of the head waits for the blocks that arrived before it.
+impl Handler<ReadHead> for PersistenceActor {
+    type Result = ();
+
+    fn handle(&mut self, ReadHead(reply_to): ReadHead, ctx: &mut Context<Self>) {
+        let queued_height = self.next_write.last_block_height();
+        let height = queued_height.unwrap_or(self.journal.head().height);
+        self.reads.head_readers.push(HeadReader { height, deadline: Instant::now() + HEAD_WAIT_MAX, reply_to });
+
+        self.answer_head_readers();
+        if self.reads.head_readers.is_empty() {
+            return;
+        }
+
+        ctx.run_later(HEAD_WAIT_MAX, |actor, _| actor.answer_head_readers());
+        if queued_height.is_some() {
+            self.next_write.make_due();
+            self.start_next_job(ctx);
+        }
+    }
+}
+
+/// A health check asks whether the store keeps the node from serving clients.
 impl Handler<IsHindered> for PersistenceActor {
     type Result = bool;
 
     fn handle(&mut self, _: IsHindered, _: &mut Context<Self>) -> bool {
-        // A write begins to hang without any event. Once a probe has reported that, no order may be accepted.
+        // No event marks the moment at which a write counts as hung. Update the flag first, so that the node never
+        // accepts a payment after it has reported the hang.
         self.publish_health();
-        self.write_trouble().is_some()
+        self.why_unwritable().is_some()
     }
 }
 
@@ -339,15 +286,15 @@ impl Handler<CloseStore> for PersistenceActor {
     type Result = ();
 
     fn handle(&mut self, CloseStore(reply_to): CloseStore, ctx: &mut Context<Self>) {
-        if !self.halted && self.under_way.is_none() && !self.waiting.is_empty() {
-            // Write the postponed records before an orderly stop, so that they need not be fetched from peers. The next
-            // start finds out if the write succeeded.
-            self.write_waiting(ctx);
+        // Write the postponed blocks first, so that the next start need not fetch them from peers.
+        if !self.is_halted && self.current_write.is_none() && !self.next_write.queue.is_empty() {
+            self.start_write(ctx);
         }
-        self.halted = true;
+        self.is_halted = true;
+
         let closed = self.store.close().into_actor(self);
-        // The receiver may have timed out.
         ctx.spawn(closed.map(|(), _, _| {
+            // The caller may have timed out.
             let _ = reply_to.send(());
         }));
     }
@@ -359,6 +306,345 @@ impl Handler<Stop> for PersistenceActor {
     fn handle(&mut self, _: Stop, ctx: &mut Context<Self>) {
         ctx.stop();
     }
+}
+
+// ---- Scheduling
+
+impl PersistenceActor {
+    /// Gives the store its next job, unless it is busy. Due writes come first, then reads, and then checkpoints.
+    fn start_next_job(&mut self, ctx: &mut Context<Self>) {
+        let is_busy = self.current_write.is_some() || self.reads.is_in_progress;
+        if is_busy || self.next_write.is_gathering || self.is_halted {
+            return;
+        }
+
+        if self.next_write.waiters > 0 && self.reads.overtaken_by < WRITES_BEFORE_READ_MAX {
+            if !self.reads.queue.is_empty() {
+                self.reads.overtaken_by += 1;
+            }
+            self.last_write.had_several_waiters = self.next_write.waiters > 1;
+            self.next_write.waiters = 0;
+            return self.start_write(ctx);
+        }
+
+        if let Some(read) = self.reads.queue.pop_front() {
+            self.reads.overtaken_by = 0;
+            return self.start_read(read, ctx);
+        }
+
+        // The journal saves a checkpoint by adding one part to each write, so an idle node needs extra writes for it.
+        if self.journal.is_saving() {
+            self.start_write(ctx);
+        }
+    }
+
+    /// Holds the next write back until all readable sockets have been read, so that their requests share its sync.
+    fn gather_more_records(&mut self, ctx: &mut Context<Self>) {
+        self.next_write.is_gathering = true;
+        next_turn(ctx, |actor: &mut Self, ctx| {
+            actor.next_write.is_gathering = false;
+            actor.start_next_job(ctx);
+        });
+    }
+
+    /// Ensures that postponed records are written even if no urgent record follows them.
+    fn start_postponement_timer(&mut self, ctx: &mut Context<Self>) {
+        if self.next_write.has_postponement_timer {
+            return;
+        }
+        self.next_write.has_postponement_timer = true;
+
+        let delay_if_slow = self.last_write.duration.saturating_mul(POSTPONED_WRITES).min(POSTPONED_MAX);
+        ctx.run_later(self.timing.put_off_max.max(delay_if_slow), |actor, ctx| {
+            actor.next_write.has_postponement_timer = false;
+            actor.next_write.make_due();
+            actor.start_next_job(ctx);
+        });
+    }
+}
+
+impl NextWrite {
+    /// Ends the postponement of the queued records, if there are any.
+    fn make_due(&mut self) {
+        if !self.queue.is_empty() {
+            self.waiters = self.waiters.max(1);
+        }
+    }
+
+    fn last_block_height(&self) -> Option<Height> {
+        let mut newest_first = self.queue.iter().flat_map(|persist| &persist.records).rev();
+        newest_first.find_map(|record| match record {
+            Record::Block(block) => Some(block.height()),
+            _ => None,
+        })
+    }
+}
+
+// ---- Writing
+
+impl PersistenceActor {
+    /// Combines all queued records into one atomic write, and sends it to the store.
+    fn start_write(&mut self, ctx: &mut Context<Self>) {
+        let queue = std::mem::take(&mut self.next_write.queue);
+        let mut records = Vec::new();
+        let mut acks = Vec::with_capacity(queue.len());
+        for persist in queue {
+            records.extend(persist.records);
+            acks.push((persist.reply_to, persist.ticket));
+        }
+
+        let plan = Arc::new(self.journal.plan(records));
+        debug!(number = plan.number, requests = acks.len(), "writing");
+
+        self.current_write = Some(CurrentWrite { began: Instant::now(), plan, acks, failed_attempts: 0 });
+        self.attempt_write(ctx);
+    }
+
+    /// Sends the current write to the store. All attempts are identical, because an attempt that reported an error may
+    /// have taken effect anyway (R13).
+    fn attempt_write(&mut self, ctx: &mut Context<Self>) {
+        let Some(write) = &self.current_write else { return };
+        let written = self.store.write(write.plan.clone()).into_actor(self);
+        let began = Instant::now();
+
+        ctx.spawn(written.map(move |result, actor, ctx| match result {
+            Ok(()) => actor.finish_write(began.elapsed(), ctx),
+            Err(_) if actor.is_halted => {}
+            Err(error) if error.may_be_retried() => actor.retry_write_later(&error, ctx),
+            Err(error) => actor.halt(&error),
+        }));
+    }
+
+    fn finish_write(&mut self, duration: Duration, ctx: &mut Context<Self>) {
+        let Some(write) = self.current_write.take() else { return };
+        self.last_write.duration = duration;
+        self.clear_failure();
+
+        // Copy the journal's head before the next write advances it.
+        self.durable_head = self.journal.head().clone();
+
+        for (reply_to, ticket) in write.acks {
+            reply_to.do_send(Durable(ticket));
+        }
+        self.answer_head_readers();
+
+        self.start_next_job(ctx);
+    }
+
+    fn retry_write_later(&mut self, error: &StoreError, ctx: &mut Context<Self>) {
+        let Some(write) = &mut self.current_write else { return };
+        let backoff = self.timing.retry_min.saturating_mul(1 << write.failed_attempts.min(16));
+        write.failed_attempts += 1;
+
+        // Log less and less often, because a store may be unavailable for hours.
+        let attempt = write.failed_attempts;
+        self.record_failure(error);
+        if attempt.is_power_of_two() {
+            warn!(%error, attempt, "retrying a failed write; the replies that depend on it are delayed");
+        }
+
+        ctx.run_later(backoff.min(self.timing.retry_max), Self::attempt_write);
+    }
+}
+
+// ---- Reading
+
+impl PersistenceActor {
+    fn start_read(&mut self, read: ReadBlocks, ctx: &mut Context<Self>) {
+        let ReadBlocks { mut request, bytes_max, reader } = read;
+
+        // No write is in progress, so all blocks up to the journal's head are durable. Later blocks do not exist yet,
+        // and the store must not report them as lost.
+        request.to = request.to.min(self.journal.head().height);
+
+        self.reads.is_in_progress = true;
+        match reader {
+            BlocksReader::Blocks(reply_to) => {
+                let decoded_blocks = self.store.read_blocks(request, bytes_max);
+                self.reply_when_read(decoded_blocks, reply_to, ctx);
+            }
+            BlocksReader::Stored(reply_to) => {
+                let encoded_blocks = self.store.read_stored(request, bytes_max);
+                self.reply_when_read(encoded_blocks, reply_to, ctx);
+            }
+        }
+    }
+
+    /// Sends the result of a read to its reader. A permanent error halts the node, unless the error is about a damaged
+    /// block that the node can run without.
+    fn reply_when_read<T: 'static>(
+        &self,
+        read: StoreFuture<T>,
+        reply_to: oneshot::Sender<Result<T, StoreError>>,
+        ctx: &mut Context<Self>,
+    ) {
+        let reply = read.into_actor(self).map(move |result, actor, ctx| {
+            actor.reads.is_in_progress = false;
+
+            if let Err(error) = result.as_ref()
+                && !error.may_be_retried()
+                && actor.damaged.height_of(error).is_none()
+            {
+                actor.halt(error);
+            }
+
+            // The reader may have stopped waiting.
+            drop(reply_to.send(result));
+            actor.start_next_job(ctx);
+        });
+        ctx.spawn(reply);
+    }
+
+    /// Answers the readers of the head whose blocks are durable, and those for which further waiting is useless.
+    fn answer_head_readers(&mut self) {
+        if self.reads.head_readers.is_empty() {
+            return;
+        }
+
+        let cannot_write = self.is_halted || self.why_unwritable().is_some();
+        let now = Instant::now();
+        let is_due = |reader: &mut HeadReader| {
+            cannot_write || reader.height <= self.durable_head.height || reader.deadline <= now
+        };
+
+        // The answer also carries a warning for the node's status, about failing writes or else about damaged blocks.
+        let warning = self.why_unwritable().or_else(|| self.damaged.told());
+        for reader in self.reads.head_readers.extract_if(.., is_due) {
+            drop(reader.reply_to.send(StoreView { head: self.durable_head.clone(), trouble: warning.clone() }));
+        }
+    }
+}
+
+// ---- Detecting failures
+
+impl PersistenceActor {
+    /// Checks that no other process has taken over the store, which would have raised the store's *epoch*. Each write
+    /// checks that too, but an idle process would never notice, and would keep reporting an outdated state.
+    fn check_ownership(&mut self, ctx: &mut Context<Self>) {
+        // A busy store cannot be checked, but its write may count as hung by now.
+        if self.current_write.is_some() || self.reads.is_in_progress || self.is_halted {
+            return self.publish_health();
+        }
+
+        self.reads.is_in_progress = true;
+        let checked = self.store.check_epoch(self.journal.epoch()).into_actor(self);
+        ctx.spawn(checked.map(|result, actor, ctx| actor.on_ownership_checked(result, ctx)));
+    }
+
+    fn on_ownership_checked(&mut self, result: Result<(), StoreError>, ctx: &mut Context<Self>) {
+        self.reads.is_in_progress = false;
+
+        match result {
+            // The check never overlaps a write, so its success cannot hide a failing write.
+            Ok(()) => self.clear_failure(),
+            Err(error) if error.may_be_retried() => {
+                if self.failure.is_none() {
+                    warn!(%error, "nothing can be written until the store answers");
+                }
+                self.record_failure(&error);
+            }
+            Err(error) => return self.halt(&error),
+        }
+
+        self.start_next_job(ctx);
+    }
+
+    /// Checks that the next start would find the store. Writes do not show this, because they still succeed on an open
+    /// file that was deleted or moved.
+    fn check_location(&mut self, ctx: &mut Context<Self>) {
+        if self.is_halted || self.location.is_in_progress {
+            return;
+        }
+
+        // This check queues behind the current write, because the store of a busy node is never idle.
+        self.location.is_in_progress = true;
+        let checked = self.store.missing().into_actor(self);
+        ctx.spawn(checked.map(|why_missing, actor, _| {
+            actor.location.is_in_progress = false;
+            if !actor.is_halted {
+                actor.location.report(why_missing);
+            }
+        }));
+    }
+
+    /// Returns the message for the operator if the store is missing, failing or hung.
+    fn why_unwritable(&self) -> Option<String> {
+        if let Some(message) = self.location.missing.as_ref().or(self.failure.as_ref()) {
+            return Some(message.clone());
+        }
+        self.is_write_hung()
+            .then(|| cannot_write_message(&format!("no answer for more than {} s", HUNG_AFTER.as_secs())))
+    }
+
+    fn is_write_hung(&self) -> bool {
+        self.current_write.as_ref().is_some_and(|write| write.began.elapsed() >= HUNG_AFTER)
+    }
+
+    fn publish_health(&self) {
+        self.health.set_down(self.failure.is_some() || self.is_write_hung());
+    }
+
+    fn record_failure(&mut self, error: &StoreError) {
+        let cause = match error {
+            StoreError::NotWritten(cause) | StoreError::Unknown(cause) | StoreError::Unread(cause) => cause.clone(),
+            error => error.to_string(),
+        };
+        self.failure = Some(cannot_write_message(&cause));
+        self.publish_health();
+    }
+
+    fn clear_failure(&mut self) {
+        self.health.set_down(false);
+        if self.failure.take().is_some() {
+            info!("the store answers again");
+        }
+    }
+
+    fn halt(&mut self, error: &StoreError) {
+        let error = store_error_text(error);
+        error!(%error, "the store cannot be trusted any more");
+
+        self.is_halted = true;
+        self.node.do_send(Halt(HaltReason::Store(error)));
+    }
+}
+
+impl LocationCheck {
+    /// Informs the Ledger after each check that finds the store missing, and once when the store is back.
+    fn report(&mut self, why_missing: Option<String>) {
+        let was_missing = self.missing.is_some();
+        self.missing = why_missing.map(|cause| missing_store_message(&cause, self.has_only_copy));
+
+        match &self.missing {
+            None if !was_missing => return,
+            None => info!("the store is in its place again: the node resumes"),
+            Some(message) if !was_missing => error!("{message}"),
+            Some(_) => {}
+        }
+
+        if let Some(ledger) = &self.ledger {
+            ledger.do_send(StoreMissing(self.missing.clone()));
+        }
+    }
+}
+
+fn cannot_write_message(cause: &str) -> String {
+    format!(
+        "this node cannot write to its store ({cause}), so it approves and settles nothing. It resumes automatically \
+         once you fix the cause, such as a full disk or a stopped server"
+    )
+}
+
+fn missing_store_message(cause: &str, has_only_copy: bool) -> String {
+    let advice = if has_only_copy {
+        "the node has stopped approving, and no other node has its chain. Put the files back, or copy them from \
+         /proc/PID/fd before this process ends"
+    } else {
+        "the node has stopped approving, and halts once the other nodes have settled its approvals. If the files still \
+         exist, end this process, put them back and start the node again. Otherwise start the node with a new, empty \
+         store, and admit it (paxbank members replace)"
+    };
+    format!("the store was deleted, moved or replaced while the node was running ({cause}): {advice}")
 }
 
 #[cfg(test)]

@@ -1,19 +1,21 @@
-//! The ReconcileActor keeps the chain of this node complete. It admits a baby, brings a zombie up to date, closes later
-//! gaps, and sends blocks to peers that do the same.
+//! The Reconcile actor fetches the blocks that this node has missed, and serves blocks to peers that do the same.
 //!
-//! - [`ReconcileActor`] takes `ToReconcile`: HELLOs of peers, gaps that other roles find, and the messages below.
-//! - It sends and answers RECONCILE_REQUEST and R_BLOCKS_REQ, and passes fetched blocks to the Learner.
-//! - It repairs blocks that are damaged in this node's store with copies from peers; see `mending.rs`.
-//! - It announces [`RoleMessage::Admitted`] and [`RoleMessage::Ready`]. [`ReconcileTiming`] has its timeouts.
+//! To catch up, a node asks its peers how long their chains are (RECONCILE_REQUEST), downloads the missing blocks from
+//! the longest chain (R_BLOCKS_REQ), and passes them to the Learner actor. This happens at each start, and whenever
+//! another actor notices a gap. The actor also replaces blocks that are damaged on disk with copies from peers.
 //!
-//! A *baby* is a node with a new store, which does not vote until it is admitted. A *zombie* is an admitted node that
-//! has yet to learn which blocks it missed.
+//! A starting node goes through up to three states:
 //!
-//! The rules R2, R11 and R13 are in [`crate::paxos::reconcile::Reconcile`]. The actor waits for Persistence, and for the
-//! Learner to apply the blocks that it fetched.
+//! 1. A *baby* has a new, empty store. It may have lost its promises with an earlier store, so it does not vote until
+//!    its peers or a block have accepted the new store. This actor then announces [`RoleMessage::Admitted`].
+//! 2. A *zombie* votes, but serves no clients while it catches up. A node that restarts with its store begins here.
+//! 3. A *ready* node serves clients, which this actor announces with [`RoleMessage::Ready`].
+//!
+//! The *core*, [`crate::paxos::reconcile::Reconcile`], makes the decisions without I/O, and upholds rules R2, R11 and
+//! R13 of `docs/internals/protocol.md`. This actor runs its timers, and reads and writes through the Persistence actor.
 
-mod mending;
-mod portion;
+mod repair;
+mod request_size;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,8 +25,8 @@ use actix::{Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler,
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 
-use self::mending::{BlockRepair, REPAIR_INTERVAL};
-use self::portion::Portion;
+use self::repair::{BlockRepair, REPAIR_INTERVAL};
+use self::request_size::RequestSize;
 use super::distance::Distances;
 use super::message::{BlocksReader, Durable, LinkChanged, ROLE_MAILBOX, ReadBlocks, RoleMessage, Stop, StoredRead};
 use super::neighbours::Neighbours;
@@ -45,185 +47,75 @@ pub struct ReconcileTiming {
     pub retry: Duration,
     /// Time to wait for a majority at the start. Afterwards the node serves clients with the data that it has.
     pub give_up: Duration,
-    /// Approximate size of the blocks in one R_BLOCKS_RESP, in bytes.
+    /// Approximate size of the blocks in one response, in bytes.
     pub frame_bytes_max: usize,
 }
 
-/// Number of actions that may wait for the store. Beyond it, requests of peers are dropped, and the peers repeat them.
+/// Maximum number of actions that wait for the store.
 const HELD_MAX: usize = 256;
 
-/// The ReconcileActor.
+/// The actor that keeps this node's chain complete.
 pub struct ReconcileActor {
     core: Reconcile,
+    /// The other actors of this node. Messages for peers go through them, too.
     neighbours: Arc<dyn Neighbours>,
+    /// Actions that wait until the records before them are durable.
     outbox: Outbox<ReconcileAction>,
-    timing: ReconcileTiming,
-    timers: BTreeMap<ReconcileTimer, SpawnHandle>,
-    prefetched: Option<ReadAhead>,
-    /// Fetches copies of the blocks that are damaged in this node's store.
+
+    /// The number of blocks to request at once, which adapts to the speed of the connection.
+    request_size: RequestSize,
     repair: BlockRepair,
-    distances: Distances,
-    /// Limits the number of blocks that one request asks for.
-    portion: Portion,
+    read_ahead: Option<ReadAhead>,
+
+    timing: ReconcileTiming,
     start_delay: Duration,
+    timers: BTreeMap<ReconcileTimer, SpawnHandle>,
+    /// The measured response times of the peers, which lengthen the timeouts.
+    distances: Distances,
 }
 
-/// The blocks that a peer will request next. They are read while the previous ones are on their way.
+/// The blocks that a peer will request next. The store reads them while the previous response is on its way.
 struct ReadAhead {
     peer: NodeId,
+    /// The number of the first block.
     from: Height,
     blocks: oneshot::Receiver<StoredRead>,
 }
 
 impl ReconcileActor {
-    /// Creates the actor around `core`.
+    /// Creates the actor. Persistence confirms its writes to `own_address`.
     pub(crate) fn new(
         core: Reconcile,
         neighbours: Arc<dyn Neighbours>,
-        own: Recipient<Durable>,
+        own_address: Recipient<Durable>,
         timing: ReconcileTiming,
     ) -> Self {
-        let outbox = Outbox::new(neighbours.clone(), own);
+        let outbox = Outbox::new(neighbours.clone(), own_address);
         Self {
             core,
             neighbours,
             outbox,
-            timing,
-            timers: BTreeMap::new(),
-            prefetched: None,
+            request_size: RequestSize::default(),
             repair: BlockRepair::default(),
-            distances: Distances::default(),
-            portion: Portion::default(),
+            read_ahead: None,
+            timing,
             start_delay: Duration::ZERO,
+            timers: BTreeMap::new(),
+            distances: Distances::default(),
         }
     }
 
-    /// Makes the actor also ask peers for blocks that are damaged in this node's store.
+    /// Makes the actor ask peers for copies of the blocks that are damaged in this node's store.
     #[must_use]
     pub fn mending(mut self, damaged: DamagedBlocks) -> Self {
         self.repair.damaged = damaged;
         self
     }
 
-    /// Makes the actor wait for this time before it starts.
+    /// Delays the start, so that an existing cluster has time to contact a new node that would otherwise begin alone.
     #[must_use]
-    pub(crate) fn listening_first(self, start_delay: Duration) -> Self {
+    pub(crate) fn with_start_delay(self, start_delay: Duration) -> Self {
         Self { start_delay, ..self }
-    }
-
-    fn request_repair(&mut self, _: &mut Context<Self>) {
-        if let Some((peer, request)) = self.repair.ask(&self.core.peers_for_old_blocks()) {
-            self.transmit(peer, request);
-        }
-    }
-
-    fn run(&mut self, effects: Vec<Effect<ReconcileAction>>, ctx: &mut Context<Self>) {
-        let released = self.outbox.push(effects);
-        self.act(released, ctx);
-    }
-
-    fn act(&mut self, actions: Vec<ReconcileAction>, ctx: &mut Context<Self>) {
-        for mut action in actions {
-            match &mut action {
-                ReconcileAction::Send(_, Message::BlocksRequest(request)) => *request = self.portion.of(*request),
-                ReconcileAction::Admitted => info!("admitted: the bank accepts the store of this node"),
-                ReconcileAction::Ready => info!("ready"),
-                _ => {}
-            }
-            match action.into_step() {
-                RoleStep::Send(message) => self.neighbours.send(message),
-                RoleStep::Own(ReconcileTask::Serve(to, request)) => self.serve(to, request, ctx),
-                RoleStep::Own(ReconcileTask::Start(timer)) => self.start_timer(timer, ctx),
-            }
-        }
-    }
-
-    fn transmit(&self, to: NodeId, message: impl Into<Message>) {
-        self.neighbours.send(RoleMessage::Transmit(to, message.into()));
-    }
-
-    /// Reads the requested blocks, unless they were read ahead, and sends them to the peer.
-    fn serve(&mut self, to: NodeId, request: BlocksRequest, ctx: &mut Context<Self>) {
-        let prefetched = self.prefetched.take_if(|prefetched| prefetched.peer == to && prefetched.from == request.from);
-        // A busy node does not answer, and the peer asks another one.
-        let Some(blocks) = prefetched.map(|prefetched| prefetched.blocks).or_else(|| self.read(request)) else {
-            return;
-        };
-        let answer = blocks.into_actor(self).map(move |read, actor, _| match read {
-            Ok(Ok(mut blocks)) => {
-                blocks.retain(|block| block.height() <= request.to);
-                actor.read_ahead(to, request, &blocks);
-                actor.transmit(to, BlocksResponse { blocks });
-            }
-            Ok(Err(error)) => {
-                warn!(%to, error = %store_error_text(&error), "cannot serve blocks");
-                if !error.may_be_retried() {
-                    // An empty response makes the peer use other nodes, and not ask this one again.
-                    actor.transmit(to, BlocksResponse { blocks: Vec::new() });
-                }
-            }
-            Err(_) => {}
-        });
-        ctx.spawn(answer);
-    }
-
-    fn read(&self, request: BlocksRequest) -> Option<oneshot::Receiver<StoredRead>> {
-        let (reply_to, blocks) = oneshot::channel();
-        let reader = BlocksReader::Stored(reply_to);
-        let read = ReadBlocks { request, bytes_max: self.timing.frame_bytes_max, reader };
-        self.neighbours.read_blocks(read).then_some(blocks)
-    }
-
-    /// Reads the next blocks that the peer has asked for, after `served` was sent.
-    fn read_ahead(&mut self, peer: NodeId, request: BlocksRequest, served: &[SentBlock]) {
-        let next = served.last().map(|block| block.height().next()).filter(|next| *next <= request.to);
-        let read = next.and_then(|from| Some((from, self.read(BlocksRequest { from, ..request })?)));
-        if let Some((from, blocks)) = read {
-            self.prefetched = Some(ReadAhead { peer, from, blocks });
-        }
-    }
-
-    /// Logs why the node does not serve clients yet.
-    fn explain_wait(&self) {
-        let is_baby = self.core.standing() == Standing::Baby;
-        // A baby waits for the peers that have not confirmed its store yet, and a zombie for voters without a link.
-        let peers = if is_baby { self.core.not_cleared() } else { self.core.absent_voters() };
-        match self.core.standing() {
-            Standing::Baby if self.core.is_joining() => {
-                info!("waiting for the block that adds this node (paxbank members add)")
-            }
-            Standing::Baby if self.core.waits_for_block() => warn!(
-                "the store is new and --no-new-bank is set, so the node waits for paxbank members replace. For the \
-                 first start of a new or restored bank, leave the flag out"
-            ),
-            _ if peers.is_empty() => {}
-            // A block is known to name this node's store, so the baby needs that block.
-            Standing::Baby if self.core.is_named() => info!("waiting for the block that admits this store"),
-            Standing::Baby => warn!(
-                ?peers,
-                "these peers have not responded yet: a new store votes only after all its peers know it; to skip a \
-                 node that never took part in this bank, use --force-admission=NAME"
-            ),
-            Standing::Zombie => warn!(?peers, "these peers did not respond; continuing without them"),
-            Standing::Ready => {}
-        }
-    }
-
-    fn start_timer(&mut self, timer: ReconcileTimer, ctx: &mut Context<Self>) {
-        let delay = match timer {
-            ReconcileTimer::Retry => self.timing.retry.max(self.distances.all_answer_within()),
-            ReconcileTimer::GiveUp => self.timing.give_up,
-        };
-        let handle = ctx.run_later(delay, move |actor, ctx| {
-            if timer == ReconcileTimer::GiveUp {
-                actor.explain_wait();
-            }
-            let effects = actor.core.on_timer(timer);
-            actor.run(effects, ctx);
-        });
-        if let Some(old) = self.timers.insert(timer, handle) {
-            ctx.cancel_future(old);
-        }
     }
 }
 
@@ -232,16 +124,14 @@ impl Actor for ReconcileActor {
 
     fn started(&mut self, ctx: &mut Context<Self>) {
         ctx.set_mailbox_capacity(ROLE_MAILBOX);
+
         if self.start_delay.is_zero() {
-            let effects = self.core.start();
-            self.run(effects, ctx);
+            self.start_core(ctx);
         } else {
-            ctx.run_later(self.start_delay, |actor, ctx| {
-                let effects = actor.core.start();
-                actor.run(effects, ctx);
-            });
+            ctx.run_later(self.start_delay, Self::start_core);
         }
-        ctx.run_interval(REPAIR_INTERVAL, Self::request_repair);
+
+        ctx.run_interval(REPAIR_INTERVAL, |actor, _| actor.request_damaged_block());
     }
 }
 
@@ -251,31 +141,39 @@ impl Handler<ToReconcile> for ReconcileActor {
     fn handle(&mut self, message: ToReconcile, ctx: &mut Context<Self>) {
         match &message {
             ToReconcile::Distance(distance) => return self.distances.learn(*distance),
+
+            // Dropping a request is safe, because peers repeat unanswered requests.
             ToReconcile::ReconcileRequest(_) | ToReconcile::BlocksRequest(..) if self.outbox.len() >= HELD_MAX => {
                 return;
             }
+
             ToReconcile::BlocksResponse(_, response) => {
-                if self.repair.take(response) {
+                // The core has not asked for the copy of a damaged block, so it does not get that response.
+                if self.repair.try_repair_from(response) {
                     return;
                 }
-                self.portion.on_response(response.blocks.len(), self.distances.all_answer_within());
+                self.request_size.on_response(response.blocks.len(), self.distances.all_answer_within());
             }
+
+            // Free the blocks that were read for a peer that has disconnected.
             ToReconcile::LinkChanged(LinkChanged { peer, up: false, .. }) => {
-                self.prefetched.take_if(|prefetched| prefetched.peer == *peer);
+                self.read_ahead.take_if(|ahead| ahead.peer == *peer);
             }
             _ => {}
         }
+
         let effects = self.core.handle(message);
-        self.run(effects, ctx);
+        self.enqueue(effects, ctx);
     }
 }
 
+/// Persistence confirms a write.
 impl Handler<Durable> for ReconcileActor {
     type Result = ();
 
     fn handle(&mut self, durable: Durable, ctx: &mut Context<Self>) {
         let released = self.outbox.on_durable(durable);
-        self.act(released, ctx);
+        self.perform(released, ctx);
     }
 }
 
@@ -284,6 +182,178 @@ impl Handler<Stop> for ReconcileActor {
 
     fn handle(&mut self, _: Stop, ctx: &mut Context<Self>) {
         ctx.stop();
+    }
+}
+
+// ---- Catching up
+
+impl ReconcileActor {
+    fn start_core(&mut self, ctx: &mut Context<Self>) {
+        let effects = self.core.start();
+        self.enqueue(effects, ctx);
+    }
+
+    /// Sends the core's records to Persistence, and performs each action once the records before it are durable.
+    fn enqueue(&mut self, effects: Vec<Effect<ReconcileAction>>, ctx: &mut Context<Self>) {
+        let released = self.outbox.push(effects);
+        self.perform(released, ctx);
+    }
+
+    /// Performs actions that the outbox has released. Each is a message to send, or a task for this actor.
+    fn perform(&mut self, actions: Vec<ReconcileAction>, ctx: &mut Context<Self>) {
+        for mut action in actions {
+            match &mut action {
+                // The core always asks for all missing blocks, and asks for the rest after each response.
+                ReconcileAction::Send(_, Message::BlocksRequest(request)) => {
+                    *request = self.request_size.limit(*request);
+                }
+                ReconcileAction::Admitted => info!("admitted: the bank accepts the store of this node"),
+                ReconcileAction::Ready => info!("ready"),
+                _ => {}
+            }
+
+            match action.into_step() {
+                RoleStep::Send(message) => self.neighbours.send(message),
+                RoleStep::Own(ReconcileTask::Serve(peer, request)) => self.serve(peer, request, ctx),
+                RoleStep::Own(ReconcileTask::Start(timer)) => self.start_timer(timer, ctx),
+            }
+        }
+    }
+
+    /// Starts a timer for the core, and cancels the running timer of the same kind.
+    fn start_timer(&mut self, timer: ReconcileTimer, ctx: &mut Context<Self>) {
+        let delay = match timer {
+            ReconcileTimer::Retry => self.timing.retry.max(self.distances.all_answer_within()),
+            ReconcileTimer::GiveUp => self.timing.give_up,
+        };
+
+        let handle = ctx.run_later(delay, move |actor, ctx| actor.on_timeout(timer, ctx));
+        if let Some(previous) = self.timers.insert(timer, handle) {
+            ctx.cancel_future(previous);
+        }
+    }
+
+    fn on_timeout(&mut self, timer: ReconcileTimer, ctx: &mut Context<Self>) {
+        // Log first, because the timeout may move the node to its next state.
+        if timer == ReconcileTimer::GiveUp {
+            match self.core.standing() {
+                Standing::Baby => self.log_why_not_admitted(),
+                Standing::Zombie => self.log_unreachable_voters(),
+                Standing::Ready => {}
+            }
+        }
+
+        let effects = self.core.on_timer(timer);
+        self.enqueue(effects, ctx);
+    }
+
+    fn log_why_not_admitted(&self) {
+        if self.core.is_joining() {
+            info!("waiting for the block that adds this node (paxbank members add)");
+            return;
+        }
+        if self.core.waits_for_block() {
+            warn!(
+                "the store is new and --no-new-bank is set, so the node waits for paxbank members replace. For the \
+                 first start of a new or restored bank, leave the flag out"
+            );
+            return;
+        }
+
+        let unconfirmed_by = self.core.not_cleared();
+        if unconfirmed_by.is_empty() {
+            return;
+        }
+
+        if self.core.is_store_named_in_block() {
+            info!("waiting for the block that admits this store");
+        } else {
+            warn!(
+                peers = ?unconfirmed_by,
+                "these peers have not responded yet: a new store votes only after all its peers know it; to skip a \
+                 node that never took part in this bank, use --force-admission=NAME"
+            );
+        }
+    }
+
+    fn log_unreachable_voters(&self) {
+        let peers = self.core.absent_voters();
+        if !peers.is_empty() {
+            warn!(?peers, "these peers did not respond; continuing without them");
+        }
+    }
+
+    /// Asks the next peer in turn for a copy of a damaged block, if there is such a block.
+    fn request_damaged_block(&mut self) {
+        if let Some((peer, request)) = self.repair.next_request(&self.core.peers_for_old_blocks()) {
+            self.send_to_peer(peer, request);
+        }
+    }
+
+    fn send_to_peer(&self, peer: NodeId, message: impl Into<Message>) {
+        self.neighbours.send(RoleMessage::Transmit(peer, message.into()));
+    }
+}
+
+// ---- Serving blocks to peers
+
+impl ReconcileActor {
+    /// Reads the requested blocks, and sends them to the peer. If Persistence is too busy, the peer gets no response,
+    /// and tries again after its timeout.
+    fn serve(&mut self, peer: NodeId, request: BlocksRequest, ctx: &mut Context<Self>) {
+        let read = match self.read_ahead.take_if(|ahead| ahead.peer == peer && ahead.from == request.from) {
+            Some(ahead) => Some(ahead.blocks),
+            None => self.start_read(request),
+        };
+        let Some(read) = read else { return };
+
+        let respond = read.into_actor(self).map(move |reply, actor, _| {
+            if let Ok(result) = reply {
+                actor.on_blocks_read(peer, request, result);
+            }
+        });
+        ctx.spawn(respond);
+    }
+
+    fn on_blocks_read(&mut self, peer: NodeId, request: BlocksRequest, result: StoredRead) {
+        match result {
+            Ok(mut blocks) => {
+                // Blocks that were read ahead may go beyond the end of this request.
+                blocks.retain(|block| block.height() <= request.to);
+
+                self.start_read_ahead(peer, request, &blocks);
+                self.send_to_peer(peer, BlocksResponse { blocks });
+            }
+            Err(error) => {
+                warn!(to = %peer, error = %store_error_text(&error), "cannot serve blocks");
+
+                // An empty response makes the peer turn to another node.
+                if !error.may_be_retried() {
+                    self.send_to_peer(peer, BlocksResponse { blocks: Vec::new() });
+                }
+            }
+        }
+    }
+
+    /// Starts to read the rest of a request, if only the blocks in `served` fit into the response.
+    fn start_read_ahead(&mut self, peer: NodeId, request: BlocksRequest, served: &[SentBlock]) {
+        let Some(last_served) = served.last() else { return };
+        let from = last_served.height().next();
+        if from > request.to {
+            return;
+        }
+
+        if let Some(blocks) = self.start_read(BlocksRequest { from, ..request }) {
+            self.read_ahead = Some(ReadAhead { peer, from, blocks });
+        }
+    }
+
+    /// Asks Persistence for as many of the blocks as fit into one response. Returns `None` if its mailbox is full.
+    fn start_read(&self, request: BlocksRequest) -> Option<oneshot::Receiver<StoredRead>> {
+        let (reply_to, blocks) = oneshot::channel();
+        let reader = BlocksReader::Stored(reply_to);
+        let read = ReadBlocks { request, bytes_max: self.timing.frame_bytes_max, reader };
+        self.neighbours.read_blocks(read).then_some(blocks)
     }
 }
 

@@ -54,12 +54,11 @@ impl LinkStarter {
         &self,
         context: Context<PeerLinkActor>,
         neighbours: Arc<dyn Neighbours>,
-        peer: NodeId,
         core: Link,
     ) -> Addr<PeerLinkActor> {
         let own = context.address().recipient();
         let network = self.network.clone();
-        let actor = PeerLinkActor::new((self.me, self.epoch, peer), core, neighbours, network, own, self.heartbeat);
+        let actor = PeerLinkActor::new(core, neighbours, network, own, self.heartbeat);
         context.run(actor.with_shop_network(self.shop_network.clone()))
     }
 }
@@ -109,7 +108,7 @@ impl Links {
         drop(template.on_applied(block));
         if let (Some(addition), Some(network)) = (block.change().and_then(Change::added_site), &starter.shop_network) {
             let site = addition.node;
-            let link = starter.run(Context::new(), neighbours(), site, template.copy_for(site));
+            let link = starter.run(Context::new(), neighbours(), template.copy_for(site));
             link.do_send(ToLink::Clocks(clocks.clone()));
             network.do_send(ToShopNetwork::LinkAdded(Box::new(AddedLink {
                 from: starter.me,

@@ -261,7 +261,7 @@ impl Start {
         let founders = self.bank.members().founders_after_restore().unwrap_or(&self.summary.nodes);
         let is_new_and_alone = founders.len() == 1 && !self.admitted;
         let listen_first = if is_new_and_alone { self.others.listen_first } else { Duration::ZERO };
-        context.run(actor.mending(damaged).listening_first(listen_first))
+        context.run(actor.mending(damaged).with_start_delay(listen_first))
     }
 
     pub(crate) fn run_link(
@@ -271,7 +271,7 @@ impl Start {
         peer: NodeId,
         network: Recipient<Outgoing>,
     ) -> Addr<PeerLinkActor> {
-        self.link_starter(network).run(context, neighbours, peer, self.link_to(peer))
+        self.link_starter(network).run(context, neighbours, self.link_to(peer))
     }
 
     fn link_starter(&self, network: Recipient<Outgoing>) -> LinkStarter {
@@ -308,7 +308,7 @@ impl Start {
         journal: Journal,
     ) -> Addr<PersistenceActor> {
         let actor = PersistenceActor::new(store, journal, root, self.config.timing.persistence)
-            .publishing(self.store_health.clone());
+            .with_health(self.store_health.clone());
         context.run(actor.watching_for(ledger, self.bank.voters().is_alone(self.me)))
     }
 }

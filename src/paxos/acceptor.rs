@@ -2,8 +2,8 @@
 //! R6.
 //!
 //! The acceptor does not know the chain. Each PREPARE and ACCEPT goes to the ledger first, which adds its view:
-//! [`PrepareView`] or [`BlockVerdict`]. A *shop* is a site without a vote, and `is_site` is true for it. A *limited*
-//! shop is not trusted by the voters.
+//! [`PrepareView`] or [`BlockVerdict`]. A *shop* is a site without a vote, and a *limited* shop is not
+//! trusted by the voters.
 
 mod invariants;
 
@@ -78,10 +78,10 @@ pub enum AcceptorAction {
 pub struct Acceptor {
     me: NodeId,
     /// False for a baby: a node with a new store, which the bank has not admitted yet (R11).
-    votes: bool,
+    is_admitted: bool,
     /// True at a shop. It promises and accepts like any node, so that its proposer never reuses a ballot, but no
     /// majority counts it (V3).
-    is_site: bool,
+    is_shop: bool,
     /// True at a limited site. No proposer hears its NACK, so it sends its log whatever it has promised (T2).
     is_limited: bool,
     /// The greatest height that the ledger has reported. Its block may not be durable yet. A vote above it is written
@@ -92,7 +92,7 @@ pub struct Acceptor {
     slot: Option<Slot>,
     /// The height at which the promised ballot was last used, while that round may be in progress. A NACK reports such
     /// a round as open, so that the outbid proposer waits for its block instead of competing.
-    round_at: Option<Height>,
+    open_round_at: Option<Height>,
     /// For each proposer, the last message that this node can only answer after it has caught up (R1).
     deferred: BTreeMap<NodeId, Message>,
 }
@@ -104,18 +104,18 @@ fn act(action: AcceptorAction) -> Effect<AcceptorAction> {
 }
 
 impl Acceptor {
-    /// Creates an acceptor with the state from the store. `votes` is false for a baby.
-    pub fn new(me: NodeId, votes: bool, height: Height, promise: Option<Ballot>, slot: Option<Slot>) -> Self {
-        let round_at = slot.as_ref().map(|slot| slot.block.height());
+    /// Creates an acceptor with the state from the store. `is_admitted` is false for a baby.
+    pub fn new(me: NodeId, is_admitted: bool, height: Height, promise: Option<Ballot>, slot: Option<Slot>) -> Self {
+        let open_round_at = slot.as_ref().map(|slot| slot.block.height());
         Self {
             me,
-            votes,
-            is_site: false,
+            is_admitted,
+            is_shop: false,
             is_limited: false,
             height,
             promise,
             slot,
-            round_at,
+            open_round_at,
             deferred: BTreeMap::new(),
         }
     }
@@ -123,7 +123,7 @@ impl Acceptor {
     /// Sets the voters of the bank.
     #[must_use]
     pub fn among(self, voters: Voters) -> Self {
-        Self { is_site: voters.is_site(self.me), ..self }
+        Self { is_shop: voters.is_site(self.me), ..self }
     }
 
     #[must_use]
@@ -142,12 +142,12 @@ impl Acceptor {
     /// Starts the timer for the outcome of a vote, except at a shop. No majority counts a shop's vote, so no block is
     /// chosen because of it (V3).
     fn watch(&self, ballot: Ballot, height: Height) -> Option<Effect<AcceptorAction>> {
-        (!self.is_site).then(|| act(AcceptorAction::Watch(ballot, height)))
+        (!self.is_shop).then(|| act(AcceptorAction::Watch(ballot, height)))
     }
 
     /// Lets the acceptor vote, because the node was admitted (R11).
     pub fn admit(&mut self) {
-        self.votes = true;
+        self.is_admitted = true;
     }
 
     /// Returns the highest promised ballot.
@@ -164,17 +164,21 @@ impl Acceptor {
     pub fn on_prepare(&mut self, from: NodeId, prepare: Prepare, view: PrepareView) -> Effects {
         let Prepare { ballot, height, collection } = prepare;
         // R11: a baby does not answer. Its HELLO says that it has no vote, so no proposer waits for it.
-        if !self.votes {
+        if !self.is_admitted {
             return Vec::new();
         }
+
         // This node offers its log, but the height or the ballot has changed. The proposer will offer the log again.
         if collection == CollectionNumber::UNASKED && (height <= view.height || self.promise != Some(ballot)) {
             return Vec::new();
         }
+
         let request = BallotRequest { from, ballot, height, message: Message::Prepare(prepare) };
         if let Some(effects) = self.decline(request, view.height, view.state) {
             return effects;
         }
+
+        // The record comes before the PROMISE, which therefore leaves only when the promise is durable (R3).
         let mut effects = self.raise_promise(from, ballot, height);
         let accepted = self.slot.clone().filter(|slot| slot.block.height() == height);
         // A proposer that gets an offered log does not need the vote, which may be large.
@@ -188,9 +192,10 @@ impl Acceptor {
     pub fn on_accept(&mut self, from: NodeId, accept: Accept, verdict: BlockVerdict) -> Effects {
         let ballot = accept.ballot;
         let height = accept.block.height();
-        if !self.votes {
+        if !self.is_admitted {
             return Vec::new();
         }
+
         let request = BallotRequest { from, ballot, height, message: Message::Accept(accept.clone()) };
         if let Some(effects) = self.decline(request, verdict.height, verdict.state) {
             return effects;
@@ -198,18 +203,23 @@ impl Acceptor {
         if verdict.fault.is_some() {
             return vec![self.nack(from, ballot, height, NackKind::Invalid, verdict.height, verdict.state)];
         }
+
         let hash = accept.block.hash();
-        let voted = announce_vote(ballot, &accept.block, self.is_site);
+        let voted = announce_vote(ballot, &accept.block, self.is_shop);
         if let Some(slot) = self.slot.as_ref().filter(|slot| slot.ballot == ballot && slot.block.height() == height) {
             // R6: a proposer sends only one block for a ballot and height. A second one is a bug of the proposer, and
             // gets no vote.
             return if slot.block.hash() == hash { voted } else { Vec::new() };
         }
+
+        // Look for a new rival first, because the vote raises the promise to its ballot.
         let overtaken = self.overtaken(from, ballot, Some(height));
         let slot = Slot { ballot, block: accept.block };
         self.promise = Some(ballot);
-        self.round_at = Some(height);
+        self.open_round_at = Some(height);
         self.slot = Some(slot.clone());
+
+        // The record comes before ACCEPTED, which therefore leaves only when the vote is durable (R3).
         let mut effects = vec![Effect::Persist(Record::Accepted(slot))];
         effects.extend(overtaken);
         effects.extend(self.watch(ballot, height));
@@ -223,9 +233,10 @@ impl Acceptor {
         if self.slot.as_ref().is_some_and(|slot| slot.block.height() <= height) {
             self.slot = None;
         }
-        if self.round_at.is_some_and(|at| at <= height) {
-            self.round_at = None;
+        if self.open_round_at.is_some_and(|at| at <= height) {
+            self.open_round_at = None;
         }
+
         let deferred = std::mem::take(&mut self.deferred);
         deferred.into_iter().map(|(from, message)| act(AcceptorAction::AskAgain(from, message))).collect()
     }
@@ -233,8 +244,8 @@ impl Acceptor {
     /// Handles IDLE: the round of this ballot has ended without a block.
     pub fn on_idle(&mut self, ballot: Ballot) {
         // The vote can belong to the block below, which is applied but not durable yet.
-        if self.promise == Some(ballot) && self.slot.as_ref().map(|slot| slot.block.height()) != self.round_at {
-            self.round_at = None;
+        if self.promise == Some(ballot) && self.slot.as_ref().map(|slot| slot.block.height()) != self.open_round_at {
+            self.open_round_at = None;
         }
     }
 
@@ -254,8 +265,10 @@ impl Acceptor {
         if promised <= self.promise && !vote_lost {
             return Vec::new();
         }
+
         // Do not vote on messages that are already in the mailbox.
-        self.votes = false;
+        self.is_admitted = false;
+
         let known = format!("a promise of {}, a vote of {}", show(promised), show(accepted.map(|(ballot, _)| ballot)));
         let slot = self.slot.as_ref().map(|slot| slot.ballot);
         let held = format!("a promise of {}, a vote of {}", show(self.promise), show(slot));
@@ -266,12 +279,14 @@ impl Acceptor {
     /// if it fits. `own` and `state` are this node's height and state hash, as the ledger has reported them.
     fn decline(&mut self, request: BallotRequest, own: Height, state: Hash) -> Option<Effects> {
         let BallotRequest { from, ballot, height, message } = request;
+
         // The ledger's answer waited for the log, and is older than a vote at a later height. That vote has replaced an
         // earlier one that the answer would have to mention. So ask the ledger again.
         if own < self.height {
             return Some(vec![act(AcceptorAction::AskAgain(from, message))]);
         }
         self.height = own;
+
         // R1: an acceptor only votes for its own height + 1.
         if height <= own {
             let nack = self.nack(from, ballot, height, NackKind::Ahead, own, state);
@@ -282,19 +297,20 @@ impl Acceptor {
             let nack = self.nack(from, ballot, height, NackKind::Behind, own, state);
             return Some(vec![act(AcceptorAction::Gap(Height(height.0 - 1))), nack]);
         }
+
         // T2: no proposer hears the NACK of a limited site, so it answers even a PREPARE with a lower ballot.
-        if self.is_limited && self.is_site && matches!(message, Message::Prepare(_)) {
+        if self.is_limited && self.is_shop && matches!(message, Message::Prepare(_)) {
             return None;
         }
         if self.promise > Some(ballot) {
-            let open = self.round_at == Some(height);
+            let open = self.open_round_at == Some(height);
             return Some(vec![self.nack(from, ballot, height, NackKind::Outbid { open }, own, state)]);
         }
         None
     }
 
     fn raise_promise(&mut self, from: NodeId, ballot: Ballot, height: Height) -> Effects {
-        self.round_at = Some(height);
+        self.open_round_at = Some(height);
         if self.promise >= Some(ballot) {
             return Vec::new();
         }
@@ -326,9 +342,9 @@ impl Acceptor {
 
 /// Sends ACCEPTED to the proposer, and to the homes whose entries are in the block. These can count a majority
 /// themselves, a round trip before COMMIT arrives. A site without a vote only tells the proposer that it has the block.
-fn announce_vote(ballot: Ballot, block: &Block, is_site: bool) -> Effects {
+fn announce_vote(ballot: Ballot, block: &Block, is_shop: bool) -> Effects {
     let vote = Accepted { ballot, height: block.height(), hash: block.hash() };
-    let homes = block.runs().iter().map(|run| run.origin).filter(|home| *home != ballot.node && !is_site);
+    let homes = block.runs().iter().map(|run| run.origin).filter(|home| *home != ballot.node && !is_shop);
     let receivers = std::iter::once(ballot.node).chain(homes);
     receivers.map(|node| act(AcceptorAction::Send(node, Message::Accepted(vote)))).collect()
 }

@@ -16,6 +16,7 @@ use std::collections::BTreeSet;
 
 use crate::ledger::effect::{Effect, HaltReason, Record};
 use crate::ledger::members::ENDED_STORE;
+use crate::ledger::voters::FIFTH_LEVEL_SITES_MAX;
 use crate::ledger::{Block, Change, LEVEL_FIRST, Lack, Members, Replacement};
 use crate::paxos::liaison::ShopMessage;
 use crate::paxos::message::{Clocks, PROTOCOL_NEWEST, PROTOCOL_VERSION, protocol_for};
@@ -174,6 +175,14 @@ impl Link {
         Self { lacks_restore, ..self }
     }
 
+    pub(crate) fn identity(&self) -> &NodeIdentity {
+        &self.own
+    }
+
+    pub(crate) fn peer(&self) -> NodeId {
+        self.peer
+    }
+
     /// Marks this node's store as admitted, and sends a HELLO that announces it.
     pub fn admit(&mut self) -> Effects {
         self.votes = true;
@@ -210,11 +219,13 @@ impl Link {
         if self.lacks_restore {
             return Vec::new();
         }
+
         // Look for a store that the chain names for the peer, and that differs from the known one.
         let store = members.store_of(self.peer).filter(|store| self.known.incarnation != Some(*store));
         // A peer that knows of a later change is right about itself, and this node catches up.
         let store = store.filter(|_| self.peer_members_height <= members.changed());
         self.members = members;
+
         let Some(store) = store else { return Vec::new() };
         let was_up = self.is_up();
         self.set_peer_store(store);
@@ -314,6 +325,7 @@ impl Link {
         if let Message::Hello(hello) = message {
             return self.on_hello(*hello);
         }
+
         // The network handles REFUSED. Other messages are dropped until the peer's HELLO has arrived; the sender
         // repeats the important ones.
         if matches!(message, Message::Refused(_)) || !self.is_up() {
@@ -323,6 +335,7 @@ impl Link {
             let refusal = LinkRefusal::Message { peer: self.peer, message: message.name(), what };
             return vec![act(LinkAction::Refused(refusal))];
         }
+
         self.record_peer_state(&message);
         vec![act(LinkAction::Deliver(message))]
     }
@@ -360,6 +373,7 @@ impl Link {
             // If this node lacks a change of the nodes that the peer has, that change may have given the peer its new
             // store. So another incarnation is no reason to refuse it.
             let is_behind = hello.members > self.members.changed();
+
             // After a change of the nodes, only a block admits a new store (R16). The operator gets to see the first
             // store of a founder that comes so late, like any other that waits for its block.
             let is_late = !hello.votes && self.members.changed() > Height(0);
@@ -372,34 +386,22 @@ impl Link {
     /// Handles the first HELLO of a connection, and the repeated ones of each heartbeat. Stores what is new about the
     /// peer, passes its content on, and reports the link as up. A HELLO of a new process first reports it as down.
     fn on_hello(&mut self, hello: Hello) -> Effects {
-        let peer = self.peer;
         if let Some(refusal) = self.refusal_for(&hello) {
             // Do not reply: the two nodes would answer each other's HELLOs for ever. The peer learns the reason from
             // this node's regular HELLOs.
-            let previous = self.last_refusal.replace(refusal.clone());
-            return if previous.as_ref() == Some(&refusal) {
-                Vec::new()
-            } else {
-                vec![act(LinkAction::Refused(refusal))]
-            };
+            let is_repeated = self.last_refusal.as_ref() == Some(&refusal);
+            self.last_refusal = Some(refusal.clone());
+            return if is_repeated { Vec::new() } else { vec![act(LinkAction::Refused(refusal))] };
         }
-        if self.greeted.is_some_and(|(epoch, _)| hello.epoch.number < epoch.number) {
+
+        let is_from_older_process = self.greeted.is_some_and(|(epoch, _)| hello.epoch.number < epoch.number);
+        if is_from_older_process {
             return Vec::new();
         }
+
+        // The record comes first, so that the reply confirms the peer's store only when it is durable here (R11).
         let mut effects = Vec::new();
-        self.peer_members_height = hello.members;
-        let is_new_store = self.known.incarnation != Some(hello.incarnation);
-        if is_new_store || self.newest != hello.newest {
-            let Hello { incarnation, newest, .. } = hello;
-            effects.push(Effect::Persist(Record::Peer { node: peer, incarnation, newest }));
-            self.newest = newest;
-        }
-        if is_new_store {
-            self.set_peer_store(hello.incarnation);
-        }
-        self.version = hello.newest.clamp(PROTOCOL_VERSION, PROTOCOL_NEWEST);
-        self.known.epoch = Some(hello.epoch);
-        self.known.height = self.known.height.max(hello.height);
+        effects.extend(self.remember_peer(&hello).map(Effect::Persist));
         effects.push(act(LinkAction::Heard {
             knows: hello.known.incarnation,
             height: hello.height,
@@ -407,23 +409,54 @@ impl Link {
             newest: hello.newest,
             members: hello.members,
         }));
+
         // If the peer knows another store of this node, the state that it has seen says nothing about this store.
         if hello.known.incarnation.is_none_or(|known| known == self.own.incarnation) {
             effects.push(act(LinkAction::Witness(hello.known.clone())));
             effects.extend(self.overtaken(&hello));
         }
+
+        // The link comes up after that check, so that a node whose store was rolled back halts first (R13).
+        effects.extend(self.mark_greeted(&hello));
+        effects.extend(self.reply_to_hello(&hello));
+        effects
+    }
+
+    /// Updates the known state of the peer. Returns a record if its store or its protocol version is new.
+    fn remember_peer(&mut self, hello: &Hello) -> Option<Record> {
+        let Hello { incarnation, newest, .. } = *hello;
+        let is_new_store = self.known.incarnation != Some(incarnation);
+        let needs_record = is_new_store || self.newest != newest;
+
+        // A new store resets the known state, so this comes before the updates.
+        if is_new_store {
+            self.set_peer_store(incarnation);
+        }
+
+        self.known.epoch = Some(hello.epoch);
+        self.known.height = self.known.height.max(hello.height);
+        self.peer_members_height = hello.members;
+        self.newest = newest;
+        self.version = newest.clamp(PROTOCOL_VERSION, PROTOCOL_NEWEST);
+
+        needs_record.then_some(Record::Peer { node: self.peer, incarnation, newest })
+    }
+
+    /// Records the process that has sent a HELLO, and reports the resulting changes of the link.
+    fn mark_greeted(&mut self, hello: &Hello) -> Effects {
         // A process never stops voting, so a HELLO that says otherwise is an older one that arrived late.
-        let has_voted = self.greeted.is_some_and(|(epoch, votes)| epoch == hello.epoch && votes);
+        let has_voted = self.greeted == Some((hello.epoch, true));
         let votes = hello.votes || has_voted;
-        let now = (hello.epoch, votes);
-        let before = self.greeted.replace(now);
-        if before.is_some_and(|(epoch, _)| epoch != hello.epoch) {
+        let before = self.greeted.replace((hello.epoch, votes));
+
+        let mut effects = Vec::new();
+        let has_restarted = before.is_some_and(|(epoch, _)| epoch != hello.epoch);
+        if has_restarted {
             effects.push(act(LinkAction::Down));
         }
-        if before != Some(now) {
+        if before != self.greeted {
             effects.push(act(LinkAction::Up { votes }));
         }
-        effects.extend(self.reply_to_hello(&hello));
         effects
     }
 
@@ -449,6 +482,16 @@ impl Link {
 
     fn send_hello(&self) -> Effects {
         if self.connected { vec![act(LinkAction::Send(self.hello().into()))] } else { Vec::new() }
+    }
+
+    /// Returns a HELLO that fits into the first frame of a connection. The clocks of a large bank follow with the next
+    /// one.
+    pub(crate) fn short_hello(&self) -> Hello {
+        let mut hello = self.hello();
+        if hello.known.clocks.len() > FIFTH_LEVEL_SITES_MAX {
+            hello.known.clocks.retain(|node, _| *node == self.own.node);
+        }
+        hello
     }
 
     /// Returns the HELLO for the peer. All that it says is durable.

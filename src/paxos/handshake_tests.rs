@@ -491,3 +491,14 @@ fn r16_a_store_that_nobody_has_met_waits_for_a_block_once_the_nodes_have_changed
     let _ = a.on_replaced(&Replacement::new(node("B"), baby.incarnation, 1.into(), [].into()), Height(5));
     assert_eq!(a.judge(&baby), Ok(()));
 }
+
+#[test]
+fn r3_a_vote_goes_to_its_proposer_and_to_far_peers() {
+    let link = up();
+    let vote = |by| Message::Accepted(Accepted { ballot: ballot(1, by), height: Height(1), hash: Hash::ZERO });
+
+    for is_far in [false, true] {
+        assert!(link.is_worth_sending(&vote("B"), is_far));
+        assert_eq!(link.is_worth_sending(&vote("C"), is_far), is_far);
+    }
+}

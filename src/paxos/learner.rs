@@ -175,11 +175,13 @@ impl Learner {
             self.early_commit = Some((height, hash));
             return vec![LearnerAction::Gap(height)];
         }
+
         // A COMMIT without the block is sent before any node has written the block. So the block cannot be fetched yet,
         // but it will arrive without a request.
         let block_follows = block.is_none();
         let brought = block.filter(|block| block.height() == height && block.hash() == hash);
         let known = brought.or_else(|| self.asked_for.values().find(|block| block.hash() == hash).cloned());
+
         match known {
             _ if height <= self.handed => Vec::new(),
             Some(block) if self.unapplied < self.unapplied_max => self.hand_over(block, Urgency::Later),

@@ -183,6 +183,7 @@ impl Reconcile {
             self.named = None;
             self.voters = 1.into();
         }
+
         self.voters = match members.voters() {
             Some(named) if !self.joins => Voters::named(named),
             _ => Voters::new(self.voters.majority(), bank.voteless()),
@@ -224,7 +225,7 @@ impl Reconcile {
 
     /// Returns true if a block is known to name this node's store. A baby then needs that block, and cannot be admitted
     /// without the answers of silent peers.
-    pub(crate) fn is_named(&self) -> bool {
+    pub(crate) fn is_store_named_in_block(&self) -> bool {
         self.named.is_some()
     }
 
@@ -242,8 +243,8 @@ impl Reconcile {
     pub fn start(&mut self) -> Effects {
         let mut effects = vec![act(ReconcileAction::Start(ReconcileTimer::GiveUp))];
         effects.extend(match (self.standing, self.named) {
-            // A block of this chain has admitted the node, but the process crashed before it stored this. If only a peer
-            // has named the block, the node still lacks it, and is admitted when it arrives.
+            // A block of this chain has admitted the node, but the process crashed before it stored this. If only a
+            // peer has named the block, the node still lacks it, and is admitted when it arrives.
             (Standing::Baby, Some(named)) if named <= self.height => self.admit(),
             _ => self.admit_if_cleared(),
         });
@@ -268,6 +269,7 @@ impl Reconcile {
     ) -> Effects {
         let Some(peer) = self.peers.get_mut(&from) else { return Vec::new() };
         self.reported_change = self.reported_change.max(members);
+
         if let Some(known) = knows.filter(|known| *known != self.own) {
             // The peer knows another store of this node. That is harmless if it only lacks the block that admitted this
             // one. Otherwise the store was lost.
@@ -278,6 +280,7 @@ impl Reconcile {
             let reason = HaltReason::LostDisk { peer: from, known, own: self.own, nothing_settled };
             return vec![Effect::Halt(reason)];
         }
+
         // A peer that does not know this node confirms nothing: it could not object later. If a store was replaced
         // before, the new one must first have the block that admits it. Otherwise another store could already have
         // voted as this node.
@@ -285,6 +288,7 @@ impl Reconcile {
         if knows.is_some() && members > Height(0) && !self.joins {
             self.named = self.named.max(Some(members));
         }
+
         let mut effects = self.admit_if_cleared();
         effects.extend(self.on_gap(height));
         effects
@@ -353,40 +357,34 @@ impl Reconcile {
         let Some(peer) = self.peers.get_mut(&from) else { return Vec::new() };
         let was_requested = std::mem::take(&mut peer.has_open_request);
         let ack = peer.ack;
+
         let awaited = self.fetch.as_ref().is_some_and(|fetch| fetch.from == from && fetch.awaited);
         // A requested frame counts while this node is catching up, even if it no longer waits for that peer.
         let late = was_requested && self.needs_answers();
         if !awaited && !late {
             return Vec::new();
         }
+
         // Blocks of the requested peer continue the previous frame. Late blocks of another peer continue the chain.
         let last = self.fetch.as_ref().filter(|_| awaited).and_then(|fetch| fetch.delivered.last().copied());
         let known = last.unwrap_or(self.height).max(self.height);
-        let blocks = response.blocks.iter().filter(|block| block.height() > known).map(SentBlock::block);
-        let blocks: Vec<Arc<Block>> = blocks.collect::<Result<_, _>>().unwrap_or_default();
-        // The new blocks must follow `known` without a gap.
-        let heights = (known.0 + 1..).map(Height);
-        let in_order = blocks.iter().zip(heights).all(|(block, height)| block.height() == height);
-        match blocks.last() {
-            Some(last) if in_order => {
-                let delivered = last.height();
-                // Accept late blocks. On a slow link, blocks of another peer would be late as well.
-                let target = ack.unwrap_or(delivered).max(delivered);
-                let fetch = Fetch { from, target, awaited: true, parts: 0, delivered: Vec::new() };
-                let fetch = self.fetch.get_or_insert(fetch);
-                if fetch.from == from {
-                    fetch.awaited = false;
-                    fetch.delivered.push(delivered);
-                }
-                self.progress = true;
-                let mut effects = vec![act(ReconcileAction::Deliver(blocks))];
-                effects.extend(self.fetch_more());
-                effects
-            }
-            // The awaited frame is invalid, has a gap, or has nothing new.
-            _ if awaited => self.mark_failed(from),
-            _ => Vec::new(),
+        let blocks = blocks_after(known, &response);
+        let Some(delivered) = blocks.last().map(|block| block.height()) else {
+            return if awaited { self.mark_failed(from) } else { Vec::new() };
+        };
+
+        // A late frame resumes the fetch from its sender. On a slow link, blocks of another peer would be late as well.
+        let target = ack.unwrap_or(delivered).max(delivered);
+        let fetch = self.fetch.get_or_insert(Fetch { from, target, awaited: true, parts: 0, delivered: Vec::new() });
+        if fetch.from == from {
+            fetch.awaited = false;
+            fetch.delivered.push(delivered);
         }
+        self.progress = true;
+
+        let mut effects = vec![act(ReconcileAction::Deliver(blocks))];
+        effects.extend(self.fetch_more());
+        effects
     }
 
     /// Handles a new durable block, which can come from any source.
@@ -395,6 +393,7 @@ impl Reconcile {
         self.tip = tip;
         self.wanted = self.wanted.max(height);
         self.progress = true;
+
         match &mut self.fetch {
             Some(fetch) if fetch.target <= height => {
                 self.fetch = None;
@@ -432,6 +431,7 @@ impl Reconcile {
         if known >= fetch.target {
             return None;
         }
+
         let request = BlocksRequest { from: known.next(), to: fetch.target };
         fetch.awaited = true;
         fetch.parts = 0;
@@ -510,6 +510,7 @@ impl Reconcile {
         let heard = self.peers.iter().filter(|(_, peer)| peer.ack.is_some()).map(|(node, _)| node);
         let heard = self.voters.count(heard);
         let own = usize::from(self.has_vote);
+
         // A baby has no vote and can read any chain. At its height, the bank may have nodes that have left since.
         let is_enough = heard + own >= self.voters.majority() || self.standing == Standing::Baby && heard > 0;
         // V5: the voters that this node knows may be gone. A block is chosen, whoever sends it.
@@ -517,10 +518,12 @@ impl Reconcile {
         if self.fetch.is_some() || !(is_enough || fetches_from_any) {
             return Vec::new();
         }
+
         let candidates = self.peers.iter().filter(|(_, peer)| peer.up && !peer.failed);
         // If several chains have the same length, take the first node. `max_by_key` alone would take the last one.
         let longest =
             candidates.filter_map(|(node, peer)| Some((peer.ack?, *node))).rev().max_by_key(|(height, _)| *height);
+
         match longest {
             Some((target, from)) if target > self.height => {
                 self.fetch = Some(Fetch { from, target, awaited: false, parts: 0, delivered: Vec::new() });
@@ -597,6 +600,16 @@ impl Reconcile {
     pub fn not_cleared(&self) -> BTreeSet<NodeId> {
         self.peers.iter().filter(|(_, peer)| !peer.cleared).map(|(node, _)| *node).collect()
     }
+}
+
+/// Returns the blocks of a response above the height `known`. Returns none if one is invalid, or if there is a gap.
+fn blocks_after(known: Height, response: &BlocksResponse) -> Vec<Arc<Block>> {
+    let decoded = response.blocks.iter().filter(|block| block.height() > known).map(SentBlock::block);
+    let blocks: Vec<Arc<Block>> = decoded.collect::<Result<_, _>>().unwrap_or_default();
+
+    let heights = (known.0 + 1..).map(Height);
+    let are_consecutive = blocks.iter().zip(heights).all(|(block, height)| block.height() == height);
+    if are_consecutive { blocks } else { Vec::new() }
 }
 
 #[cfg(test)]

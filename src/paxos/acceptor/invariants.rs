@@ -24,6 +24,7 @@ impl Acceptor {
         if let Some(slot) = &self.slot {
             assert!(Some(slot.ballot) <= self.promise, "invariant R3: the vote {} is above the promise", slot.ballot);
         }
+
         let mut written = before.promise;
         for effect in effects {
             match effect {

@@ -42,12 +42,25 @@ impl Link {
         }
     }
 
+    /// Returns false for a vote that a near peer does not need.
+    ///
+    /// A vote for another node's ballot only tells the peer early that the block is chosen, and a near peer gets the
+    /// COMMIT at almost the same time (R3). Call this when the message leaves, because the distance may change while
+    /// the message waits for a write.
+    pub(crate) fn is_worth_sending(&self, message: &Message, is_peer_far: bool) -> bool {
+        match message {
+            Message::Accepted(vote) => vote.ballot.node == self.peer || is_peer_far,
+            _ => true,
+        }
+    }
+
     /// Returns the fault of a message that no honest peer sends.
     pub(super) fn fault(&self, message: &Message) -> Option<&'static str> {
         // A peer that is ahead may know nodes that were added since.
         let is_node =
             |node: NodeId| self.own.nodes.contains(&node) || self.peer_members_height > self.members.changed();
         let is_valid = |ballot: Ballot| ballot.round <= ROUND_MAX && is_node(ballot.node);
+
         // The node that must own the ballot of a message, and the fault if another one does.
         let owned_by_peer = Some((self.peer, "a ballot of another node"));
         let owned_by_this_node = Some((self.own.node, "an answer to another node's ballot"));
@@ -67,6 +80,7 @@ impl Link {
             | Message::BlocksRequest(_)
             | Message::BlocksResponse(_) => return None,
         };
+
         if !is_valid(*ballot) || !promised.is_none_or(is_valid) {
             return Some("an impossible ballot");
         }
@@ -81,16 +95,20 @@ impl Link {
     pub(super) fn record_peer_state(&mut self, message: &Message) {
         let known = &mut self.known;
         let below = |height: Height| Height(height.0.saturating_sub(1));
+
         match message {
             Message::Promise(promise) => {
                 known.promised = known.promised.max(Some(promise.ballot));
+
                 let last = promise.log.first.0.saturating_add(promise.log.operations.len() as u64).saturating_sub(1);
                 known.seq = known.seq.max(Seq(last));
+
                 if let Some(slot) = &promise.accepted {
                     known.accepted = known.accepted.max(Some((slot.ballot, slot.block.height())));
                     known.height = known.height.max(below(slot.block.height()));
                 }
             }
+
             // The peer's own acceptor has promised the ballot before the peer proposed.
             Message::Accept(accept) => known.promised = known.promised.max(Some(accept.ballot)),
             Message::Accepted(accepted) => {
@@ -98,6 +116,7 @@ impl Link {
                 known.accepted = known.accepted.max(Some((accepted.ballot, accepted.height)));
                 known.height = known.height.max(below(accepted.height));
             }
+
             Message::Nack(nack) => {
                 known.promised = known.promised.max(nack.promised);
                 if !matches!(nack.kind, NackKind::Outbid { .. }) {

@@ -24,8 +24,8 @@ use crate::types::{Ballot, CollectionNumber, Epoch, Height, NodeId};
 /// money, and one is in reserve.
 const GATHERINGS_MAX: u32 = 3;
 
-/// Number of silent repetitions after which a shop turns to the next voter. It doubles with each turn, because the voter
-/// may only wait for a slow site.
+/// Number of silent repetitions after which a shop turns to the next voter. It doubles with each turn, because the
+/// voter may only wait for a slow site.
 const SILENCES_MIN: u32 = 3;
 const SILENCES_MAX: u32 = 24;
 
@@ -110,11 +110,13 @@ impl ShopSide {
         match message {
             ToLiaison::Delegate(demand) => steps = self.on_demand(demand),
             ToLiaison::DelegatePull(giver, lacks) => steps.push(self.pull(giver, lacks)),
+
             ToLiaison::Delivered(voter, ShopMessage::Settled(settled)) => steps = self.on_settled(voter, settled),
             ToLiaison::Delivered(voter, ShopMessage::Roster(roster)) => steps = self.view.on_roster(voter, roster),
             ToLiaison::Delivered(voter, ShopMessage::Allowance(notice)) => {
                 steps = self.view.set_held(voter, notice.is_held)
             }
+
             ToLiaison::Chosen(height) => steps = self.on_chosen(height),
             ToLiaison::Promised(ballot) => {
                 self.promised = Some(ballot);
@@ -127,6 +129,7 @@ impl ShopSide {
                 ShopPhase::Asking(open) if open.voter == Some(from) => open.silences = 0,
                 _ => {}
             },
+
             // A roster may have named the site before the ledger knew it.
             ToLiaison::SiteAdded(site) => steps = self.view.report([site]),
             ToLiaison::HelloHeard(hello) => self.view.on_hello(hello.peer, hello.newest),
@@ -137,6 +140,7 @@ impl ShopSide {
             }
             _ => {}
         }
+
         steps.extend(self.find_voter());
         steps
     }
@@ -146,10 +150,12 @@ impl ShopSide {
         if self.phase != ShopPhase::Quiet {
             return Vec::new();
         }
+
         // Voters of earlier releases do not know SETTLE, so this shop's own proposer settles.
         if self.view.has_only_old_voters() && demand != Demand::Routine {
             return vec![RoleStep::Send(RoleMessage::Settle(demand.last()))];
         }
+
         match demand {
             // The shop does not wait for the beat. If that fails, the age of the log leads to another demand.
             Demand::Routine => {

@@ -108,6 +108,7 @@ impl ShopView {
         if !self.voters.contains(&voter) || !self.linked.contains(&voter) {
             return Vec::new();
         }
+
         let known = self.rosters.get(&voter).map(|known| known.version);
         // Versions of an earlier process of the voter do not count.
         let count = known.filter(|known| known.epoch == new.version.epoch).map(|known| known.count);
@@ -117,6 +118,7 @@ impl ShopView {
             // The next poll brings what is missing.
             return Vec::new();
         }
+
         let mut changed: BTreeSet<_> = new.sites.keys().copied().chain([voter]).collect();
         if let Some(mut previous) = self.rosters.remove(&voter) {
             if count.is_none() || previous.has_majority != new.has_majority {
@@ -127,6 +129,7 @@ impl ShopView {
                 new.sites = previous.sites;
             }
         }
+
         self.rosters.insert(voter, new);
         self.report(changed)
     }

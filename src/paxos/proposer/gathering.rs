@@ -70,12 +70,12 @@ impl Proposer {
     }
 
     pub(super) fn is_gathering_due(&self) -> bool {
-        !self.gatherings.next.is_empty() || !self.slow.to_ask.is_empty()
+        !self.shops.gatherings.next.is_empty() || !self.shops.slow.to_ask.is_empty()
     }
 
     /// Returns true if a request here or at a shop waits for the logs of the current collection.
-    pub(crate) fn is_awaited(&self) -> bool {
-        self.is_needed() || !self.gatherings.current.is_empty()
+    pub(crate) fn has_waiting_requests(&self) -> bool {
+        self.is_needed() || !self.shops.gatherings.current.is_empty()
     }
 
     /// Starts a gathering if one is due.
@@ -84,11 +84,11 @@ impl Proposer {
     }
 
     pub(super) fn begin_gathering(&mut self) -> Actions {
-        self.gatherings.begin();
+        self.shops.gatherings.begin();
         // A slow shop need not send again what it has offered (D10).
-        let offering = self.offers.homes().filter(|home| !self.slow.contains(*home));
+        let offering = self.offers.homes().filter(|home| !self.shops.slow.contains(*home));
         // All shops must hear of a new ballot, or they would offer their logs to the previous proposer.
-        let only = self.kept().map(|_| self.gatherings.sites().into_iter().chain(offering).collect());
-        self.begin_among(ArrivalNumber::default(), only)
+        let only = self.usable_ballot().map(|_| self.shops.gatherings.sites().into_iter().chain(offering).collect());
+        self.begin_collection_among(ArrivalNumber::default(), only)
     }
 }

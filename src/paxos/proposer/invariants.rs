@@ -13,20 +13,34 @@ pub(in crate::paxos) struct ProposerProgress {
 
 impl Proposer {
     pub(in crate::paxos) fn progress(&self) -> ProposerProgress {
-        ProposerProgress { height: self.height, highest_seen: self.highest_seen, proposed: self.proposed }
+        ProposerProgress {
+            height: self.height,
+            highest_seen: self.ballots.highest_seen,
+            proposed: self.ballots.proposed,
+        }
     }
 
     /// Panics if the step from `before` has broken an invariant.
     pub(in crate::paxos) fn assert_invariants(&self, before: ProposerProgress) {
         assert!(self.height >= before.height, "invariant R2: the proposer's height fell from {}", before.height);
-        assert!(self.highest_seen >= before.highest_seen, "invariant R3: {:?} is forgotten", before.highest_seen);
-        assert!(self.proposed >= before.proposed, "invariant R6: the proposal {:?} is forgotten", before.proposed);
-        if let Some(ballot) = self.ballot {
+        assert!(
+            self.ballots.highest_seen >= before.highest_seen,
+            "invariant R3: {:?} is forgotten",
+            before.highest_seen
+        );
+        assert!(
+            self.ballots.proposed >= before.proposed,
+            "invariant R6: the proposal {:?} is forgotten",
+            before.proposed
+        );
+
+        if let Some(ballot) = self.ballots.own {
             assert_eq!(ballot.node, self.me, "invariant R3: the ballot belongs to another node");
         }
         if let Some((_, height, _)) = self.in_progress() {
             assert_eq!(height, self.height.next(), "invariant R6: the round is not for the next height");
         }
+
         if let Phase::Composing(collection) = &self.phase
             && collection.has_sent_prepare
         {

@@ -84,8 +84,8 @@ impl Polls {
         self.by_shop.remove(&shop);
     }
 
-    /// Returns true if a request needs a new poll now. There is at most one for each tick, because each answer is another
-    /// copy of the log on a slow connection.
+    /// Returns true if a request needs a new poll now. There is at most one for each tick, because each answer is
+    /// another copy of the log on a slow connection.
     fn is_due_for(&self, last_request: ArrivalNumber) -> bool {
         self.open.last().is_none_or(|newest| newest.last_request < last_request && newest.ticks > 0)
     }
@@ -94,36 +94,37 @@ impl Polls {
 impl Proposer {
     /// Returns the slow shops whose logs a voter gets through polls.
     fn polled_shops(&self) -> impl Iterator<Item = NodeId> {
-        let is_polled = move |shop: &NodeId| self.is_connected(*shop) && !self.polls.overdue.contains(shop);
-        self.slow.iter().filter(move |shop| !self.voters.is_site(self.me) && is_polled(shop))
+        let is_polled = move |shop: &NodeId| self.is_connected(*shop) && !self.shops.polls.overdue.contains(shop);
+        self.shops.slow.iter().filter(move |shop| !self.voters.is_site(self.me) && is_polled(shop))
     }
 
     fn shops_missing_in(&self, poll: Poll) -> impl Iterator<Item = NodeId> {
         let is_too_old = move |log: &LateLog| log.collection < poll.collection;
-        self.polled_shops().filter(move |shop| self.polls.by_shop.get(shop).is_none_or(is_too_old))
+        self.polled_shops().filter(move |shop| self.shops.polls.by_shop.get(shop).is_none_or(is_too_old))
     }
 
     fn newest_answered_poll(&self) -> Option<Poll> {
-        self.polls.open.iter().copied().rfind(|poll| self.shops_missing_in(*poll).next().is_none())
+        self.shops.polls.open.iter().copied().rfind(|poll| self.shops_missing_in(*poll).next().is_none())
     }
 
     /// Returns how the next collection of all logs treats the slow shops.
     pub(super) fn plan_polling(&self, last_request: ArrivalNumber) -> Polling {
-        let awaited_anyway = self.gatherings.sites();
+        let awaited_anyway = self.shops.gatherings.sites();
         let shops: BTreeSet<_> = self.polled_shops().filter(|shop| !awaited_anyway.contains(shop)).collect();
 
         let answered_for = self.newest_answered_poll().map(|poll| poll.last_request);
-        let answers = self.polls.by_shop.iter().filter(|(shop, _)| answered_for.is_some() && shops.contains(*shop));
+        let answers =
+            self.shops.polls.by_shop.iter().filter(|(shop, _)| answered_for.is_some() && shops.contains(*shop));
         let late_logs = answers.map(|(shop, log)| (*shop, log.candidate.clone())).collect();
 
         // All shops must hear of a new ballot, or they would offer their logs to the previous proposer.
-        let asks = self.polls.is_due_for(last_request) || self.kept().is_none();
+        let asks = self.shops.polls.is_due_for(last_request) || self.usable_ballot().is_none();
         Polling { shops, asks, answered_for, late_logs }
     }
 
     /// Opens a poll if a collection, for which the ledger has composed `value`, has asked the slow shops.
     pub(super) fn record_polling(&mut self, collection: &Collection, value: &Value) {
-        let polls = &mut self.polls;
+        let polls = &mut self.shops.polls;
         polls.overdue.retain(|shop| !collection.promises.contains_key(shop));
 
         // A shop that is heard must have all blocks that were chosen before the request (R3). Its PROMISE proves that
@@ -145,59 +146,59 @@ impl Proposer {
     /// majority (V3).
     pub(super) fn keep_late_log(&mut self, from: NodeId, promise: &Promise) {
         let collection = promise.collection;
-        let is_newer = self.polls.by_shop.get(&from).is_none_or(|known| known.collection <= collection);
-        if self.slow.contains(from) && is_newer && collection <= self.last_collection {
+        let is_newer = self.shops.polls.by_shop.get(&from).is_none_or(|known| known.collection <= collection);
+        if self.shops.slow.contains(from) && is_newer && collection <= self.last_collection {
             let candidate = Arc::new(Candidate { accepted: None, log: promise.log.clone() });
-            self.polls.by_shop.insert(from, LateLog { collection, candidate });
+            self.shops.polls.by_shop.insert(from, LateLog { collection, candidate });
         }
     }
 
     /// Returns true if another collection for this request is useless until the slow shops have answered.
     pub(super) fn waits_for_poll(&self, last_request: ArrivalNumber) -> bool {
-        let has_tried = self.polls.tried_for == last_request && self.polls.tries == TRIES_MAX;
-        has_tried && !self.polls.is_due_for(last_request) && self.newest_answered_poll().is_none()
+        let has_tried = self.shops.polls.tried_for == last_request && self.shops.polls.tries == TRIES_MAX;
+        has_tried && !self.shops.polls.is_due_for(last_request) && self.newest_answered_poll().is_none()
     }
 
     /// Leaves the ledger's request unanswered until a poll is answered, another round ends, or the timer does.
     pub(super) fn put_off_collection(&mut self) -> Actions {
-        self.polls.is_ledger_waiting = true;
+        self.shops.polls.is_ledger_waiting = true;
         vec![ProposerAction::Start(ProposerTimer::Repeat)]
     }
 
     /// Lets the waiting ledger ask again if a poll has all its answers.
     pub(super) fn wake_ledger_if_answered(&mut self) -> Actions {
-        let is_answered = self.polls.is_ledger_waiting && self.newest_answered_poll().is_some();
+        let is_answered = self.shops.polls.is_ledger_waiting && self.newest_answered_poll().is_some();
         if is_answered { self.wake_ledger() } else { Vec::new() }
     }
 
-    /// Settles the logs of the voters while the ledger waits. The ledger asks for one settlement at a time, so its newer
-    /// entries and requests would otherwise wait for the poll, too.
+    /// Settles the logs of the voters while the ledger waits. The ledger asks for one settlement at a time, so its
+    /// newer entries and requests would otherwise wait for the poll, too.
     pub(super) fn serve_waiting_ledger(&mut self) -> Actions {
         // This is no reason to take the ballot from another voter.
-        if self.kept().is_none() { self.wake_ledger() } else { self.begin_gathering() }
+        if self.usable_ballot().is_none() { self.wake_ledger() } else { self.begin_gathering() }
     }
 
     fn wake_ledger(&mut self) -> Actions {
-        self.polls.is_ledger_waiting = false;
+        self.shops.polls.is_ledger_waiting = false;
         vec![ProposerAction::Done(CollectionOutcome { began: ArrivalNumber::default(), not_heard: None })]
     }
 
     /// Asks again for missing logs, and gives up polls that have lasted too long.
     pub(super) fn tick_polls(&mut self) {
         // The answer to the newest poll counts for all of them.
-        let newest = self.polls.open.last().map(|poll| poll.collection);
-        for mut poll in std::mem::take(&mut self.polls.open) {
+        let newest = self.shops.polls.open.last().map(|poll| poll.collection);
+        for mut poll in std::mem::take(&mut self.shops.polls.open) {
             poll.ticks += 1;
             let missing: Vec<_> = self.shops_missing_in(poll).collect();
             if poll.ticks >= TICKS_MAX {
-                self.polls.overdue.extend(missing);
+                self.shops.polls.overdue.extend(missing);
                 continue;
             }
 
-            if newest == Some(poll.collection) && is_time_to_ask_again(poll.ticks) && self.ballot.is_some() {
-                self.slow.to_ask.extend(missing);
+            if newest == Some(poll.collection) && is_time_to_ask_again(poll.ticks) && self.ballots.own.is_some() {
+                self.shops.slow.to_ask.extend(missing);
             }
-            self.polls.open.push(poll);
+            self.shops.polls.open.push(poll);
         }
     }
 }

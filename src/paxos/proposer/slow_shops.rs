@@ -29,8 +29,8 @@ pub(super) const TICKS_MAX: u32 = 10;
 /// SETTLE has this ticket, so the end of the gathering is reported to nobody.
 pub(in crate::paxos) const INTERIM_TICKET: Ticket = Ticket { batch: u64::MAX - 1, index: u32::MAX };
 
-/// Returns true if a missing log is requested again after this number of ticks. The pauses double, because each answer is
-/// another copy of the log on a slow connection.
+/// Returns true if a missing log is requested again after this number of ticks. The pauses double, because each answer
+/// is another copy of the log on a slow connection.
 pub(super) fn is_time_to_ask_again(ticks: u32) -> bool {
     (ticks + 1).is_power_of_two()
 }
@@ -38,7 +38,7 @@ pub(super) fn is_time_to_ask_again(ticks: u32) -> bool {
 /// The slow shops, and the requests that wait for their logs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct SlowShops {
-    shops: BTreeSet<NodeId>,
+    members: BTreeSet<NodeId>,
     postponed: Vec<Postponed>,
     /// The shops that get the PREPARE of the next collection, which does not wait for them.
     pub(super) to_ask: BTreeSet<NodeId>,
@@ -58,11 +58,11 @@ struct Postponed {
 
 impl SlowShops {
     pub(super) fn iter(&self) -> impl Iterator<Item = NodeId> {
-        self.shops.iter().copied()
+        self.members.iter().copied()
     }
 
     pub(super) fn contains(&self, node: NodeId) -> bool {
-        self.shops.contains(&node)
+        self.members.contains(&node)
     }
 
     /// Returns true if a postponed request waits for the log of this shop.
@@ -74,9 +74,9 @@ impl SlowShops {
 impl Proposer {
     pub(crate) fn on_distance(&mut self, Distance { peer, answers_within }: Distance) {
         if self.voters.is_site(peer) && answers_within > Some(SLOW_ABOVE) {
-            self.slow.shops.insert(peer);
+            self.shops.slow.members.insert(peer);
         } else {
-            self.slow.shops.remove(&peer);
+            self.shops.slow.members.remove(&peer);
         }
     }
 
@@ -84,21 +84,24 @@ impl Proposer {
     pub(super) fn queue_or_postpone(&mut self, requester: NodeId, mut request: Gathering) {
         // A shop has one request at a time. Beats are independent of each other.
         let is_beat = requester == self.me;
-        self.slow.postponed.retain(|earlier| is_beat || earlier.requester != requester);
-        let is_slow = |site: &NodeId| self.slow.contains(*site) && self.is_connected(*site);
+        self.shops.slow.postponed.retain(|earlier| is_beat || earlier.requester != requester);
+
+        let is_slow = |site: &NodeId| self.shops.slow.contains(*site) && self.is_connected(*site);
         let missing: BTreeSet<_> = request.sites.iter().copied().filter(is_slow).collect();
         request.sites.retain(|site| !missing.contains(site));
         if missing.is_empty() {
-            self.gatherings.queue(requester, request);
+            self.shops.gatherings.queue(requester, request);
             return;
         }
+
         if is_beat {
             // The other shops of a beat need not wait.
             let sites = std::mem::take(&mut request.sites);
-            self.gatherings.queue(requester, Gathering { sites, ..request });
+            self.shops.gatherings.queue(requester, Gathering { sites, ..request });
         }
-        self.slow.to_ask.extend(&missing);
-        self.slow.postponed.push(Postponed {
+
+        self.shops.slow.to_ask.extend(&missing);
+        self.shops.slow.postponed.push(Postponed {
             requester,
             rest: request,
             missing,
@@ -107,13 +110,14 @@ impl Proposer {
         });
     }
 
-    /// Queues an interim gathering if any request waits for slow shops. Otherwise the shop's SETTLE is answered soon anyway.
+    /// Queues an interim gathering if any request waits for slow shops. Otherwise the shop's SETTLE is answered soon
+    /// anyway.
     ///
     /// Its PREPARE also keeps the shop from turning to a second voter, which would compete for the ballot.
     pub(super) fn queue_interim(&mut self, mut request: Gathering) {
         if self.has_postponed_requests() {
             // The shop repeats its messages, so a slow site whose log is on its way is not asked again.
-            request.sites.retain(|site| !self.slow.is_missing(*site));
+            request.sites.retain(|site| !self.shops.slow.is_missing(*site));
             // Like a beat, it is in the voter's own name, and so replaces the request of no shop.
             self.queue_or_postpone(self.me, request);
         }
@@ -121,17 +125,17 @@ impl Proposer {
 
     /// Returns true if [`Self::on_slow_shops_tick`] must be called after [`SLOW_SHOPS_TICK`].
     pub(crate) fn has_postponed_requests(&self) -> bool {
-        !self.slow.postponed.is_empty() || !self.polls.is_empty()
+        !self.shops.slow.postponed.is_empty() || !self.shops.polls.is_empty()
     }
 
     /// Keeps the log of a PROMISE if a postponed request waits for it. Returns true if a request has all logs now.
     pub(super) fn keep_slow_log(&mut self, from: NodeId, promise: &Promise) -> bool {
         let mut was_missing = false;
-        for request in self.slow.postponed.iter_mut().filter(|request| request.after < promise.collection) {
+        for request in self.shops.slow.postponed.iter_mut().filter(|request| request.after < promise.collection) {
             was_missing |= request.missing.remove(&from);
         }
         // If another voter has the ballot by now, the request is answered without the log, and the shop asks again.
-        if was_missing && self.ballot.is_some() {
+        if was_missing && self.ballots.own.is_some() {
             self.keep_offer(from, promise.clone());
         }
         was_missing && self.resume_postponed()
@@ -141,31 +145,35 @@ impl Proposer {
     pub(crate) fn on_slow_shops_tick(&mut self) -> Actions {
         self.tick_polls();
 
-        let mut postponed = std::mem::take(&mut self.slow.postponed);
-        if self.leader.is_some() {
+        let mut postponed = std::mem::take(&mut self.shops.slow.postponed);
+        if self.ballots.leader.is_some() {
             // Asking again would take the ballot from another voter. The shops turn to that one after this answer.
             return postponed
                 .iter()
                 .map(|request| ProposerAction::Gathered(request.rest.ticket, self.height))
                 .collect();
         }
+
         for request in &mut postponed {
             request.ticks += 1;
             request.missing.retain(|shop| self.is_connected(*shop));
+
             let is_beat = request.requester == self.me;
             if request.ticks >= TICKS_MAX {
                 // Nobody waits for a beat, and its shops offer their logs by themselves.
                 let missing = std::mem::take(&mut request.missing);
                 request.rest.sites.extend(missing.into_iter().filter(|_| !is_beat));
             } else if is_time_to_ask_again(request.ticks) {
-                self.slow.to_ask.extend(&request.missing);
+                self.shops.slow.to_ask.extend(&request.missing);
             }
-            if !is_beat && !self.slow.contains(request.requester) {
+
+            if !is_beat && !self.shops.slow.contains(request.requester) {
                 // The PREPARE shows the requester that this voter is still at work.
-                self.slow.to_ask.insert(request.requester);
+                self.shops.slow.to_ask.insert(request.requester);
             }
         }
-        self.slow.postponed = postponed;
+
+        self.shops.slow.postponed = postponed;
         self.resume_postponed();
         if self.phase == Phase::Quiet { self.begin_waiting_gathering() } else { Vec::new() }
     }
@@ -173,15 +181,15 @@ impl Proposer {
     /// Queues the postponed requests that lack no log. Returns true if there are any.
     fn resume_postponed(&mut self) -> bool {
         let mut has_resumed = false;
-        for request in self.slow.postponed.extract_if(.., |request| request.missing.is_empty()) {
-            self.gatherings.queue(request.requester, request.rest);
+        for request in self.shops.slow.postponed.extract_if(.., |request| request.missing.is_empty()) {
+            self.shops.gatherings.queue(request.requester, request.rest);
             has_resumed = true;
         }
         has_resumed
     }
 
     pub(super) fn is_connected(&self, node: NodeId) -> bool {
-        self.peers.get(&node).is_some_and(|peer| peer.up && peer.votes)
+        self.peers.get(&node).is_some_and(|peer| peer.up && peer.is_admitted)
     }
 }
 

@@ -16,18 +16,27 @@ use crate::types::{Ballot, Height, NodeId};
 pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
     use RoleMessage as M;
     match message {
+        // From any role.
         M::Transmit(to, message) if to == me => route_delivered(me, message, post),
         M::Transmit(to, message) => post(Link(to, ToLink::Transmit(message))),
         M::Delivered(from, message) => route_delivered(from, message, post),
         M::Gap(height) => post(Reconcile(ToReconcile::Gap(height))),
         M::Halt(reason) => post(Root(ToRoot::Halt(reason))),
+
+        // From the Acceptor.
         M::Examine(request) => post(Ledger(ToLedger::Examine(request))),
         M::AskedFor(proposer, block) => post(Learner(ToLearner::AskedFor(proposer, block))),
         M::Overtaken(ballot, height) => route_overtaken(ballot, height, post),
+
+        // From the Proposer.
         M::Compose { collection, logs } => post(Ledger(ToLedger::Compose(collection, logs))),
         M::Proposed(ballot, block) => post(Learner(ToLearner::Proposed(ballot, block))),
         M::CollectionDone(outcome) => post(Ledger(ToLedger::CollectionDone(outcome))),
+
+        // From the Learner.
         M::Apply(block, urgency) => post(Ledger(ToLedger::Apply(block, urgency))),
+
+        // From the Ledger.
         M::Examined(answer) => post(Acceptor(ToAcceptor::Examined(answer))),
         M::Settle(last) => post(Proposer(ToProposer::Settle(last))),
         M::Composed { collection, composition } => post(Proposer(ToProposer::Composed(collection, composition))),
@@ -38,9 +47,6 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
         }
         M::Lacks(peer, lacks) => post(Link(peer, ToLink::Lacks(lacks))),
         M::Clocks(clocks) => post(Links(ToLink::Clocks(clocks.into()))),
-        M::Fetched(blocks) => post(Learner(ToLearner::Fetched(blocks))),
-        M::CompareTip(peer, height, tip) => post(Learner(ToLearner::CompareTip(peer, height, tip))),
-        M::Arriving(peer) => post(Reconcile(ToReconcile::Arriving(peer))),
         M::Applied(block) => {
             // The acceptor comes first, so that it removes its vote before another role acts at the new height.
             post(Acceptor(ToAcceptor::Applied(block.height())));
@@ -49,6 +55,10 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
             post(Links(ToLink::Applied(block.clone())));
             post(Root(ToRoot::Applied(block)));
         }
+
+        // From the Reconcile actor.
+        M::Fetched(blocks) => post(Learner(ToLearner::Fetched(blocks))),
+        M::CompareTip(peer, height, tip) => post(Learner(ToLearner::CompareTip(peer, height, tip))),
         M::Admitted => {
             post(Acceptor(ToAcceptor::Admitted));
             post(Ledger(ToLedger::Admitted));
@@ -60,6 +70,8 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
             post(Ledger(ToLedger::Ready));
             post(Root(ToRoot::Ready));
         }
+
+        // From a PeerLink.
         M::LinkChanged(link) => route_link_changed(link, post),
         M::HelloHeard(hello) => {
             post(Reconcile(ToReconcile::HelloHeard(hello.clone())));
@@ -71,6 +83,9 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
             post(Acceptor(ToAcceptor::Witness(peer, known)));
         }
         M::Distance(distance) => route_distance(distance, post),
+        M::Arriving(peer) => post(Reconcile(ToReconcile::Arriving(peer))),
+
+        // In a bank with shops.
         M::TransmitShop(to, message) => post(Link(to, ToLink::TransmitShop(message))),
         M::DeliveredShop(from, message) => route_from_shop_link(me, from, message, post),
         M::Limited(site) => post(Ledger(ToLedger::Limited(site))),
@@ -152,6 +167,7 @@ fn route_delivered(from: NodeId, message: Message, mut post: impl FnMut(Mail)) {
             post(Liaison(ToLiaison::Idle));
         }
         Message::EntryFailed(failed) => post(Ledger(ToLedger::EntryFailed(failed))),
+
         Message::ReconcileRequest(_) => post(Reconcile(ToReconcile::ReconcileRequest(from))),
         Message::ReconcileAck(ack) => post(Reconcile(ToReconcile::ReconcileAck(from, ack))),
         Message::BlocksRequest(request) => post(Reconcile(ToReconcile::BlocksRequest(from, request))),

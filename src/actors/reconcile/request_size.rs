@@ -20,20 +20,20 @@ const GROWTH: u64 = 8;
 
 /// The size of the next request.
 #[derive(Debug)]
-pub(super) struct Portion {
+pub(super) struct RequestSize {
     blocks_max: u64,
     asked: Option<Instant>,
 }
 
-impl Default for Portion {
+impl Default for RequestSize {
     fn default() -> Self {
         Self { blocks_max: INITIAL_BLOCKS, asked: None }
     }
 }
 
-impl Portion {
+impl RequestSize {
     /// Returns the first part of a request, which is sent now.
-    pub(super) fn of(&mut self, request: BlocksRequest) -> BlocksRequest {
+    pub(super) fn limit(&mut self, request: BlocksRequest) -> BlocksRequest {
         self.asked = Some(Instant::now());
         let last = Height(request.from.0.saturating_add(self.blocks_max - 1));
         BlocksRequest { to: request.to.min(last), ..request }
@@ -54,42 +54,42 @@ impl Portion {
 mod tests {
     use super::*;
 
-    async fn fetch(portion: &mut Portion, takes_each: Duration) -> u64 {
+    async fn fetch(size: &mut RequestSize, takes_each: Duration) -> u64 {
         let all = BlocksRequest { from: Height(11), to: Height(1_000_000) };
-        let asked = portion.of(all);
+        let asked = size.limit(all);
         assert_eq!(asked.from, all.from);
         let count = asked.to.0 - 10;
         tokio::time::advance(takes_each * u32::try_from(count).unwrap()).await;
-        portion.on_response(usize::try_from(count).unwrap(), Duration::ZERO);
+        size.on_response(usize::try_from(count).unwrap(), Duration::ZERO);
         count
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_response_takes_about_a_second_at_any_bandwidth() {
         let ms = Duration::from_millis;
-        let mut portion = Portion::default();
+        let mut size = RequestSize::default();
         let mut counts = Vec::new();
         for _ in 0..6 {
-            counts.push(fetch(&mut portion, ms(4)).await);
+            counts.push(fetch(&mut size, ms(4)).await);
         }
         assert_eq!(counts, [4, 32, 250, 250, 250, 250]);
-        assert_eq!([fetch(&mut portion, ms(400)).await, fetch(&mut portion, ms(400)).await], [250, 2], "it got slower");
-        assert_eq!([fetch(&mut portion, ms(9_000)).await, fetch(&mut portion, ms(9_000)).await], [2, 1]);
-        assert_eq!(fetch(&mut portion, ms(9_000)).await, 1, "at least one");
+        assert_eq!([fetch(&mut size, ms(400)).await, fetch(&mut size, ms(400)).await], [250, 2], "it got slower");
+        assert_eq!([fetch(&mut size, ms(9_000)).await, fetch(&mut size, ms(9_000)).await], [2, 1]);
+        assert_eq!(fetch(&mut size, ms(9_000)).await, 1, "at least one");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_request_is_never_extended_and_latency_does_not_shrink_it() {
-        let mut portion = Portion::default();
+        let mut size = RequestSize::default();
         let one = BlocksRequest { from: Height(3), to: Height(3) };
         for _ in 0..5 {
-            assert_eq!(portion.of(one), one);
+            assert_eq!(size.limit(one), one);
             tokio::time::advance(Duration::from_millis(600)).await;
-            portion.on_response(1, Duration::from_millis(700));
+            size.on_response(1, Duration::from_millis(700));
         }
         let many = BlocksRequest { to: Height(9_000), ..one };
-        assert_eq!(portion.of(many), many);
-        portion.on_response(0, Duration::ZERO);
-        assert_eq!(portion.of(many), many, "no answer says nothing");
+        assert_eq!(size.limit(many), many);
+        size.on_response(0, Duration::ZERO);
+        assert_eq!(size.limit(many), many, "no answer says nothing");
     }
 }

@@ -19,7 +19,7 @@ pub(super) struct BlockRepair {
 
 impl BlockRepair {
     /// Returns the next request and the peer to send it to, or `None` if no block is damaged.
-    pub(super) fn ask(&mut self, peers: &[NodeId]) -> Option<(NodeId, BlocksRequest)> {
+    pub(super) fn next_request(&mut self, peers: &[NodeId]) -> Option<(NodeId, BlocksRequest)> {
         self.asked = self.damaged.next();
         let height = self.asked?;
         if peers.is_empty() {
@@ -31,7 +31,7 @@ impl BlockRepair {
     }
 
     /// Uses the response if it contains the requested block. Returns false if it does not.
-    pub(super) fn take(&mut self, response: &BlocksResponse) -> bool {
+    pub(super) fn try_repair_from(&mut self, response: &BlocksResponse) -> bool {
         let [block] = &response.blocks[..] else { return false };
         if self.asked.take_if(|height| *height == block.height()).is_none() {
             return false;
