@@ -54,6 +54,11 @@ tests/scripts/need kcat kcat
 tests/scripts/need hledger hledger
 tests/scripts/need ssh-keygen openssh-client
 tests/scripts/need bean-check beancount
+# Beancount 2 includes bean-query. Distributions with Beancount 3 have a separate package for it.
+if ! command -v bean-query > /dev/null; then
+    package=$(apt-cache search --names-only 'beanquery$' 2> /dev/null | sort | sed -n '1s/ .*//p') || true
+    tests/scripts/need bean-query "${package:-beancount}"
+fi
 # Sets the clocks of nodes wrong.
 tests/scripts/need faketime faketime
 # For networks that lose packets, and shops behind routers. Only root can make these, so others skip the tests.
