@@ -12,6 +12,10 @@ concurrency:
   group: ci-${{ github.ref }}
   cancel-in-progress: true
 
+env:
+  RUSTUP_TOOLCHAIN: 1.95.0
+  SHELLCHECK_VERSION: 0.9.0
+
 jobs:
   run:
     runs-on: ubuntu-24.04
@@ -21,4 +25,8 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/on-runner .ci/run

@@ -8,6 +8,10 @@ on:
 permissions:
   contents: read
 
+env:
+  RUSTUP_TOOLCHAIN: 1.95.0
+  SHELLCHECK_VERSION: 0.9.0
+
 jobs:
   full:
     runs-on: ubuntu-24.04
@@ -17,5 +21,8 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/on-runner .ci/full

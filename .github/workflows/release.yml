@@ -8,18 +8,38 @@ permissions:
   contents: read
 
 jobs:
-  release:
-    # The binaries need the glibc of this machine or a newer one. Debian 12 has a newer one.
-    runs-on: ubuntu-22.04
+  build:
+    runs-on: ubuntu-24.04
+    # A binary can need a glibc as new as that of its build machine, and Debian 12 is the oldest supported system.
+    container: rust:1.95.0-bookworm
     timeout-minutes: 180
-    permissions:
-      contents: write
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
           persist-credentials: false
-      - run: .ci/on-runner .ci/release build "$GITHUB_REF_NAME" release
+      # The checkout belongs to the runner's user, and the container runs as root.
+      - run: git config --global --add safe.directory "$PWD"
+      - run: .ci/release build "$GITHUB_REF_NAME" release
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: release
+
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: release
       - run: .ci/release publish "$GITHUB_REF_NAME" release
         env:
           GH_TOKEN: ${{ github.token }}
