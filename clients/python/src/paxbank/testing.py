@@ -1,0 +1,121 @@
+"""A real ledger of three sites for your tests. With pytest, use the fixture `paxbank_demo`."""
+
+import contextlib
+import importlib.metadata
+import json
+import os
+import shutil
+import subprocess
+from typing import Any, Self
+from urllib.parse import quote
+
+import httpx
+
+from ._client import Client
+
+__all__ = ["Demo"]
+
+# Longer than the demo waits for its nodes, so that its own error arrives first.
+_TIMEOUT_SECONDS = 90
+
+
+class Demo:
+    """Runs `paxbank demo` with the sites A, B and C, whose accounts each start with `opening`.
+
+    Each method returns when it has taken effect, and raises `RuntimeError` if the demo rejects it.
+    """
+
+    url: str
+    """The address of the HTTP API, which reaches all running sites."""
+    nodes: str
+    """The value of `PAXBANK_NODES` for the command line."""
+
+    def __init__(self, *, opening: int = 100) -> None:
+        command = [_find_binary(), "demo", "--output", "json", "--opening", str(opening)]
+
+        with contextlib.ExitStack() as cleanup:
+            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8")
+            cleanup.callback(_stop, process)
+
+            assert process.stdout
+            self.url, self.nodes = _parse_addresses(process.stdout.readline())
+            http = httpx.Client(base_url=self.url, timeout=_TIMEOUT_SECONDS, trust_env=False)
+            self._http = cleanup.enter_context(http)
+            self._cleanup = cleanup.pop_all()
+
+    def client(self, site: str) -> Client:
+        """Returns a client that acts as a till of this site, and is closed with the demo."""
+        return self._cleanup.enter_context(Client(self.url, site=site))
+
+    def partition(self, site: str) -> None:
+        """Disconnects a site from the other sites. Its tills still reach it."""
+        for other in self._request("GET", "demo")["nodes"]:
+            if other != site:
+                self._request("POST", "demo", "links", site, other, "cut")
+
+    def heal(self) -> None:
+        """Reconnects all sites, and waits until the running ones have caught up."""
+        for one, other in self._request("GET", "demo")["cut"]:
+            self._request("POST", "demo", "links", one, other, "heal")
+
+    def kill(self, site: str) -> None:
+        """Crashes the node of a site, which keeps only its stored data."""
+        self._request("POST", "demo", "nodes", site, "kill")
+
+    def revive(self, site: str) -> None:
+        """Restarts a killed node, and waits until it serves clients, unless it cannot reach a quorum."""
+        self._request("POST", "demo", "nodes", site, "revive")
+
+    def settle(self) -> list[str]:
+        """Settles the payments of all reachable sites, and returns the unreachable sites."""
+        return list(self._request("POST", "v1", "settlements")["not_heard"])
+
+    def close(self) -> None:
+        """Stops the nodes, and deletes their data."""
+        self._cleanup.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _request(self, method: str, *segments: str) -> Any:
+        path = "".join(f"/{quote(segment, safe='')}" for segment in segments)
+        response = self._http.request(method, path)
+        if response.status_code != httpx.codes.OK:
+            raise RuntimeError(f"{method} {path} failed: {response.text}")
+        return response.json()
+
+
+def _find_binary() -> str:
+    if binary := os.environ.get("PAXBANK_BINARY"):
+        return binary
+
+    # The wheel's binary is not on the PATH unless its virtual environment is activated.
+    with contextlib.suppress(importlib.metadata.PackageNotFoundError):
+        for file in importlib.metadata.files("paxbank") or []:
+            if file.name in ("paxbank", "paxbank.exe") and os.path.exists(path := str(file.locate())):
+                return path
+
+    if binary := shutil.which("paxbank"):
+        return binary
+    raise FileNotFoundError("Cannot find paxbank. Install the wheel for this platform, or set PAXBANK_BINARY.")
+
+
+def _parse_addresses(line: str) -> tuple[str, str]:
+    started = json.loads(line) if line.startswith("{") else {}
+    if "nodes" not in started:
+        raise RuntimeError(f"The demo did not start: {line.strip() or 'see its stderr'}")
+    if "http" not in started:
+        raise RuntimeError("This paxbank has no HTTP API. Build it with --features http.")
+    return started["http"], started["nodes"]
+
+
+def _stop(process: subprocess.Popen[str]) -> None:
+    with process:
+        try:
+            # Closing stdin is not enough, because a forked process may still hold the pipe.
+            process.communicate("quit\n", timeout=_TIMEOUT_SECONDS)
+        finally:
+            process.kill()

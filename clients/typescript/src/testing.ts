@@ -1,0 +1,122 @@
+// A real ledger of three sites for your tests, with any test runner.
+
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
+
+import { Client } from './client.js';
+
+/** Longer than the demo waits for its nodes, so that its own error arrives first. */
+const TIMEOUT_MS = 90_000;
+
+const BINARY_PACKAGE = `paxbank-${process.platform}-${process.arch}`;
+
+export interface DemoOptions {
+    /** The opening balance of the accounts A, B and C. The default is 100. */
+    opening?: number | bigint;
+}
+
+interface Network {
+    nodes: string[];
+    cut: [string, string][];
+}
+
+/** A running `paxbank demo` with the sites A, B and C. Each method resolves when it has taken effect. */
+export class Demo {
+    private constructor(
+        /** The address of the HTTP API, which reaches all running sites. */
+        readonly url: string,
+        /** The value of `PAXBANK_NODES` for the command line. */
+        readonly nodes: string,
+        /** Stops the nodes, and deletes their data. */
+        readonly close: () => Promise<void>,
+    ) {}
+
+    /** Starts a new ledger on free ports. */
+    static async start({ opening = 100 }: DemoOptions = {}): Promise<Demo> {
+        const binary = findBinary();
+        const child = spawn(binary, ['demo', '--output', 'json', '--opening', `${opening}`], { stdio: ['pipe', 'pipe', 'inherit'] });
+        const exited = new Promise((resolve) => child.once('exit', resolve));
+        await once(child, 'spawn').catch((cause: unknown) => {
+            throw new Error(`Cannot run ${binary}. Install the release's ${BINARY_PACKAGE} file, or set PAXBANK_BINARY.`, { cause });
+        });
+
+        const close = async () => {
+            const timer = setTimeout(() => child.kill('SIGKILL'), TIMEOUT_MS);
+            child.stdin.destroy();
+            await exited;
+            clearTimeout(timer);
+        };
+
+        try {
+            const { http, nodes } = parseAddresses(await readLine(child.stdout));
+            return new Demo(http, nodes, close);
+        } catch (error) {
+            await close();
+            throw error;
+        }
+    }
+
+    /** Returns a client that acts as a till of this site. */
+    client(site: string): Client {
+        return new Client({ url: this.url, site });
+    }
+
+    /** Disconnects a site from the other sites. Its tills still reach it. */
+    async partition(site: string): Promise<void> {
+        const { nodes } = await this.#request<Network>('GET', 'demo');
+        for (const other of nodes) {
+            if (other !== site) await this.#request('POST', 'demo', 'links', site, other, 'cut');
+        }
+    }
+
+    /** Reconnects all sites, and waits until the running ones have caught up. */
+    async heal(): Promise<void> {
+        const { cut } = await this.#request<Network>('GET', 'demo');
+        for (const [one, other] of cut) await this.#request('POST', 'demo', 'links', one, other, 'heal');
+    }
+
+    /** Crashes the node of a site, which keeps only its stored data. */
+    async kill(site: string): Promise<void> {
+        await this.#request('POST', 'demo', 'nodes', site, 'kill');
+    }
+
+    /** Restarts a killed node, and waits until it serves clients, unless it cannot reach a quorum. */
+    async revive(site: string): Promise<void> {
+        await this.#request('POST', 'demo', 'nodes', site, 'revive');
+    }
+
+    /** Settles the payments of all reachable sites, and returns the unreachable sites. */
+    async settle(): Promise<string[]> {
+        return (await this.#request<{ not_heard: string[] }>('POST', 'v1', 'settlements')).not_heard;
+    }
+
+    async #request<T>(method: string, ...segments: string[]): Promise<T> {
+        const path = `/${segments.map(encodeURIComponent).join('/')}`;
+        const response = await fetch(this.url + path, { method, signal: AbortSignal.timeout(TIMEOUT_MS) });
+        const text = await response.text();
+        if (response.status !== 200) throw new Error(`${method} ${path} failed: ${text}`);
+        return JSON.parse(text);
+    }
+}
+
+function findBinary(): string {
+    try {
+        return process.env.PAXBANK_BINARY || require.resolve(`${BINARY_PACKAGE}/paxbank`);
+    } catch {
+        return 'paxbank';
+    }
+}
+
+async function readLine(input: Readable): Promise<string> {
+    for await (const line of createInterface({ input })) return line;
+    return '';
+}
+
+function parseAddresses(line: string): { http: string; nodes: string } {
+    const started = line.startsWith('{') ? JSON.parse(line) : {};
+    if (!started.nodes) throw new Error(`The demo did not start: ${line || 'see its stderr'}`);
+    if (!started.http) throw new Error('This paxbank has no HTTP API. Build it with --features http.');
+    return started;
+}
