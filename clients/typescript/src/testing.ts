@@ -3,7 +3,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import type { Readable } from 'node:stream';
 
 import { Client } from './client.js';
 
@@ -19,6 +18,7 @@ export interface DemoOptions {
 
 interface Network {
     nodes: string[];
+    running: string[];
     cut: [string, string][];
 }
 
@@ -31,16 +31,25 @@ export class Demo {
         readonly nodes: string,
         /** Stops the nodes, and deletes their data. */
         readonly close: () => Promise<void>,
+        private readonly runAtPrompt: (command: string) => Promise<string>,
     ) {}
 
     /** Starts a new ledger on free ports. */
     static async start({ opening = 100 }: DemoOptions = {}): Promise<Demo> {
         const binary = findBinary();
-        const child = spawn(binary, ['demo', '--output', 'json', '--opening', `${opening}`], { stdio: ['pipe', 'pipe', 'inherit'] });
+        const flags = ['--output', 'json', '--keep-going', '--opening', `${opening}`];
+        const child = spawn(binary, ['demo', ...flags], { stdio: ['pipe', 'pipe', 'inherit'] });
         const exited = new Promise((resolve) => child.once('exit', resolve));
         await once(child, 'spawn').catch((cause: unknown) => {
             throw new Error(`Cannot run ${binary}. Install the release's ${BINARY_PACKAGE} file, or set PAXBANK_BINARY.`, { cause });
         });
+
+        const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+        const readLine = async (): Promise<string> => (await lines.next()).value ?? '';
+        const runAtPrompt = (command: string) => {
+            child.stdin.write(`${command}\n`);
+            return readLine();
+        };
 
         const close = async () => {
             const timer = setTimeout(() => child.kill('SIGKILL'), TIMEOUT_MS);
@@ -50,8 +59,8 @@ export class Demo {
         };
 
         try {
-            const { http, nodes } = parseAddresses(await readLine(child.stdout));
-            return new Demo(http, nodes, close);
+            const { http, nodes } = parseAddresses(await readLine());
+            return new Demo(http, nodes, close, runAtPrompt);
         } catch (error) {
             await close();
             throw error;
@@ -89,7 +98,14 @@ export class Demo {
 
     /** Settles the payments of all reachable sites, and returns the unreachable sites. */
     async settle(): Promise<string[]> {
-        return (await this.#request<{ not_heard: string[] }>('POST', 'v1', 'settlements')).not_heard;
+        // An offline node would wait for a quorum until the deadline, and only the prompt can choose the node.
+        const { running, cut } = await this.#request<Network>('GET', 'demo');
+        const cutsAt = (site: string) => cut.filter((link) => link.includes(site)).length;
+        const [online = ''] = running.sort((one, other) => cutsAt(one) - cutsAt(other));
+
+        const result = JSON.parse(await this.runAtPrompt(`settle ${online}`));
+        if (result.error) throw new Error(result.error.message);
+        return result.not_heard;
     }
 
     async #request<T>(method: string, ...segments: string[]): Promise<T> {
@@ -107,11 +123,6 @@ function findBinary(): string {
     } catch {
         return 'paxbank';
     }
-}
-
-async function readLine(input: Readable): Promise<string> {
-    for await (const line of createInterface({ input })) return line;
-    return '';
 }
 
 function parseAddresses(line: string): { http: string; nodes: string } {

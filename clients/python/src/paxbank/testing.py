@@ -31,14 +31,17 @@ class Demo:
     """The value of `PAXBANK_NODES` for the command line."""
 
     def __init__(self, *, opening: int = 100) -> None:
-        command = [_find_binary(), "demo", "--output", "json", "--opening", str(opening)]
+        command = [_find_binary(), "demo", "--output", "json", "--keep-going", "--opening", str(opening)]
 
         with contextlib.ExitStack() as cleanup:
             process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8")
             cleanup.callback(_stop, process)
 
-            assert process.stdout
-            self.url, self.nodes = _parse_addresses(process.stdout.readline())
+            assert process.stdin and process.stdout
+            self._prompt = process.stdin
+            self._results = process.stdout
+
+            self.url, self.nodes = _parse_addresses(self._results.readline())
             http = httpx.Client(base_url=self.url, timeout=_TIMEOUT_SECONDS, trust_env=False)
             self._http = cleanup.enter_context(http)
             self._cleanup = cleanup.pop_all()
@@ -68,7 +71,15 @@ class Demo:
 
     def settle(self) -> list[str]:
         """Settles the payments of all reachable sites, and returns the unreachable sites."""
-        return list(self._request("POST", "v1", "settlements")["not_heard"])
+        # An offline node would wait for a quorum until the deadline, and only the prompt can choose the node.
+        network = self._request("GET", "demo")
+        online = min(network["running"], key=lambda site: sum(site in cut for cut in network["cut"]), default="")
+        print("settle", online, file=self._prompt, flush=True)
+
+        result = json.loads(self._results.readline())
+        if "error" in result:
+            raise RuntimeError(result["error"]["message"])
+        return list(result["not_heard"])
 
     def close(self) -> None:
         """Stops the nodes, and deletes their data."""
