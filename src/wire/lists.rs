@@ -244,6 +244,9 @@ pub struct ListedPayment {
     /// The sum of its settled refunds. `None` if there is none, or if the node runs 0.4.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refunded: Option<Amount>,
+    /// Its share of `refunded`, if several sites have paid its id. The client moves it into `refunded`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) refund_share: Option<Amount>,
     /// The payment is approved and final, and the chain of the list does not have it yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unsettled: bool,
@@ -271,6 +274,7 @@ impl ListedPayment {
             time_ms: id.unix_ms(),
             details: Details::default(),
             refunded: None,
+            refund_share: None,
             returns_sweep: false,
             is_unsettled: false,
         }

@@ -153,6 +153,10 @@ impl Client {
             FromNode { node, told: ReplyBody::Payments(mut page) } if makes_progress(query.before, page.next) => {
                 self.record_height_of(node, page.height);
                 divide_refunds(page.payments.iter_mut().map(Refundable::of_listed));
+                // Since version 12, the node also divides among payments that are not on this page.
+                for payment in &mut page.payments {
+                    payment.refunded = payment.refund_share.take().or(payment.refunded);
+                }
                 // Nodes compare only the numbers.
                 if is_for_own_unit(query) {
                     let units = self.directory.units.table();

@@ -106,7 +106,11 @@ fn pages_of_payments_skip_and_repeat_nothing_while_blocks_arrive_and_nodes_take_
             let page = nodes[turn % 2].payments(&query, &reader, 70).unwrap();
             assert!(page.payments.len() as u64 <= query.count);
             // The refunds of a payment change while blocks arrive.
-            found.extend(page.payments.into_iter().map(|payment| ListedPayment { refunded: None, ..payment }));
+            found.extend(page.payments.into_iter().map(|payment| ListedPayment {
+                refunded: None,
+                refund_share: None,
+                ..payment
+            }));
             let Some(next) = page.next else { break };
             query.before = Some(next.to_string().parse().unwrap());
             chain.grow(1, 2);

@@ -8,6 +8,7 @@
 //! blocks with a row of its own, the *seal*. The rows of one block are the same everywhere. So a cursor has the height
 //! of a block, and counts from its first row.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::ops::ControlFlow;
 
@@ -85,11 +86,49 @@ impl ChainIndex {
         for payment in &mut search.found {
             let refunded = self.refunded_by(payment.to, payment.from, payment.id)?;
             payment.refunded = Some(refunded).filter(|refunded| *refunded > Amount::ZERO);
+            payment.refund_share = self.refund_share(payment)?;
             if let Some(refunded_id) = payment.details.refund_of {
                 payment.returns_sweep = self.is_sweep(payment.from, refunded_id)?;
             }
         }
         Ok(PaymentsPage { height: self.height, payments: search.found, next, gaps: None })
+    }
+
+    /// Returns a payment's share of the refunds of its id, if several sites have paid that id. The latest payment is
+    /// refunded first. A client cannot compute this when the others are on another page, or do not match its query.
+    fn refund_share(&self, payment: &ListedPayment) -> io::Result<Option<Amount>> {
+        let Some(mut left) = payment.refunded else { return Ok(None) };
+        let duplicates = self.payments_with_same_id(payment)?;
+        if duplicates.len() < 2 {
+            return Ok(None);
+        }
+
+        let site = payment.at.unwrap_or(payment.from.home());
+        for later in duplicates.iter().rev().take_while(|other| other.debited.home() != site) {
+            left = left.checked_sub(later.amount).unwrap_or_default();
+        }
+        Ok(Some(left.min(payment.amount)))
+    }
+
+    /// Returns the payments with the id, the payer and the payee of this one, the oldest first.
+    fn payments_with_same_id(&self, payment: &ListedPayment) -> io::Result<Vec<PaymentCandidate>> {
+        let mut by_time = BTreeMap::new();
+        for credited in self.parts_of(payment.to) {
+            let Some(payee) = self.accounts.number(credited) else { continue };
+            let _ = self.keys.search(SearchKey::Payment(payee, payment.id).hash(), u64::MAX, &mut |position| {
+                let rows = self.read_entry(position, false)?;
+                if let Row::Transfer { id, amount, sides: [debit, credit], time_ms, .. } = rows.entry()
+                    && (id, credit.account) == (payment.id, payee)
+                    && amount > Amount::ZERO
+                    && let Some((debited, _)) = self.accounts.nth(debit.account as usize)
+                    && self.whole_of(debited) == payment.from
+                {
+                    by_time.insert((time_ms, position), PaymentCandidate { id, debited, credited, amount, time_ms });
+                }
+                Ok(ControlFlow::Continue(()))
+            })?;
+        }
+        Ok(by_time.into_values().collect())
     }
 
     /// Returns the cursor for the rows before a position, which is in the block at `height`.

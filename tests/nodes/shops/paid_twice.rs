@@ -89,6 +89,9 @@ async fn s11_after_the_refund_of_a_duplicate_an_order_is_answered_with_the_payme
     assert_refunds(&bank, "unequal", [None, Some(15)]).await;
     assert_refunds(&bank, "partly", [None, Some(5)]).await;
     assert_refunds(&bank, "same-id", [None, Some(10)]).await;
+    // The refund of the duplicate does not count for the first payment, even if the list has only that one.
+    let totals = text(&bank, "payments --payer card..A@B --reference same-id --group-by till --csv").await;
+    assert_eq!(totals.lines().nth(1), Some(",1,10,0,10,"), "{totals}");
 
     ends(&bank, 0, &format!("transfer shop@C card@A 30 --for {} --wait settled", ids[0])).await;
     let unpaid = ends(&bank, 0, "transfer card@A shop@C --up-to 50 --reference unequal").await;
