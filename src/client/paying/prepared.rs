@@ -289,13 +289,21 @@ impl PreparedChange {
 
         let request = AccountRequest { id, account, opens, state, schedule, reference, successor };
         let attempt = |id| client.try_change(AccountRequest { id, ..request }, part, delivery);
-        let sent = client
+        let (id, mut result) = client
             .with_valid_id(id, given.is_some(), order.action(), delivery, attempt, report)
             .instrument(span.clone())
             .await;
 
-        log_result(&span, sent.0, None, &sent.1);
-        sent
+        // A site compares the end or the refill of a retry only if it finds a change by its reference (K1).
+        let is_unchecked = |receipt: &Receipt| if receipt.was_paid_before() { opens } else { given.is_some() };
+        if let (Ok(receipt), Some(asked)) = (&result, schedule)
+            && is_unchecked(receipt)
+        {
+            result = Box::pin(client.confirm_schedule(receipt.clone(), id, account.whole(), asked, delivery)).await;
+        }
+
+        log_result(&span, id, None, &result);
+        (id, result)
     }
 }
 

@@ -6,14 +6,10 @@ use tokio::time::Instant;
 
 use super::delivery::Delivery;
 use super::transfers::AccountRequest;
-#[cfg(feature = "cli")]
-use crate::client::ReadLevel;
 use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
-use crate::client::{Client, ClientError, Outcome, Receipt};
-#[cfg(feature = "cli")]
-use crate::ledger::Refill;
-use crate::ledger::{Action, DueMark, Schedule, Wait};
-use crate::types::{AccountId, Amount, NodeId, TransferId};
+use crate::client::{Client, ClientError, Outcome, Payer, ReadLevel, Receipt, Unknown, Why};
+use crate::ledger::{Action, Approval, DueMark, End, Found, Refill, Schedule, Verdict, Wait, WholeBalance, ZoneName};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::client::{CallBody, ListedPayment, PaymentsQuery, ReplyBody};
 
 /// Time limit for a question beside the order itself.
@@ -43,6 +39,30 @@ impl Sweep {
 /// Returns the action that stands for a new end or refill: a transfer of 0, whose payee the site chooses.
 pub(super) fn change_of_schedule(account: AccountId) -> Action {
     Action::Transfer { from: account, to: account, amount: Amount::ZERO }
+}
+
+/// Returns true if an account has the `asked` end or refill now.
+fn is_in_force(asked: &Schedule, balance: &WholeBalance) -> bool {
+    let present = match asked {
+        Schedule::End(_) => Schedule::End(balance.expires_ms.into()),
+        _ => balance.refill.clone().map_or(Schedule::StopRefill, Schedule::Refill),
+    };
+    asks_for(asked, &present, None)
+}
+
+/// Returns true if a request asks for the end or the refill that was `made`, apart from what its sender leaves open.
+///
+/// A refill without a zone is sent with `default_zone`, which may have changed since the first attempt.
+fn asks_for(asked: &Schedule, made: &Schedule, default_zone: Option<&ZoneName>) -> bool {
+    let (Schedule::Refill(asked), Schedule::Refill(made)) = (asked, made) else { return asked == made };
+
+    let has_same_periods = if asked.zone == made.zone {
+        asked.start_ms.is_none() || asked.start_ms == made.start_ms
+    } else {
+        default_zone == Some(&asked.zone)
+    };
+    let terms = |refill: &Refill| (refill.source, refill.total, refill.every, refill.up_to);
+    has_same_periods && terms(asked) == terms(made)
 }
 
 impl Client {
@@ -83,6 +103,66 @@ impl Client {
             }
         }
         Ok(receipt)
+    }
+
+    /// Returns an approval only if it is about the `asked` end or refill, and an unknown outcome if no node can tell.
+    /// Sites remember an id without these terms, and so repeat its approval for any others (E2).
+    ///
+    /// # Errors
+    /// [`ClientError::Conflict`] if the approved entry has other terms.
+    pub(super) async fn confirm_schedule(
+        &self,
+        receipt: Receipt,
+        id: TransferId,
+        account: AccountId,
+        asked: &Schedule,
+        delivery: Delivery,
+    ) -> Result<Receipt, ClientError> {
+        let Outcome::Approved(approval) = receipt.outcome else { return Ok(receipt) };
+
+        // The fast path: the account has these terms, so no node needs to search for the id.
+        let mut default_zone = None;
+        if !self.is_unresponsive(approval.origin) {
+            let question = CallBody::WholeBalance { account, read: ReadLevel::Local, seen: Height(0), within_ms: 0 };
+            match self.try_once(approval.origin, Instant::now() + READ_WITHIN, question).await {
+                Ok(ReplyBody::WholeBalance { balance, .. }) if is_in_force(asked, &balance) => return Ok(receipt),
+                Ok(ReplyBody::WholeBalance { balance, .. }) => {
+                    default_zone = Some(balance.refill.map(|refill| refill.zone).unwrap_or_default());
+                }
+                // A client that may not read the account could not even confirm its first attempt.
+                Err((ClientError::Failed(_), _)) => return Ok(receipt),
+                _ => {}
+            }
+        }
+
+        // A later change may have replaced the terms, so only the entry can tell a late retry from a conflict.
+        let within = delivery.left().max(READ_WITHIN);
+        match self.approved_schedule(receipt.id.unwrap_or(id), account, approval, within).await {
+            Some(made) if asks_for(asked, &made, default_zone.as_ref()) => Ok(receipt),
+            Some(_) => Err(ClientError::Conflict(id)),
+            None => Ok(Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last: None } }).into()),
+        }
+    }
+
+    /// Returns the end or the refill in an approved entry, or `None` if no node reports the whole entry in time.
+    async fn approved_schedule(
+        &self,
+        id: TransferId,
+        account: AccountId,
+        approval: Approval,
+        within: Duration,
+    ) -> Option<Schedule> {
+        let payer = Payer::Account(account);
+        let is_entry = |found: &Found| {
+            payer.includes(found.from) && matches!(found.verdict, Verdict::Approved(one) if one.seq == approval.seq)
+        };
+        let entry = self.search_id(id, payer, within).await.ok()?.found.into_iter().find(is_entry)?;
+
+        match entry.details.and_then(|details| details.schedule) {
+            Some(schedule) => Some(*schedule),
+            // An opening without an end. If the time is missing too, the node has not read the entry's block.
+            None => entry.time_ms.map(|_| Schedule::End(End::Never)),
+        }
     }
 
     /// Returns the present refill of an account.

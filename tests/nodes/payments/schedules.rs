@@ -131,6 +131,39 @@ async fn a_refill_out_of_an_empty_account_is_reported_and_paid_when_money_comes(
 }
 
 #[tokio::test]
+async fn r10_a_retry_with_another_end_or_refill_is_a_conflict_and_a_late_one_is_not() {
+    let mut bank = Bank::start(Stores::Redb, 1_000).await;
+    run_all(&bank, &["expiry --for gift-* --rest-to C"]).await;
+    let client = bank.client();
+    let refill = "refill gift-1@A --from A --every year";
+    let orders = [
+        (format!("open gift-1@A --id {}", client.new_id()), "--expires 2090-03-31", "--expires 2099-03-31"),
+        ("open gift-2@A --reference first".to_owned(), "--never-expires", "--expires 2099-03-31"),
+        (format!("expire gift-1@A --id {}", client.new_id()), "--on 2091-03-31", "--on 2099-03-31"),
+        ("expire gift-2@A --reference second".to_owned(), "--on 2091-03-31", "--never"),
+        (format!("{refill} --id {}", client.new_id()), "--to 10", "--to 50"),
+    ];
+    let send_all = async |bank: &Bank| {
+        for (order, first, other) in &orders {
+            run_all(bank, &[&format!("{order} {first}")]).await;
+            let (status, answer) = run_json(bank, &format!("{order} {other}")).await;
+            assert_eq!((status, &answer["error"]["code"]), (2, &json!("conflict")), "{order} {other}: {answer}");
+        }
+    };
+    send_all(&bank).await;
+
+    run_all(&bank, &["expire gift-1@A --never", &format!("{refill} --to 20 --zone Asia/Tokyo")]).await;
+    bank.settled().await;
+    bank.kill("A").await;
+    bank.run("A").await;
+    bank.all_ready().await;
+    send_all(&bank).await;
+
+    let (_, balance) = run_json(&bank, "balance gift-1@A").await;
+    assert_eq!((&balance["expires_ms"], &balance["refill"]["total"]), (&Value::Null, &json!(20)));
+}
+
+#[tokio::test]
 async fn a_retried_end_does_not_undo_a_later_one_while_the_home_is_silent() {
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     run_all(&bank, &["expiry --for gift-* --rest-to C", "open gift-1@A --wait settled"]).await;
