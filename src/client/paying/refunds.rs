@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::checked_leg::CheckedLeg;
 use super::payments::Payment;
+use crate::client::error::NodeError;
 use crate::client::order_scope::GRACE;
 use crate::client::{Client, ClientError, ListedPayment, Outcome, Payer, Receipt, Referred, Unknown, Why};
 use crate::ledger::{Cause, PaymentPart};
@@ -106,7 +107,7 @@ impl Client {
             if leg.others.is_empty()
                 && let Some(earlier) = self.find_despite_conflict(leg).await
             {
-                *result = Ok(earlier);
+                *result = Ok(earlier.unwrap_or_else(|error| maybe_refunded(leg, &error)));
             }
             return Ok(());
         };
@@ -127,9 +128,13 @@ impl Client {
 
         let corrected = match leg.others[..] {
             [] => self.describe_paid_before(leg, receipt, &all, is_in_group).await,
-            _ => self.describe_earlier_parts(leg, receipt, &all).await.map(Ok),
+            _ => self.describe_earlier_parts(leg, receipt, &all).await,
         };
         match corrected {
+            Some(Err(error @ ClientError::Late(_))) => {
+                *receipt = maybe_refunded(leg, &error);
+                return Err(error);
+            }
             Some(corrected) => *result = corrected,
             None if receipt.lacks_refunds => self.add_refunds_by_id(leg, receipt).await?,
             None => {}
@@ -181,7 +186,7 @@ impl Client {
         leg: &CheckedLeg,
         receipt: &mut Receipt,
         all: &[Referred],
-    ) -> Option<Receipt> {
+    ) -> Option<Result<Receipt, ClientError>> {
         let is_part =
             |paid: &&Referred| Some(paid.id) == receipt.id && receipt.parts.iter().any(|part| part.from == paid.from);
         let paid = all.iter().find(is_part)?;
@@ -198,10 +203,13 @@ impl Client {
         if receipt.refunded == Some(Amount::ZERO) || total(other, Referred::kept) <= total(paid, Referred::kept) {
             return None;
         }
-        let mut remaining = self.receipt_of_earlier(other, leg).await?;
-        remaining.refunded = Some(total(other, refunded));
-        remaining.paid = Some(total(other, whole));
-        Some(Receipt { balance: receipt.balance, accounts: receipt.accounts.clone(), ..remaining })
+        Some(self.receipt_of_earlier(other, leg).await.map(|remaining| Receipt {
+            refunded: Some(total(other, refunded)),
+            paid: Some(total(other, whole)),
+            balance: receipt.balance,
+            accounts: receipt.accounts.clone(),
+            ..remaining
+        }))
     }
 
     /// Completes the receipt of an earlier payment. Returns another result if two sites have paid the order, and
@@ -237,31 +245,37 @@ impl Client {
             return None;
         }
         if leg.is_paid_with(other, all) {
-            let remaining = self.receipt_of_earlier(other, leg).await?;
-            return Some(Ok(Receipt { balance: receipt.balance, accounts: receipt.accounts.clone(), ..remaining }));
+            let remaining = self.receipt_of_earlier(other, leg).await;
+            let accounts = receipt.accounts.clone();
+            return Some(remaining.map(|remaining| Receipt { balance: receipt.balance, accounts, ..remaining }));
         }
         // The result is that of an order with only the remaining payment. But all legs of a group have one outcome.
         (paid.is_refunded() && !is_in_group).then_some(Err(ClientError::Conflict(payment.id)))
     }
 
     /// Finds the payment of an order that two sites have paid, if the site that reported a conflict knows the other one.
-    async fn find_despite_conflict(&self, leg: &CheckedLeg) -> Option<Receipt> {
+    async fn find_despite_conflict(&self, leg: &CheckedLeg) -> Option<Result<Receipt, ClientError>> {
         let payment = &leg.payment;
         let reference = payment.details.reference.as_deref()?;
         let all = self.referred_from(Some(payment.from.home()), reference, leg.payers(), WITHIN).await.ok()?.told;
         let is_one_of_two = |paid: &&Referred| all.iter().any(|other| paid.is_paid_again_by(other));
         let fitting = all.iter().filter(|paid| leg.is_paid_with(paid, &all) && !paid.is_refunded());
-        self.receipt_of_earlier(fitting.filter(is_one_of_two).max_by_key(|paid| paid.kept())?, leg).await
+        Some(self.receipt_of_earlier(fitting.filter(is_one_of_two).max_by_key(|paid| paid.kept())?, leg).await)
     }
 
-    async fn receipt_of_earlier(&self, earlier: &Referred, leg: &CheckedLeg) -> Option<Receipt> {
-        let found = self.find_approval(earlier.id, Payer::Part(earlier.from)).await?;
+    /// Looks up the receipt of a payment that the search by reference has found.
+    ///
+    /// # Errors
+    /// [`ClientError::Late`] if no node has reported it in time. The order is then neither refunded nor a conflict.
+    async fn receipt_of_earlier(&self, earlier: &Referred, leg: &CheckedLeg) -> Result<Receipt, ClientError> {
+        let late = || ClientError::Late(NodeError::Silent { node: earlier.from.home() }.into());
+        let found = self.find_approval(earlier.id, Payer::Part(earlier.from)).await.ok_or_else(late)?;
         let paid = leg.may_pay_less().then_some(earlier.amount);
 
         // The search by id adds up the refunds of all sites' payments with that id. `earlier` has only its own share.
         let mut receipt = Receipt { cause: Some(Cause::PaidBefore(earlier.id)), paid, refunded: None, ..found };
         receipt.set_refunded(earlier.refunded);
-        Some(receipt)
+        Ok(receipt)
     }
 
     /// Returns the payments with the reference of a leg, from a node that knows the payment `id`. Returns none if the
