@@ -209,6 +209,10 @@ async fn a8_any_site_tops_a_card_up_at_a_shop_whose_refusals_name_their_cause() 
     let bank = bank().await;
     ends(&bank, 0, "transfer A new@B 5 --to-at C").await;
     ends(&bank, 0, "transfer sales@B promo@A 5 --at B --to-at C --alone").await;
+    for command in ["expiry --for gift-* --rest-to A --grace 1d", "open gift-1@A", "transfer A gift-1@A 5 --to-at C"] {
+        ends(&bank, 0, command).await;
+    }
+    ends(&bank, 0, "expire gift-1@A --on 2020-01-01").await;
     bank.settled().await;
     set_line(&bank, false).await;
     for (payer, amount) in [("new@B", 5), ("old@A", 20)] {
@@ -216,6 +220,7 @@ async fn a8_any_site_tops_a_card_up_at_a_shop_whose_refusals_name_their_cause() 
     }
     for (command, obstacle) in [
         ("transfer old@A sales@C 1 --at C --alone", json!("advance_limit")),
+        ("transfer gift-1@A,old@A sales@C 1 --at C --alone", json!("advance_limit")),
         ("transfer bob@A sales@C 11 --at C --alone", json!("float_empty")),
         ("transfer bob@A sales@C 51 --at C --alone", Value::Null),
         ("hold bob@A sales@C 1 --at C --alone", json!("not_a_sale")),

@@ -138,7 +138,7 @@ impl Floats {
         total: Amount,
     ) -> Option<Obstacle> {
         let least = if leg.may_pay_less() { Amount::new(1) } else { leg.payment.request.amount };
-        let payers = || leg.payers().map(|part| part.request.from).filter(|payer| local.state_of(*payer).is_open());
+        let payers = || usable_payers(local, leg);
         let (float, limit) = match self.lender_for(local, leg, payers()) {
             _ if total < least => return None,
             Ok(_) if is_in_group => return Some(Obstacle::NotASale),
@@ -156,8 +156,7 @@ impl Floats {
     /// Returns the most that the payers of a leg can pay without other sites: their money here, and what they may still
     /// borrow.
     pub(super) fn payable_alone(&self, local: &LocalBank, leg: &Leg) -> Amount {
-        let can_pay = |payer: &AccountId| local.state_of(*payer).is_open() && !local.has_expired(*payer);
-        let payers = || leg.payers().map(|part| part.request.from).filter(can_pay);
+        let payers = || usable_payers(local, leg);
         let here = sum(payers().filter_map(|payer| local.spendable(payer)));
         let Ok((float, limit)) = self.lender_for(local, leg, payers()) else { return here };
 
@@ -243,6 +242,12 @@ fn credit_of(local: &LocalBank, payer: AccountId, float: AccountId, limit: Amoun
 
     // Without a settled account, or without money elsewhere, there is no credit.
     local.bank.balance(whole).and(elsewhere).min(limit.checked_sub(owed)).unwrap_or_default()
+}
+
+/// Returns the payers of a leg that are neither frozen, closed nor expired.
+fn usable_payers(local: &LocalBank, leg: &Leg) -> impl Iterator<Item = AccountId> {
+    let payers = leg.payers().map(|part| part.request.from);
+    payers.filter(move |payer| local.state_of(*payer).is_open() && !local.has_expired(*payer))
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@ use std::sync::Arc;
 use super::super::tests::{answer, node, start, ticket};
 use super::*;
 use crate::ledger::node::effect::{Effect, Record};
+use crate::ledger::node::home::mode::Mode;
 use crate::ledger::node::home::{Home, HomeAction, HomeLimits, HomeStart, Lack, Manner, Step};
 use crate::ledger::requests::past::{Described, Past};
 use crate::ledger::{
@@ -85,6 +86,11 @@ impl Site {
 
     /// Settles the log of A, with these gifts of ann's home.
     fn settle(&mut self, gifts: &[u64]) -> Vec<Effect<HomeAction>> {
+        let block = self.next_block(gifts);
+        self.home.apply(&block)
+    }
+
+    fn next_block(&mut self, gifts: &[u64]) -> Arc<Block> {
         let first = self.home.bank().watermark(node("B")).next();
         let gift = |amount: &u64| Operation {
             id: u128::from(900 + first.0).into(),
@@ -94,7 +100,7 @@ impl Site {
         let candidate = |log| Arc::new(Candidate { accepted: None, log });
         let logs = [(node("A"), candidate(self.home.offer())), (node("B"), candidate(of_b))];
         let Value::Built(block) = self.home.compose(&Logs::Collected(logs.into())).value else { panic!("no block") };
-        self.home.apply(&block)
+        block
     }
 
     /// Starts the home again without floats, from a checkpoint of its chain and from its log.
@@ -241,6 +247,34 @@ fn a6_money_that_arrives_repays_the_debt_before_anything_else_is_decided() {
     assert_eq!(pulled(&again), [8], "the payment asks for the debt, too");
     site.settle(&[10]);
     assert_eq!((site.state(), site.home.parked_len()), ([2, 0, 30], 0));
+}
+
+#[test]
+fn a6_an_outdated_site_lets_no_pending_order_spend_what_is_owed() {
+    let mut site = Site::new();
+    assert!(site.sells(ANN, 12));
+    site.settle(&[]);
+    site.pay(ANN, "shop@A", 1, Details::default());
+    let block = site.next_block(&[10]);
+
+    site.home.local.mode = Mode::Outdated { applies: true };
+    drop(site.home.apply(&block));
+    site.restart();
+    assert_eq!(site.state(), [0, 2, 28]);
+}
+
+#[test]
+fn a8_the_retry_of_a_group_names_the_same_obstacle() {
+    let mut site = Site::new();
+    let group = [site.sale(ANN, 5), site.sale("A", 5)];
+    for attempt in ["first", "retry"] {
+        let effects = site.home.submit_legs([ticket(0), ticket(1)], &group, true);
+        let obstacle = effects.iter().find_map(|effect| match effect {
+            Effect::Act(HomeAction::Reply(_, answers)) => answers.split()?.obstacle,
+            _ => None,
+        });
+        assert_eq!(obstacle, Some(Obstacle::NotASale), "{attempt}");
+    }
 }
 
 #[test]

@@ -108,6 +108,11 @@ impl Home {
             self.claims.confirm(&self.local, began, not_heard);
         }
 
+        // An outdated node repays only after its restart, and no order may spend that money first (A6).
+        if !self.is_ready() && self.repayments.is_due(&self.local) {
+            return;
+        }
+
         for number in self.pending.numbers() {
             let not_heard =
                 collection.filter(|collection| number <= collection.began).map(|collection| collection.not_heard);

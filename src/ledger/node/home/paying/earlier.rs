@@ -51,7 +51,7 @@ impl Home {
     pub(super) fn answer_as_before(&mut self, step: &mut Step, legs: &[Leg], waiters: &[Waiter]) -> bool {
         // The fast path, which needs no list.
         if let ([leg], [waiter]) = (legs, waiters) {
-            return self.recognize(leg).map(|known| self.repeat_answer(step, leg, *waiter, known)).is_some();
+            return self.recognize(leg).map(|known| self.repeat_answer(step, legs, *waiter, known)).is_some();
         }
 
         let known: Vec<_> = legs.iter().map(|leg| self.recognize(leg)).collect();
@@ -68,7 +68,7 @@ impl Home {
                 match known[waiter.leg].clone() {
                     // The client looks up forgotten ids in the chain, and would miss a leg that has another id there.
                     Some(paid @ Recognized { earlier: Earlier::PaidBefore(_), .. }) if answer == Answer::Expired => {
-                        self.repeat_answer(step, &legs[waiter.leg], *waiter, paid);
+                        self.repeat_answer(step, legs, *waiter, paid);
                     }
                     _ => step.actions.reply(waiter.ticket, answer.clone()),
                 }
@@ -77,7 +77,7 @@ impl Home {
         }
 
         for (waiter, known) in waiters.iter().filter_map(|waiter| Some((waiter, known[waiter.leg].clone()?))) {
-            self.repeat_answer(step, &legs[waiter.leg], *waiter, known);
+            self.repeat_answer(step, legs, *waiter, known);
         }
         true
     }
@@ -154,10 +154,11 @@ impl Home {
     fn repeat_answer(
         &mut self,
         step: &mut Step,
-        leg: &Leg,
+        legs: &[Leg],
         waiter: Waiter,
         Recognized { earlier, entries }: Recognized,
     ) {
+        let leg = &legs[waiter.leg];
         let facts = match earlier {
             Earlier::Pending(number, position) => return self.join_pending(step, number, position, leg, waiter),
             Earlier::Approved(_) | Earlier::PaidBefore(_) => {
@@ -180,7 +181,7 @@ impl Home {
                 Some(Facts { repeated, ..facts.unwrap_or_default() })
             }
             Earlier::Refused(ref grounds) => {
-                let obstacle = self.judge().obstacle_to(leg, waiter.leg > 0, grounds);
+                let obstacle = self.judge().obstacle_to(leg, legs.len() > 1, grounds);
                 self.facts_of_refused_leg(leg, waiter, grounds, Split { obstacle, ..Split::default() })
             }
             Earlier::Undecided(_) => None,
