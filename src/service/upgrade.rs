@@ -65,7 +65,8 @@ impl Service {
 
         let until = Instant::now() + within;
         loop {
-            let height = match self.change(AdminCommand::Level(level), within).await {
+            let left = until.saturating_duration_since(Instant::now());
+            let height = match self.change(AdminCommand::Level(level), left).await {
                 Ok(height) => height,
                 // The Ledger stops waiting at the same time.
                 Err(Failure { code: FailureCode::TimedOut | FailureCode::Busy, .. }) => {

@@ -197,11 +197,8 @@ impl Export {
         let mut entries = 0;
         approved.observe(replay.bank());
 
-        let mut last_progress = Instant::now();
         while replay.height() < last {
-            let blocks = next_blocks(&mut feed, last, last_progress, within).await?;
-            last_progress = Instant::now();
-
+            let blocks = next_blocks(&mut feed, last, within).await?;
             for block in &blocks {
                 // Each block is verified before it is written, so that the file contains no damaged block.
                 feed.step(block)?;
@@ -227,17 +224,17 @@ impl Export {
     }
 }
 
-/// Polls for the next blocks up to `last`. Fails if none has arrived `within` this time after the last progress.
+/// Polls for the next blocks up to `last`. Fails if none has arrived `within` this time.
 async fn next_blocks(
     feed: &mut ChainFollower,
     last: Height,
-    last_progress: Instant,
     within: Duration,
 ) -> Result<Vec<Arc<Block>>, CommandFailure> {
+    let began = Instant::now();
     let mut pause = PAUSE_MIN;
     loop {
         let polled = feed.poll(Some(last)).await;
-        let is_late = last_progress.elapsed() >= within;
+        let is_late = began.elapsed() >= within;
         match polled {
             Ok(blocks) if !blocks.is_empty() => return Ok(blocks),
             Ok(_) if is_late => return Err(block_unavailable(feed.next())),

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use tokio::time::Instant;
 
 use crate::cli::{CommandFailure, remark};
 use crate::client::{Client, ClientOptions};
@@ -117,6 +118,14 @@ pub(in crate::cli) struct DeadlineArgs {
     /// How long to keep trying, such as 500ms, 10s or 2m.
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
     pub(super) deadline: Duration,
+}
+
+impl DeadlineArgs {
+    /// Starts the deadline that an order shares with its look-ups. The returned function tells the time that is left.
+    pub(super) fn start(&self) -> impl Fn() -> Duration + use<> {
+        let until = Instant::now() + self.deadline;
+        move || until.saturating_duration_since(Instant::now())
+    }
 }
 
 /// Longest deadline: one day.

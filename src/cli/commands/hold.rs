@@ -162,19 +162,19 @@ impl Release {
         let Self { id, account: accounts, release, ref reference, .. } = self;
         let may_be_retry = release.is_some() || !reference.is_empty();
         let client = self.nodes.client()?;
-        let within = self.deadline.deadline;
+        let left = self.deadline.start();
         let details = Details::default().out_of(id);
         let mut leg = OneLeg { id: release, details, ..OneLeg::short(None, Some(Amount::ZERO)) };
         leg.add_texts(Details::new(reference, "", None));
         let Some(accounts) = accounts else {
-            return transfer::send_typed(&client, Order::of(leg).within(within), None, None).await;
+            return transfer::send_typed(&client, Order::of(leg).within(left()), None, None).await;
         };
-        let accounts = client.full_names(&accounts, within).await?;
+        let accounts = client.full_names(&accounts, left()).await?;
         let account = accounts.first();
         let mut signals = Signals::new()?;
         let mut parties = None;
         for account in accounts.iter() {
-            parties = parties_of(&client, id, account, may_be_retry, within).await?;
+            parties = parties_of(&client, id, account, may_be_retry, &left).await?;
             if parties.is_some() {
                 break;
             }
@@ -185,7 +185,7 @@ impl Release {
         };
         let (from, to) = parties.ok_or_else(not_held)?;
         let from = if accounts.others().is_empty() { from.into() } else { accounts };
-        let order = Order::of(OneLeg { from, to: to.into(), lookup: None, ..leg }).within(within);
+        let order = Order::of(OneLeg { from, to: to.into(), lookup: None, ..leg }).within(left());
         let ended = transfer::ask(&client, &order.prepare(&client).await, signals.next(), Typed::CommandLine).await?;
         let is_refused = ended.report.as_ref().is_some_and(|report| report.json["reason"]["code"] == "not_held");
         if is_refused && release.is_none() { Err(not_held()) } else { Ok(ended) }
@@ -198,14 +198,14 @@ async fn parties_of(
     id: TransferId,
     account: AccountId,
     may_be_retry: bool,
-    within: Duration,
+    left: impl Fn() -> Duration,
 ) -> Result<Option<(AccountId, AccountId)>, CommandFailure> {
-    Ok(match client.open_hold(id, &[account], within).await? {
+    Ok(match client.open_hold(id, &[account], left()).await? {
         // The first try may have released another site's hold with this id.
         Some(hold) if may_be_retry && hold.from != account => Some((hold.from.whole(), hold.to)),
         Some(hold) => Some((hold.from, hold.to)),
         // The home of the account does not know unsettled holds of other sites, and a retry finds no open hold.
-        None => client.parties_of_hold(id, account, within).await?,
+        None => client.parties_of_hold(id, account, left()).await?,
     })
 }
 

@@ -163,18 +163,19 @@ impl OpenAccount {
             }
             AccountOrTable::Account(account) => {
                 let client = nodes.client()?;
-                let account = client.full_name(account, within).await?;
-                let mut order = Order::open(account)
-                    .reference(reference.as_deref().unwrap_or_default())
-                    .waiting(wait.into())
-                    .within(within);
+                let left = deadline.start();
+                let account = client.full_name(account, left()).await?;
+                let mut order =
+                    Order::open(account).reference(reference.as_deref().unwrap_or_default()).waiting(wait.into());
                 order.legs.id = id;
                 let mut terms = String::new();
                 if has_end {
-                    let (end, text) = end_of(&client, account, self.expires.as_ref(), &self.zone, within).await?;
+                    let (end, text) = end_of(&client, account, self.expires.as_ref(), &self.zone, left()).await?;
                     order = order.expires(end);
                     terms = format!(", which {text}");
                 }
+
+                let order = order.within(left());
                 let mut signals = Signals::new()?;
                 let sent = ask(&client, &order, &terms, signals.next(), Typed::CommandLine);
                 let mut finished = sent.await?;

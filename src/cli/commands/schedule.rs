@@ -104,9 +104,10 @@ impl SetEnd {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let change = &self.change;
         let client = change.nodes.client()?;
-        let account = client.full_name(self.account, change.deadline.deadline).await?;
-        let (end, text) = end_of(&client, account, self.on.as_ref(), &self.zone, change.deadline.deadline).await?;
-        let order = self.at.into_iter().fold(Order::expire(account, end), Order::<AccountChange>::at);
+        let left = change.deadline.start();
+        let account = client.full_name(self.account, left()).await?;
+        let (end, text) = end_of(&client, account, self.on.as_ref(), &self.zone, left()).await?;
+        let order = self.at.into_iter().fold(Order::expire(account, end), Order::<AccountChange>::at).within(left());
         let (finished, notes) = change.send(&client, order, &format!("{} {text}", account_text(account))).await?;
         if notes.may_be_swept {
             remark(format_args!(
@@ -143,11 +144,11 @@ impl SetRefill {
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         let change = &self.change;
         let client = change.nodes.client()?;
-        let account = client.full_name(self.account, change.deadline.deadline).await?;
-        let within = change.deadline.deadline;
+        let left = change.deadline.start();
+        let account = client.full_name(self.account, left()).await?;
         let (Some(total), Some(source), Some(every)) = (&self.to, self.from, self.every) else {
             let what = format!("stop refilling {account}");
-            let (finished, notes) = change.send(&client, Order::stop_refill(account), &what).await?;
+            let (finished, notes) = change.send(&client, Order::stop_refill(account).within(left()), &what).await?;
             if let Some(new) = notes.refill_moved_to {
                 let stop = paxbank("refill").arg(new);
                 remark(format_args!(
@@ -156,16 +157,18 @@ impl SetRefill {
             }
             return Ok(finished);
         };
-        let source = client.full_name(source, within).await?;
-        let mut refill = Refill::new(source, total.read(&client, account, within, pending::<()>()).await?, every);
-        let old = client.refill_of(account, within).await.map_err(nothing_sent)?;
+        let source = client.full_name(source, left()).await?;
+        let mut refill = Refill::new(source, total.read(&client, account, left(), pending::<()>()).await?, every);
+        // This read waits for hung sites, and must leave time for the order.
+        let old = client.refill_of(account, left() / 2).await.map_err(nothing_sent)?;
         let zone = self.zone.or(&old.as_ref().map(|old| old.zone.clone()).unwrap_or_default());
         refill.zone = zone.bank_name()?;
         refill.start_ms = self.start.as_ref().map(|start| zone.of(start).0);
         refill.wanted_next_ms = self.next.as_ref().map(|next| zone.of(next).0);
         refill.up_to = self.up_to;
         let what = format!("refill {account} {}", refill_text(&refill));
-        let (finished, notes) = change.send(&client, Order::refill(account, refill.clone()), &what).await?;
+        let (finished, notes) =
+            change.send(&client, Order::refill(account, refill.clone()).within(left()), &what).await?;
         if let Some(next_ms) = notes.next_refill_ms {
             let other_period = old.filter(|old| old.every != every && self.next.is_none() && old.next_ms < next_ms);
             let advice = other_period.map(|old| earlier_refill_text(account, &refill, old.next_ms, &zone));

@@ -111,10 +111,10 @@ pub(super) struct ChangeArgs {
 }
 
 impl ChangeArgs {
-    /// Gives an order the values of these flags.
+    /// Gives an order the values of these flags, except for the deadline, which begins with the first look-up.
     pub(super) fn apply(&self, mut order: Order<AccountChange>) -> Order<AccountChange> {
         order.legs.id = self.id;
-        order.reference(&self.reference).waiting(self.wait.into()).within(self.deadline.deadline)
+        order.reference(&self.reference).waiting(self.wait.into())
     }
 }
 
@@ -139,15 +139,15 @@ impl StateArgs {
     ) -> Result<Finished, CommandFailure> {
         let change = &self.change;
         let client = &change.nodes.client()?;
-        let within = change.deadline.deadline;
-        let account = client.full_name(account, within).await?;
+        let left = change.deadline.start();
+        let account = client.full_name(account, left()).await?;
         let successor = match successor {
-            Some(new) => Some(client.full_name(new, within).await?),
+            Some(new) => Some(client.full_name(new, left()).await?),
             None => None,
         };
         let reference = checked_reference(&change.reference)?;
         let order = successor.map_or_else(|| Order::set_state(account, state), |new| Order::replace(account, new));
-        let order = change.apply(self.at.into_iter().fold(order, Order::<AccountChange>::at));
+        let order = change.apply(self.at.into_iter().fold(order, Order::<AccountChange>::at)).within(left());
 
         let details = Details { successor: successor.map(Box::new), ..Details::default() };
         let what = action_text_of(&order.action()) + &details_text(Some(&details));

@@ -205,7 +205,7 @@ pub(super) async fn send_typed(
 
     // The unit is needed also without an amount, because the result is printed in it.
     let mut signals = Signals::new()?;
-    let unit = unit_of(client, Some(prepared.leg.from.first()), order.deadline, signals.next()).await?;
+    let unit = unit_of(client, Some(prepared.leg.from.first()), prepared.delivery.left(), signals.next()).await?;
     if let Some(typed) = amount {
         prepared.leg.to_mut().amount = typed.in_unit(unit)?;
     }
