@@ -51,6 +51,7 @@ pub(crate) use date_columns::{DateColumns, split_date_title};
 pub(crate) use dates::{DateOrder, Dates};
 pub(crate) use denomination::Denomination;
 pub(crate) use header::{Header, heading};
+pub(crate) use identifier_form::check_not_destroyed;
 use identifier_form::is_changed;
 pub(crate) use identifiers::Identifiers;
 pub(crate) use long_numbers::{DIGITS_KEPT, RoundNumber, may_be_rounded};

@@ -168,6 +168,20 @@ fn a_reference_that_a_spreadsheet_spoilt_is_refused() {
 }
 
 #[test]
+fn metadata_that_a_spreadsheet_destroyed_is_rejected() {
+    let file = |value: &str| format!("from;to;amount;reference;metadata.order\nA;B;4;R-1;{value}");
+    for value in ["1.23457E+15", "#N/A"] {
+        let message = error(&file(value));
+        assert!(message.starts_with("line 2: a spreadsheet ") && message.contains(value), "{message}");
+    }
+    for value in ["'#N/A", "TRUE", "12.0", "2027-03-04"] {
+        let text = file(value);
+        let details = Reader::new(text.as_bytes()).next().unwrap().unwrap().details.unwrap();
+        assert_eq!(details.metadata.get("order"), Some(value.trim_start_matches('\'')));
+    }
+}
+
+#[test]
 fn titles_above_a_header_and_totals_rows_are_skipped() {
     let expected = transfers(&[("A", "B", 4), ("B", "C", 12)]);
     for text in [

@@ -41,7 +41,7 @@ pub(super) fn show(
     report_gaps(ListFormat::Text, totals.node, gaps.as_ref(), None);
     match skipped_refunds {
         0 => remark(REFUNDS_NOTICE),
-        count => remark(format_args!("{REFUNDS_NOTICE} Refund rows skipped in the list: {count}.")),
+        count => remark(format_args!("{REFUNDS_NOTICE} Refunds skipped in the list: {count}.")),
     }
 
     let rows = match csv {

@@ -229,6 +229,16 @@ impl<'a, K: Copy + PartialEq> Matches<'a, K> {
             if !self.titles.iter().any(|title| is_title(&choice.title, title)) {
                 return Err(format!("--column: the header has no {:?}, only {}", choice.title, listed(self.titles)));
             }
+
+            let mut same_title = self.options.chosen.iter().filter(|other| is_title(&other.title, &choice.title));
+            if metadata_key(&choice.name).is_some()
+                && let Some(other) = same_title.find(|other| other.name != choice.name)
+            {
+                return Err(format!(
+                    "--column: {:?} cannot be both {} and {}. Copy the column under another title",
+                    choice.title, other.name, choice.name
+                ));
+            }
         }
         Ok(())
     }

@@ -61,6 +61,15 @@ pub(crate) fn is_changed(text: &str) -> bool {
     matches!(form(text), Form::Changed(_))
 }
 
+/// Rejects a value that a spreadsheet has destroyed, such as `#N/A` or `1.23457E+15`. Dates and decimals are accepted.
+pub(crate) fn check_not_destroyed(noun: &str, text: &str) -> Result<(), String> {
+    let is_destroyed = text.strip_prefix('#').is_some_and(is_error) || is_shortened(text);
+    match form(text) {
+        Form::Changed(change) if is_destroyed || change == ROUNDING => Err(change.message(noun, text)),
+        _ => Ok(()),
+    }
+}
+
 pub(super) fn form(text: &str) -> Form {
     let changed = |what| Form::Changed(SpreadsheetChange { what, before: None });
     if text.len() > LENGTH_MAX {

@@ -6,9 +6,9 @@
 use super::columns::{LAYOUT, TransferColumnKind, WITHOUT_AMOUNTS};
 use super::{Triplet, TripletFault, TripletLine, read_without_header, shown};
 use crate::input::table::{
-    Amounts, Cell, CellRole, ColumnUses, Header, Identifiers, Layout, Separator, SheetReader, SkippedRows,
-    TableOptions, Totals, TotalsCandidate, cells, is_empty, names_account, note_without_mark, without_margins,
-    without_mark,
+    Amounts, Cell, CellRole, CellType, ColumnUses, Header, Identifiers, Layout, Separator, SheetReader, SkippedRows,
+    TableOptions, Totals, TotalsCandidate, cells, check_not_destroyed, is_empty, names_account, note_without_mark,
+    without_margins, without_mark,
 };
 use crate::ledger::{Details, Metadata};
 use crate::types::{AccountList, Amount, ListError, Unit};
@@ -288,6 +288,11 @@ impl EarlierRows {
 fn read_metadata(header: &Header<TransferColumnKind>, cells: &[Cell<'_>]) -> Result<Metadata, TripletFault> {
     if header.metadata_keys().is_empty() {
         return Ok(Metadata::default());
+    }
+
+    let values = header.metadata_keys().iter().filter_map(|(at, _)| cells.get(*at));
+    for cell in values.filter(|cell| cell.kind != CellType::TypedText) {
+        check_not_destroyed("metadata value", cell.text.trim()).map_err(TripletFault::Form)?;
     }
 
     let value_at = |at: usize| cells.get(at).map_or("", |cell| note_without_mark(cell.text.trim()));

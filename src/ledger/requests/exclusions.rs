@@ -65,7 +65,7 @@ const EXCLUSIONS: &[Exclusion] = &[
     Exclusion {
         subject: "a hold or its release",
         excluded: "`metadata`",
-        reason: "lists and totals omit holds; send the metadata with the charge",
+        reason: "lists and totals omit holds; send the metadata with a charge of more than 0",
         applies_to: |leg| !leg.details.metadata.is_empty() && leg.details.is_hold(leg.amount),
     },
     Exclusion {
