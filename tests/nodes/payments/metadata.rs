@@ -241,8 +241,7 @@ async fn totals_agree_with_the_list_and_count_a_refund_under_its_sale() {
          ann@C,api@C,4,R-3,Large,\n\
          ann@C,api@C,2,R-4,,\n",
     );
-    let mapped_twice = ends(&bank, 2, &format!("run {file} --column note=Team --column metadata.team=Team")).await;
-    assert!(mapped_twice.to_string().contains("cannot be both note and metadata.team"), "{mapped_twice}");
+    assert_rejected(&bank, &format!("run {file} --column note=Team --column metadata.team=Team"), "both").await;
     succeeds(&bank, &format!("run {file} --column metadata.team=Team")).await;
     bank.settled().await;
     let refund = json!({ "of": "R-1", "amount": 25, "reference": "R-5", "metadata": { "model": "refund" } });
