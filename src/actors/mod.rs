@@ -5,11 +5,12 @@
 //! - `liaison`: a shop asks the voters for settlements, and they serve it.
 //! - [`TcpNetwork`], [`Board`]: the sockets of peers, and the node's status. Clients are served by `src/service`.
 //! - [`message`]: what can be sent to them. [`crate::node`] starts them all, and [`crate::node::testing`] a single
-//! role.
+//!   role.
 //!
-//! Each actor passes its messages to its *core*, a state machine without I/O, which returns records to write and
-//! actions to perform. In every actor, `enqueue` puts these effects into the [`outbox`], and `perform` gets the actions
-//! once Persistence has confirmed the writes before them. Each file has the state, then the handlers, then the helpers.
+//! Each role except Persistence passes its messages to its *core*, a state machine without I/O, which returns records
+//! to write and actions to perform. In the roles that write, `enqueue` puts these effects into the [`outbox`], and
+//! `perform` gets the actions once Persistence has confirmed the writes before them. Each file has the state, then the
+//! handlers, then the helpers.
 //!
 //! A role does not know who receives its messages: `src/paxos/roles/route.rs` says so. The roles affect each
 //! other only through messages. The actors that serve clients and sockets also share some state, such as the counters

@@ -4,7 +4,7 @@
 //! - [`TcpNetwork`] accepts and dials peers, after [`Attach`] has given it the links of its node.
 //! - It sends each [`Outgoing`] message, and passes what arrives to the peer's [`LinkPort`].
 //! - For shops, it forwards clients (`calls.rs`), and passes on settings (`settings.rs`) and the genesis
-//! (`genesis.rs`).
+//!   (`genesis.rs`).
 //! - It carries the reports of shops to the voters (`reports.rs`).
 //! - [`NetworkTiming`] has its timeouts. [`ReadSent`] returns the last messages, for people who watch.
 //!

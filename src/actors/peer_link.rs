@@ -92,7 +92,8 @@ struct Probes {
     times_due: u64,
 }
 
-/// Tells a link that its node has halted, because the peers know the node with another store.
+/// Tells a link that its node has halted, because its store is not the one that the peers remember, for example after a
+/// lost disk.
 ///
 /// The link then passes no messages, but still sends its HELLO on new connections, so that an operator can see and
 /// admit the new store.
@@ -357,11 +358,13 @@ impl PeerLinkActor {
     }
 
     fn send_to_peer(&mut self, message: Message) {
+        // A near peer needs no votes for other proposers, because it gets their COMMIT almost as soon.
         if !self.core.is_worth_sending(&message, self.round_trips.is_far()) {
             return;
         }
 
-        // The timer tracks the unanswered requests, so it also recognizes a block that is still on its way.
+        // Start timing the request. A repeated ACCEPT is dropped while its first copy may still be on the way to a far
+        // peer.
         let is_needed = self.round_trips.on_send(&message);
         if !is_needed {
             return;

@@ -45,12 +45,12 @@ pub struct PersistenceTiming {
     pub put_off_max: Duration,
 }
 
-/// Number of write durations for which a slow store postpones records. A postponed block should share the write of the
-/// next vote, and the proposer makes one or two writes before it asks for that vote.
+/// On a slow store, records are postponed for this multiple of the last write's duration. A postponed block should
+/// share the write of the next vote, and the proposer makes one or two writes before it asks for that vote.
 const POSTPONED_WRITES: u32 = 4;
 
-/// Upper limit of that extension. If a block stayed unwritten for longer, the nodes that voted for it would suspect a
-/// crashed proposer, and start a needless round of Paxos.
+/// Upper limit of the delay from [`POSTPONED_WRITES`]. If a block stayed unwritten for longer, the nodes that voted for
+/// it would suspect a crashed proposer, and start a needless round of Paxos.
 const POSTPONED_MAX: Duration = Duration::from_millis(500);
 
 /// Number of writes that may overtake a queued read. Payments wait for writes, but a busy node must not starve readers.
@@ -262,6 +262,7 @@ impl Handler<ReadHead> for PersistenceActor {
             return;
         }
 
+        // The reader has to wait, so its block must not be postponed any longer.
         ctx.run_later(HEAD_WAIT_MAX, |actor, _| actor.answer_head_readers());
         if queued_height.is_some() {
             self.next_write.make_due();

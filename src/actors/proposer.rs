@@ -174,7 +174,8 @@ impl ProposerActor {
 
     /// Performs the core's actions, each of which is a message to send or a timer to start.
     ///
-    /// `repeats` is the number of times in a row that the messages have been repeated, and is 0 for new messages.
+    /// `repeats` is the number of times in a row that the messages have been repeated, and is 0 for new messages. It
+    /// lengthens the delay before the next repetition.
     fn perform(&mut self, actions: Vec<ProposerAction>, repeats: u32, ctx: &mut Context<Self>) {
         let height = self.core.height().next();
         let _span = self.core.ballot().map(|ballot| info_span!("round", %ballot, %height).entered());
@@ -184,6 +185,7 @@ impl ProposerActor {
 
             match &mut action {
                 ProposerAction::Send(_, Message::Prepare(prepare)) => self.record_prepare(prepare.collection, ctx),
+                // If a connected peer's log is missing, the Ledger may refuse only payments that have waited long.
                 ProposerAction::Done(outcome) => *outcome = self.refusal_delay.restrict(outcome.clone()),
                 ProposerAction::Halt(_) => ctx.stop(),
                 _ => {}

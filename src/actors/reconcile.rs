@@ -203,7 +203,7 @@ impl ReconcileActor {
     fn perform(&mut self, actions: Vec<ReconcileAction>, ctx: &mut Context<Self>) {
         for mut action in actions {
             match &mut action {
-                // The core always asks for all missing blocks, and asks for the rest after each response.
+                // Shortening the request loses nothing, because the core asks for the rest after each response.
                 ReconcileAction::Send(_, Message::BlocksRequest(request)) => {
                     *request = self.request_size.limit(*request);
                 }
