@@ -21,9 +21,10 @@ pub enum HomeAction {
     /// Asks the proposer for a new collection. Its end must be reported to
     /// [`Home::collection_done`](super::Home::collection_done).
     ///
-    /// With `None`, no request waits for logs of other nodes, and settling the entries of this node is enough.
+    /// `Some` asks for the logs of all nodes, and has the number of the last request that has arrived. With `None`, no
+    /// request waits for logs of other nodes, and settling the entries of this node is enough.
     Settle(Option<ArrivalNumber>),
-    /// Sends a node the list of accounts that are short of money that it has.
+    /// Asks a node for funds of accounts that have too little here and a balance there.
     Pull(NodeId, Vec<Lack>),
     /// Reports the end of a collection that began after [`Home::collect`](super::Home::collect) was called. Its blocks
     /// are applied.

@@ -2,8 +2,8 @@
 //! the money at another site, the site pays the missing amount out of its *float*, an account that it keeps for this
 //! purpose. The customer then owes that amount to the float, and `repay.rs` collects the debt.
 //!
-//! A *part* is the money of an account at one site. A *leg* is one payment of an order, and its *bill* lists the
-//! accounts that may pay it.
+//! A *part* is the money of an account at one site, and the *whole* is the account that it belongs to. A *leg* is one
+//! payment of an order, and its *bill* lists the accounts that may pay it. A *unit* is a currency.
 
 mod repay;
 
@@ -25,7 +25,8 @@ pub(super) struct Advance {
 }
 
 impl Advance {
-    /// Returns the entry of this advance. `together` is the size of the group, if this entry is the group's first.
+    /// Returns the entry of this advance. An advance and its payment are settled as one group, whose first entry
+    /// carries the group's size in `together`.
     pub(super) fn entry(&self, together: Option<u32>) -> OwnEntry {
         let together = together.unwrap_or_default();
         let mark = Details { together, debt: Some(DebtMark::Advance), ..Details::default() };
@@ -80,6 +81,7 @@ impl Floats {
     /// Finds the advances that let a sale pass, and the resulting division of its price among the payers. Returns
     /// `None` if the order is not eligible for an advance, needs none, or lacks money even with advances.
     pub(super) fn find_advances(&self, local: &LocalBank, bills: &[Bill<'_>]) -> Option<(Division, Vec<Advance>)> {
+        // An order of several legs gets no advance.
         let [bill @ Bill { leg, parts, .. }] = bills else { return None };
         let (float, limit) = self.lender_for(local, leg, parts.iter().map(|part| part.request.from)).ok()?;
         let request = &leg.payment.request;
@@ -89,7 +91,7 @@ impl Floats {
         let mut in_float = local.spendable(float)?;
         let division = divide(local, std::slice::from_ref(bill), |payer| {
             let credit = credit_of(local, payer, float, limit).min(in_float);
-            // Each payer but the last one uses all its credit.
+            // The next payer is needed only if this one uses all its credit, so that much of the float is taken.
             in_float = in_float.checked_sub(credit).unwrap_or_default();
             sum([here(payer), credit])
         });
@@ -116,6 +118,8 @@ impl Floats {
         let setting = self.float_of(local, request.from).ok_or(Obstacle::NoFloat)?;
         let float = setting.account();
 
+        // Holds, refunds and payments without a fixed price are no sales. Neither is a payment out of the float itself,
+        // or between two parts of one account.
         let mut wholes = payers.map(|payer| local.bank.whole_of(payer));
         let is_sale = leg.price.is_fixed() && details.refund_of.is_none() && !details.has_terms();
         if !is_sale || wholes.any(|whole| whole == float || whole == local.bank.whole_of(request.to)) {
@@ -197,7 +201,8 @@ impl Floats {
         self.configured.iter().map(Float::account).chain(local.own_debts().floats()).collect()
     }
 
-    /// Returns up to `count` debts to an account, from the one after `after` on. `None` if the account does not exist.
+    /// Returns up to `count` debts to a float, continuing behind the debtor `after`. Returns `None` if the float does
+    /// not exist.
     pub(super) fn debts_page(
         &self,
         local: &LocalBank,
@@ -205,11 +210,12 @@ impl Floats {
         after: Option<AccountId>,
         count: usize,
     ) -> Option<DebtsPage> {
-        // A node that has taken over the accounts of another knows their balances only after its restart (R18).
-        let own = local.spendable(float).filter(|_| local.mode.is_ready());
+        // Only the float's home has current figures, and other nodes answer from the chain. So does a node that has
+        // taken over the float from another one, until it has restarted (R18).
+        let current = local.spendable(float).filter(|_| local.mode.is_ready());
         let in_chain = || local.bank.balance(float)?.checked_sub(local.bank.marks().held_of(float));
-        let page = DebtsPage::new(float, local.bank.height(), own.or_else(in_chain)?);
-        let all = if own.is_some() { local.own_debts() } else { local.bank.marks().debts() };
+        let page = DebtsPage::new(float, local.bank.height(), current.or_else(in_chain)?);
+        let all = if current.is_some() { local.own_debts() } else { local.bank.marks().debts() };
 
         let mut rest = all.to(float, after);
         let debts: Vec<_> = rest.by_ref().take(count).collect();
@@ -219,7 +225,7 @@ impl Floats {
         let since_start = |sums: &BTreeMap<AccountId, Amount>| sums.get(&float).copied().unwrap_or_default();
         let (owed, debtors) = all.total_to(float);
         Some(DebtsPage {
-            is_current: own.is_some(),
+            is_current: current.is_some(),
             limit: setting.and_then(|setting| setting.limit(local.bank.units()).ok()),
             owed,
             debtors: debtors as u64,
@@ -240,7 +246,8 @@ fn credit_of(local: &LocalBank, payer: AccountId, float: AccountId, limit: Amoun
     let here = local.spendable(payer).unwrap_or_default();
     let elsewhere = local.whole_spendable(whole, &BTreeSet::new()).checked_sub(here);
 
-    // Without a settled account, or without money elsewhere, there is no credit.
+    // `None` is less than any `Some`, so there is no credit if the account is in no block yet, has no money elsewhere,
+    // or already owes more than the limit.
     local.bank.balance(whole).and(elsewhere).min(limit.checked_sub(owed)).unwrap_or_default()
 }
 

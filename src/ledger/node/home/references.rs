@@ -1,9 +1,13 @@
-//! References and refunds (R15). An account uses each reference once, and the refunds of a payment are never larger
-//! than the payment.
+//! References and refunds (R15). A *reference* is an idempotency key that the client chooses, such as an order number.
+//! An account uses each reference once, and the refunds of a payment never add up to more than the payment.
 //!
-//! A home remembers its latest payments with details. The others are in the index, which is queried before a request
-//! arrives here: the request brings the result as its [`Past`], with the height that the index has `reached`. That
-//! result only counts if no block is missing between the index and the memory.
+//! Both rules need earlier payments and their *details*, such as the reference. A node keeps the latest ones in memory.
+//! The others are in the *index* on disk, which is queried before a request arrives here: the request brings the result
+//! as its [`Past`], with the height that the index has `reached`. That result only counts if no block is missing
+//! between the index and the memory.
+//!
+//! A *part* is the money of an account at one site, and the *whole* is the account that it belongs to. A [`Described`]
+//! is the request for one payer, with its details and its `Past`.
 
 mod claims;
 mod recent_entries;
@@ -80,7 +84,7 @@ pub(super) struct References {
     has_remote_parts: bool,
     /// References that other homes have used.
     of_sites: SiteReferences,
-    /// Refunds of other homes, and those out of another account than the one that was paid.
+    /// Refunds that other homes have made, and refunds of sales that another shop's account received (C6).
     site_refunds: SiteRefunds,
 }
 
@@ -108,11 +112,8 @@ impl Reserved {
             self.references.remove(&(part.request.from.whole(), reference.into()));
         }
         if let Some(key) = part.refund_key() {
-            match self
-                .reserved_for_same_payment(part)
-                .checked_sub(part.request.amount)
-                .filter(|left| *left > Amount::ZERO)
-            {
+            let reserved = self.reserved_for_same_payment(part);
+            match reserved.checked_sub(part.request.amount).filter(|left| *left > Amount::ZERO) {
                 Some(left) => self.refunds.insert(key, left),
                 None => self.refunds.remove(&key),
             };
@@ -156,7 +157,9 @@ impl References {
     pub(super) fn add_approved(&mut self, seq: Seq, operation: &Operation, details: &Details) {
         let used @ Used { from, to, .. } = Used::new(seq, operation, details);
         self.has_remote_parts |= from.is_remote_part();
-        if details.paid_to.is_some() {
+
+        let refunds_for_other_shop = details.paid_to.is_some();
+        if refunds_for_other_shop {
             self.site_refunds.add(used, details);
         } else if let Some(payment) = used.refund_of {
             self.refunds.entry((from, payment)).or_default().push(Used { to: details.refunded_payer(to), ..used });
@@ -166,9 +169,12 @@ impl References {
 
     /// Records the height of the block that settled these entries.
     pub(super) fn mark_settled(&mut self, own: &Extras, height: Height) {
+        // A log is settled in order, so the block's entries are the oldest unsettled ones in `recent`.
         for _ in own.all_details() {
             let Some(RecentEntry { used, .. }) = self.recent.get_mut(self.settled) else { break };
             used.height = Some(height);
+
+            // A refund has a second copy in `refunds`.
             let refunds = used.refund_of.and_then(|payment| self.refunds.get_mut(&(used.from, payment)));
             refunds
                 .into_iter()
@@ -257,7 +263,8 @@ impl References {
         Ok(Some(paid.amount.checked_sub(refunded).unwrap_or_default()))
     }
 
-    /// Checks that a leg has the end time and the refunded payment of the entries that were approved under its id.
+    /// Checks that a retry matches the payment (*leg*) that was approved under its id: a hold must have the same end
+    /// time, and a refund must name the same payment.
     ///
     /// A leg that names neither passes: its client only asks for the outcome.
     pub(super) fn check_details(&self, local: &LocalBank, leg: &Leg) -> Result<(), Answer> {
@@ -268,11 +275,11 @@ impl References {
         }
 
         let Some(payment) = details.refunded_payment(request.amount) else { return Ok(()) };
-        let is_made = |Described { details, past, .. }: &Described| {
+        let was_refunded_by_this = |Described { details, past, .. }: &Described| {
             let mut recent = self.refunds_of(details.refunded_payee(request.from), payment);
             recent.any(|refund| refund.id == request.id) || past.paid.is_some_and(|paid| paid.by_this)
         };
-        match leg.parts().any(is_made) {
+        match leg.parts().any(was_refunded_by_this) {
             true => Ok(()),
             false if past.reached < self.since => Err(Answer::NotReady),
             false => Err(Answer::Conflict),
@@ -308,7 +315,8 @@ impl References {
         own.map(|refund| (refund.seq, refund.amount)).collect()
     }
 
-    /// Returns the entries of an approved leg that can be refunded. A simple leg needs no `entries`.
+    /// Returns the entries of an approved leg that can be refunded. `entries` is empty for a *simple* leg, whose only
+    /// entry follows from its request.
     pub(super) fn refundable_entries(
         &self,
         local: &LocalBank,

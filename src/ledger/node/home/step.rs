@@ -1,7 +1,8 @@
 //! Collects the results of one step of a ledger: records to write, and the actions that wait for them.
 //!
-//! A *horizon* is the largest id that the home has forgotten for an account. A *site* is a node at which an account or
-//! one of its remote parts can be spent.
+//! A *step* is one call of [`Home`], and may decide thousands of requests. A *ticket* identifies a request by its batch
+//! and its index in that batch. The *memory* keeps recent outcomes for retries, and a *horizon* is the largest id that
+//! it has forgotten for an account.
 
 use super::parts::FundsRequests;
 use super::paying::Waiter;
@@ -17,15 +18,15 @@ pub(super) struct Step {
     pub(super) appended: Vec<Operation>,
     /// The times and details of the appended operations.
     pub(super) extras: Extras,
-    /// The time for the next entries, while these belong to a repeated order (R19).
+    /// The original time of an order that is approved again after a lost store. Its entries get that time (R19).
     pub(super) repeated_ms: Option<u64>,
     pub(super) refused: Vec<RefusedRequest>,
     pub(super) actions: Actions,
-    /// The batch whose new requests are deferred, because an earlier one was not decided at once.
+    /// The batch whose remaining new requests get `Busy`, so that they cannot overtake an undecided one.
     pub(super) deferred_batch: Option<u64>,
     /// Requests for money to other sites.
     pub(super) funds_requests: FundsRequests,
-    /// True if the step asks for a settlement. None starts while another is in progress.
+    /// True if the step asks for a settlement. This has no effect while another one is in progress.
     pub(super) settle: bool,
     /// True if the settlement must include the logs of other nodes, even if no request here waits for them.
     pub(super) settle_all: bool,
@@ -66,7 +67,7 @@ impl Actions {
         waiters.iter().for_each(|waiter| self.reply(waiter.ticket, answer.clone()));
     }
 
-    /// Adds facts to the answer that this ticket has just got.
+    /// Adds facts, such as the amount paid, to the answer that this ticket has just got.
     #[inline]
     pub(super) fn describe(&mut self, ticket: Ticket, facts: Option<Facts>) {
         if let Some(facts) = facts {
@@ -136,7 +137,7 @@ impl Home {
         effects.extend(funds_requests.into_effects());
 
         if should_settle {
-            // Only a collection can propose the block that raises the level.
+            // Only a collection can propose the block that raises the chain's format level.
             let settle_all = settle_all || self.local.missing_level().is_some();
             effects.extend(self.pending.start_settlement(settle_all).map(Effect::Act));
         }

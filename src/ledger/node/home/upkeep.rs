@@ -3,6 +3,11 @@
 //!
 //! Other modules decide on the entries, one at a time. This file appends each entry before it asks for the next,
 //! because an entry can cause others. For example, the money of a released hold repays a debt at once.
+//!
+//! - A *part* is the money of an account at one site. It has a *debt* if it has borrowed from the site's *float*, an
+//!   account that lends to customers while the site is offline.
+//! - A replaced account, such as a lost card, *forwards* its money to its *successor*.
+//! - A *claim* locks another site's sale, so that only one site refunds it.
 
 use super::advances::DebtCover;
 use super::holds::ENDED_AT_ONCE;
@@ -25,6 +30,7 @@ impl Home {
 
         for _ in 0..ENDED_AT_ONCE {
             let Some(release) = self.holds.next_release(&self.local, &self.clock) else { return };
+            // Only a settlement makes room in the log.
             if !holds::has_room_for_ends(&self.local) {
                 step.settle = true;
                 return;
@@ -52,7 +58,7 @@ impl Home {
 
 /// Debts.
 impl Home {
-    /// Pays the free money of parts that owe to their floats, as far as the log has room (A6).
+    /// Repays the floats out of the spendable money of indebted parts, as far as the log has room (A6).
     pub(super) fn repay_debts(&mut self, step: &mut Step) {
         if !self.repayments.is_due(&self.local) || !self.is_deciding() {
             return;
@@ -70,15 +76,17 @@ impl Home {
     pub(super) fn repay_after(&mut self, step: &mut Step, operation: &Operation, details: Option<&Details>) {
         let (from, to, _) = operation.parts();
         self.repayments.note_credit(&self.local, to);
-        // Avoid recursion: after a repayment, the loop in `repay_debts` continues by itself. An advance is for its
-        // payment.
+
+        // Skip repayments, because the loop in `repay_debts` continues by itself. Skip advances, because the payment
+        // that follows needs their money.
         if details.is_none_or(|details| details.debt.is_none()) {
+            // The payer gains spendable money if the entry has ended a hold.
             self.repayments.note_credit(&self.local, from);
             self.repay_debts(step);
         }
     }
 
-    /// Pays into the parts of an account that owe, so that their sites can repay.
+    /// Sends money to the indebted parts of an account, so that their sites can repay.
     pub(super) fn cover_debts(&mut self, step: &mut Step, mut cover: DebtCover) {
         while let Some(payment) = cover.next_payment(&self.local) {
             self.append_own(step, payment);

@@ -41,7 +41,7 @@ impl Freezes {
         }
     }
 
-    /// Returns the next freeze to repeat that still holds, if the log has room.
+    /// Returns the next freeze to repeat, if the log has room. Skips parts that were reopened meanwhile.
     pub(in crate::ledger::node::home) fn next_repetition(&mut self, local: &LocalBank) -> Option<OwnEntry> {
         while local.has_room()
             && let Some(account) = self.to_repeat.pop_first()
@@ -54,14 +54,16 @@ impl Freezes {
     }
 }
 
-/// Returns why an account cannot have this state.
+/// Returns the refusal of a request to give an account this state, or `None` if the change is allowed.
 pub(in crate::ledger::node::home) fn grounds_against_state(
     local: &LocalBank,
     state: AccountState,
     account: AccountId,
 ) -> Option<Grounds> {
     let refused = |refusal| local.grounds(account, refusal);
-    if local.bank.whole_of_remote_part(account).is_some() {
+
+    let is_remote_part = local.bank.whole_of_remote_part(account).is_some();
+    if is_remote_part {
         // Clients ask all sites to reopen an account. Only those that have frozen it need an entry.
         let changes_nothing = state.is_open() && !local.is_frozen_part(account);
         return changes_nothing.then(|| refused(Refusal::NotFrozen).without_balance());

@@ -1,5 +1,5 @@
-//! The *encumbrances* of accounts: open holds, debts, and frozen or closed states, by the chain and the log (L1, L9).
-//! `Bank::marks` has those of the chain alone.
+//! The *encumbrances* of accounts: open holds, debts, and frozen or closed states (L1, L9). They include the effects of
+//! this node's unsettled log, whereas `Bank::marks` has those of the chain alone.
 //!
 //! The *parts* of an account are the account itself and its parts at other nodes (*sites*). Each site sets the state
 //! of its own part, so the order in which entries of different sites arrive does not matter.
@@ -80,28 +80,28 @@ impl LocalBank {
     pub(in crate::ledger::node::home) fn rebuild_encumbrances(&mut self) {
         // Replay the settled state as events, and then the log, whose entries are later. Holds and debts count only for
         // this home's accounts.
-        let own = self.bank.marks().holds().filter(|((from, _), _)| self.is_home_of(*from));
-        let settled = own.map(|(id, held)| AccountEvent::Held(id, held.clone()));
+        let own_holds = self.bank.marks().holds().filter(|((from, _), _)| self.is_home_of(*from));
+        let holds = own_holds.map(|(id, held)| AccountEvent::Held(id, held.clone()));
         let replaced =
             self.bank.marks().successors().map(|(part, successor)| AccountEvent::Replaced { part, successor });
         let states = self.bank.marks().states().map(|(account, state)| AccountEvent::State(account, state));
         let debts = self.bank.marks().debts().iter().filter(|debt| self.is_home_of(debt.account));
         let debts = debts.map(|debt| AccountEvent::Debt(DebtMark::Advance, debt));
         let logged = self.log_with_details().filter_map(|(operation, details)| AccountEvent::of(operation, details));
-        let open: Encumbrances = settled.chain(replaced).chain(states).chain(debts).chain(logged).collect();
+        let rebuilt: Encumbrances = holds.chain(replaced).chain(states).chain(debts).chain(logged).collect();
 
-        for ((from, _), held) in open.holds() {
+        for ((from, _), held) in rebuilt.holds() {
             if let Some(at) = self.own_usable_place(from) {
                 self.book.reserve(at, held.amount);
             }
         }
 
-        let states: Vec<_> = open.states().collect();
-        self.encumbrances = open;
+        let states: Vec<_> = rebuilt.states().collect();
+        self.encumbrances = rebuilt;
         states.into_iter().for_each(|(account, _)| self.cache_state_of_whole(account));
     }
 
-    /// Copies the state that a part gives its account into the book. [`Self::copy_rules_to_parts`] must follow.
+    /// Marks the account of a frozen or closed part in the book. [`Self::copy_rules_to_parts`] must follow.
     fn cache_state_of_whole(&mut self, part: AccountId) {
         let whole = self.bank.whole_of(part);
         let state = match self.encumbrances.state(whole) {
@@ -112,11 +112,13 @@ impl LocalBank {
         self.usable_place(whole).into_iter().for_each(|at| self.book.set_state(at, state));
     }
 
-    /// Gives all remote parts the state and the end of their accounts, without a search for the parts of each.
+    /// Gives all remote parts the state and the expiry flag of their accounts, in one pass over the parts.
     pub(super) fn copy_rules_to_parts(&mut self) {
         if self.encumbrances.states().next().is_some() || !self.bank.schedules().ends.is_empty() {
             self.bank.remote_parts().for_each(|(part, whole)| self.book.copy_rules(whole, part));
         }
+
+        // The bank does not know the parts that only the log has opened.
         let new_parts: Vec<_> = self.book.openings().filter(|account| account.is_remote_part()).collect();
         new_parts.into_iter().for_each(|part| self.cache_state(part));
     }

@@ -1,5 +1,8 @@
 //! Orders that wait for money, and clients that wait for an answer.
 //!
+//! An *order* is a group of payments (*legs*) that succeed or fail together. A leg has one request (*part*) for each of
+//! its payers. A *ticket* is the return address of an answer.
+//!
 //! A client waits for one of three events:
 //!
 //! - The decision about its order. An order without enough money stays pending until a settlement brings more.
@@ -26,7 +29,7 @@ pub(in crate::ledger::node::home) struct PendingOrder {
     pub(in crate::ledger::node::home) order: AdmittedOrder<'static>,
     /// Clients that sent the order, or one of its legs.
     pub(in crate::ledger::node::home) waiters: Vec<Waiter>,
-    /// The earliest deadline among all copies of the order.
+    /// The earliest deadline among the order and its retries.
     deadline: Deadline,
     /// The time at which the order stops waiting for other sites, and is decided with the money at this site.
     pub(super) patience: Deadline,
@@ -36,7 +39,7 @@ pub(in crate::ledger::node::home) struct PendingOrder {
     pub(super) last_not_heard: Option<BTreeSet<NodeId>>,
     /// Number of collections after which other nodes had money for the order, but had not sent it.
     pub(super) failed_rebalances: usize,
-    /// True if a remote part that pays was in no block while the order waited.
+    /// True if the order waited for a payer's balance at this site to be opened. It then requests no reserve (S8).
     pub(super) has_new_part: bool,
 }
 
@@ -46,6 +49,7 @@ pub(in crate::ledger::node::home) struct PendingOrders {
     orders: BTreeMap<ArrivalNumber, PendingOrder>,
     /// The order and the position of the leg, for each payer.
     by_id: BTreeMap<(AccountId, TransferId), (ArrivalNumber, usize)>,
+    /// The order and the amount that it needs at this site, for each payer.
     by_need: BTreeMap<(AccountId, TransferId), (ArrivalNumber, Amount)>,
     /// Orders that have a deadline.
     by_deadline: BTreeSet<(Deadline, ArrivalNumber)>,
@@ -56,7 +60,7 @@ pub(in crate::ledger::node::home) struct PendingOrders {
     last_number: ArrivalNumber,
     /// Clients that wait for a decision or a settlement.
     unanswered: Unanswered,
-    /// The amounts for the answers to clients that wait for a settlement.
+    /// The receipts of approved requests, kept until their clients are told of the settlement.
     facts: BTreeMap<Ticket, Facts>,
     /// Clients that wait for a collection. Only a collection that begins after their arrival counts.
     collection_waiters: BTreeMap<ArrivalNumber, Ticket>,
@@ -287,7 +291,7 @@ impl PendingOrders {
         self.facts.extend(facts.map(|facts| (ticket, facts)));
     }
 
-    /// Groups the answers to clients that wait no longer by batch, and adds the facts that were kept for them.
+    /// Groups answers by batch, and moves the facts that were kept for their clients into them.
     pub(in crate::ledger::node::home) fn with_facts(
         &mut self,
         answers: impl Iterator<Item = (Ticket, Answer)>,
@@ -310,7 +314,7 @@ impl PendingOrders {
         self.collection_waiters.values().any(|waiting| *waiting == ticket)
     }
 
-    /// Returns the oldest order, if each one has a need that `matches`, and no client waits for a collection.
+    /// Returns the oldest order, if every order has a need that `matches`, and no client waits for a collection.
     pub(in crate::ledger::node::home) fn oldest_if_all_need(
         &self,
         matches: impl Fn(&Need) -> bool,

@@ -1,4 +1,4 @@
-//! Searches a home for the outcome of an id whose payer is unknown.
+//! Finds out what became of a request at this node (its *home*), when the caller knows the id but not the payer.
 //!
 //! The memory of outcomes is organized by account, so a search reads all accounts. It does that in several steps if
 //! they are many, so that payments need not wait. Holds have an index by id, and need no such search.
@@ -22,8 +22,7 @@ pub(crate) const TRACED_AT_ONCE: usize = 4_096;
 #[derive(Clone, Debug)]
 pub struct Tracing {
     id: TransferId,
-    /// Number of accounts that were searched.
-    accounts: usize,
+    searched_accounts: usize,
     /// Outcomes by account. A decision during the search may be missing.
     found: BTreeMap<AccountId, Found>,
 }
@@ -49,29 +48,29 @@ impl Tracer<'_> {
         let pending = self.pending.payers_of(id).filter_map(|payer| Some((payer, self.found_pending(id, payer)?)));
         let decided =
             self.memory.find_shared(id).map(|(from, content, outcome)| self.found_entry(id, from, content, outcome));
-        Tracing { id, accounts: 0, found: rejected_ids.chain(pending).chain(decided).collect() }
+        Tracing { id, searched_accounts: 0, found: rejected_ids.chain(pending).chain(decided).collect() }
     }
 
     /// Searches the next accounts. Returns all outcomes once the last account is searched, and `None` until then.
     pub(in crate::ledger::node::home) fn search_next_accounts(&self, tracing: &mut Tracing) -> Option<Vec<Found>> {
-        let accounts = tracing.accounts..tracing.accounts + TRACED_AT_ONCE;
+        let accounts = tracing.searched_accounts..tracing.searched_accounts + TRACED_AT_ONCE;
         let found = self.memory.find_among(self.local.bank.balances(), tracing.id, accounts.clone());
         let found = found.map(|(from, content, outcome)| self.found_entry(tracing.id, from, content, outcome));
         tracing.found.extend(found);
-        tracing.accounts = accounts.end;
+        tracing.searched_accounts = accounts.end;
 
         let is_complete = self.memory.accounts_len() <= accounts.end;
         is_complete.then(|| std::mem::take(&mut tracing.found).into_values().map(|one| self.with_parts(one)).collect())
     }
 
-    /// Returns the remembered holds with an id. For a hold over several payers, also returns the unsettled entries of 0
-    /// of the payers that hold nothing (L15).
+    /// Returns the remembered holds with an id. If a hold lists several payers, each payer that contributes nothing has
+    /// an entry of 0 (L15). These entries are included while they are unsettled.
     pub(in crate::ledger::node::home) fn holds(&self, id: TransferId) -> Vec<Found> {
         let find = |payer| self.memory.find_own(self.local.bank.balances(), (id, payer));
         let mut payers: BTreeSet<_> = self.memory.holders(id).collect();
         for seq in self.memory.holders(id).filter_map(|payer| find(payer)?.1.seq()) {
             let group = self.local.book.extras().group_of(seq).into_iter().flatten();
-            let entries = group.filter_map(|seq| self.unsettled(seq)).filter(|operation| operation.id == id);
+            let entries = group.filter_map(|seq| self.unsettled_entry(seq)).filter(|operation| operation.id == id);
             payers.extend(entries.map(|operation| operation.account()));
         }
 
@@ -96,13 +95,13 @@ impl Tracer<'_> {
         }
     }
 
-    /// Adds the parts of an unsettled payment. Those of a settled one are in its block.
+    /// Adds each payer's share of an unsettled payment. The shares of a settled payment are in its block.
     fn with_parts(&self, found: Found) -> Found {
         let Verdict::Approved(Approval { seq, .. }) = found.verdict else { return found };
-        Found { parts: parts_around(seq, |seq| self.unsettled(seq), self.local.book.extras()), ..found }
+        Found { parts: parts_around(seq, |seq| self.unsettled_entry(seq), self.local.book.extras()), ..found }
     }
 
-    fn unsettled(&self, seq: Seq) -> Option<Operation> {
+    fn unsettled_entry(&self, seq: Seq) -> Option<Operation> {
         let index = usize::try_from(seq.0.checked_sub(self.local.log_first().0)?).ok()?;
         self.local.book.log().nth(index).copied()
     }
@@ -114,12 +113,14 @@ impl Tracer<'_> {
             return Some(found);
         }
 
+        // The memory files an id under its account, or under the owner `None` if the chain has no such account here.
         let existing = self.local.bank.balances();
         let owner = self.local.own_place(account).map(|_| account);
         if let Some((content, outcome)) = self.memory.find(existing, owner, (id, account)) {
             return Some(self.found_entry(id, account, content, outcome).1);
         }
 
+        // An unknown id is new only if this node would certainly remember it.
         let is_forgotten = matches!(self.memory.look_up_id(existing, owner, (id, account)), Lookup::Expired)
             || !self.local.is_home_of(account)
             || self.ids.may_be_refused_by_previous_home(account, id);

@@ -1,5 +1,5 @@
-//! References that other sites have used (S10). A reference belongs to a whole account: itself, and its parts at
-//! other nodes (*sites*).
+//! References that other sites have used (S10). A *reference* is an idempotency key that the client chooses. It counts
+//! for a *whole* account: the account at its home node, and its *remote parts*, the balances at other nodes (*sites*).
 //!
 //! The index has the settled payments of all sites, but is about a second behind the chain. This file closes that gap.
 //! Payments with a reference are rare away from the account's home, so every node remembers those. They are frequent at
@@ -48,8 +48,8 @@ impl SiteReferences {
         if self.by_reference.is_empty() { None } else { self.by_reference.get(&(account, reference.into())) }
     }
 
-    /// Returns the payment for which another site used a reference in the blocks that the index lacks. Fails if there
-    /// may be one that is not remembered.
+    /// Returns the payment for which another site used a reference in the blocks above `past.reached`, which the index
+    /// lacks. Fails with `NotReady` if these blocks may contain such a payment that is not remembered here.
     pub(super) fn find_used(
         &self,
         bank: &Bank,
@@ -67,7 +67,7 @@ impl SiteReferences {
     }
 }
 
-/// The payments of other sites in one block, with references that pending orders have.
+/// The payments in one block with which other sites have paid orders that are still pending here.
 pub(in crate::ledger::node::home) struct PaidElsewhere(BTreeMap<AccountReference, Used>);
 
 impl PaidElsewhere {
@@ -92,7 +92,7 @@ impl References {
     ) -> PaidElsewhere {
         let me = local.me;
         let height = block.height();
-        let mut awaited = BTreeMap::new();
+        let mut paid_elsewhere = BTreeMap::new();
 
         for run in block.runs().iter().filter(|run| run.origin != me) {
             let referred = block.extras_of(run.origin).all_details().filter(|(_, details)| details.reference.is_some());
@@ -107,14 +107,14 @@ impl References {
 
                 let whole = local.bank.whole_of(from);
                 let used = || {
+                    // A payment has one entry for each payer. They are adjacent, and their sum is its total.
                     let around = run.operations[index.saturating_sub(PAYERS_MAX)..].iter().take(2 * PAYERS_MAX);
                     let around = around.map(|one| (one.id, one.parts().1, one.parts().2));
                     Used { height: Some(height), ..Used::new(seq, operation, details).among(around) }
                 };
 
-                // For a payment at the account's home, only the height is kept. Any other payment is remembered in
-                // full.
-                if whole == from {
+                let is_paid_at_home = whole == from;
+                if is_paid_at_home {
                     home_has_paid = true;
                 } else {
                     for (key, amount) in details.keys(amount) {
@@ -123,7 +123,7 @@ impl References {
                 }
 
                 if reserved.has_reference(from, details) {
-                    awaited.extend(details.reference_key().map(|reference| ((whole, reference.into()), used())));
+                    paid_elsewhere.extend(details.reference_key().map(|reference| ((whole, reference.into()), used())));
                 }
             }
 
@@ -132,7 +132,7 @@ impl References {
             }
         }
 
-        PaidElsewhere(awaited)
+        PaidElsewhere(paid_elsewhere)
     }
 }
 
