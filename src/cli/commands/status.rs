@@ -28,7 +28,7 @@ everything settled. Shops are shown with their last report, their use of their l
 attention.
 
 Exit status: 0 at least one node responded, 3 none did, 5 a node in --nodes or PAXBANK_NODES has stopped permanently.
-Other stopped nodes do not count, so that a health check of one node fails only for that node.";
+Other stopped nodes do not count, so that a script can ask about one node.";
 
 const OPEN_ACCESS_WARNING: &str = "anyone who can reach it has full access; see paxbank certs";
 
