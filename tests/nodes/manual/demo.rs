@@ -124,9 +124,9 @@ async fn a_node_that_was_killed_and_one_that_was_cut_off_catch_up() {
     let temporary = tempfile::tempdir().unwrap();
     let mut demo = Demo::start(temporary.path(), &[]).await;
     for (input, wanted) in [
-        ("kill C", "C is killed"),
+        ("kill C", "C has crashed"),
         ("A B 10 settled", "A→B 10  approved as entry A:1, settled in block 1"),
-        ("revive C", "C comes back"),
+        ("revive C", "C has restarted"),
         ("partition A", "The network is partitioned: A | B, C."),
         // C has caught up, and is a majority together with B.
         ("C B 20 settled", "C→B 20  approved as entry C:1, settled in block 2"),
