@@ -10,8 +10,8 @@ const paid = await bank.POST("/v1/transfers", { body: { from: "B", to: "A", amou
 const outcome: Outcome | undefined = paid.data;
 if (outcome?.outcome !== "approved" || outcome.origin !== "B") throw new Error(JSON.stringify(paid.error ?? outcome));
 
-const { data: balance } = await bank.GET("/v1/accounts/{account}", {
+const { data: balance, error } = await bank.GET("/v1/accounts/{account}", {
   params: { path: { account: "A" }, query: { read: "fresh" } },
 });
-if (balance?.spendable_text !== "100") throw new Error(JSON.stringify(balance));
+if (balance?.spendable_text !== "100") throw new Error(JSON.stringify(error ?? balance));
 console.log("A can spend", balance.spendable_text);
