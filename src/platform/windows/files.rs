@@ -17,16 +17,14 @@ const ERROR_NOT_SUPPORTED: i32 = 50;
 const ERROR_INVALID_PARAMETER: i32 = 87;
 const ERROR_DELETE_PENDING: i32 = 303;
 
+/// The index of a file on its volume. The volume's number is left out, because Wine loses it when an open file is
+/// renamed, and the files that are compared have had the same path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct FileId {
-    volume: u64,
-    index: u64,
-}
+pub(crate) struct FileId(u64);
 
 impl FileId {
     pub(crate) fn of(file: &File) -> io::Result<Self> {
-        let found = winapi_util::file::information(file)?;
-        Ok(Self { volume: found.volume_serial_number(), index: found.file_index() })
+        winapi_util::file::information(file).map(|found| Self(found.file_index()))
     }
 
     pub(crate) fn at(path: &Path) -> io::Result<Self> {
