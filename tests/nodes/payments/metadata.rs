@@ -160,8 +160,8 @@ async fn r21_a_request_that_cannot_keep_its_metadata_pays_nothing_and_raises_no_
 
     assert_rejected(&bank, "transfer A B 1 --metadata a=1 --metadata a=2", "given twice").await;
     assert_rejected(&bank, "transfer A B 1 --metadata a=1,b=2", "repeat --metadata").await;
-    assert_rejected(&bank, "hold A B 1 --metadata a=1", "with the charge").await;
-    assert_rejected(&bank, &format!("adjust {hold} 6 --metadata a=1"), "with the charge").await;
+    assert_rejected(&bank, "hold A B 1 --metadata a=1", "with a charge").await;
+    assert_rejected(&bank, &format!("adjust {hold} 6 --metadata a=1"), "with a charge").await;
 
     let too_long = "x".repeat(256);
     for (last_row, reason) in [("A,B,2,,x", "needs a reference"), (&format!("A,B,2,R-2,{too_long}"), "257 bytes")] {
