@@ -1,6 +1,6 @@
 //! The Learner finds out which blocks Paxos has chosen, and passes them to the Ledger actor in the order of the chain.
 //!
-//! It learns of a chosen block in one of three ways:
+//! The Learner hears of a chosen block in one of three ways:
 //!
 //! - It counts the votes (ACCEPTED) of a majority. If this node proposed the block, it then sends COMMIT to the peers.
 //! - A peer sends COMMIT.

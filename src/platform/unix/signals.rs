@@ -51,7 +51,7 @@ impl StopSignals {
 fn ignores_hang_up() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     match status.lines().find_map(|line| line.strip_prefix("SigIgn:")) {
-        // One bit for each signal; SIGHUP is the first.
+        // The mask has one bit for each signal; SIGHUP is the first.
         Some(ignored) => u64::from_str_radix(ignored.trim(), 16).is_ok_and(|ignored| ignored & 1 == 1),
         // Without /proc, a child process finds out. It inherits ignored signals, and survives its own SIGHUP then.
         None => {

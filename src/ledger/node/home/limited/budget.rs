@@ -65,7 +65,7 @@ pub(super) struct Budget {
     /// All sites whose replacements count for a limit (T6).
     pub(super) limited_sites: Arc<BTreeSet<NodeId>>,
     pub(super) entries: Bucket,
-    /// One bucket for each unit of the bank, in the order of the units.
+    /// The buckets of all units of the bank, in the order of the units.
     money: Vec<Bucket>,
     /// The time by which sweeps are due: that of this node, or that of the voters if it is later.
     pub(super) wall_ms: u64,

@@ -48,7 +48,7 @@ impl Home {
             self.answer_collection_waiters(&mut step, began, not_heard);
         }
 
-        // Whatever still waits needs another settlement.
+        // Orders that still wait need another settlement.
         step.settle_all |= self.agenda.awaits_collection();
         step.settle |= self.local.raise_needs_settlement() || self.pending.needs_settlement() || step.settle_all;
         self.finish(step)
