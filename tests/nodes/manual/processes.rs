@@ -85,6 +85,11 @@ impl Terminals {
         run_commands(&self.with_own_host(console), self.directory.path(), &environment).await;
     }
 
+    /// Repeats a command until it succeeds.
+    async fn until(&self, command: &str) {
+        self.run(&format!("until {command}; do sleep 0.1; done")).await;
+    }
+
     /// Runs a script that must succeed, and returns its stdout.
     async fn run(&self, script: &str) -> String {
         let output = shell(&format!("set -e\n{}", self.with_own_host(script)), self.directory.path(), &[]).await;
@@ -110,14 +115,16 @@ async fn a_killed_process_returns_as_a_zombie_from_its_redis() {
     terminals.type_in(with_c).await;
     terminals.shows("C", "C→B 120 approved as entry C:1, C can still spend 0").await;
 
-    // The page on Redis continues from here.
+    // The page on Redis continues from here. A node may write a block a moment after it has reported it.
+    terminals.until("paxbank chain A --store redis://127.0.0.1:7777 | grep order-1").await;
     let first_example = REDIS.split("```").nth(1).unwrap().strip_prefix("sh\n").unwrap();
     let stored = terminals.run(first_example).await;
     assert!(stored.contains("A:1 A→C 20 for order-1") && stored.contains("SERVER-BLOCKCHAIN-C"), "{stored}");
 
+    // The number of the block depends on whether C has already settled its payment.
     terminals.run("paxbank transfer A B 500 --nodes 127.0.0.1:8001 || test $? = 1").await;
-    terminals.shows("A", "A→B 500 A can see only 80: it runs Paxos for block 3").await;
-    terminals.run("until grep -q 'A→B 500 *refused: Insufficient funds: 80 available' A.out; do sleep 0.1; done").await;
+    terminals.until("grep 'A→B 500 *A can see only 80: it runs Paxos for block [34]' A.out").await;
+    terminals.until("grep 'A→B 500 *refused: Insufficient funds: 80 available' A.out").await;
 }
 
 #[tokio::test]
