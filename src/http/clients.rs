@@ -212,8 +212,10 @@ impl HttpCaller {
             |id| debug_span!(target: "paxos_banking::client", "request", trace_id = %format_args!("{id:032x}"));
         let span = self.trace_id.map_or_else(Span::none, span_of);
 
+        // The future is large and still mostly empty. Allocating first lets the compiler create it in place.
+        let work = Box::into_pin(Box::write(Box::new_uninit(), work(client)));
         let mut running = RunningOrder { clients: &self.clients, work: None };
-        let (work, _) = running.work.insert((Box::pin(work(client)).instrument(span), slot));
+        let (work, _) = running.work.insert((work.instrument(span), slot));
         let output = work.await;
         running.work = None;
         Ok(output)

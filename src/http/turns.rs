@@ -4,7 +4,7 @@
 //! could pause between two calls to the site, be overtaken by a retry that is refused, and then pay. The ledger cannot
 //! prevent that, because it knows nothing of an attempt that it has answered with `Busy`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex};
 
@@ -35,7 +35,7 @@ pub(super) struct Turns {
 #[derive(Default)]
 struct TurnQueue {
     last_arrival: u64,
-    by_arrival: BTreeMap<u64, RunningRequest>,
+    by_arrival: foldhash::HashMap<u64, RunningRequest>,
     /// An order has one claim for each of its attempts.
     by_order: HashTable<OrderClaim>,
 }

@@ -22,8 +22,8 @@ const TOLERANCE_MS: u64 = 1_000;
 /// How far new ids are ahead of the clock of a home that has rejected an id. The home forgets more ids in the meantime.
 const MARGIN_MS: u64 = 1_000;
 
-/// Maximum number of generated ids that are remembered until they are used. The oldest ids are dropped first.
-const GENERATED_MAX: usize = 65_536;
+/// Number of the newest generated ids that are remembered until they are used. Older ones are dropped in bulk.
+const GENERATED_KEPT: usize = 65_536;
 
 /// Known clocks of nodes, and the ids that this client has generated.
 #[derive(Default)]
@@ -35,7 +35,7 @@ struct KnownClocks {
     /// The last home that rejected an id because of its time.
     last_rejecting_home: Option<NodeId>,
     /// Ids that this client has generated, with the number of calls that have sent each.
-    generated: BTreeMap<TransferId, u32>,
+    generated: foldhash::HashMap<TransferId, u32>,
 }
 
 /// A time that a node reported, and when it arrived. The wall clock of this machine may be changed afterwards.
@@ -69,6 +69,12 @@ impl KnownClocks {
         let middles = all.get(all.len().saturating_sub(1) / 2..=all.len() / 2).unwrap_or_default();
         let middle = middles.iter().copied().min_by_key(|middle| middle.abs_diff(local_ms));
         middle.filter(|middle| middle.abs_diff(local_ms) >= TOLERANCE_MS).unwrap_or(local_ms)
+    }
+
+    fn drop_oldest_ids(&mut self) {
+        let mut ids: Vec<_> = self.generated.keys().copied().collect();
+        let (_, newest_dropped, _) = ids.select_nth_unstable_by(GENERATED_KEPT, |one, other| other.cmp(one));
+        self.generated.retain(|id, _| *id > *newest_dropped);
     }
 }
 
@@ -111,8 +117,8 @@ impl Clocks {
         let mut known = locked(&self.0);
         let id = TransferId::from_parts(known.time_ms(home, local_ms), random);
         known.generated.insert(id, 0);
-        if known.generated.len() > GENERATED_MAX {
-            known.generated.pop_first();
+        if known.generated.len() > 2 * GENERATED_KEPT {
+            known.drop_oldest_ids();
         }
         id
     }
@@ -160,6 +166,17 @@ mod tests {
             (node.parse().unwrap(), ClockReading { ms: local_ms.saturating_add_signed(*ahead_ms), received })
         });
         KnownClocks { readings: readings.collect(), ..KnownClocks::default() }
+    }
+
+    #[test]
+    fn only_the_newest_unused_ids_are_remembered() {
+        let clocks = Clocks::default();
+        let mut ids: Vec<_> = (0..=2 * GENERATED_KEPT as u128).map(|random| clocks.generate_id(None, random)).collect();
+        ids.sort_unstable();
+
+        let (dropped, kept) = ids.split_at(ids.len() - GENERATED_KEPT);
+        assert!(!dropped.iter().any(|id| clocks.is_unsent(*id)));
+        assert!(kept.iter().all(|id| clocks.is_unsent(*id)));
     }
 
     #[tokio::test(start_paused = true)]

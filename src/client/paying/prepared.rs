@@ -5,6 +5,7 @@
 //! the prepared order takes it through the steps in `sending.rs`.
 
 use std::borrow::Cow;
+use std::pin::pin;
 
 use tracing::{Instrument as _, Span, debug, debug_span, field};
 
@@ -196,8 +197,8 @@ impl PreparedLeg<'_> {
         span.record("id", field::display(id));
         let attempt = |id| client.try_single_leg(&leg, id, delivery);
         let report = |event| report(&leg, event);
-        let sent = client
-            .with_valid_id(id, leg.is_id_given, leg.action(), delivery, attempt, &report)
+        // `instrument` would copy an unpinned future, and this one has several kilobytes.
+        let sent = pin!(client.with_valid_id(id, leg.is_id_given, leg.action(), delivery, attempt, &report))
             .instrument(span.clone())
             .await;
 

@@ -35,10 +35,14 @@ impl ReferenceFilter {
     pub(crate) fn remove_new(&self, requests: &mut Vec<&mut Described>, needed: Height) {
         let filters = self.0.read().unwrap_or_else(PoisonError::into_inner);
         let Some(Filters { height, all }) = filters.as_ref().filter(|filters| filters.height >= needed) else { return };
-        // All hashes come first, so that the processor loads their parts of the filters at once.
-        let hashes: Vec<_> = requests.iter().map(|request| only_key(request)).collect();
-        let is_new = |hash: KeyHash| !all.iter().any(|filter| filter.may_have(hash));
-        let mut are_new = hashes.into_iter().map(|hash| hash.is_some_and(is_new));
+
+        // All hashes come first, and then all tests, so that the processor loads their parts of the filters at once.
+        let mut hashes: Vec<_> = requests.iter().map(|request| only_key(request)).collect();
+        for hash in &mut hashes {
+            *hash = hash.filter(|hash| !all.iter().any(|filter| filter.may_have(*hash)));
+        }
+
+        let mut are_new = hashes.iter().map(Option::is_some);
         for request in requests.extract_if(.., |_| are_new.next() == Some(true)) {
             request.past = Past { reached: *height, ..Past::default() };
         }
