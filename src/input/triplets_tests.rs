@@ -182,6 +182,16 @@ fn metadata_that_a_spreadsheet_destroyed_is_rejected() {
 }
 
 #[test]
+fn ignoring_a_metadata_column_keeps_one_with_a_similar_key() {
+    let text = "from,to,amount,metadata.ab,metadata.a_b,metadata.team\nA,B,4,x,y,z";
+    let ignored = vec!["metadata.ab".into(), "Metadata.Team".into()];
+    let mut reader = Reader::with_options(text.as_bytes(), TableOptions { ignored, ..TableOptions::default() });
+
+    let details = reader.next().unwrap().unwrap().details.unwrap();
+    assert_eq!(details.metadata.iter().collect::<Vec<_>>(), [("a_b", "y")]);
+}
+
+#[test]
 fn titles_above_a_header_and_totals_rows_are_skipped() {
     let expected = transfers(&[("A", "B", 4), ("B", "C", 12)]);
     for text in [

@@ -173,8 +173,7 @@ impl<'a, K: Copy + PartialEq> Matches<'a, K> {
     /// Returns the positions of the unknown columns whose cells may be better amounts. There are none if a flag or a
     /// certain title names the amounts. If no title does, these columns may have the amounts.
     pub(super) fn rivals_of_amount(&self) -> Vec<usize> {
-        let is_ignored = |at: &usize| self.options.ignored.iter().any(|ignored| is_title(ignored, &self.titles[*at]));
-        let positions = || (0..self.titles.len()).filter(|at| !is_ignored(at));
+        let positions = || (0..self.titles.len()).filter(|at| !self.is_ignored(&self.titles[*at]));
         let amounts =
             positions().filter_map(|at| self.found[at]).filter(|(column, _)| column.content == CellContent::Amount);
         let column = match amounts.min_by_key(|(_, rank)| *rank) {
@@ -199,10 +198,10 @@ impl<'a, K: Copy + PartialEq> Matches<'a, K> {
     pub(super) fn assign(mut self, allows_others: bool) -> Result<Vec<Option<&'static Column<K>>>, String> {
         self.check_choices()?;
         let mut unknown = Vec::new();
-        for (title, found) in self.titles.iter().zip(&mut self.found) {
-            if self.options.ignored.iter().any(|ignored| is_title(ignored, title)) {
-                *found = None;
-            } else if found.is_none() && !title.is_empty() {
+        for (at, title) in self.titles.iter().enumerate() {
+            if self.is_ignored(title) {
+                self.found[at] = None;
+            } else if self.found[at].is_none() && !title.is_empty() {
                 unknown.push(title);
             }
         }
@@ -219,6 +218,17 @@ impl<'a, K: Copy + PartialEq> Matches<'a, K> {
             self.keep_best(column, &unknown)?;
         }
         Ok(self.found.into_iter().map(|found| found.map(|(column, _)| column)).collect())
+    }
+
+    /// Returns true if `--ignore-column` names this title. Metadata keys may differ only in case or punctuation, so the
+    /// exact key of one column names no other.
+    fn is_ignored(&self, title: &str) -> bool {
+        let is_in_header = |key: &str| self.titles.iter().any(|other| metadata_key(other) == Some(key));
+        let names_other_key = |given: &str| match (metadata_key(given.trim()), metadata_key(title)) {
+            (Some(given), Some(own)) => given != own && is_in_header(given),
+            _ => false,
+        };
+        self.options.ignored.iter().any(|given| is_title(given, title) && !names_other_key(given))
     }
 
     fn check_choices(&self) -> Result<(), String> {
