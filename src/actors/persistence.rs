@@ -639,7 +639,7 @@ fn cannot_write_message(cause: &str) -> String {
 fn missing_store_message(cause: &str, has_only_copy: bool) -> String {
     let advice = if has_only_copy {
         "the node has stopped approving, and no other node has its chain. Put the files back, or copy them from \
-         /proc/PID/fd before this process ends"
+         /proc/PID/fd (on Linux) before this process ends"
     } else {
         "the node has stopped approving, and halts once the other nodes have settled its approvals. If the files still \
          exist, end this process, put them back and start the node again. Otherwise start the node with a new, empty \
