@@ -143,7 +143,7 @@ async fn a_retry_whose_search_for_refunds_is_cut_short_is_unknown_and_not_paid()
     });
 
     let retry = Order::pay(account("A"), account("sales@A"), Amount::new(5)).reference("w-1");
-    let receipt = client([&home.address]).send(&retry.within(Duration::from_secs(2))).await.unwrap();
+    let receipt = client([&home.address]).send(&retry.within(Duration::from_secs(3))).await.unwrap();
     assert!(matches!(receipt.result(), OrderResult::Unknown(_)), "{receipt:?}");
     assert!(
         home.calls

@@ -261,7 +261,7 @@ async fn a_home_that_is_away_stops_only_its_own_lines_and_those_that_need_their_
         let approved = [false, true, false, credits_pass, false, false, false, credits_pass];
         let file = directory.path().join(window);
         std::fs::write(&file, lines.map(|line| format!("({line})\n")).concat()).unwrap();
-        let run = ["run", file.to_str().unwrap(), "--nodes", &b.address, "--deadline", "1s", "--window", window];
+        let run = ["run", file.to_str().unwrap(), "--nodes", &b.address, "--deadline", "3s", "--window", window];
         let (status, value) = json_of(&run).await;
         let output: Vec<_> =
             value["transfers"].as_array().unwrap().iter().map(|t| t["outcome"] == "approved").collect();

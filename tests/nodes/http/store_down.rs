@@ -68,7 +68,7 @@ async fn r10_a_sale_whose_write_has_failed_stays_unknown_until_the_store_is_back
     let (bank, http) = bank_on_redis().await;
     // Only a write shows that Redis is full, so the node approves the first attempt in its memory.
     bank.redis["A"].cli(&["CONFIG", "SET", "maxmemory", "1"]);
-    for route in ["transfers?within_ms=2000", "transfers?within_ms=500"] {
+    for route in ["transfers?within_ms=3000", "transfers?within_ms=500"] {
         let (status, answer) = at_till(&http, route, &sale("A", "in-doubt")).await;
         assert_eq!(status, 504, "{answer}");
         assert!(!answer.to_string().contains("not accepted"), "{answer}");

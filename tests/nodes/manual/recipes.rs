@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Output;
 
+use paxos_banking::client::{Client, ClientOptions, Status};
 use tokio::process::Command;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::common::bank::{Bank, Stores};
 use crate::common::process::PATIENCE;
@@ -88,6 +89,29 @@ pub fn words(line: &str) -> (Vec<&str>, Vec<&str>) {
     (same, words.into_iter().filter(|word| is_id(word)).collect())
 }
 
+/// Returns true if a command reads from whichever node greets it first, which may still lack the last block.
+fn reads_any_node(command: &str) -> bool {
+    let lists = ["accounts", "clearing", "journal", "payments", "report"];
+    lists.iter().any(|list| command.contains(&format!("paxbank {list}")))
+}
+
+/// Waits until each node has all blocks of the peers that it is connected to.
+async fn until_caught_up(nodes: &str) {
+    let client = Client::new(nodes.split(','), ClientOptions::default()).unwrap();
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let report = client.status().await.unwrap();
+        let statuses: Vec<&Status> = report.nodes.values().flatten().collect();
+        let is_behind = |node: &&Status| {
+            statuses.iter().any(|peer| node.peers_up.contains(&peer.node) && peer.height > node.height)
+        };
+        if !statuses.iter().any(is_behind) {
+            return;
+        }
+        assert!(Instant::now() < deadline, "a node stays behind: {statuses:?}");
+    }
+}
+
 /// Runs the commands of a `console` block, and compares what they print with the page. `ids` has the ids on the page,
 /// and the matching ones of this bank.
 pub async fn run_examples(
@@ -100,6 +124,9 @@ pub async fn run_examples(
         let (command, documented) = example.split_once('\n').unwrap();
         let here = |text: &str| text.replace("2026-12-01", "2000-01-01").replace("2026-12-31", "2099-12-31");
         let command = ids.iter().fold(here(command), |command, (there, id)| command.replace(there, id));
+        if reads_any_node(&command) {
+            until_caught_up(nodes).await;
+        }
         let output = shell(&command, directory, &[("PAXBANK_NODES", nodes)]).await;
         let reply = String::from_utf8(output.stdout).unwrap();
         // The page shows the line with an id only where it needs the id later.

@@ -71,6 +71,7 @@ async fn a_terminal_gets_tables_and_a_pipe_the_released_lines() {
 async fn the_store_of_a_stopped_node_shows_what_the_node_has_shown() {
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     succeeds(&bank, "unit EUR:2 --yes").await;
+    bank.settled().await;
     succeeds(&bank, "transfer A B 1.50 --reference R-1 --wait settled").await;
     bank.settled().await;
     bank.kill("B").await;

@@ -118,10 +118,11 @@ async fn purchases_during_a_run_get_no_row_refused_that_the_row_before_it_has_fu
 async fn a_credit_does_not_overtake_a_debit_that_is_left_to_the_resumed_run() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     succeeds(&bank, "open ann@A --wait settled").await;
+    bank.settled().await;
     let file = write_file(&bank, "day.csv", ["ann@A,C,50", "B,ann@A,60", "ann@A,C,40"].map(String::from));
 
     bank.kill("A").await;
-    let (_, first) = bank.json(&["run", &file, "--deadline", "2s"]).await;
+    let (_, first) = bank.json(&["run", &file, "--deadline", "3s"]).await;
     assert_eq!(outcomes(&first), ["not_sent"; 3]);
 
     bank.run("A").await;

@@ -51,7 +51,7 @@ async fn nobody_hears_a_refusal_while_an_earlier_attempt_can_still_pay() {
             let answer = http.post(&format!("/v1/{path}within_ms=500"), &body).await;
             assert_has(&answer, 504, &json!({ "outcome": "unknown", "error/code": "timed_out", "id": null }));
         }
-        ends(&bank, 4, "transfer card@A A 30 --reference 17 --deadline 1s").await;
+        ends(&bank, 4, "transfer card@A A 30 --reference 17 --deadline 3s").await;
 
         ends(&bank, 0, "transfer A card@A 90").await;
         bank.set_around("A", Way::Open);

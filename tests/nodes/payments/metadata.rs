@@ -137,7 +137,7 @@ async fn r21_the_largest_metadata_reads_back_offline_after_settling_and_from_a_r
     bank.until("A", |status| status.peers_up.len() == 1).await;
     pay_in_every_way(&bank).await;
     assert_lookups_agree(&bank).await;
-    let totals = succeeds(&bank, "payments --group-by k10").await;
+    let totals = succeeds(&bank, &format!("payments --group-by k10 --nodes {}", bank.client_address("A"))).await;
     assert_eq!(totals["incomplete"]["not_heard"], json!(["C"]), "{totals}");
 
     bank.set_around("C", Way::Open);
@@ -218,6 +218,7 @@ async fn r21_a_retry_keeps_the_first_metadata_which_older_clients_and_logs_do_no
     let height = bank.settled().await;
     let listed = succeeds(&bank, "payments").await;
     assert_eq!(column(&listed["payments"], "metadata"), json!([{ "model": "first-model" }]));
+    bank.nodes["A"].line_with("R-1").await;
     let log = bank.nodes["A"].log();
     assert!(log.contains("R-1") && !log.contains("first-model"), "{log}");
 

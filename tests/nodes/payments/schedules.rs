@@ -134,6 +134,7 @@ async fn a_refill_out_of_an_empty_account_is_reported_and_paid_when_money_comes(
 async fn r10_a_retry_with_another_end_or_refill_is_a_conflict_and_a_late_one_is_not() {
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     run_all(&bank, &["expiry --for gift-* --rest-to C"]).await;
+    bank.settled().await;
     let client = bank.client();
     let refill = "refill gift-1@A --from A --every year";
     let orders = [

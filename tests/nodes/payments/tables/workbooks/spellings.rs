@@ -57,12 +57,13 @@ async fn an_invoice_is_not_paid_again_under_another_spelling() {
 
 #[tokio::test]
 async fn a_card_gets_no_twin_even_from_a_row_that_only_has_a_date() {
-    let (_bank, desk) = bank().await;
+    let (bank, desk) = bank().await;
     let open = "open file --home A --from A --update";
     let loaded = "card;balance\n600012345678;1.50\n100,123;1.50\n200.123;1.50\ngift-1,001;1.50\n007;1.50\n7;1.50";
     for _ in 0..2 {
         desk.assert_accepts_text(open, loaded).await;
     }
+    bank.settled().await;
 
     for (cell, twin) in [
         (formatted(600_012_345_678.0, "0000 0000 0000", "6000 1234 5678"), "600012345678@A"),
