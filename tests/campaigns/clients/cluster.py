@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import random
 import socket
 import socketserver
 import subprocess
@@ -15,14 +14,12 @@ SHOPS = ("north", "south")
 PATIENCE = 60
 
 
-def free_ports(count: int) -> list[int]:
-    """Returns ports below the range that the kernel gives to outgoing connections, so that a node can restart."""
-    ports: set[int] = set()
-    while len(ports) < count:
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", random.randrange(10_000, 32_000)))
-            ports.add(probe.getsockname()[1])
-    return list(ports)
+def reserve_port(reservations: contextlib.ExitStack) -> int:
+    """Returns a port on which a node can listen, and which the kernel gives to nobody else while that node is down."""
+    holder = reservations.enter_context(socket.socket())
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    return int(holder.getsockname()[1])
 
 
 class Link(socketserver.ThreadingTCPServer):
@@ -62,11 +59,11 @@ class Cluster:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.ca = str(folder / "keys/bank.pem")
-        ports = iter(free_ports(13))
+        self.reservations = contextlib.ExitStack()
         self.client_port, self.http_port, self.peer_port = (
-            {name: next(ports) for name in ("hq", "solo", *SHOPS)} for _ in range(3)
+            {name: reserve_port(self.reservations) for name in ("hq", "solo", *SHOPS)} for _ in range(3)
         )
-        self.unused_port = next(ports)
+        self.unused_port = reserve_port(self.reservations)
         self.links = {shop: Link(self.peer_port["hq"]) for shop in SHOPS}
         # A shop's HTTP server is also a client of head office, and through it of the other shop.
         self.client_link = Link(self.client_port["hq"])
@@ -113,6 +110,7 @@ class Cluster:
     def stop(self) -> None:
         for name in self.nodes:
             self.kill(name)
+        self.reservations.close()
 
     def settings(self, name: str) -> dict[str, str]:
         """Returns the settings of a till at a node."""

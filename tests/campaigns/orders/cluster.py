@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import json
 import os
-import random
 import socket
 import subprocess
 import time
@@ -21,14 +20,12 @@ PATIENCE = 120
 """Seconds after which a cluster without faults must have done what it was asked."""
 
 
-def free_ports(count: int) -> list[int]:
-    """Returns ports below the range that the kernel gives to outgoing connections, so that a node can restart."""
-    ports: set[int] = set()
-    while len(ports) < count:
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", random.randrange(10_000, 32_000)))
-            ports.add(probe.getsockname()[1])
-    return list(ports)
+def reserve_port(reservations: contextlib.ExitStack) -> int:
+    """Returns a port on which a node can listen, and which the kernel gives to nobody else while that node is down."""
+    holder = reservations.enter_context(socket.socket())
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    return int(holder.getsockname()[1])
 
 
 class Link:
@@ -65,10 +62,10 @@ class Cluster:
     def __init__(self, program: Path, folder: Path) -> None:
         self.program = program
         self.folder = folder
-        ports = iter(free_ports(3 * len(SITES)))
-        self.peer_port = {site: next(ports) for site in SITES}
-        self.client_port = {site: next(ports) for site in SITES}
-        self.http_port = {site: next(ports) for site in SITES}
+        self.reservations = contextlib.ExitStack()
+        self.peer_port = {site: reserve_port(self.reservations) for site in SITES}
+        self.client_port = {site: reserve_port(self.reservations) for site in SITES}
+        self.http_port = {site: reserve_port(self.reservations) for site in SITES}
         self.links: list[Link] = []
         self.listeners: list[asyncio.Server] = []
         self.tokens: dict[str, str] = {}
@@ -146,6 +143,7 @@ class Cluster:
             listener.close()
         for site in self.nodes:
             self.kill(site)
+        self.reservations.close()
 
     def assert_running(self) -> None:
         for site, node in self.nodes.items():
