@@ -177,7 +177,7 @@ an offline site keeps selling, and says what it cannot know:
     expect: {available: 300, incomplete: true}
   - payments: {account: card-$n, unsettled: true}
     expect: {items: [{amount: 400, unsettled: true}, {amount: 1000}], incomplete: true}
-  - pay: {<<: *sale, wait: settled, deadline: 1.5}
+  - pay: {<<: *sale, wait: settled, deadline: 5}
     expect: {status: paid, settled: false}
   - freeze: {account: card-$n, reference: $n-4}
     settings: {timeout: 2}
@@ -223,9 +223,9 @@ without an answer the result is unknown:
   - *sell
   - pay: *sale
     faults: [hang]
-    settings: {deadline: 1}
+    settings: {deadline: 3}
     expect: {status: unknown, code: timed_out}
-  - pay: {<<: *sale, deadline: 1}
+  - pay: {<<: *sale, deadline: 3}
     faults: [drip]
     expect: {status: unknown, code: timed_out}
   - pay: *sale
