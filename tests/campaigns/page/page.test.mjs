@@ -257,6 +257,8 @@ test('metadata is shown as text in lists, in statements, and with a payment and 
     const metadata = { model: '<img src=x>', team: 'x'.repeat(200) };
     const { id } = await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 30, metadata });
     await post(at, '/v1/refunds?wait=settled', { of: id, amount: 5, reference: 'R-8', metadata: { cause: 'late' } });
+    // B has made the refund, and the console reads from A, which may get the block later.
+    await until(async () => (await get(at, '/v1/payments?unsettled=true')).payments?.some((one) => one.refund_of === id));
 
     for (const path of ['payments', 'accounts/A', `payments/${id}`]) {
         const page = await open(test, `${at}/#/${path}`, { viewport: { width: 390, height: 800 } });

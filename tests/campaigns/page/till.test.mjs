@@ -5,7 +5,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
 import { close, directory, line, node, open, paxbank, says, shoot } from './bank.mjs';
-import { fill, hasRows, look, PHONE, press, rows, tile, timezoneId, visit } from './clerk.mjs';
+import { fill, hasRows, look, PHONE, press, rows, tile, timezoneId, until, visit } from './clerk.mjs';
 
 after(close);
 
@@ -282,6 +282,13 @@ test('the counter on a phone', async (test) => {
         await shoot(page, `counter-${kind}`, false);
         await look(page, `counter-${kind}`);
     };
+
+    /** Waits until a shop has the block that opens a card. Head office reports a settlement before the shops have it. */
+    const knowsCard = ({ at, token }, card) => until(async () => {
+        const response = await page.request.get(`${at}/v1/accounts?prefix=card-`, { headers: { Authorization: `Bearer ${token}` } });
+        const { accounts = [], incomplete } = await response.json();
+        return !incomplete && accounts.some(({ account }) => account === card);
+    });
     const TRANSFERS = '**/v1/transfers?*';
     const loseAnswer = (route) => route.fetch().then(() => route.abort());
 
@@ -372,11 +379,13 @@ test('the counter on a phone', async (test) => {
         await submit('New card', { 'Number or name': '3001', 'Amount': '25', 'Paid from': 'hq' }, office);
         await says(office.locator('.said.yes'), 'card-3001@hq is open');
         await admin('settle');
+        await knowsCard(north, 'card-3001@hq');
         await charge('3001', '2', 'N-5');
         await shows('yes', 'card-3001@hq has paid');
     });
 
     await test.test('another shop does not take a card back, and a refusal advises no command', async () => {
+        await knowsCard(south, 'card-7@north');
         const other = await signIn(test, south);
         await submit('Refund an order', { 'Order number': 'N-3', 'Card': '7' }, other);
         await says(other.locator('.said.no'), 'only north can give that money back');
