@@ -11,7 +11,7 @@ const outcome: Outcome | undefined = paid.data;
 if (outcome?.outcome !== "approved" || outcome.origin !== "B") throw new Error(JSON.stringify(paid.error ?? outcome));
 
 const { data: balance, error } = await bank.GET("/v1/accounts/{account}", {
-  params: { path: { account: "A" }, query: { read: "fresh" } },
+  params: { path: { account: "A" }, query: { read: "fresh", within_ms: 60_000 } },
 });
 if (balance?.spendable_text !== "100") throw new Error(JSON.stringify(error ?? balance));
 console.log("A can spend", balance.spendable_text);
