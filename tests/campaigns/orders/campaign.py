@@ -113,6 +113,10 @@ class Campaign:
         random = Random(self.options.seed)
         for count, fault in enumerate(itertools.cycle(FAULTS)):
             await self.await_orders(random.randrange(20, 250))
+            # Some orders need all sites at once, so a decision is only promised when the faults stop.
+            while self.journal.longest_wait() > PATIENCE / 4:
+                await asyncio.sleep(0.05)
+
             is_stuck = any(order.told is None for order in self.journal.orders)
             if is_stuck or (count >= len(FAULTS) and self.has_enough_orders()):
                 return

@@ -22,9 +22,14 @@ class Journal:
     """The orders of all tills."""
 
     orders: list[Order] = field(default_factory=list)
+    open_since: list[float] = field(default_factory=list)
     last_number: int = 0
     receipt: str = ""
     cards_on_receipt: set[str] = field(default_factory=set)
+
+    def longest_wait(self) -> float:
+        """Returns the age of the oldest undecided request, in seconds."""
+        return time.monotonic() - self.open_since[0] if self.open_since else 0
 
     def new_reference(self) -> str:
         self.last_number += 1
@@ -106,12 +111,13 @@ class Till:
     async def place(self, orders: list[Order]) -> None:
         """Repeats one request until a single response decides all of its orders, and records that response."""
         request = request_for(orders, self.names_payer)
-        end = time.monotonic() + PATIENCE
+        began = time.monotonic()
+        self.journal.open_since.append(began)
         tagged = [order for order in orders if self.sends_metadata and order.kind != "hold" and self.chance(0.5)]
 
         attempt = 0
         answers = await self.client.send(with_metadata(request, orders, tagged, attempt), attempt)
-        while None in answers and time.monotonic() < end:
+        while None in answers and time.monotonic() < began + PATIENCE:
             await asyncio.sleep(self.random.uniform(0, min(0.01 * 3**attempt, 3)))
             attempt += 1
             request.gives_up |= self.can_give_up and self.chance(0.15)
@@ -125,6 +131,7 @@ class Till:
             order.told = answer
             order.was_given_up = request.gives_up
         self.journal.orders += orders
+        self.journal.open_since.remove(began)
 
     def new_order(self, kind: Kind, cards: list[str]) -> Order:
         amount = self.random.randint(10, 60)
