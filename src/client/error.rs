@@ -32,7 +32,7 @@ pub struct Unknown {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Why {
     /// The deadline passed.
-    #[error("No decision arrived within {within:.1?}.{}", last_error_suffix(.last))]
+    #[error("No decision arrived {}.{}", time_limit_text(*.within), last_error_suffix(.last))]
     Deadline {
         /// Time for which the client has waited.
         within: Duration,
@@ -60,6 +60,11 @@ impl Why {
             Self::Interrupted => "interrupted",
         }
     }
+}
+
+/// An order that is given up has a deadline of zero, although the client has waited for its answer.
+fn time_limit_text(within: Duration) -> String {
+    if within.is_zero() { "in time".into() } else { format!("within {within:.1?}") }
 }
 
 fn last_error_suffix(last: &Option<Arc<NodeError>>) -> String {
