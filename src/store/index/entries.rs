@@ -5,6 +5,7 @@
 //! *continue* it, with ids that are derived from the first.
 
 use std::io;
+use std::ops::Range;
 
 use super::book::ChainIndex;
 use super::row::{
@@ -13,6 +14,21 @@ use super::row::{
 use crate::ledger::Details;
 use crate::ledger::split::refund_part_id;
 use crate::types::{PAYERS_MAX, TransferId};
+
+/// Greatest distance between two entries, in rows, at which one long read is cheaper than a read for each entry.
+const DENSE_ROWS_MAX: u64 = 16;
+
+/// Number of rows before an entry that such a long read includes.
+const WINDOW_ROWS: u64 = 128;
+
+/// Reads entries from the newest to the oldest, and reads ahead while they lie close together.
+#[derive(Default)]
+pub(super) struct BackwardReader {
+    last_position: u64,
+    /// The positions of the entries that `rows` has completely.
+    window: Range<u64>,
+    rows: Vec<Row>,
+}
 
 /// An entry with the rows that belong to it.
 pub(super) struct EntryRows {
@@ -81,6 +97,42 @@ impl ChainIndex {
             position = if payer_side.account == debit.account { payer_side.previous } else { payee_side.previous };
         }
         Ok(None)
+    }
+}
+
+impl BackwardReader {
+    /// Returns the same as [`ChainIndex::read_entry`].
+    pub(super) fn read(&mut self, index: &ChainIndex, position: u64, with_spans: bool) -> io::Result<EntryRows> {
+        let distance = std::mem::replace(&mut self.last_position, position).abs_diff(position);
+        if distance <= DENSE_ROWS_MAX && !self.window.contains(&position) {
+            self.fill_window(index, position)?;
+        }
+
+        let Some(rows) = self.buffered(position, with_spans) else { return index.read_entry(position, with_spans) };
+        Ok(EntryRows { continued: index.find_continued_refund(rows)?, rows: rows.to_vec() })
+    }
+
+    fn fill_window(&mut self, index: &ChainIndex, last: u64) -> io::Result<()> {
+        let first = last.saturating_sub(WINDOW_ROWS);
+        let mut bytes = [0; (WINDOW_ROWS as usize + ENTRY_ROWS_MAX) * ROW_BYTES];
+        let length = index.rows.read(first, &mut bytes)?;
+
+        let (rows, _) = bytes[..length].as_chunks::<ROW_BYTES>();
+        self.rows.clear();
+        self.rows.extend(rows.iter().map_while(|bytes| Row::decode(bytes, &index.nodes)));
+        self.window = first..last + 1;
+        Ok(())
+    }
+
+    fn buffered(&self, position: u64, with_spans: bool) -> Option<&[Row]> {
+        let offset = self.window.contains(&position).then(|| position - self.window.start)?;
+        let rows = self.rows.get(offset as usize..)?;
+        let count = match rows {
+            _ if with_spans => ENTRY_ROWS_MAX,
+            [_, Row::Details(details), ..] => 1 + details.rows(),
+            _ => 1,
+        };
+        rows.get(..count)
     }
 }
 

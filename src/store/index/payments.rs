@@ -13,6 +13,7 @@ use std::io;
 use std::ops::ControlFlow;
 
 use super::book::ChainIndex;
+use super::entries::BackwardReader;
 use super::filter::{PaymentCandidate, PaymentFilter};
 use super::key_table::Searched;
 use super::names::ReadAccess;
@@ -201,10 +202,12 @@ impl PageSearch<'_> {
     /// Examines the entries of an account and its remote parts. Skips spans that an earlier page has, and those of
     /// other periods.
     fn search_entries(&mut self, mut parts: Vec<NextEntry>) -> Searched {
+        let mut reader = BackwardReader::default();
         while let Some(next) = parts.iter_mut().filter(|part| part.number > 0).max() {
             let NextEntry { position, number, account } = *next;
             let ends_spans = number.is_multiple_of(SPAN);
-            let rows = self.index.read_entry(position, ends_spans)?;
+            let rows = reader.read(self.index, position, ends_spans)?;
+
             // Entries of earlier pages are not counted as reads: few are visited, because spans are skipped. A payment
             // between two of the accounts is an entry of both, and is examined once.
             let is_new = position < self.examined.map_or(self.end, |(_, examined)| examined);
@@ -214,6 +217,7 @@ impl PageSearch<'_> {
             {
                 return Ok(ControlFlow::Break(()));
             }
+
             let can_skip = |span: &Span| {
                 let is_other_period = span.latest_ms < self.query.from_ms || span.earliest_ms >= self.query.to_ms;
                 ends_spans && span.account == account && (span.before >= self.end || is_other_period)
