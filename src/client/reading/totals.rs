@@ -111,7 +111,7 @@ impl Client {
 #[derive(Default)]
 struct MetadataGroups {
     keys: MetadataKeys,
-    by_values: BTreeMap<(Vec<Option<String>>, Unit), GroupSums>,
+    by_values: foldhash::HashMap<(Vec<Option<String>>, Unit), GroupSums>,
     skipped_refunds: u64,
     /// The last row, whose payment may continue on the next page.
     previous: Option<ListedPayment>,
@@ -151,7 +151,7 @@ impl MetadataGroups {
     }
 
     fn into_lines(self) -> Vec<TotalsLine> {
-        let groups = self.by_values.into_iter();
+        let groups = BTreeMap::from_iter(self.by_values).into_iter();
         let lines = groups.map(|((values, unit), GroupSums { payments, paid, refunded })| TotalsLine {
             values,
             unit,

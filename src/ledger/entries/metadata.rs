@@ -138,8 +138,20 @@ impl Metadata {
     }
 }
 
-fn pairs_in(lines: &str) -> impl Iterator<Item = (&str, &str)> {
-    lines.split_terminator('\n').map(|line| line.split_once('=').unwrap_or((line, "")))
+fn pairs_in(mut lines: &str) -> impl Iterator<Item = (&str, &str)> {
+    std::iter::from_fn(move || {
+        if lines.is_empty() {
+            return None;
+        }
+        let (line, rest) = split_at_ascii(lines, b'\n');
+        lines = rest;
+        Some(split_at_ascii(line, b'='))
+    })
+}
+
+/// Returns the texts before and after the first `separator`. For a few bytes, this is quicker than [`str::split_once`].
+fn split_at_ascii(text: &str, separator: u8) -> (&str, &str) {
+    text.bytes().position(|byte| byte == separator).map_or((text, ""), |at| (&text[..at], &text[at + 1..]))
 }
 
 fn normalize(value: &str) -> String {
