@@ -3,7 +3,7 @@
 //! A *batch* is the requests of one order. The Ledger gives it a *number*. The client knows it by a *tag* of its own,
 //! so batches are also indexed by client and tag, for a client that stops waiting.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use actix::Recipient;
 use tracing::{debug, debug_span};
@@ -36,7 +36,7 @@ type ByClient = std::collections::HashMap<Recipient<Answers>, BTreeSet<TaggedBat
 /// All batches with missing answers.
 #[derive(Default)]
 pub(super) struct Batches {
-    by_number: BTreeMap<u64, UnansweredBatch>,
+    by_number: foldhash::HashMap<u64, UnansweredBatch>,
     by_client: ByClient,
     /// Number of the newest batch.
     last: u64,
@@ -46,10 +46,15 @@ impl Batches {
     /// Adds a batch, and returns its number.
     pub(super) fn open(&mut self, batch: UnansweredBatch) -> u64 {
         self.last += 1;
-        self.by_client
-            .entry(batch.reply_to.clone())
-            .or_default()
-            .insert(TaggedBatch { tag: batch.tag, number: self.last });
+        let tagged = TaggedBatch { tag: batch.tag, number: self.last };
+
+        // The entry API would clone the recipient each time, which allocates.
+        if let Some(batches) = self.by_client.get_mut(&batch.reply_to) {
+            batches.insert(tagged);
+        } else {
+            self.by_client.insert(batch.reply_to.clone(), [tagged].into());
+        }
+
         self.by_number.insert(self.last, batch);
         self.last
     }

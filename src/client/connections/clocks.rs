@@ -123,10 +123,13 @@ impl Clocks {
         id
     }
 
-    /// Records that a call begins to send an id.
-    pub(in crate::client) fn begin(&self, id: TransferId) {
-        if let Some(calls) = locked(&self.0).generated.get_mut(&id) {
-            *calls = calls.saturating_add(1);
+    /// Records that a call begins to send these ids.
+    pub(in crate::client) fn begin(&self, ids: impl IntoIterator<Item = TransferId>) {
+        let mut known = locked(&self.0);
+        for id in ids {
+            if let Some(calls) = known.generated.get_mut(&id) {
+                *calls = calls.saturating_add(1);
+            }
         }
     }
 
@@ -140,9 +143,12 @@ impl Clocks {
         locked(&self.0).generated.get(&id) == Some(&1)
     }
 
-    /// Forgets an id after its call has ended.
-    pub(in crate::client) fn end(&self, id: TransferId) {
-        locked(&self.0).generated.remove(&id);
+    /// Forgets ids after their call has ended.
+    pub(in crate::client) fn end(&self, ids: impl IntoIterator<Item = TransferId>) {
+        let mut known = locked(&self.0);
+        for id in ids {
+            known.generated.remove(&id);
+        }
     }
 
     /// Returns the time after which `home` will accept an id, in milliseconds. `None` if it accepts the id already, or
@@ -206,11 +212,11 @@ mod tests {
         let clocks = Clocks::default();
         let [once, twice, foreign] = [clocks.generate_id(None, 1), clocks.generate_id(None, 2), 7.into()];
         assert_eq!([once, foreign].map(|id| clocks.is_unsent(id)), [true, false]);
-        [once, twice, twice, foreign].into_iter().for_each(|id| clocks.begin(id));
+        clocks.begin([once, twice, twice, foreign]);
         assert_eq!([once, twice, foreign].map(|id| clocks.is_first(id)), [true, false, false]);
         assert!(!clocks.is_unsent(once));
-        [once, twice].into_iter().for_each(|id| clocks.end(id));
-        clocks.begin(once);
+        clocks.end([once, twice]);
+        clocks.begin([once]);
         assert_eq!([once, twice].map(|id| clocks.is_first(id)), [false, false]);
     }
 }

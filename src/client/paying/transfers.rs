@@ -109,14 +109,14 @@ impl Client {
         // `clocks` counts the uses of each id that this client has generated. At the first use, no earlier one can have
         // paid, which `handle_expired` relies on.
         let clocks = &self.directory.clocks;
-        orders.iter().for_each(|order| clocks.begin(order.id()));
+        clocks.begin(orders.iter().map(T::id));
         let began = Instant::now();
         let results = if orders.iter().all(|order| order.home() == home) {
             RequestQueue::new(self, orders, wait, began, deadline, wants_enforcement).run().await
         } else {
             Box::pin(self.orders_of_homes(orders, wait, began, deadline, wants_enforcement)).await
         };
-        orders.iter().for_each(|order| clocks.end(order.id()));
+        clocks.end(orders.iter().map(T::id));
         results
     }
 
