@@ -26,8 +26,9 @@ pub enum Obstacle {
     /// The payee has no part at the named site, which did not open one.
     PayeeSite,
     /// The card seems unsold, but an unreachable site may have used it.
-    MayBeInUse,
+    MayBeInUse = 10,
     /// An obstacle of a later version.
+    // serde needs this variant last, and programs may rely on its released number.
     #[serde(other)]
-    Other,
+    Other = 9,
 }
