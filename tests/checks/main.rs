@@ -7,4 +7,7 @@ mod figures;
 mod fuzz_corpora;
 mod layers;
 mod manual;
+// Git for Windows checks links out as text files.
+#[cfg(unix)]
+mod released_paths;
 mod wire_golden;

@@ -1,0 +1,51 @@
+# This folder keeps the paths of releases up to 0.9.0 working, through links into deploy/. This file is a copy with
+# another build context, because Docker Compose would resolve the context from the folder of a link.
+#
+# A trial cluster of three nodes on one machine: podman compose --file deploy/compose.yaml up
+# Clients connect to ports 8001 to 8003: export PAXBANK_NODES=127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
+x-node: &node
+  build: { context: ../.., dockerfile: deploy/Containerfile }
+  image: paxbank
+  command: node
+  restart: on-failure
+  stop_grace_period: 15s
+
+x-settings: &settings
+  PAXBANK_NODE_PEER_LISTEN: 0.0.0.0:7001
+  PAXBANK_NODE_STORE: redb:/var/lib/paxbank
+  # If you change the store to Redis, this keeps the node's index on its volume.
+  TMPDIR: /var/lib/paxbank
+
+services:
+  a:
+    <<: *node
+    environment:
+      <<: *settings
+      PAXBANK_NODE_ID: A
+      PAXBANK_NODE_PEERS: B=b:7001,C=c:7001
+      PAXBANK_NODE_CLIENT_LISTEN: 0.0.0.0:8001
+      PAXBANK_NODE_CLIENT_ADVERTISE: 127.0.0.1:8001
+    ports: ["127.0.0.1:8001:8001"]
+    volumes: ["a:/var/lib/paxbank"]
+  b:
+    <<: *node
+    environment:
+      <<: *settings
+      PAXBANK_NODE_ID: B
+      PAXBANK_NODE_PEERS: A=a:7001,C=c:7001
+      PAXBANK_NODE_CLIENT_LISTEN: 0.0.0.0:8002
+      PAXBANK_NODE_CLIENT_ADVERTISE: 127.0.0.1:8002
+    ports: ["127.0.0.1:8002:8002"]
+    volumes: ["b:/var/lib/paxbank"]
+  c:
+    <<: *node
+    environment:
+      <<: *settings
+      PAXBANK_NODE_ID: C
+      PAXBANK_NODE_PEERS: A=a:7001,B=b:7001
+      PAXBANK_NODE_CLIENT_LISTEN: 0.0.0.0:8003
+      PAXBANK_NODE_CLIENT_ADVERTISE: 127.0.0.1:8003
+    ports: ["127.0.0.1:8003:8003"]
+    volumes: ["c:/var/lib/paxbank"]
+
+volumes: { a: {}, b: {}, c: {} }
