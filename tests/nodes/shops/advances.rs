@@ -41,6 +41,29 @@ async fn until_owed(bank: &Bank, owed: u64) {
 }
 
 #[tokio::test]
+async fn a_refusal_that_is_repeated_after_the_float_is_filled_offers_less_than_the_price() {
+    let mut bank = Bank::prepared(Stores::Redb, 0).await;
+    for name in NAMES {
+        let mut arguments = bank.arguments_with(name, &[("C", 100), ("ann@A", 50), ("float@C", 0)]);
+        arguments.extend((name == "C").then(|| "--advance=float@C=20".to_owned()));
+        bank.run_with(name, &arguments).await;
+    }
+    bank.all_ready().await;
+    bank.until("C", |status| has_level_5(status) && status.reason.is_none()).await;
+    bank.set_around("C", Way::Cut);
+    bank.until("C", |status| status.peers_up.is_empty()).await;
+
+    let sale = "transfer ann@A C 9 --at C --alone";
+    let refused = ends(&bank, 1, sale).await;
+    assert_eq!(refused["reason"]["payable"], 0, "{refused}");
+
+    ends(&bank, 0, "transfer C float@C 100").await;
+    let repeated = ends(&bank, 1, &format!("{sale} --id {}", refused["id"].as_str().unwrap())).await;
+    assert_eq!(repeated["reason"]["payable"], 0, "{repeated}");
+    ends(&bank, 0, sale).await;
+}
+
+#[tokio::test]
 async fn a5_strangers_pay_at_a_site_that_is_cut_off_and_it_collects_by_itself() {
     let mut bank = Bank::prepared(Stores::Redb, 0).await;
     let accounts = [("A", 100), ("C", 0), ("ann@A", 50), ("bob@B", 50), ("float@C", 100)];

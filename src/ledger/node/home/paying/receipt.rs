@@ -91,10 +91,16 @@ impl Home {
             matches!(grounds.refusal(), Refusal::RefundTooLarge { .. }).then(|| self.refunds().left_for(leg)).flatten();
         let accounts = if waiter.gets_accounts { self.accounts_of(leg, &[]) } else { Vec::new() };
 
-        let is_offline_sale = matches!(grounds.refusal(), Refusal::CutOff { .. })
-            && facts.obstacle != Some(Obstacle::NotASale)
-            && leg.payment.details.from_hold.is_none();
-        let payable = is_offline_sale.then(|| self.floats.payable_alone(&self.local, leg));
+        let is_sale = facts.obstacle != Some(Obstacle::NotASale) && leg.payment.details.from_hold.is_none();
+        let payable = match grounds.refusal() {
+            Refusal::CutOff { spendable, .. } if is_sale => {
+                // A refusal can be repeated after funds have arrived. Tills offer `payable` as a partial payment, so
+                // it must stay below the price.
+                let now = self.floats.payable_alone(&self.local, leg);
+                Some(if now < leg.payment.request.amount { now } else { spendable })
+            }
+            _ => None,
+        };
 
         self.judge().facts_of_refusal(grounds, Split { accounts, refund_left, payable, ..facts })
     }
