@@ -1,3 +1,5 @@
+use clap::{Args, FromArgMatches};
+
 use super::*;
 
 fn read(text: &str) -> Result<Vec<(String, String, u64)>, TripletError> {
@@ -179,6 +181,17 @@ fn metadata_that_a_spreadsheet_destroyed_is_rejected() {
         let details = Reader::new(text.as_bytes()).next().unwrap().unwrap().details.unwrap();
         assert_eq!(details.metadata.get("order"), Some(value.trim_start_matches('\'')));
     }
+}
+
+#[test]
+fn renaming_a_metadata_column_keeps_one_with_a_similar_key() {
+    let text = "from,to,amount,metadata.ab,metadata.a_b,metadata.a-b\nA,B,4,x,y,z";
+    let flags = ["run", "--column=metadata.shop=metadata.ab", "--column=metadata.team=metadata.a-b"];
+    let matches = TableOptions::augment_args(clap::Command::new("run")).get_matches_from(flags);
+    let mut reader = Reader::with_options(text.as_bytes(), TableOptions::from_arg_matches(&matches).unwrap());
+
+    let details = reader.next().unwrap().unwrap().details.unwrap();
+    assert_eq!(details.metadata.iter().collect::<Vec<_>>(), [("a_b", "y"), ("shop", "x"), ("team", "z")]);
 }
 
 #[test]

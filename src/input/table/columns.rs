@@ -155,7 +155,7 @@ impl<'a, K: Copy + PartialEq> Matches<'a, K> {
     /// Looks up the titles of a row. Returns `None` if the row is not a header: fewer than two of its cells name
     /// required columns, and none is a title that a flag names. One is enough if the amounts may be omitted.
     pub(super) fn of(titles: &'a [String], layout: &'static Layout<K>, options: &'a TableOptions) -> Option<Self> {
-        let choice = |title: &str| options.chosen.iter().find(|choice| is_title(&choice.title, title));
+        let choice = |title: &str| options.choice_for(title, titles);
         let find = |title: &String| match choice(title) {
             Some(choice) => layout.find(&choice.name).map(|(column, _)| (column, Rank::Chosen)),
             None => layout.find(title),
@@ -220,15 +220,9 @@ impl<'a, K: Copy + PartialEq> Matches<'a, K> {
         Ok(self.found.into_iter().map(|found| found.map(|(column, _)| column)).collect())
     }
 
-    /// Returns true if `--ignore-column` names this title. Metadata keys may differ only in case or punctuation, so the
-    /// exact key of one column names no other.
+    /// Returns true if `--ignore-column` names this title.
     fn is_ignored(&self, title: &str) -> bool {
-        let is_in_header = |key: &str| self.titles.iter().any(|other| metadata_key(other) == Some(key));
-        let names_other_key = |given: &str| match (metadata_key(given.trim()), metadata_key(title)) {
-            (Some(given), Some(own)) => given != own && is_in_header(given),
-            _ => false,
-        };
-        self.options.ignored.iter().any(|given| is_title(given, title) && !names_other_key(given))
+        self.options.ignored.iter().any(|given| is_title_among(given, title, self.titles))
     }
 
     fn check_choices(&self) -> Result<(), String> {
@@ -240,7 +234,10 @@ impl<'a, K: Copy + PartialEq> Matches<'a, K> {
                 return Err(format!("--column: the header has no {:?}, only {}", choice.title, listed(self.titles)));
             }
 
-            let mut same_title = self.options.chosen.iter().filter(|other| is_title(&other.title, &choice.title));
+            let names = |given: &str, title: &str| is_title_among(given, title, self.titles);
+            let mut same_title = self.options.chosen.iter().filter(|other| {
+                self.titles.iter().any(|title| names(&choice.title, title) && names(&other.title, title))
+            });
             if metadata_key(&choice.name).is_some()
                 && let Some(other) = same_title.find(|other| other.name != choice.name)
             {
@@ -300,6 +297,16 @@ fn key(title: &str) -> String {
 pub(super) fn is_title(given: &str, title: &str) -> bool {
     let name = key(given);
     given.trim() == title || !name.is_empty() && (name == key(title) || name == key(Denomination::split(title).0))
+}
+
+/// Like [`is_title`], for one of a header's `titles`. Metadata keys may differ only in case or punctuation, so the
+/// exact key of one column names no other.
+pub(super) fn is_title_among(given: &str, title: &str, titles: &[String]) -> bool {
+    let names_other_key = || match (metadata_key(given), metadata_key(title)) {
+        (Some(given), Some(own)) => given != own && titles.iter().any(|other| metadata_key(other) == Some(given)),
+        _ => false,
+    };
+    is_title(given, title) && !names_other_key()
 }
 
 /// Returns true if a title has one of the `wanted` words, and is not about a detail or a circumstance.

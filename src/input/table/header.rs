@@ -4,7 +4,7 @@
 
 use std::io::Read;
 
-use super::columns::{Matches, is_title, listed, metadata_key};
+use super::columns::{Matches, listed, metadata_key};
 use super::titles::filled;
 use super::{
     Cell, CellContent, Column, ColumnCount, ColumnKind, Denomination, Layout, OPEN_QUOTE, RowReader, Separator,
@@ -94,8 +94,7 @@ impl<K: Copy + PartialEq> Header<K> {
         let mut keys = Vec::new();
         for (at, _) in self.read_columns().filter(|(_, column)| column.number == ColumnCount::PerKey) {
             let title = &self.titles[at];
-            let choice = options.chosen.iter().find(|choice| is_title(&choice.title, title));
-            let name = choice.map_or(title, |choice| &choice.name);
+            let name = options.choice_for(title, &self.titles).map_or(title, |choice| &choice.name);
             keys.push((at, metadata_key(name).unwrap_or_default().to_owned()));
         }
 

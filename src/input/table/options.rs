@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use clap::Args;
 
-use super::columns::is_title;
+use super::columns::{is_title, is_title_among};
 use super::control::ControlTotals;
 use super::workbook::Sheet;
 use super::{Denomination, ProvenMark};
@@ -84,6 +84,11 @@ impl TableOptions {
     /// Returns true if a flag is about the column with this title.
     pub(super) fn names_column(&self, title: &str) -> bool {
         self.chosen.iter().map(|choice| &choice.title).chain(&self.ignored).any(|given| is_title(given, title))
+    }
+
+    /// Returns the `--column` flag for one of a header's `titles`.
+    pub(super) fn choice_for(&self, title: &str, titles: &[String]) -> Option<&ColumnChoice> {
+        self.chosen.iter().find(|choice| is_title_among(&choice.title, title, titles))
     }
 
     /// Fails if the flags name columns. For a file that has turned out to have no header.
