@@ -104,11 +104,11 @@ impl Service {
                 self.allow_keys(legs).await?;
                 self.allow_levels_for(legs, *together, version).await?;
                 self.look_up(index, legs).await?;
-                let settlement = self.settlement_for_legs(legs).await?;
-                if settlement.is_none() {
-                    self.read_card_histories(index, legs).await?;
-                }
-                settlement
+
+                // The histories come first. If a card's first block arrives after this decision against a settlement,
+                // the Ledger finds its history outdated and has the order retried, instead of refusing it.
+                self.read_card_histories(index, legs).await?;
+                self.settlement_for_legs(legs).await?
             }
             // The logs of other sites may have debts, and the opening of the successor (C1).
             (_, Order::Account(order)) if order.successor().is_some() => self.short_settlement().await?,
