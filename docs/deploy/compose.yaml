@@ -6,6 +6,8 @@
 x-node: &node
   build: { context: ../.., dockerfile: deploy/Containerfile }
   image: paxbank
+  # Docker would otherwise first ask a public registry for this name.
+  pull_policy: build
   command: node
   restart: on-failure
   stop_grace_period: 15s
