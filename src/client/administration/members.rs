@@ -36,6 +36,9 @@ const CLOCKS_APART_MAX_MS: i64 = 24 * 3_600 * 1_000;
 /// Incarnation (store identity) that no store has, for requests that are sent before the new store is known.
 const NO_STORE: Incarnation = Incarnation(0);
 
+/// The time that a node gets to notice that its link to a lost peer is dead.
+const STALE_LINK_MAX: Duration = Duration::from_secs(15);
+
 /// The interval at which the state of the nodes is read while a change waits for them.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -262,7 +265,10 @@ impl Client {
         node: NodeId,
         until: Instant,
     ) -> Result<(NodeId, Option<Incarnation>), ClientError> {
+        let now = Instant::now();
+        let stale_links_until = now + STALE_LINK_MAX.min(until.saturating_duration_since(now) / 2);
         let mut is_first = true;
+
         loop {
             let report = self.status().await?;
             let others = || report.believed().filter(|status| status.node != node);
@@ -275,6 +281,12 @@ impl Client {
             // A connected node has a store that the bank accepts. If it got that store after it joined, the replacement
             // is done. Otherwise it has never lost its store.
             if let Some(status) = others().find(|status| status.peers_up.contains(&node)) {
+                // If another node has seen a new store, this link may be dead without having timed out yet.
+                if others().any(|other| shown(other).is_some()) && Instant::now() < stale_links_until {
+                    sleep(POLL_INTERVAL).await;
+                    continue;
+                }
+
                 let members = self.members(until.saturating_duration_since(Instant::now())).await?.told;
                 if members.iter().any(|member| member.node == node && member.since > member.joined) {
                     return Ok((status.node, None));

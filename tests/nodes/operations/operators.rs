@@ -11,6 +11,7 @@ use tokio::net::TcpStream;
 
 use crate::common::bank::{Bank, NAMES, Stores, account};
 use crate::common::process::{NodeProcess, PATIENCE, fails_to_start, fails_to_start_with};
+use crate::common::proxy::Way;
 
 #[tokio::test]
 async fn the_worked_example_through_the_command_line() {
@@ -183,6 +184,29 @@ async fn a_founder_that_comes_after_a_change_of_members_is_let_in_by_the_operato
         assert_eq!(code, 0, "{reply}");
         bank.approved(&bank.client(), late, "B", 105, Wait::Settled).await;
     }
+}
+
+#[tokio::test]
+async fn a_lost_store_is_replaced_although_one_node_still_lists_its_link() {
+    let mut bank = Bank::start(Stores::Redb, 100).await;
+    let (code, reply) = bank.json(&["upgrade"]).await;
+    assert_eq!(code, 0, "{reply}");
+
+    // The end of the connection is stuck behind this settlement's messages, so C notices it only by a timeout.
+    bank.set_between("A", "C", Way::Frozen);
+    bank.approved(&bank.client(), "A", "B", 5, Wait::Settled).await;
+    bank.kill("A").await;
+    std::fs::remove_dir_all(bank.store_directory("A")).unwrap();
+    bank.run("A").await;
+    bank.until("B", |status| status.peers.values().any(|peer| peer.newcomer.is_some())).await;
+
+    let heal = async {
+        bank.until("C", |status| status.peers_up.len() == 1).await;
+        bank.set_between("A", "C", Way::Open);
+    };
+    let ((code, reply), ()) = tokio::join!(bank.json(&["members", "replace", "A", "--yes", "--deadline", "50s"]), heal);
+    assert_eq!(code, 0, "{reply}");
+    bank.approved(&bank.client(), "A", "B", 95, Wait::Settled).await;
 }
 
 #[tokio::test]
