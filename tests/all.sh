@@ -39,14 +39,7 @@ tests/scripts/need curl curl
 tests/scripts/need jq jq
 # Compares the manual with the help and the OpenAPI document, and runs the recipe of a till.
 tests/scripts/need python3 python3
-# The Python client, and so examples/till.py, needs httpx. The decoder in docs/redis.md needs the last two.
-for library in requests httpx msgpack redis; do
-    if ! python3 -c "import $library" 2> /dev/null; then
-        tests/scripts/need "python3-$library" "python3-$library"
-        # The python3 in PATH may not be Debian's.
-        export PYTHONPATH=/usr/lib/python3/dist-packages
-    fi
-done
+source tests/scripts/python-libraries.sh
 # For the recipes of the feed. Debian keeps initdb out of PATH, and starts a service on port 5432, which no test uses.
 compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null || tests/scripts/need initdb postgresql
 tests/scripts/need kcat kcat

@@ -94,7 +94,10 @@ for part; do
                 jq -r 'select(.profile.test? and .executable).executable')
             # The next run of cargo puts its own program back.
             cp --remove-destination "$program" "${CARGO_TARGET_DIR:-target}/debug/paxbank"
-            NEWER_REDIS=$(tests/scripts/newer-redis) "$suite"
+            (
+                source tests/scripts/python-libraries.sh
+                NEWER_REDIS=$(tests/scripts/newer-redis) "$suite"
+            )
             ;;
         *) echo "campaigns: there is no part $part; see the head of $0" >&2 && exit 2 ;;
     esac
