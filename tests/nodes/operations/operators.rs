@@ -1,5 +1,6 @@
 //! Tests of the work of operators: signals, wrong flags, first starts, and reading logs.
 
+use futures_util::future::join;
 use paxos_banking::client::{State, Status};
 use paxos_banking::ledger::Wait;
 use paxos_banking::service::listener::CLIENTS_MAX;
@@ -204,7 +205,7 @@ async fn a_lost_store_is_replaced_although_one_node_still_lists_its_link() {
         bank.until("C", |status| status.peers_up.len() == 1).await;
         bank.set_between("A", "C", Way::Open);
     };
-    let ((code, reply), ()) = tokio::join!(bank.json(&["members", "replace", "A", "--yes", "--deadline", "50s"]), heal);
+    let ((code, reply), ()) = join(bank.json(&["members", "replace", "A", "--yes", "--deadline", "50s"]), heal).await;
     assert_eq!(code, 0, "{reply}");
     bank.approved(&bank.client(), "A", "B", 95, Wait::Settled).await;
 }
