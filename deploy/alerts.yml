@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/deployment.md describes the setup, and tests/campaigns/languages/run tests the rules.
+# Alert rules for Prometheus. docs/operations/deployment.md describes the setup, and tests/campaigns/languages/run tests the rules.
 groups:
   - name: paxbank
     rules:

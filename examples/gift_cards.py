@@ -1,4 +1,4 @@
-"""Gift cards with a cap on their loads, which each top-up keeps valid for longer. docs/top-ups.md has the setup.
+"""Gift cards with a cap on their loads, which each top-up keeps valid for longer. docs/guides/top-ups.md has the setup.
 
 A till calls `sell` and `top_up`, which also work while its site is offline. Head office runs this file under
 `paxbank follow`, with the number of years for which a card stays valid after a top-up:

@@ -1,4 +1,4 @@
-# A continuous backup of the history. See docs/backup.md.
+# A continuous backup of the history. See docs/operations/backup.md.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -81,7 +81,7 @@ spec:
             httpGet: { scheme: HTTPS, port: https, path: /readyz/caught-up-or-alone }
             periodSeconds: 5
             timeoutSeconds: 5
-          # Enough for a million accounts. See docs/performance.md.
+          # Enough for a million accounts. See docs/reference/performance.md.
           resources:
             requests: { cpu: 500m, memory: 1Gi }
             limits: { memory: 2Gi }

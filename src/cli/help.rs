@@ -5,7 +5,7 @@ use std::fmt::Display;
 use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
-/// The commands of each group, which `docs/generate` also uses for `docs/cli.md`.
+/// The commands of each group, which `docs/generate` also uses for `docs/reference/cli.md`.
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Running a bank", &["demo", "node"]),
     (

@@ -1,6 +1,6 @@
 //! Reads the access file of a node, which grants rights to clients. Clients that are not in the file have no rights.
 //!
-//! In this example, the client `shop` can spend at most 50.00 per payment, from the listed accounts. `docs/access.md`
+//! In this example, the client `shop` can spend at most 50.00 per payment, from the listed accounts. `docs/operations/access.md`
 //! describes all keys.
 //!
 //! ```toml

@@ -1,4 +1,4 @@
-//! The test that `docs/actor-tests.md` builds. `manual.rs` checks that the page has the same code.
+//! The test that `docs/guides/actor-tests.md` builds. `manual.rs` checks that the page has the same code.
 
 use paxos_banking::actors::message::{Examine, Examined, RoleMessage};
 use paxos_banking::effect::Record;

@@ -4,7 +4,7 @@
 type Passage = (&'static str, &'static str);
 
 const README: &str = "README.md";
-const PERFORMANCE: &str = "docs/performance.md";
+const PERFORMANCE: &str = "docs/reference/performance.md";
 const MEASUREMENTS: &str = "docs/internals/measurements.md";
 
 /// Each passage that repeats figures, with its source.
@@ -15,9 +15,9 @@ const REPEATED: [(Passage, Passage); 9] = [
     ((README, "| Binary protocol"), (PERFORMANCE, "| approved | 8,190")),
     ((README, "The install command above"), (PERFORMANCE, "The `dist` build is")),
     ((README, "**All balances are in memory"), (PERFORMANCE, "Accounts | Payments |")),
-    ((README, "**A cluster can have"), ("docs/limits.md", "nodes in a new cluster")),
+    ((README, "**A cluster can have"), ("docs/reference/limits.md", "nodes in a new cluster")),
     ((PERFORMANCE, "Customers who visit another site"), (MEASUREMENTS, "who decides, of three sites")),
-    (("docs/limits.md", "Check this page"), ("docs/limits.md", "connected clients")),
+    (("docs/reference/limits.md", "Check this page"), ("docs/reference/limits.md", "connected clients")),
 ];
 
 /// Returns the text of a passage. A passage that starts inside a table row extends to the end of the table.

@@ -142,7 +142,7 @@ fn the_readme_leads_to_each_page() {
 
 #[test]
 fn the_steps_of_the_actor_tutorial_add_up_to_the_tested_file() {
-    let page = read("docs/actor-tests.md");
+    let page = read("docs/guides/actor-tests.md");
     let steps: Vec<_> = page.split("```rust\n").skip(1).map(|rest| rest.split_once("```").unwrap().0).collect();
     let tested = read("tests/checks/actor_tutorial.rs");
     assert_eq!(steps.join("\n"), tested.split_once("\n\n").unwrap().1);
@@ -191,11 +191,14 @@ fn the_table_of_codes_has_those_of_the_source() {
     let sources = files(Path::new("src"), "rs");
     let sources = sources.iter().filter(|file| !file.to_string_lossy().ends_with("tests.rs"));
     let used: BTreeSet<_> = sources.flat_map(|file| codes(file)).collect();
-    let page = read("docs/codes.md");
+    let page = read("docs/reference/codes.md");
     let cells = page.lines().filter_map(|row| row.strip_prefix("| `")?.split_once("` |"));
     let listed: BTreeSet<_> = cells.flat_map(|(cell, _)| cell.split("`, `")).map(str::to_owned).collect();
     let (missing, unused): (Vec<_>, Vec<_>) = (used.difference(&listed).collect(), listed.difference(&used).collect());
-    assert!(missing.is_empty() && unused.is_empty(), "docs/codes.md lacks {missing:?}, and src lacks {unused:?}");
+    assert!(
+        missing.is_empty() && unused.is_empty(),
+        "docs/reference/codes.md lacks {missing:?}, and src lacks {unused:?}"
+    );
 }
 
 #[cfg(feature = "system-tests")]

@@ -354,9 +354,9 @@ fn party_name(name: &str) -> &str {
 mod tests {
     use super::*;
 
-    /// Returns the examples of a section in docs/access.md.
+    /// Returns the examples of a section in docs/operations/access.md.
     fn examples(heading: &str) -> Vec<String> {
-        let page = include_str!("../../../docs/access.md");
+        let page = include_str!("../../../docs/operations/access.md");
         let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
         let blocks = section.split("```toml\n").skip(1).map(|rest| rest.split("```").next().unwrap());
         blocks.map(str::to_owned).collect()

@@ -59,7 +59,7 @@ that runs for 10 seconds is reported, and one that is still running when follow 
 
 With --post, each payment is sent as a webhook, in chain order. The request is retried until the receiver answers 2xx,
 even across restarts, so it can arrive twice with the same webhook-id header. A rejected payment blocks all later ones
-until it is accepted, or skipped with --skip. docs/webhooks.md has an example receiver.
+until it is accepted, or skipped with --skip. docs/guides/webhooks.md has an example receiver.
 
 Exit status: 0 after Ctrl-C, SIGTERM or --count, or when the output is closed; 1 the receiver answered 410, or --exec
 failed with --after; 2 usage error, or the output file was deleted; 3 no node reachable at the start; 5 a block does

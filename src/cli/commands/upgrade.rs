@@ -18,7 +18,7 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 The format level determines what blocks may contain. A bank raises it automatically only up to the level of the
 release that created it. After you have updated all nodes, run this command to enable the new features.
-docs/upgrading.md lists the levels.
+docs/operations/upgrading.md lists the levels.
 
 An upgrade cannot be undone. All nodes must support the new level, and older releases can no longer open their stores.
 Older clients can still pay and read balances, but cannot read the chain. Update the machines that run backups,

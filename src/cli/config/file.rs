@@ -134,15 +134,15 @@ mod tests {
             assert_eq!(file.settings.keys().collect::<Vec<_>>(), [&name]);
             let variable = flag.get_env().unwrap().to_str().unwrap();
             assert!(variable.starts_with("PAXBANK_"), "{variable}");
-            let documents = include_str!("../../../docs/configuration.md");
-            assert!(documents.contains(&format!("| `{name}` |")), "{name} is not in docs/configuration.md");
-            assert!(documents.contains(variable), "{variable} is not in docs/configuration.md");
+            let documents = include_str!("../../../docs/reference/configuration.md");
+            assert!(documents.contains(&format!("| `{name}` |")), "{name} is not in docs/reference/configuration.md");
+            assert!(documents.contains(variable), "{variable} is not in docs/reference/configuration.md");
         }
     }
 
     #[test]
     fn the_example_in_the_manual_is_valid() {
-        let documents = include_str!("../../../docs/configuration.md");
+        let documents = include_str!("../../../docs/reference/configuration.md");
         let example = documents.split("```toml\n").nth(1).unwrap().split("```").next().unwrap();
         let file = parse(example).unwrap();
         assert!(file.settings.contains_key("id") && file.settings.contains_key("peer"));

@@ -16,7 +16,7 @@ use crate::store::StoreAddress;
 use crate::types::{AccountId, Amount, Hash, NodeId, Unit, UnitWord};
 
 pub(in crate::cli) const EXAMPLES: &str = "Examples:
-  A node whose flags are in a file (docs/configuration.md has one):
+  A node whose flags are in a file (docs/reference/configuration.md has one):
     paxbank node --config a.toml
   A bank of three nodes on one machine, each line in a terminal of its own:
     paxbank node --id A --peer-listen 127.0.0.1:7001 --client-listen 127.0.0.1:8001 --peer B=127.0.0.1:7002 --peer C=127.0.0.1:7003

@@ -152,7 +152,7 @@ pub enum OrderError {
 }
 
 impl OrderError {
-    /// Returns the stable code of the error, as listed in `docs/codes.md`.
+    /// Returns the stable code of the error, as listed in `docs/reference/codes.md`.
     pub fn code(&self) -> &'static str {
         match self {
             Self::Client(error) => error.code(),

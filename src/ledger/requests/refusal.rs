@@ -14,7 +14,7 @@ macro_rules! refusals {
         /// The reason why a request was refused. Nothing was paid, and a retry with the same id gets the same answer.
         ///
         /// Later releases may add variants, so treat one that you do not know as a general refusal. [`Refusal::code`]
-        /// returns the name under which `docs/codes.md` lists the next step.
+        /// returns the name under which `docs/reference/codes.md` lists the next step.
         #[derive(Clone, Debug, PartialEq, Eq, Hash)]
         #[non_exhaustive]
         #[allow(missing_docs, reason = "each variant describes its fields")]

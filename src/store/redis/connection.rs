@@ -208,7 +208,7 @@ pub(super) fn connection_error(address: &RedisAddress, error: &RedisError) -> St
                     "check the user (--redis-user or PAXBANK_REDIS_USER, otherwise the server's default user) and the \
                      password (the file of --redis-password-file, or PAXBANK_REDIS_PASSWORD)"
                 }
-                ("NOPERM", _) => "docs/redis.md lists the permissions that the Redis user needs",
+                ("NOPERM", _) => "docs/operations/redis.md lists the permissions that the Redis user needs",
                 _ => "set a password on the server, or connect through a socket or a loopback address",
             };
             StoreError::Denied { address: address.to_string(), what: format!("{}; {advice}", error_text(error)) }

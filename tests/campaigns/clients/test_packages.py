@@ -135,27 +135,27 @@ def test_a_web_server_passes_over_a_node_that_is_down_and_one_that_hangs(demo: s
         down.bind(("127.0.0.1", 0))
         urls = [f"http://127.0.0.1:{node.getsockname()[1]}" for node in (down, hangs)] + [demo]
         for language, file in ("python", "online.py"), ("typescript", "app/online.ts"):
-            code, count = re.subn(r"\[.http://10\.0\.0\.1.*\]", repr(urls), blocks("docs/online.md", language))
+            code, count = re.subn(r"\[.http://10\.0\.0\.1.*\]", repr(urls), blocks("docs/guides/online.md", language))
             assert count == 1
             Path(file).write_text(code)
 
         python = threads.submit(run, sys.executable, "online.py")
         run(*TSC, "--types", "node", "online.ts", cwd="app")
-        assert run("node", "app/online.js") == python.result() == blocks("docs/online.md", "text")
+        assert run("node", "app/online.js") == python.result() == blocks("docs/guides/online.md", "text")
 
 
 @pytest.mark.usefixtures("installed")
 def test_the_fixtures_of_the_manual_work(tmp_path: Path) -> None:
-    (tmp_path / "test_bank.py").write_text(blocks("docs/your-tests.md", "python"))
-    Path("app/bank.test.mjs").write_text(blocks("docs/your-tests.md", "javascript"))
+    (tmp_path / "test_bank.py").write_text(blocks("docs/guides/your-tests.md", "python"))
+    Path("app/bank.test.mjs").write_text(blocks("docs/guides/your-tests.md", "javascript"))
     run("pytest", "test_bank.py", cwd=tmp_path)
     run("node", "--test", "app/bank.test.mjs")
 
 
 @pytest.mark.usefixtures("installed")
 def test_the_till_of_the_manual_gives_up_and_voids(demo: str) -> None:
-    run("bash", "-ec", blocks("docs/tills.md", "sh"))
-    code = blocks("docs/tills.md", "python").replace("http://127.0.0.1:8080", demo)
+    run("bash", "-ec", blocks("docs/guides/tills.md", "sh"))
+    code = blocks("docs/guides/tills.md", "python").replace("http://127.0.0.1:8080", demo)
     assert run(sys.executable, "-c", code).endswith("paid 1200\nnothing to void\n")
 
     run(PAXBANK, "transfer", "card7", "sales", 450, "--till", "C", "--reference", "C-6")

@@ -23,7 +23,7 @@ from credits import (
 from ledger import SEED, in_parallel
 from service import Service
 
-PAGE = "credits.md"
+PAGE = "guides/credits.md"
 PLAN = 300
 LIMITS = {"small": 400, "large": 100_000}
 

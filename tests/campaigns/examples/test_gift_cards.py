@@ -12,7 +12,7 @@ from paxbank import Paid
 
 from ledger import ROOT, blocks, patiently
 
-PAGE = "top-ups.md"
+PAGE = "guides/top-ups.md"
 
 
 def test_the_page_caps_a_card_and_extends_it(ledger):

@@ -13,7 +13,7 @@ from paxbank import Paid, Refused
 
 from ledger import SEED, in_parallel
 
-PAGE = "top-ups.md"
+PAGE = "guides/top-ups.md"
 
 
 @dataclass

@@ -1,10 +1,10 @@
 //! Reads the pages that the tests compare with the code: the examples in `docs/internals/wire/vectors.md`, and the
-//! tables in `docs/limits.md` and `docs/internals/bounds.md`.
+//! tables in `docs/reference/limits.md` and `docs/internals/bounds.md`.
 
 use std::collections::BTreeMap;
 
 const DOCUMENT: &str = include_str!("../../../docs/internals/wire/vectors.md");
-const LIMITS: &str = include_str!("../../../docs/limits.md");
+const LIMITS: &str = include_str!("../../../docs/reference/limits.md");
 const BOUNDS: &str = include_str!("../../../docs/internals/bounds.md");
 /// The lines of their tables that are not limits start with one of these.
 const HEADERS: [&str; 4] = ["| Quantity |", "| what |", "| constant |", "|---"];

@@ -138,7 +138,7 @@ async fn a_follower_of_a_quiet_bank_ends_when_its_reader_has_gone() {
 
 /// Returns the first code block of this language below a heading of the manual.
 fn recipe(heading: &str, language: &str) -> String {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/feeds.md")).unwrap();
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/guides/feeds.md")).unwrap();
     let (_, section) = page.split_once(&format!("# {heading}\n")).unwrap();
     let (_, code) = section.split_once(&format!("```{language}\n")).unwrap();
     code.split_once("```").unwrap().0.to_owned()

@@ -7,15 +7,14 @@ use crate::manual::demo::Demo;
 use crate::manual::recipes::{run_examples, shell};
 
 /// Each page whose first `sh` block runs in the demo, with the opening balance that the page asks for.
-const PAGES: [(&str, &str); 8] = [
-    ("accounts.md", "100"),
-    ("client.md", "20000"),
-    ("files.md", "100"),
-    ("guarantees.md", "100"),
-    ("imports.md", "100"),
-    ("modelling.md", "100"),
-    ("reports.md", "100"),
-    ("sites.md", "100"),
+const PAGES: [(&str, &str); 7] = [
+    ("guides/accounts.md", "100"),
+    ("reference/client.md", "20000"),
+    ("guides/files.md", "100"),
+    ("reference/guarantees.md", "100"),
+    ("start/modelling.md", "100"),
+    ("guides/reports.md", "100"),
+    ("guides/sites.md", "100"),
 ];
 
 fn first_block<'a>(page: &'a str, language: &str) -> &'a str {
@@ -39,13 +38,13 @@ async fn the_first_commands_of_each_page_succeed() {
 async fn a_hold_is_raised_and_charged_as_shown() {
     let directory = tempfile::tempdir().unwrap();
     let demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
-    let block = first_block(include_str!("../../../docs/holds.md"), "console");
+    let block = first_block(include_str!("../../../docs/guides/holds.md"), "console");
     run_examples(block, directory.path(), &demo.nodes, &mut BTreeMap::new()).await;
 }
 
 #[tokio::test]
 async fn each_http_request_gets_the_response_that_is_shown() {
-    let script = "python3 tests/nodes/manual/responses.py paxbank docs/http.md";
+    let script = "python3 tests/nodes/manual/responses.py paxbank docs/reference/http.md";
     let output = shell(script, Path::new(env!("CARGO_MANIFEST_DIR")), &[]).await;
 
     let checked = String::from_utf8_lossy(&output.stdout).trim().parse::<usize>();

@@ -1,4 +1,4 @@
-# Stands in for the machines of docs/deployment.md: one directory, $ROOT, is the file system of all of them, and a service is a process
+# Stands in for the machines of docs/operations/deployment.md: one directory, $ROOT, is the file system of all of them, and a service is a process
 # until this script ends. The test has put $ROOT before each path, and made the addresses those of this machine.
 set -euo pipefail
 mkdir -p "$ROOT/home" "$ROOT/etc/systemd/system" "$ROOT/etc/prometheus" "$ROOT/var/lib/paxbank"

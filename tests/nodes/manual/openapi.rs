@@ -28,7 +28,7 @@ async fn the_openapi_document_allows_each_request_of_the_manual_and_lists_its_re
     assert!(code["type"] == "string" && code["enum"].is_null(), "later releases add codes: {code}");
     let mut listed: Vec<_> =
         code["x-extensible-enum"].as_array().unwrap().iter().map(|code| code.as_str().unwrap()).collect();
-    let rows = include_str!("../../../docs/codes.md").lines().map(|row| row.split(" | ").collect::<Vec<_>>());
+    let rows = include_str!("../../../docs/reference/codes.md").lines().map(|row| row.split(" | ").collect::<Vec<_>>());
     let refusals = rows.filter(|cells| cells.get(1).is_some_and(|outcomes| outcomes.starts_with("refused")));
     let mut described: Vec<_> = refusals.flat_map(|cells| cells[0].split('`').skip(1).step_by(2)).collect();
     listed.sort_unstable();

@@ -11,8 +11,8 @@ use crate::common::process::PATIENCE;
 use crate::manual::readme::{README, run_commands, stable_words, user_shell};
 use crate::manual::recipes::{blocks_of, shell};
 
-const TUTORIAL: &str = include_str!("../../../docs/tutorial.md");
-const REDIS: &str = include_str!("../../../docs/redis.md");
+const TUTORIAL: &str = include_str!("../../../docs/start/tutorial.md");
+const REDIS: &str = include_str!("../../../docs/operations/redis.md");
 
 /// The processes in the order of their commands.
 const NAMES: [&str; 4] = ["redis", "A", "B", "C"];

@@ -15,10 +15,10 @@ use crate::common::bank::{Bank, Stores};
 use crate::common::process::PATIENCE;
 use crate::manual::demo::Demo;
 
-const CARDS: &str = include_str!("../../../docs/recipes.md");
-const TILLS: &str = include_str!("../../../docs/tills.md");
-const CHAIN: &str = include_str!("../../../docs/chain.md");
-const DEPLOYMENT: &str = include_str!("../../../docs/deployment.md");
+const CARDS: &str = include_str!("../../../docs/guides/gift-cards.md");
+const TILLS: &str = include_str!("../../../docs/guides/tills.md");
+const CHAIN: &str = include_str!("../../../docs/operations/chain.md");
+const DEPLOYMENT: &str = include_str!("../../../docs/operations/deployment.md");
 const OLDER_RELEASES: &str = include_str!("../../../docs/internals/older-releases.md");
 
 /// The recipes that follow each other in one bank.
@@ -145,8 +145,9 @@ pub async fn run_examples(
 async fn the_accounting_page_works_as_shown() {
     let directory = tempfile::tempdir().unwrap();
     let demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
-    for block in
-        include_str!("../../../docs/accounting.md").split("```").filter_map(|part| part.strip_prefix("console\n"))
+    for block in include_str!("../../../docs/guides/accounting.md")
+        .split("```")
+        .filter_map(|part| part.strip_prefix("console\n"))
     {
         run_examples(block, directory.path(), &demo.nodes, &mut BTreeMap::new()).await;
     }
@@ -156,7 +157,7 @@ async fn the_accounting_page_works_as_shown() {
 async fn an_anchor_is_signed_and_checked_as_shown() {
     let directory = tempfile::tempdir().unwrap();
     let demo = Demo::start(directory.path(), &[]).await;
-    let blocks = blocks_of(include_str!("../../../docs/backup.md"), "Prove that the history is unchanged");
+    let blocks = blocks_of(include_str!("../../../docs/operations/backup.md"), "Prove that the history is unchanged");
     let steps: String = blocks.map(|(_, block)| block).collect();
     // The month is closed again after a late payment.
     let month = format!("paxbank transfer A B 1 --wait settled\n{steps}");

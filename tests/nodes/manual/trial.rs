@@ -1,8 +1,8 @@
-//! Runs all commands of `docs/trial.md` in one shell. The till must print what the page says.
+//! Runs all commands of `docs/operations/chain.md` in one shell. The till must print what the page says.
 
 use crate::manual::recipes::shell;
 
-const TRIAL: &str = include_str!("../../../docs/trial.md");
+const TRIAL: &str = include_str!("../../../docs/operations/chain.md");
 
 /// Ends the script at the first failure, or when a loop has waited for too long. No node outlives it.
 const PRELUDE: &str = "set -e\ntrap 'kill -KILL $(jobs -p) || true' EXIT\nexport no_proxy='*'\n\

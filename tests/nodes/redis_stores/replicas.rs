@@ -1,4 +1,4 @@
-//! Tests of a site with two machines, with the settings and commands of `docs/two-machines.md`.
+//! Tests of a site with two machines, with the settings and commands of `docs/operations/two-machines.md`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::common::proxy::{Proxy, Way};
 use crate::common::redis::RedisServer;
 use crate::load::Load;
 
-const PAGE: &str = include_str!("../../../docs/two-machines.md");
+const PAGE: &str = include_str!("../../../docs/operations/two-machines.md");
 const ALERTS: &str = include_str!("../../../deploy/alerts.yml");
 const PASSWORD: &str = "PASSWORD";
 const OPENING: u64 = 1_000_000;

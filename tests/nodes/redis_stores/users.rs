@@ -17,9 +17,9 @@ pub const PASSWORD: &str = "hunter2-correct-horse";
 const WRONG: &str = "hunter2-wrong-battery";
 
 fn with_users() -> RedisServer {
-    // These are the commands that docs/redis.md names.
+    // These are the commands that docs/operations/redis.md names.
     let needed = "~SERVER-* nocommands +auth +info +config|get +select +script|load +evalsha +scan +type +bgrewriteaof +@hash +@stream";
-    let documents = include_str!("../../../docs/redis.md");
+    let documents = include_str!("../../../docs/operations/redis.md");
     assert!(documents.contains(needed), "the documents say the same");
     let (bank, poor) = (format!("bank on >{PASSWORD} {needed}"), format!("poor on >{PASSWORD} +auth +ping"));
     let mut overrides = vec!["--requirepass", WRONG, "--user"];
@@ -114,7 +114,7 @@ async fn a_user_needs_no_more_than_the_documents_say() {
     assert_serves(&arguments("bank")).await;
     let (code, log) = fails_to_start(&arguments("poor")).await;
     assert_eq!(code, Some(2), "{log}");
-    assert!(log.contains("NOPERM") && log.contains("docs/redis.md"), "{log}");
+    assert!(log.contains("NOPERM") && log.contains("docs/operations/redis.md"), "{log}");
     assert_no_password(&log);
     let environment = [("PAXBANK_REDIS_USER", "bank"), ("PAXBANK_REDIS_PASSWORD", PASSWORD)];
     let (code, output) = paxbank(&["check", "--store", &redis.address_tcp().replace("/0", "/3")], &environment).await;

@@ -8,7 +8,7 @@ use crate::common::commands::run_json;
 use crate::http::requests::{Http, bank};
 use crate::manual::demo::Demo;
 
-pub(super) const PAGE: &str = include_str!("../../../../docs/credits.md");
+pub(super) const PAGE: &str = include_str!("../../../../docs/guides/credits.md");
 
 /// Follows the page's recipes for the command line. `tests/campaigns/examples` tests its Python example.
 pub(super) async fn follow(page: &'static str, directory: &Path, nodes: &str) {
@@ -30,7 +30,7 @@ async fn the_recipe_credits_of_an_api_works_as_the_manual_shows_it() {
 async fn metadata_works_as_the_manual_shows_it() {
     let directory = tempfile::tempdir().unwrap();
     let demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
-    let parts = include_str!("../../../../docs/metadata.md").split("```");
+    let parts = include_str!("../../../../docs/guides/metadata.md").split("```");
     for block in parts.filter_map(|part| part.strip_prefix("console\n")) {
         run_examples(block, directory.path(), &demo.nodes, &mut BTreeMap::new()).await;
     }
@@ -40,7 +40,7 @@ async fn metadata_works_as_the_manual_shows_it() {
 async fn expiry_and_refills_work_as_the_manual_shows_them() {
     let directory = tempfile::tempdir().unwrap();
     let demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
-    let page = include_str!("../../../../docs/expiry.md");
+    let page = include_str!("../../../../docs/guides/expiry.md");
     let blocks = ["Make cards expire", "Schedule refills"].into_iter().flat_map(|heading| blocks_of(page, heading));
     for (_, block) in blocks.filter(|(language, _)| *language == "console") {
         run_examples(block, directory.path(), &demo.nodes, &mut BTreeMap::new()).await;

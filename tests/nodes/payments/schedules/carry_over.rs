@@ -5,7 +5,7 @@ use super::until;
 use crate::common::commands::succeeds;
 use crate::manual::recipes::blocks_of;
 
-const PAGE: &str = include_str!("../../../../docs/credits.md");
+const PAGE: &str = include_str!("../../../../docs/guides/credits.md");
 const HEADING: &str = "Carry unused credits over";
 
 /// Returns the columns `Available` and `Used` of each month in the recipe.

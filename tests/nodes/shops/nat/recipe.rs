@@ -1,4 +1,4 @@
-//! Runs the recipe of `docs/chain.md` as it stands, and then loses the head office of that chain.
+//! Runs the recipe of `docs/operations/chain.md` as it stands, and then loses the head office of that chain.
 
 use std::collections::BTreeMap;
 

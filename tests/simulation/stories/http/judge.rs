@@ -1,7 +1,7 @@
 //! Compares every answer that reached a caller with the chain (R20).
 //!
 //! The attempts of an order may have different ids, so its entries are found by their notes, which also name the attempt
-//! that made them. The exceptions are those that `docs/guarantees.md` lists under "Final answers".
+//! that made them. The exceptions are those that `docs/reference/guarantees.md` lists under "Final answers".
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
