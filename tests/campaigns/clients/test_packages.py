@@ -156,10 +156,14 @@ def test_the_fixtures_of_the_manual_work(tmp_path: Path) -> None:
 def test_the_till_of_the_manual_gives_up_and_voids(demo: str) -> None:
     run("bash", "-ec", blocks("docs/guides/tills.md", "sh"))
     code = blocks("docs/guides/tills.md", "python").replace("http://127.0.0.1:8080", demo)
-    assert run(sys.executable, "-c", code).endswith("paid 1200\nnothing to void\n")
+    assert run(sys.executable, "-c", code + "abandon()").endswith("paid 1200\nnothing to void\n")
 
-    run(PAXBANK, "transfer", "card7", "sales", 450, "--till", "C", "--reference", "C-6")
-    assert run(sys.executable, "-c", code).endswith("paid 1200\npaid 450\n")
+    # The attempt arrives after the till has given up, and has the same id.
+    late_attempt = run(sys.executable, "-c", code + "abandon(); send_or_retry()")
+    assert "\nnothing to void\ndeclined: " in late_attempt
+
+    assert run(sys.executable, "-c", code + "send_or_retry()").endswith("paid 1200\npaid 450\n")
+    assert run(sys.executable, "-c", code + "abandon()").endswith("paid 1200\npaid 450\n")
 
 
 def test_the_python_types_match_openapi(demo: str) -> None:
