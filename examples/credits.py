@@ -1,4 +1,4 @@
-"""A credits service for an API, to copy into your program. docs/guides/credits.md shows how to set it up and use it.
+"""A credits service for an API, to copy into your program. docs/reference/credits.md shows how to set it up.
 
 `Region` charges the calls that one region serves, even while that region is offline. `Billing` runs at head office,
 and signs customers up, sells and expires packs, and writes invoices.

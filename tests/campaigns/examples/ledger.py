@@ -19,8 +19,13 @@ NUMBERS = itertools.count(100)
 
 
 def blocks(page, language):
-    """Returns the code blocks of a page that are in this language."""
-    fenced = (ROOT / "docs" / page).read_text().split("```")[1::2]
+    """Returns the code blocks in this language. `page` is a path, and may end with `#` and the heading of a section."""
+    path, _, heading = page.partition("#")
+    text = (ROOT / "docs" / path).read_text()
+    if heading:
+        text = text.split(f"\n## {heading}\n")[1].split("\n## ")[0]
+
+    fenced = text.split("```")[1::2]
     return [block.partition("\n")[2] for block in fenced if block.startswith(f"{language}\n")]
 
 

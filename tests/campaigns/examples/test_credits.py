@@ -12,7 +12,7 @@ from paxbank import Paid, Refused
 from ledger import Crash, Ledger, blocks, patiently, unique
 from service import Service
 
-PAGE = "guides/credits.md"
+PAGE = "reference/credits.md#The example service"
 A_YEAR = timedelta(days=366)
 
 

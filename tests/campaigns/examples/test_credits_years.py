@@ -23,7 +23,7 @@ from credits import (
 from ledger import SEED, in_parallel
 from service import Service
 
-PAGE = "guides/credits.md"
+PAGE = "reference/credits.md#The example service"
 PLAN = 300
 LIMITS = {"small": 400, "large": 100_000}
 
