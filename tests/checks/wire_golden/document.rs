@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 const DOCUMENT: &str = include_str!("../../../docs/internals/wire/vectors.md");
-const LIMITS: &str = include_str!("../../../docs/reference/limits.md");
+const LIMITS_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/limits.md");
 const BOUNDS: &str = include_str!("../../../docs/internals/bounds.md");
 /// The lines of their tables that are not limits start with one of these.
 const HEADERS: [&str; 4] = ["| Quantity |", "| what |", "| constant |", "|---"];
@@ -59,7 +59,7 @@ pub fn limits() -> Vec<[String; 5]> {
     let (internal, user_facing): (Vec<_>, Vec<_>) = rows(BOUNDS).into_iter().partition(|row| row.len() == 6);
     let internal = internal.into_iter().map(|row| <[String; 6]>::try_from(row).unwrap());
     let internal = internal.map(|[what, limit, constant, file, _, test]| [what, limit, constant, file, test]);
-    let limits = rows(LIMITS);
+    let limits = rows(&std::fs::read_to_string(LIMITS_PATH).unwrap());
     assert_eq!(limits.len(), user_facing.len(), "each of limits.md is in bounds.md, too");
     let user_facing = limits.into_iter().zip(user_facing).map(|(limit, location)| {
         let ([what, limit, _, constant], [same, file, test]) = (

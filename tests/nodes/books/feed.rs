@@ -14,6 +14,7 @@ use crate::common::bank::{Bank, Stores};
 use crate::common::commands::{run_json, succeeds};
 use crate::common::disk::FaultyDisk;
 use crate::common::process::PATIENCE;
+use crate::manual::markdown;
 use crate::postgres::Postgres;
 
 /// Returns the lines of `paxbank follow --payments` with these arguments.
@@ -138,7 +139,7 @@ async fn a_follower_of_a_quiet_bank_ends_when_its_reader_has_gone() {
 
 /// Returns the first code block of this language below a heading of the manual.
 fn recipe(heading: &str, language: &str) -> String {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/guides/feeds.md")).unwrap();
+    let page = markdown::page("docs/guides/feeds.md");
     let (_, section) = page.split_once(&format!("# {heading}\n")).unwrap();
     let (_, code) = section.split_once(&format!("```{language}\n")).unwrap();
     code.split_once("```").unwrap().0.to_owned()

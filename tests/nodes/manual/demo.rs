@@ -8,7 +8,7 @@ use paxos_banking::client::{Client, ClientOptions, Outcome};
 use paxos_banking::ledger::{Request, Wait};
 use paxos_banking::types::Amount;
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
 
@@ -35,7 +35,12 @@ fn command(temporary: &Path, arguments: &[&str]) -> Command {
 impl Demo {
     /// Starts a demo, and waits until it prints the addresses of its nodes.
     pub async fn start(temporary: &Path, arguments: &[&str]) -> Self {
-        let mut child = command(temporary, arguments).spawn().unwrap();
+        Self::start_in(temporary, temporary, arguments).await
+    }
+
+    /// Like [`Self::start`], with another working directory than that of the temporary stores.
+    pub async fn start_in(directory: &Path, temporary: &Path, arguments: &[&str]) -> Self {
+        let mut child = command(temporary, arguments).current_dir(directory).spawn().unwrap();
         let (script, stdout) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
         let mut lines = BufReader::new(stdout).lines();
         let mut url = String::new();
@@ -58,6 +63,24 @@ impl Demo {
 
     pub async fn send(&mut self, line: &str) {
         self.script.write_all(format!("{line}\n").as_bytes()).await.unwrap();
+    }
+
+    /// Types commands at the prompt, and waits until they have finished. One that fails ends the demo.
+    pub async fn run(&mut self, commands: &str) -> Result<(), String> {
+        // Commands print any number of lines, so the help for `quit` marks their end.
+        self.send(&format!("{commands}\nhelp quit")).await;
+
+        let mut printed = Vec::new();
+        while let Some(line) = timeout(PATIENCE, self.lines.next_line()).await.expect(commands).unwrap() {
+            if line == "  quit" {
+                return Ok(());
+            }
+            printed.push(line);
+        }
+
+        let mut stderr = String::new();
+        self.child.stderr.take().unwrap().read_to_string(&mut stderr).await.unwrap();
+        Err(format!("{commands}--- has ended the demo, which printed:\n{}\n--- stderr:\n{stderr}", printed.join("\n")))
     }
 
     fn signal(&self, name: &str) {

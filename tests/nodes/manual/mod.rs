@@ -1,11 +1,14 @@
 //! The commands and recipes of the manual, as they stand there.
 
+mod comparison;
 pub mod demo;
-mod first_examples;
+pub mod markdown;
 mod openapi;
+mod pages;
 mod printed_commands;
 mod processes;
 mod readme;
 pub mod recipes;
+mod terminal;
 mod test_clock;
 mod trial;

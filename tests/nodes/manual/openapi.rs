@@ -6,15 +6,14 @@ use std::path::Path;
 use tokio::process::Command;
 
 use crate::http::requests::{Http, bank};
+use crate::manual::markdown::{page, user_pages};
 
 #[tokio::test]
 async fn the_openapi_document_allows_each_request_of_the_manual_and_lists_its_refusals() {
     let bank = bank(0, &["A"]).await;
     let (_, api) = Http::of(&bank, "A").await.get("/openapi.json").await;
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let pages = std::fs::read_dir(root.join("docs")).unwrap().map(|entry| entry.unwrap().path());
-    let pages =
-        pages.filter(|page| page.extension().is_some_and(|ending| ending == "md")).chain([root.join("README.md")]);
+    let pages = user_pages().into_iter().chain([root.join("README.md")]);
     let mut document = tempfile::tempfile().unwrap();
     write!(document, "{api}").unwrap();
     document.rewind().unwrap();
@@ -28,7 +27,7 @@ async fn the_openapi_document_allows_each_request_of_the_manual_and_lists_its_re
     assert!(code["type"] == "string" && code["enum"].is_null(), "later releases add codes: {code}");
     let mut listed: Vec<_> =
         code["x-extensible-enum"].as_array().unwrap().iter().map(|code| code.as_str().unwrap()).collect();
-    let rows = include_str!("../../../docs/reference/codes.md").lines().map(|row| row.split(" | ").collect::<Vec<_>>());
+    let rows = page("docs/reference/codes.md").lines().map(|row| row.split(" | ").collect::<Vec<_>>());
     let refusals = rows.filter(|cells| cells.get(1).is_some_and(|outcomes| outcomes.starts_with("refused")));
     let mut described: Vec<_> = refusals.flat_map(|cells| cells[0].split('`').skip(1).step_by(2)).collect();
     listed.sort_unstable();

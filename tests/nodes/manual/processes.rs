@@ -8,11 +8,14 @@ use tokio::process::Child;
 use tokio::time::{Instant, sleep};
 
 use crate::common::process::PATIENCE;
-use crate::manual::readme::{README, run_commands, stable_words, user_shell};
-use crate::manual::recipes::{blocks_of, shell};
+use crate::manual::comparison::compare;
+use crate::manual::markdown::{blocks_of, page};
+use crate::manual::readme::README;
+use crate::manual::recipes::shell;
+use crate::manual::terminal::{Terminal, user_shell};
 
-const TUTORIAL: &str = include_str!("../../../docs/start/tutorial.md");
-const REDIS: &str = include_str!("../../../docs/operations/redis.md");
+const TUTORIAL: &str = "docs/start/tutorial.md";
+const REDIS: &str = "docs/operations/redis.md";
 
 /// The processes in the order of their commands.
 const NAMES: [&str; 4] = ["redis", "A", "B", "C"];
@@ -71,7 +74,7 @@ impl Terminals {
         let read =
             |stream: &str| std::fs::read_to_string(self.directory.path().join(format!("{name}.{stream}"))).unwrap();
         for line in lines.lines() {
-            while !read("out").lines().any(|printed| stable_words(printed) == stable_words(line)) {
+            while !read("out").lines().any(|printed| compare(line, printed).is_some()) {
                 assert!(Instant::now() < deadline, "{line:?} is not in:\n{}{}", read("out"), read("err"));
                 sleep(Duration::from_millis(50)).await;
             }
@@ -80,9 +83,9 @@ impl Terminals {
 
     async fn type_in(&self, console: &str) {
         let nodes = self.with_own_host("127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003");
-        let redis = self.with_own_host("redis://127.0.0.1:7777");
-        let environment = [("PAXBANK_NODES", nodes.as_str()), ("R", redis.as_str())];
-        run_commands(&self.with_own_host(console), self.directory.path(), &environment).await;
+        let mut terminal = Terminal::open(self.directory.path(), &nodes);
+        terminal.export("R", &self.with_own_host("redis://127.0.0.1:7777"));
+        terminal.run_console(&self.with_own_host(console)).await.unwrap_or_else(|failure| panic!("{failure}"));
     }
 
     /// Repeats a command until it succeeds.
@@ -98,8 +101,8 @@ impl Terminals {
     }
 }
 
-fn blocks<const N: usize>(page: &'static str, heading: &str) -> [&'static str; N] {
-    blocks_of(page, heading).map(|(_, block)| block).collect::<Vec<_>>().try_into().unwrap()
+fn blocks<const N: usize>(path: &str, heading: &str) -> [&'static str; N] {
+    blocks_of(page(path), heading).map(|(_, block)| block).collect::<Vec<_>>().try_into().unwrap()
 }
 
 #[tokio::test]
@@ -117,7 +120,7 @@ async fn a_killed_process_returns_as_a_zombie_from_its_redis() {
 
     // The page on Redis continues from here. A node may write a block a moment after it has reported it.
     terminals.until("paxbank chain A --store redis://127.0.0.1:7777 | grep order-1").await;
-    let first_example = REDIS.split("```").nth(1).unwrap().strip_prefix("sh\n").unwrap();
+    let first_example = page(REDIS).split("```").nth(1).unwrap().strip_prefix("sh\n").unwrap();
     let stored = terminals.run(first_example).await;
     assert!(stored.contains("A:1 A→C 20 for order-1") && stored.contains("SERVER-BLOCKCHAIN-C"), "{stored}");
 

@@ -2,58 +2,24 @@
 
 use std::path::Path;
 
-use tokio::process::Command;
-use tokio::time::Instant;
-
-use crate::common::process::PATIENCE;
-use crate::common::terminal::output_at_terminal;
 use crate::manual::demo::Demo;
-use crate::manual::recipes::{blocks_of, python_path, shell, words};
+use crate::manual::markdown::{blocks_of, page};
+use crate::manual::recipes::{python_path, shell};
+use crate::manual::terminal::Terminal;
 
-pub const README: &str = include_str!("../../../README.md");
+pub const README: &str = "README.md";
 
-/// Returns a shell that runs a script with the program of this build.
-pub fn user_shell(script: &str, directory: &Path) -> Command {
-    let programs = Path::new(env!("CARGO_BIN_EXE_paxbank")).parent().unwrap();
-    let mut shell = Command::new("sh");
-    shell.args(["-c", script]).current_dir(directory).env_remove("RUST_LOG").kill_on_drop(true);
-    shell.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
-    shell
-}
-
-/// Returns the words of a line that are the same in every run, without hashes, ballots, the heights in a table, and
-/// the balance of `sales`, which depends on the order of the examples.
-pub fn stable_words(line: &str) -> Vec<&str> {
-    let words = words(line).0;
-    let is_hash = |word: &str| word.len() == 8 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let is_sales = |at: usize| at == 2 && words[..at] == ["sales@C", "has"];
-    let varies =
-        |at: usize| is_hash(words[at]) || at > 0 && ["valid", "ballot"].contains(&words[at - 1]) || is_sales(at);
-    (0..words.len()).filter(|at| !varies(*at)).map(|at| words[at]).collect()
-}
-
-/// Runs the commands of a `console` block at a terminal. One that only reads is repeated until the bank has got as far as
-/// the page.
-pub async fn run_commands(block: &str, directory: &Path, environment: &[(&str, &str)]) {
-    for example in block.split("$ ").skip(1).filter(|example| !example.starts_with("export ")) {
-        let (command, shown) = example.split_once('\n').unwrap();
-        let deadline = Instant::now() + PATIENCE;
-        loop {
-            let output = output_at_terminal(user_shell(command, directory).envs(environment.iter().copied())).await;
-            let reply = String::from_utf8_lossy(&output.stdout);
-            if reply.lines().map(stable_words).eq(shown.lines().map(stable_words)) {
-                break;
-            }
-            let may_repeat = !command.starts_with("paxbank transfer") && Instant::now() < deadline;
-            assert!(may_repeat, "{command}:\n{reply}{}", String::from_utf8_lossy(&output.stderr));
-        }
-    }
+/// Returns a block without the balance of `sales`, which depends on the order of the examples.
+fn without_sales_balance(block: &str) -> String {
+    const LEAD: &str = "sales@C has ";
+    let Some((before, rest)) = block.split_once(LEAD) else { return block.to_owned() };
+    format!("{before}{LEAD}... {}", rest.split_once(' ').unwrap().1)
 }
 
 /// Runs the Python example, which must print what the README says.
 async fn run_python_example(demo: &Demo, directory: &Path) {
-    let (_, program) = blocks_of(README, "Take a payment from Python").next().unwrap();
-    let (_, shown) = README.split_once("The program prints `").unwrap();
+    let (_, program) = blocks_of(page(README), "Take a payment from Python").next().unwrap();
+    let (_, shown) = page(README).split_once("The program prints `").unwrap();
     std::fs::write(directory.join("till.py"), program).unwrap();
 
     let output =
@@ -64,26 +30,28 @@ async fn run_python_example(demo: &Demo, directory: &Path) {
 /// Follows the till example in the demo of the README's first command, and runs the Python example after a number of
 /// its steps.
 async fn follow_examples(steps_before_python: usize) {
-    let (_, flags) = README.split_once("cargo run --features demo -- demo ").unwrap();
+    let (_, flags) = page(README).split_once("cargo run --features demo -- demo ").unwrap();
     let flags: Vec<_> = flags.split('#').next().unwrap().split_whitespace().collect();
     let directory = tempfile::tempdir().unwrap();
     let mut demo = Demo::start(directory.path(), &flags).await;
+    let mut terminal = Terminal::open(directory.path(), &demo.nodes);
 
-    let mut steps: Vec<_> = blocks_of(README, "Accept a payment while a site is offline").collect();
+    let mut steps: Vec<_> = blocks_of(page(README), "Accept a payment while a site is offline").collect();
     assert!(steps.iter().map(|(language, _)| *language).eq(["demo", "console", "demo", "console"]));
     steps.insert(steps_before_python, ("python", ""));
 
     // The Python example is safe to repeat.
     steps.push(("python", ""));
     for (language, block) in steps {
-        match language {
-            "demo" => {
-                demo.send(block.trim()).await;
-                demo.line().await;
+        let result = match language {
+            "demo" => demo.run(block).await,
+            "console" => terminal.run_console(&without_sales_balance(block)).await,
+            _ => {
+                run_python_example(&demo, directory.path()).await;
+                Ok(())
             }
-            "console" => run_commands(block, directory.path(), &[("PAXBANK_NODES", &demo.nodes)]).await,
-            _ => run_python_example(&demo, directory.path()).await,
-        }
+        };
+        result.unwrap_or_else(|failure| panic!("{failure}"));
     }
 }
 

@@ -1,8 +1,9 @@
 //! Runs all commands of `docs/operations/chain.md` in one shell. The till must print what the page says.
 
+use crate::manual::markdown::page;
 use crate::manual::recipes::shell;
 
-const TRIAL: &str = include_str!("../../../docs/operations/chain.md");
+const TRIAL: &str = "docs/operations/chain.md";
 
 /// Ends the script at the first failure, or when a loop has waited for too long. No node outlives it.
 const PRELUDE: &str = "set -e\ntrap 'kill -KILL $(jobs -p) || true' EXIT\nexport no_proxy='*'\n\
@@ -13,7 +14,7 @@ async fn a_chain_of_two_shops_sells_lends_and_lets_a_card_expire() {
     let directory = tempfile::tempdir().unwrap();
     // The ports are fixed, so each run takes a loopback address of its own.
     let [.., high, low] = std::process::id().to_be_bytes();
-    let page = TRIAL.replace("127.0.0.1", &format!("127.{high}.{low}.80"));
+    let page = page(TRIAL).replace("127.0.0.1", &format!("127.{high}.{low}.80"));
     let blocks = |language| page.split("```").skip(1).step_by(2).filter_map(move |block| block.strip_prefix(language));
     std::fs::write(directory.path().join("till.py"), blocks("python\n").collect::<String>()).unwrap();
     let script: String = blocks("sh\n").collect();

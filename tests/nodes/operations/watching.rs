@@ -68,6 +68,34 @@ async fn a_terminal_gets_tables_and_a_pipe_the_released_lines() {
 }
 
 #[tokio::test]
+async fn a_pipe_gets_the_released_line_of_a_balance_with_all_its_details() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    for command in [
+        "transfer A card@A 50 --open --wait settled",
+        "transfer card@A B 20 --at B --wait settled",
+        "hold card@A C 10 --wait settled",
+        "expiry --for gift-* --after 3y --zone Europe/Berlin --rest-to A",
+        "open gift-7@A",
+        "expire gift-7@A --on 2099-03-31",
+        "open plan@A",
+        "refill plan@A --to 100 --from A --every month",
+    ] {
+        succeeds(&bank, command).await;
+    }
+    bank.settled().await;
+
+    for (account, start, details) in [
+        ("card@A", "can spend 20; settled 30", "30 in all, 10 of it held: 25 at A, 5 at B\n"),
+        ("gift-7@A", "can spend 0; settled 0", "expires at the end of 2099-03-31 (Europe/Berlin)\n"),
+        ("plan@A", "can spend 100; settled 100", "refilled to 100 from A every month, next at 2"),
+    ] {
+        let line = piped(&bank, &format!("balance {account} --zone Europe/Berlin")).await;
+        assert!(line.starts_with(&format!("{account}  {start} at height ")), "{line}");
+        assert!(line.contains(&format!(" (from node A); {details}")), "{line}");
+    }
+}
+
+#[tokio::test]
 async fn the_store_of_a_stopped_node_shows_what_the_node_has_shown() {
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     succeeds(&bank, "unit EUR:2 --yes").await;

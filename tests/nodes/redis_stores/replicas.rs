@@ -15,8 +15,9 @@ use crate::common::process::{PATIENCE, fails_to_start};
 use crate::common::proxy::{Proxy, Way};
 use crate::common::redis::RedisServer;
 use crate::load::Load;
+use crate::manual::markdown::page;
 
-const PAGE: &str = include_str!("../../../docs/operations/two-machines.md");
+const PAGE: &str = "docs/operations/two-machines.md";
 const ALERTS: &str = include_str!("../../../deploy/alerts.yml");
 const PASSWORD: &str = "PASSWORD";
 const OPENING: u64 = 1_000_000;
@@ -25,7 +26,7 @@ const MISSING: &str = "a replica is missing";
 
 /// Returns the first code block in this language below a heading.
 fn block(heading: &str, language: &str) -> &'static str {
-    let (_, section) = PAGE.split_once(&format!("# {heading}\n")).unwrap();
+    let (_, section) = page(PAGE).split_once(&format!("# {heading}\n")).unwrap();
     section.split(&format!("```{language}\n")).nth(1).unwrap().split("```").next().unwrap()
 }
 

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use crate::common::bank::{Bank, Stores};
 use crate::common::process::{NodeProcess, PATIENCE, fails_to_start};
 use crate::common::redis::RedisServer;
+use crate::manual::markdown::page;
 
 /// A password that must never be printed.
 pub const PASSWORD: &str = "hunter2-correct-horse";
@@ -19,7 +20,7 @@ const WRONG: &str = "hunter2-wrong-battery";
 fn with_users() -> RedisServer {
     // These are the commands that docs/operations/redis.md names.
     let needed = "~SERVER-* nocommands +auth +info +config|get +select +script|load +evalsha +scan +type +bgrewriteaof +@hash +@stream";
-    let documents = include_str!("../../../docs/operations/redis.md");
+    let documents = page("docs/operations/redis.md");
     assert!(documents.contains(needed), "the documents say the same");
     let (bank, poor) = (format!("bank on >{PASSWORD} {needed}"), format!("poor on >{PASSWORD} +auth +ping"));
     let mut overrides = vec!["--requirepass", WRONG, "--user"];

@@ -1,51 +1,11 @@
-//! Tests of the recipe for the credits of an API, and of the pages on metadata, expiry and refills.
+//! Tests the recipe for a streaming call. `tests/campaigns/examples` tests the Python example of the same page.
 
-use std::collections::BTreeMap;
-use std::path::Path;
-
-use super::{blocks_of, run_examples, shell};
+use super::shell;
 use crate::common::commands::run_json;
 use crate::http::requests::{Http, bank};
-use crate::manual::demo::Demo;
+use crate::manual::markdown::{blocks_of, page};
 
-pub(super) const PAGE: &str = include_str!("../../../../docs/guides/credits.md");
-
-/// Follows the page's recipes for the command line. `tests/campaigns/examples` tests its Python example.
-pub(super) async fn follow(page: &'static str, directory: &Path, nodes: &str) {
-    let mut ids = BTreeMap::new();
-    let headings = ["Add a credit line or a daily cap", "Change a plan"];
-    for (_, block) in headings.into_iter().flat_map(|heading| blocks_of(page, heading)) {
-        run_examples(block, directory, nodes, &mut ids).await;
-    }
-}
-
-#[tokio::test]
-async fn the_recipe_credits_of_an_api_works_as_the_manual_shows_it() {
-    let directory = tempfile::tempdir().unwrap();
-    let demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
-    follow(PAGE, directory.path(), &demo.nodes).await;
-}
-
-#[tokio::test]
-async fn metadata_works_as_the_manual_shows_it() {
-    let directory = tempfile::tempdir().unwrap();
-    let demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
-    let parts = include_str!("../../../../docs/guides/metadata.md").split("```");
-    for block in parts.filter_map(|part| part.strip_prefix("console\n")) {
-        run_examples(block, directory.path(), &demo.nodes, &mut BTreeMap::new()).await;
-    }
-}
-
-#[tokio::test]
-async fn expiry_and_refills_work_as_the_manual_shows_them() {
-    let directory = tempfile::tempdir().unwrap();
-    let demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
-    let page = include_str!("../../../../docs/guides/expiry.md");
-    let blocks = ["Make cards expire", "Schedule refills"].into_iter().flat_map(|heading| blocks_of(page, heading));
-    for (_, block) in blocks.filter(|(language, _)| *language == "console") {
-        run_examples(block, directory.path(), &demo.nodes, &mut BTreeMap::new()).await;
-    }
-}
+const PAGE: &str = "docs/guides/credits.md";
 
 #[tokio::test]
 async fn a_streaming_call_is_held_and_charged_once_also_while_the_home_is_down() {
@@ -56,7 +16,7 @@ async fn a_streaming_call_is_held_and_charged_once_also_while_the_home_is_down()
     }
     bank.settled().await;
     let (region, (_, script)) =
-        (Http::of(&bank, "B").await, blocks_of(PAGE, "Charge for a streaming call").next().unwrap());
+        (Http::of(&bank, "B").await, blocks_of(page(PAGE), "Charge for a streaming call").next().unwrap());
     let now_ms = bank.client().new_id().unix_ms();
     let call = async |number: u8, balance: u64| {
         // Keys of version 7 become the ids of their holds, and the others their references.

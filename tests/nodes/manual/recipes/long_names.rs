@@ -1,15 +1,17 @@
 //! Runs the recipes with regions as the names of nodes, and with a UUID in the name of each account.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use paxos_banking::client::State;
 use tokio::time::Instant;
 
-use super::{CARDS, IN_ONE_BANK, TILL_OUTPUT, TILLS, blocks_of, credits, python_path, run_examples, shell};
+use super::{CARDS, TILL_OUTPUT, TILLS, python_path, shell};
 use crate::common::bank::{Bank, NAMES, Stores};
 use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
 use crate::http::requests::Http;
+use crate::manual::markdown::{Examples, Step, Walkthrough, blocks_of, page};
+use crate::manual::terminal::Terminal;
 
 const REGIONS: [&str; 3] = ["eu-central-1", "eu-north-1", "us-east-1"];
 
@@ -43,15 +45,26 @@ fn renamed(text: &str) -> &'static str {
     let names =
         text.split_inclusive('@').filter_map(|before| before.strip_suffix('@')?.rsplit(|c| !is_in_name(c)).next());
     let accounts: BTreeSet<_> = names.filter(|name| !["", "name", "float"].contains(name)).collect();
-    let rename = |piece: &str| {
+    let rename = |piece: &str, is_python: bool| {
         let (word, end) = piece.split_at(piece.trim_end_matches(|c| !is_in_name(c)).len());
+        // In a program, a variable may have the name of an account, and a string may be a customer's part of a name.
+        let is_customer = end == "\"" && accounts.iter().any(|name| name.ends_with(&format!("-{word}")));
+        let may_be_variable = !word.contains('-') && !["@", "\""].contains(&end);
         match NAMES.iter().position(|name| *name == word) {
             Some(node) => format!("{}{end}", REGIONS[node]),
+            None if is_python && may_be_variable => piece.to_owned(),
+            None if is_python && is_customer => with_uuid(word) + end,
             None if accounts.contains(word) || word.starts_with("xmas-") => with_uuid(word) + end,
             None => piece.to_owned(),
         }
     };
-    text.split_inclusive(|c| !is_in_name(c)).map(rename).collect::<String>().replace('\0', "\\n").leak()
+
+    let mut renamed = String::new();
+    for block in text.split_inclusive("```") {
+        let pieces = block.split_inclusive(|c| !is_in_name(c));
+        renamed.extend(pieces.map(|piece| rename(piece, block.starts_with("python"))));
+    }
+    renamed.replace('\0', "\\n").leak()
 }
 
 /// Returns a block with the rows of its report in the order of their new names.
@@ -100,38 +113,80 @@ async fn bank_in_regions(genesis: &str) -> Bank {
     bank
 }
 
-#[tokio::test]
-async fn the_recipes_for_cards() {
-    let (bank, directory) = (bank_in_regions(GENESIS).await, tempfile::tempdir().unwrap());
-    let (page, http, mut ids) = (renamed(CARDS), Http::of(&bank, "A").await, BTreeMap::new());
-    for (language, block) in IN_ONE_BANK.into_iter().flat_map(|heading| blocks_of(page, renamed(heading))) {
-        match language {
-            "console" => run_examples(with_sorted_report(block), directory.path(), &bank.addresses(), &mut ids).await,
-            "demo" if block.starts_with("partition") => bank.set_around("B", Way::Cut),
-            "demo" => {
-                bank.set_around("B", Way::Open);
-                wait_for_all_links(&bank).await;
+/// Does to the bank what a command does at the demo's prompt. Returns false if only the demo can do that.
+async fn imitate_prompt(bank: &Bank, command: &str) -> bool {
+    if command == "heal" {
+        for name in NAMES {
+            bank.set_around(name, Way::Open);
+        }
+        wait_for_all_links(bank).await;
+        return true;
+    }
+
+    let Some(groups) = command.strip_prefix("partition ") else { return false };
+    let alone = groups.split('|').find_map(|group| REGIONS.iter().position(|region| *region == group.trim()));
+    bank.set_around(NAMES[alone.expect("one node is cut off")], Way::Cut);
+    true
+}
+
+/// Follows the steps of one demo, as far as a bank can. Returns the output of each block, or nothing for `--retail`.
+async fn follow(walkthrough: &Walkthrough) -> Result<Vec<String>, String> {
+    let opening = match &walkthrough.flags[..] {
+        [] => "100",
+        [flag, amount] if flag == "--opening" => amount,
+        _ => return Ok(Vec::new()),
+    };
+    let bank = bank_in_regions(&GENESIS.replace("1000", opening)).await;
+    let directory = tempfile::tempdir().unwrap();
+    let mut terminal = Terminal::open(directory.path(), &bank.addresses()).with_http(&Http::of(&bank, "A").await.at);
+
+    let mut outputs = Vec::new();
+    for step in &walkthrough.steps {
+        match step {
+            Step::Console(block) => {
+                terminal.run_console(with_sorted_report(block)).await?;
+                outputs.push(block.clone());
             }
-            _ if block.contains("curl") => {
-                let output = shell(&block.replace("http://127.0.0.1:8080", &http.at), directory.path(), &[]).await;
-                assert_eq!(String::from_utf8_lossy(&output.stdout), "35\n15\n25\n4\n20\n", "{output:?}");
+            Step::Script(script) => outputs.push(terminal.run_script(script).await?),
+            Step::File { name, content } => terminal.save(name, content).await?,
+            Step::Prompt(command) => {
+                if !imitate_prompt(&bank, command.trim()).await {
+                    break;
+                }
             }
-            _ => {}
         }
     }
+    Ok(outputs)
+}
+
+/// Follows the markers of a page like `pages.rs`, and returns the output of each block.
+async fn follow_page(path: &str) -> Vec<String> {
+    let mut outputs = Vec::new();
+    for walkthrough in &Examples::of(renamed(page(path))).walkthroughs {
+        outputs.extend(follow(walkthrough).await.unwrap_or_else(|failure| panic!("{path}\n{failure}")));
+    }
+    assert!(!outputs.is_empty(), "{path} has no examples for a plain demo");
+    outputs
+}
+
+#[tokio::test]
+async fn the_recipes_for_cards() {
+    let outputs = follow_page(CARDS).await;
+    let payments_to_b = "6\n15\n25\n4\n20\n";
+    assert!(outputs.iter().any(|output| output == payments_to_b), "the loop lists each payment once: {outputs:#?}");
 }
 
 #[tokio::test]
 async fn the_recipe_for_credits() {
-    let (bank, directory) = (bank_in_regions(GENESIS).await, tempfile::tempdir().unwrap());
-    credits::follow(renamed(credits::PAGE), directory.path(), &bank.addresses()).await;
+    follow_page("docs/guides/credits.md").await;
 }
 
 #[tokio::test]
 async fn the_recipe_of_a_till() {
     let (bank, directory) = (bank_in_regions(&GENESIS.replace("1000", "20000")).await, tempfile::tempdir().unwrap());
     let blocks = |wanted| {
-        blocks_of(renamed(TILLS), renamed("Write a till in Python")).filter(move |(language, _)| *language == wanted)
+        blocks_of(renamed(page(TILLS)), renamed("Write a till in Python"))
+            .filter(move |(language, _)| *language == wanted)
     };
     let node = Http::of(&bank, "C").await.at.replace("http://", "");
     let code: String = blocks("python").map(|(_, code)| code.replace("127.0.0.1:8080", &node)).collect();

@@ -3,14 +3,14 @@
 use super::repair::Clocks;
 use super::until;
 use crate::common::commands::succeeds;
-use crate::manual::recipes::blocks_of;
+use crate::manual::markdown::{blocks_of, page};
 
-const PAGE: &str = include_str!("../../../../docs/guides/credits.md");
+const PAGE: &str = "docs/guides/credits.md";
 const HEADING: &str = "Carry unused credits over";
 
 /// Returns the columns `Available` and `Used` of each month in the recipe.
 fn months() -> Vec<(u64, u64)> {
-    let (_, section) = PAGE.split_once(HEADING).unwrap();
+    let (_, section) = page(PAGE).split_once(HEADING).unwrap();
     let rows = section.lines().take_while(|line| !line.starts_with("## "));
     let figures = rows.map(|row| row.split('|').filter_map(|cell| cell.trim().parse().ok()).collect::<Vec<u64>>());
     figures.filter(|figures| figures.len() == 5).map(|figures| (figures[3], figures[4])).collect()
@@ -19,7 +19,7 @@ fn months() -> Vec<(u64, u64)> {
 #[tokio::test]
 async fn unused_credits_carry_over_up_to_the_cap() {
     let Some((bank, clocks)) = Clocks::start().await else { return };
-    let (_, recipe) = blocks_of(PAGE, HEADING).next().unwrap();
+    let (_, recipe) = blocks_of(page(PAGE), HEADING).next().unwrap();
     // Begin in the middle of a month, so that each jump of 30 days passes exactly one first of a month.
     let today = jiff::Timestamp::from_millisecond(bank.client().new_id().unix_ms().try_into().unwrap()).unwrap();
     let days_to_middle = 45 - i64::from(today.to_zoned(jiff::tz::TimeZone::UTC).day());
