@@ -137,10 +137,10 @@ async fn a_follower_of_a_quiet_bank_ends_when_its_reader_has_gone() {
     }
 }
 
-/// Returns the first code block of this language below a heading of the manual.
+/// Returns the first code block of this language below a heading of the guide or its reference.
 fn recipe(heading: &str, language: &str) -> String {
-    let page = markdown::page("docs/guides/feeds.md");
-    let (_, section) = page.split_once(&format!("# {heading}\n")).unwrap();
+    let pages = ["docs/guides/feeds.md", "docs/reference/events.md"].map(markdown::page);
+    let (_, section) = pages.iter().find_map(|page| page.split_once(&format!("# {heading}\n"))).unwrap();
     let (_, code) = section.split_once(&format!("```{language}\n")).unwrap();
     code.split_once("```").unwrap().0.to_owned()
 }
