@@ -16,6 +16,7 @@ use crate::manual::terminal::{Terminal, user_shell};
 
 const TUTORIAL: &str = "docs/start/tutorial.md";
 const REDIS: &str = "docs/operations/redis.md";
+const STORES: &str = "docs/reference/stores.md";
 
 /// The processes in the order of their commands.
 const NAMES: [&str; 4] = ["redis", "A", "B", "C"];
@@ -120,9 +121,9 @@ async fn a_killed_process_returns_as_a_zombie_from_its_redis() {
 
     // The page on Redis continues from here. A node may write a block a moment after it has reported it.
     terminals.until("paxbank chain A --store redis://127.0.0.1:7777 | grep order-1").await;
-    let first_example = page(REDIS).split("```").nth(1).unwrap().strip_prefix("sh\n").unwrap();
-    let stored = terminals.run(first_example).await;
-    assert!(stored.contains("A:1 A→C 20 for order-1") && stored.contains("SERVER-BLOCKCHAIN-C"), "{stored}");
+    let first_example = page(REDIS).split("```").nth(1).unwrap().strip_prefix("console\n").unwrap();
+    assert!(first_example.contains("A:1 A→C 20 for order-1") && first_example.contains("SERVER-BLOCKCHAIN-C"));
+    terminals.type_in(first_example).await;
 
     // The number of the block depends on whether C has already settled its payment.
     terminals.run("paxbank transfer A B 500 --nodes 127.0.0.1:8001 || test $? = 1").await;
@@ -143,7 +144,7 @@ async fn the_tutorial_shows_a_round_the_stores_a_zombie_and_a_reset() {
 
     terminals.kill("B").await;
     terminals.type_in(stores).await;
-    let [decoder] = blocks(REDIS, "Keys and records");
+    let [decoder] = blocks(STORES, "Keys and records");
     let decoded = terminals.run(&format!("python3 <<'END'\n{decoder}END")).await;
     for (key, payment) in [("SERVER-BLOCKCHAIN-A 1-0", "'A', 'C', 20]"), ("SERVER-LOG-A 2-0", "'A', 'B', 5]")] {
         assert!(decoded.lines().any(|line| line.starts_with(key) && line.contains(payment)), "{decoded}");

@@ -32,7 +32,7 @@ fn block(heading: &str, language: &str) -> &'static str {
 
 /// Starts the Redis of a machine. The options of the test replace its port and directory.
 fn machine() -> Option<RedisServer> {
-    let lines = block("A Redis with a replica", "conf").lines().filter(|line| !line.starts_with("dir "));
+    let lines = block("Configure Redis", "conf").lines().filter(|line| !line.starts_with("dir "));
     let lines = lines.map(|line| if line.starts_with("bind ") { "bind 127.0.0.1" } else { line });
     RedisServer::start_newer(&lines.collect::<Vec<_>>().join("\n"))
 }
