@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::Read as _;
 use std::process::{Output, Stdio};
+use std::time::Duration;
 
 use tokio::process::Command;
 use tokio::sync::oneshot;
@@ -15,6 +16,11 @@ const END: u8 = 0;
 
 /// Returns the output of a command, with the text on its terminal as stdout.
 pub async fn output_at_terminal(command: &mut Command) -> Output {
+    output_at_terminal_within(command, PATIENCE).await
+}
+
+/// Like [`output_at_terminal`], with another time limit.
+pub async fn output_at_terminal_within(command: &mut Command, limit: Duration) -> Output {
     let terminal = nix::pty::openpty(None, None).unwrap();
     let mut screen = std::io::BufReader::new(File::from(terminal.master));
     let mut slave = File::from(terminal.slave);
@@ -26,7 +32,7 @@ pub async fn output_at_terminal(command: &mut Command) -> Output {
     std::thread::Builder::new().spawn(read).unwrap();
 
     command.stdin(Stdio::null()).stdout(slave.try_clone().unwrap()).stderr(Stdio::piped()).kill_on_drop(true);
-    let ended = timeout(PATIENCE, command.spawn().unwrap().wait_with_output()).await;
+    let ended = timeout(limit, command.spawn().unwrap().wait_with_output()).await;
     let output = ended.expect("it ends in bounded time").unwrap();
     std::io::Write::write_all(&mut slave, &[END]).unwrap();
     Output { stdout: shown.await.unwrap(), ..output }

@@ -16,13 +16,12 @@ use crate::manual::terminal::user_shell;
 
 const CARDS: &str = "docs/guides/gift-cards.md";
 const TILLS: &str = "docs/guides/tills.md";
-const CHAIN: &str = "docs/operations/chain.md";
 const DEPLOYMENT: &str = "docs/operations/deployment.md";
 const OLDER_RELEASES: &str = "docs/internals/older-releases.md";
 
 /// Returns the code blocks of a recipe, each with its language.
 pub fn blocks(heading: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
-    let page = [CARDS, TILLS, CHAIN].map(page).into_iter().find(|page| page.contains(&format!("\n## {heading}\n")));
+    let page = [CARDS, TILLS].map(page).into_iter().find(|page| page.contains(&format!("\n## {heading}\n")));
     blocks_of(page.unwrap_or_else(|| panic!("no page has the recipe {heading:?}")), heading)
 }
 
@@ -47,7 +46,7 @@ pub fn python_path() -> String {
 async fn an_anchor_is_signed_and_checked_as_shown() {
     let directory = tempfile::tempdir().unwrap();
     let demo = Demo::start(directory.path(), &[]).await;
-    let blocks = blocks_of(page("docs/operations/backup.md"), "Prove that the history is unchanged");
+    let blocks = blocks_of(page("docs/reference/recovery.md"), "Prove that the history is unchanged");
     let steps: String = blocks.map(|(_, block)| block).collect();
     // The month is closed again after a late payment.
     let month = format!("paxbank transfer A B 1 --wait settled\n{steps}");
@@ -83,6 +82,7 @@ async fn three_machines() {
     let reply = String::from_utf8(output.stdout).unwrap();
     assert!(output.status.success(), "{}\n{reply}", String::from_utf8_lossy(&output.stderr));
     assert!(reply.contains("paxbank_state{state=\"ready\"} 1"), "{reply}");
+    assert!(reply.contains("3 of 3 nodes are ready") && reply.contains("holds the same chain"), "{reply}");
 }
 
 #[tokio::test]

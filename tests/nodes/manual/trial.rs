@@ -1,34 +1,90 @@
-//! Runs all commands of `docs/operations/chain.md` in one shell. The till must print what the page says.
+//! Runs the walk-throughs that start nodes in the background, and so need one shell for all of their commands.
 
-use crate::manual::markdown::page;
-use crate::manual::recipes::shell;
+use std::path::Path;
+use std::process::Output;
 
-const TRIAL: &str = "docs/operations/chain.md";
+use crate::common::process::PATIENCE;
+use crate::common::terminal::output_at_terminal_within;
+use crate::manual::comparison::compare;
+use crate::manual::demo::Demo;
+use crate::manual::markdown::{blocks_of, page};
+use crate::manual::recipes::python_path;
+use crate::manual::terminal::user_shell;
+
+const CHAIN: &str = "docs/operations/chain.md";
+const BACKUP: &str = "docs/operations/backup.md";
 
 /// Ends the script at the first failure, or when a loop has waited for too long. No node outlives it.
-const PRELUDE: &str = "set -e\ntrap 'kill -KILL $(jobs -p) || true' EXIT\nexport no_proxy='*'\n\
+const PRELUDE: &str = "set -e\ntrap 'kill -KILL $(jobs -p) || true' EXIT\nexport no_proxy='*' PAGER=cat\n\
     sleep() { [ $SECONDS -lt 200 ] || exit 1; command sleep \"$@\"; }\n";
+
+/// Precedes the output of each command.
+const SEPARATOR: &str = "NEXT-COMMAND";
+
+/// Returns a page with a loopback address of this run, because its ports are fixed.
+fn with_own_address(path: &str) -> &'static str {
+    let [.., high, low] = std::process::id().to_be_bytes();
+    page(path).replace("127.0.0.1", &format!("127.{high}.{low}.80")).leak()
+}
+
+/// Runs `sh` and `console` blocks at a terminal. Each command must succeed, and print the lines that are shown for it.
+async fn follow<'a>(blocks: impl Iterator<Item = (&'a str, &'a str)>, directory: &Path) -> Output {
+    let mut steps = Vec::new();
+    for (language, block) in blocks {
+        match language {
+            "sh" => steps.push((block, "...")),
+            "console" => steps.extend(block.split("$ ").skip(1).map(|example| example.split_once('\n').unwrap())),
+            _ => {}
+        }
+    }
+
+    let script =
+        steps.iter().fold(PRELUDE.to_owned(), |script, (step, _)| script + &format!("echo {SEPARATOR}\n{step}\n"));
+    let mut shell = user_shell(&script, directory);
+    let output = output_at_terminal_within(shell.env("PYTHONPATH", python_path()), 4 * PATIENCE).await;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{printed}{}", String::from_utf8_lossy(&output.stderr));
+
+    let replies: Vec<_> = printed.split(SEPARATOR).skip(1).collect();
+    assert_eq!(replies.len(), steps.len(), "{printed}");
+    for ((command, shown), reply) in steps.iter().zip(replies) {
+        assert!(compare(shown, reply).is_some(), "$ {command}\n--- the page shows:\n{shown}--- it printed:{reply}");
+    }
+    output
+}
 
 #[tokio::test]
 async fn a_chain_of_two_shops_sells_lends_and_lets_a_card_expire() {
     let directory = tempfile::tempdir().unwrap();
-    // The ports are fixed, so each run takes a loopback address of its own.
-    let [.., high, low] = std::process::id().to_be_bytes();
-    let page = page(TRIAL).replace("127.0.0.1", &format!("127.{high}.{low}.80"));
-    let blocks = |language| page.split("```").skip(1).step_by(2).filter_map(move |block| block.strip_prefix(language));
-    std::fs::write(directory.path().join("till.py"), blocks("python\n").collect::<String>()).unwrap();
-    let script: String = blocks("sh\n").collect();
+    let blocks = with_own_address(CHAIN).split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap());
+    let (_, till) = blocks.clone().find(|(language, _)| *language == "python").unwrap();
+    std::fs::write(directory.path().join("till.py"), till).unwrap();
 
-    let output = shell(&format!("{PRELUDE}{script}"), directory.path(), &[]).await;
+    let output = follow(blocks, directory.path()).await;
+
     let printed = String::from_utf8_lossy(&output.stdout);
     let remarks = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{printed}{remarks}");
     assert!(!remarks.contains("guess of the time"), "a shop that has just joined knows the voter's clock: {remarks}");
+    assert!(printed.contains("45.50 EUR") && printed.contains("is owed 4.00 EUR"), "{printed}");
+}
 
-    let payments = script.lines().filter(|line| line.starts_with("python3 till.py"));
-    let shown: Vec<_> = payments.map(|line| line.rsplit("# ").next().unwrap()).collect();
-    let is_code = |line: &&str| line.starts_with(char::is_lowercase) && !line.contains(' ');
-    let answers: Vec<_> = printed.lines().filter(is_code).collect();
-    assert_eq!(answers, shown, "{printed}");
-    assert!(printed.contains("can spend 45.50 EUR") && printed.contains("is owed 4.00 EUR"), "{printed}");
+#[tokio::test]
+async fn a_backup_is_checked_and_its_restore_is_rehearsed() {
+    let directory = tempfile::tempdir().unwrap();
+    let demo = Demo::start(directory.path(), &[]).await;
+    // An export from the demo stands in for the file of the backup machine.
+    let setup = format!(
+        "export PAXBANK_NODES={}
+        paxbank transfer A card-1001@A 50 --open --wait settled
+        until paxbank verify | grep -q 'The chains agree'; do sleep 1; done
+        scp() {{ paxbank export bank.jsonl > /dev/null; }}",
+        demo.nodes
+    );
+    let page = with_own_address(BACKUP);
+    let blocks = blocks_of(page, "Check the backup").chain(blocks_of(page, "Rehearse a restore"));
+
+    let output = follow([("sh", setup.as_str())].into_iter().chain(blocks.collect::<Vec<_>>()), directory.path()).await;
+
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(printed.lines().any(|line| line.split_whitespace().eq(["card-1001@A", "open", "50", "0"])), "{printed}");
 }

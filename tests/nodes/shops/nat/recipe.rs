@@ -1,9 +1,9 @@
-//! Runs the recipe of `docs/operations/chain.md` as it stands, and then loses the head office of that chain.
+//! Runs the recipe of `docs/reference/shops.md` as it stands, and then loses the head office of that chain.
 
 use std::collections::BTreeMap;
 
 use super::chain::{Chain, OFFICE};
-use crate::manual::recipes::blocks;
+use crate::manual::markdown::{blocks_of, page};
 
 /// A terminal at each place of the recipe.
 struct Bakery {
@@ -100,7 +100,9 @@ impl Bakery {
 async fn the_recipe_of_a_chain_of_shops() {
     let Some(chain) = Chain::without_nodes(&["north", "south"]) else { return };
     let mut bakery = Bakery { chain, exports: BTreeMap::new() };
-    let steps: Vec<_> = blocks("A bakery with two shops").map(|(_, block)| block).collect();
+    let steps: Vec<_> = blocks_of(page("docs/reference/shops.md"), "Run the bakery on three machines")
+        .map(|(_, block)| block)
+        .collect();
     let [setup, card, cut, night, sunday] = steps[..] else { panic!("{steps:?}") };
     assert!(setup.lines().count() <= 12);
     bakery.follow(setup).await;
