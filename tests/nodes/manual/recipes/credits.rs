@@ -1,4 +1,4 @@
-//! Tests the recipe for a streaming call. `tests/campaigns/examples` tests the Python example of the same page.
+//! Tests the recipe for a streaming call over HTTP. The page's markers run its Python programs.
 
 use super::shell;
 use crate::common::commands::run_json;
@@ -10,13 +10,16 @@ const PAGE: &str = "docs/guides/credits.md";
 #[tokio::test]
 async fn a_streaming_call_is_held_and_charged_once_also_while_the_home_is_down() {
     let (mut bank, directory) = (bank(1_000, &["B"]).await, tempfile::tempdir().unwrap());
-    for (account, credits) in [("promo-ann@A", 10), ("ann@A", 200)] {
+    for (account, credits) in [("plan-ann@A", 10), ("packs-ann@A", 200)] {
         assert_eq!(run_json(&bank, &format!("open {account}")).await.0, 0);
         assert_eq!(run_json(&bank, &format!("transfer A {account} {credits} --wait settled")).await.0, 0);
     }
+    assert_eq!(run_json(&bank, "open used@B").await.0, 0);
     bank.settled().await;
-    let (region, (_, script)) =
-        (Http::of(&bank, "B").await, blocks_of(page(PAGE), "Charge for a streaming call").next().unwrap());
+
+    let region = Http::of(&bank, "B").await;
+    let mut blocks = blocks_of(page(PAGE), "Charge for a streaming call");
+    let (_, script) = blocks.find(|(language, _)| *language == "sh").unwrap();
     let now_ms = bank.client().new_id().unix_ms();
     let call = async |number: u8, balance: u64| {
         // Keys of version 7 become the ids of their holds, and the others their references.
@@ -40,6 +43,6 @@ async fn a_streaming_call_is_held_and_charged_once_also_while_the_home_is_down()
     bank.all_ready().await;
     call(3, 174).await;
     bank.settled().await;
-    let ann = run_json(&bank, "balance ann@A").await.1;
+    let ann = run_json(&bank, "balance packs-ann@A").await.1;
     assert_eq!((ann["total"].as_u64(), ann["held"].as_u64().unwrap_or(0)), (Some(174), 0), "{ann}");
 }

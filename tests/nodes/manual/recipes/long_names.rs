@@ -178,7 +178,7 @@ async fn the_recipes_for_cards() {
 
 #[tokio::test]
 async fn the_recipe_for_credits() {
-    follow_page("docs/guides/credits.md").await;
+    follow_page("docs/reference/credits.md").await;
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use super::until;
 use crate::common::commands::succeeds;
 use crate::manual::markdown::{blocks_of, page};
 
-const PAGE: &str = "docs/guides/credits.md";
+const PAGE: &str = "docs/reference/credits.md";
 const HEADING: &str = "Carry unused credits over";
 
 /// Returns the columns `Available` and `Used` of each month in the recipe.
@@ -25,7 +25,7 @@ async fn unused_credits_carry_over_up_to_the_cap() {
     let days_to_middle = 45 - i64::from(today.to_zoned(jiff::tz::TimeZone::UTC).day());
     clocks.set(&format!("+{days_to_middle}d"));
     for command in recipe.lines() {
-        let output = bank.shell(command.strip_prefix("$ ").unwrap()).await;
+        let output = bank.shell(command).await;
         assert!(output.status.success(), "{command}: {output:?}");
     }
 
