@@ -44,13 +44,8 @@ fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
     paths.filter(|path| path.extension().is_some_and(|found| found == extension)).collect()
 }
 
-/// Returns true for a page that was merged into another one, and now only links to it.
-fn has_moved(page: &Path) -> bool {
-    read(page).starts_with("# Moved\n")
-}
-
 fn pages() -> Vec<PathBuf> {
-    files(Path::new("docs"), "md").into_iter().filter(|page| page != Path::new(CONTENTS) && !has_moved(page)).collect()
+    files(Path::new("docs"), "md").into_iter().filter(|page| page != Path::new(CONTENTS)).collect()
 }
 
 fn users_pages() -> Vec<PathBuf> {
@@ -134,10 +129,28 @@ fn each_link_leads_somewhere() {
 }
 
 #[test]
-fn the_readme_leads_to_each_page() {
-    let linked: Vec<_> = links("README.md").iter().map(|link| PathBuf::from(link.split('#').next().unwrap())).collect();
-    let missing: Vec<_> = users_pages().into_iter().filter(|page| !linked.contains(page)).collect();
-    assert!(missing.is_empty(), "add these to the table in the README: {missing:?}");
+fn the_readme_lists_the_pages_in_the_order_of_the_book() {
+    let readme = read("README.md");
+    let (_, table) = readme.split_once("| Part | Pages |").unwrap();
+    let listed: Vec<_> = table.split("](docs/").skip(1).map(|rest| rest.split_once(')').unwrap().0).collect();
+    let listed: Vec<_> = listed.into_iter().filter(|page| !page.starts_with("SUMMARY.md")).collect();
+
+    // The README has only the main pages of the reference and the internals.
+    let is_required = |page: &str| ["start/", "guides/", "operations/"].iter().any(|part| page.starts_with(part));
+    let mut book = links(CONTENTS);
+    book.retain(|page| is_required(page) || listed.contains(&page.as_str()));
+    assert_eq!(listed, book);
+}
+
+#[test]
+fn each_old_address_of_the_book_leads_to_a_page() {
+    let settings = read("book.toml");
+    let (_, redirects) = settings.split_once("[output.html.redirect]\n").unwrap();
+    for redirect in redirects.lines() {
+        let quoted: Vec<_> = redirect.split('"').skip(1).step_by(2).collect();
+        let folder = Path::new(&format!("docs{}", quoted[0])).with_file_name("");
+        assert!(folder.join(quoted[1]).with_extension("md").exists(), "{redirect}");
+    }
 }
 
 #[test]
