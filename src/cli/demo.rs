@@ -181,6 +181,7 @@ impl RunDemo {
             None => None,
         };
         let at = http.as_ref().map(|http| format!("http://{}", http.address()));
+
         let place = match self.keep {
             Some(_) => format!("in {}", directory.display()),
             None => "in a temporary directory, which is removed when the demo ends".to_owned(),
@@ -206,10 +207,12 @@ impl RunDemo {
                 result.to_string()
             }
         });
+
         let client = Client::new(addresses, ClientOptions::default())?;
         // The environment may point to a real bank, which the demo must not touch.
         let commands = ClientCommands::new(&[("nodes", Some(nodes)), ("till", None), ("identity", None)]);
         let commands = commands.with_demo(demo.orders());
+
         let session =
             converse(client, &commands, COMMAND_WITHIN, self.session, output, Some(demo.orders()), self.is_for_page);
         let status = tokio::select! {
@@ -217,6 +220,7 @@ impl RunDemo {
             () = demo.obey() => Ok(0),
             status = session => status,
         };
+
         if let Some(http) = http {
             http.stop(true).await;
         }

@@ -72,11 +72,13 @@ impl MakeGenesis {
         if let Some(home) = self.home.filter(|home| !nodes.contains(home)) {
             return Err(CommandFailure::usage(format!("--home: {home} is not one of the nodes in --nodes")));
         }
+
         let name = shown(&self.file);
         let (input, options) = opened(&self.file, &self.table)?;
         let table = GenesisTable::read_with_options(input, &nodes, self.home, &options);
         let table = table.map_err(|error| CommandFailure::usage(format!("{name}, {error}")))?;
         let genesis = table.genesis(&nodes).map_err(|error| CommandFailure::usage(format!("--nodes: {error}")))?;
+
         report_reading(&table, "the file has each old name in a comment");
         if table.has_read_hidden {
             confirm_hidden_cells()?;
@@ -84,6 +86,7 @@ impl MakeGenesis {
         if !table.notes.is_empty() {
             remark("the notes are left out, because an opening balance has none");
         }
+
         let human = format!(
             "# The bank {}, out of {}.\n# What nobody owns yet needs an account, \
              too, such as \"treasury@{}\".\n{}",

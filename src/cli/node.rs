@@ -222,12 +222,14 @@ async fn until_signal(
             return Ok(NodeEnd::Outdated { ports, met, admitted, keep_alive });
         }
     };
+
     supervisor.stopping();
     client_sockets.release();
     let Ok(status) = server.status().await else {
         return Err(CommandFailure::damage("the node ended without reporting a reason"));
     };
     let Status { node, state, mut height, mut tip, reason, .. } = status;
+
     info!("{cause}: stopping; a second signal ends this process at once");
     let stopped = async {
         // HTTP requests in progress still get their answers.
@@ -250,6 +252,7 @@ async fn until_signal(
             exit_at_once.set(true);
         }
     }
+
     if state == State::Stopped {
         return Err(CommandFailure::damage(reason.unwrap_or_default()));
     }

@@ -250,6 +250,7 @@ impl HistoryLine {
                 history.asked(identity, content, 0);
             }
         }
+
         let ret = self.ret.unwrap_or(u64::MAX);
         match self.result {
             Told::Balance => return Err("only a balance query can have a balance as its result".to_owned()),

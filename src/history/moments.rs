@@ -57,6 +57,7 @@ impl TimeIndex {
                 sorted.credits.entry((to, entry.origin)).or_default().push(credit);
             }
         }
+
         // Turn the lists into running maxima (for requests: minima, from the end), so that one element answers a query.
         for home in sorted.homes.values_mut() {
             home.confirmed.sort_unstable();
@@ -72,6 +73,7 @@ impl TimeIndex {
                 *seq = least;
             }
         }
+
         for credits in sorted.credits.values_mut() {
             credits.sort_unstable();
             let mut last = (Height(0), Seq(0));

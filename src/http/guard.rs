@@ -123,6 +123,7 @@ pub(super) async fn check(
 ) -> Result<ServiceResponse<impl MessageBody>, Error> {
     super::unread_body::keep(&mut request);
     let guard = request.app_data::<web::Data<Guard>>().expect("the server has it").clone();
+
     let mut audited = None;
     // Monitors request these by any address, and get only one word.
     if !matches!(request.path(), "/livez" | "/readyz" | "/readyz/caught-up" | "/readyz/caught-up-or-alone") {
@@ -136,24 +137,29 @@ pub(super) async fn check(
             request.extensions_mut().insert(Unverified);
         }
     }
+
     // The server omits the body of a response to HEAD.
     let asks_for_head = request.method() == Method::HEAD;
     if asks_for_head {
         request.head_mut().method = Method::GET;
     }
+
     let socket = SocketWatch::of(request.request());
     let mut response = tokio::select! {
         biased;
         response = next.call(request) => response?,
         problem = socket.crowded_out(&guard.half_closed) => return Err(problem.into()),
     };
+
     super::cut_off::add_header(&mut response).await;
     super::demo::add_clock_headers(response.headers_mut());
+
     if let Some(audited) = &mut audited {
         audited.status = Some(response.status());
         audited.has_account_data = response.response().extensions().contains::<HasAccountData>();
     }
-    // The page for people sets its own policy.
+
+    // The web console sets its own policy.
     if !response.headers().contains_key(CONTENT_SECURITY_POLICY) {
         let nothing = HeaderValue::from_static("default-src 'none'; frame-ancestors 'none'");
         response.headers_mut().insert(CONTENT_SECURITY_POLICY, nothing);
@@ -167,6 +173,7 @@ pub(super) async fn check(
     }
     // `Date` has the clock of this machine or of a proxy, but ids need that of the site.
     response.headers_mut().insert(HeaderName::from_static("paxbank-time"), wall_clock_ms().into());
+
     // The body of a stream is never sent, and would never end.
     Ok(response.map_body(|_, body| match asks_for_head && body.size() == BodySize::Stream {
         true => EitherBody::right(body::None::new()),

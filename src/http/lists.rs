@@ -191,6 +191,7 @@ impl PaymentConditions {
         if names.len() > QUERY_ACCOUNTS_MAX {
             return Err(Problem::usage(format!("accounts: give at most {QUERY_ACCOUNTS_MAX}")));
         }
+
         let mut accounts = Vec::new();
         for name in names {
             accounts.push(caller.full_name(name).await?);
@@ -198,8 +199,10 @@ impl PaymentConditions {
         let account = caller.full_name_if_given(self.account).await?;
         let payer = caller.full_name_if_given(self.payer).await?;
         let payee = caller.full_name_if_given(self.payee).await?;
+
         let Self { from_ms, to_ms, reference, note, unsettled, .. } = self;
         let all = PaymentsQuery::default();
+        // An exact `amount` is both a lower and an upper bound.
         let amounts =
             |bound: Option<NumberParam>| [bound, self.amount].into_iter().flatten().map(|amount| Amount::new(amount.0));
         Ok(PaymentsQuery {

@@ -155,6 +155,7 @@ impl NewPayment {
                        only one of them, and keep it for retries.";
             return Err(unsent(&self.take_leg(None, client)?, client, (OutcomeCode::NotSent, "key"), why.to_owned()));
         }
+
         // The reference of the body comes first.
         let reference = self.reference.take().filter(|text| !text.trim().is_empty());
         let (id, reference) = match key {
@@ -167,6 +168,7 @@ impl NewPayment {
             Ok(texts) => (texts.reference, texts.note, None),
             Err(error) => (None, None, Some(Box::new(error.into()))),
         };
+
         let price = match self.fill_to {
             Some(_) => Price::FillTo,
             None if self.all => Price::All,
@@ -175,6 +177,7 @@ impl NewPayment {
         let Self { at: site, to_at: payee_site, refund_of, from_hold, open: opens_payee, .. } = *self;
         let manner = Manner { pays_part: self.up_to, is_alone: self.alone == Some(true) };
         let declines_alone = self.alone == Some(false);
+
         let metadata = self.metadata.take().map(|new| new.0).unwrap_or_default();
         let details = Details { reference, note, refund_of, from_hold, metadata, ..Details::default() };
         let parties = self.take_parties();

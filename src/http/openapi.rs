@@ -49,12 +49,15 @@ pub(super) fn document() -> OpenApi {
              identifies its site with its token, or with the Paxbank-Till header.",
         ))
         .build();
+
+    // Generated clients take parameters by their position, so those of later releases must come last.
     for (path, later) in LATER_PARAMETERS {
         let operations = api.paths.paths.get_mut(path).into_iter().flat_map(|item| [&mut item.get, &mut item.post]);
         for parameters in operations.flatten().filter_map(|operation| operation.parameters.as_mut()) {
             parameters.sort_by_key(|parameter| later.iter().position(|name| parameter.name == *name));
         }
     }
+
     // For the same reason, the header follows them, and the parameters of still later releases follow the header.
     let items = api.paths.paths.iter_mut().filter(|(path, _)| TILL_PATHS.iter().any(|first| path.starts_with(first)));
     for operation in items.flat_map(|(_, item)| [&mut item.get, &mut item.post]).flatten() {
@@ -63,10 +66,13 @@ pub(super) fn document() -> OpenApi {
         parameters
             .sort_by_key(|parameter| matches!(parameter.name.as_str(), "give_up" | "metadata" | "metadata_columns"));
     }
+
     let release = api.paths.paths.get_mut("/v1/holds/{id}/release").and_then(|item| item.post.as_mut());
     if let Some(body) = release.and_then(|operation| operation.request_body.as_mut()) {
         body.required = Some(Required::False);
     }
+
+    // Generated clients rely on each of these schemas being one object. The merged parts are then removed.
     let schemas = &mut api.components.get_or_insert_default().schemas;
     for name in ["Balance", "Entry", "Hold", "ListedAccount", "ListedPayment", "Outcome", "Payment"] {
         let whole = schemas.get(name).and_then(|schema| as_one_object(schema, schemas));
@@ -75,6 +81,7 @@ pub(super) fn document() -> OpenApi {
     schemas.remove("AccountSchedule");
     schemas.remove("Details");
     schemas.remove("Parties");
+
     let bearer = SecurityScheme::Http(Http::builder().scheme(HttpAuthScheme::Bearer).build());
     api.components.get_or_insert_default().add_security_scheme("token", bearer);
     // Without an access file, no token is needed.

@@ -49,12 +49,14 @@ where
     if let Some(tls) = &mut tls {
         tls.alpn_protocols = vec![b"http/1.1".to_vec()];
     }
+
     // A single thread is enough, because it only reads and writes JSON.
     let mut server = Server::build()
         .workers(1)
         .max_concurrent_connections(connections(files_max()))
         .shutdown_timeout(SHUTDOWN_TIMEOUT_S)
         .disable_signals();
+
     for listener in listeners {
         let app = app.clone();
         let tls = tls.clone();

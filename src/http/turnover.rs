@@ -127,6 +127,7 @@ pub(super) async fn get_turnover(
     let client = caller.client().await?;
     let FromNode { node, told: page } = client.turnover(&query, params.1.within_ms.0).await?;
     let units = client.units(params.1.within_ms.0).await?;
+
     // A further unit is identified by the prefix of its accounts' names. The bank's own unit has none.
     let json = |period: usize, site, word: Option<UnitWord>, sums: Turnover| {
         let further = units.further().iter().find(|further| Some(further.word) == word);
@@ -148,6 +149,7 @@ pub(super) async fn get_turnover(
             refunded_text,
         }
     };
+
     let mut totals = BTreeMap::<_, Turnover>::new();
     page.lines.iter().for_each(|line| *totals.entry(line.word).or_default() += line.sums);
     Ok(web::Json(TurnoverResponse {

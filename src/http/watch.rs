@@ -168,11 +168,14 @@ pub(super) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRig
     let grants = grants.unwrap_or_else(Grants::all);
     let names = |accounts: &[GrantedAccounts]| accounts.iter().map(ToString::to_string).collect();
     let Grants { read, debit, settle, members, supply, freeze, .. } = &grants;
+
+    // The client caches the units, and the bank may have got another one since.
     let client_of_bank = caller.client().await?;
     client_of_bank.expect_new_units();
     let units = client_of_bank.units(UNIT_WITHIN).await.unwrap_or_default();
     let most = grants.most_in(units.own());
     let limit = |unit: Unit| Some((unit.name().to_owned(), Digits(grants.most_in_further(unit)?)));
+
     Ok(web::Json(CallerRights {
         client: client.map(|client| client.to_string()),
         read: names(read),

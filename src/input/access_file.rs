@@ -1,7 +1,7 @@
 //! Reads the access file of a node, which grants rights to clients. Clients that are not in the file have no rights.
 //!
-//! In this example, the client `shop` can spend at most 50.00 per payment, from the listed accounts. `docs/operations/access.md`
-//! describes all keys.
+//! In this example, the client `shop` can spend at most 50.00 per payment, from the listed accounts.
+//! `docs/operations/access.md` describes all keys.
 //!
 //! ```toml
 //! [client.shop]
@@ -233,11 +233,13 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
     file.check_keys(table, GRANTS)?;
     check_key_order(file, table, "most", &["debit"])?;
     check_key_order(file, table, "except", &["read", "debit", "open", "freeze", "schedule"])?;
+
     let mut grants = Grants::default();
     let named = |key: &'static str| match table.get(key) {
         Some(value) => list(file, key, value, ACCOUNTS, GrantedAccounts::from_str),
         None => Ok(Vec::new()),
     };
+    // The exceptions apply to every list, so they are read first.
     let except: Arc<[GrantedAccounts]> = named("except")?.into();
     let accounts = |key| {
         let accounts = named(key)?.into_iter().map(|accounts| accounts.except(except.clone()));
@@ -246,6 +248,7 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
     (grants.read, grants.debit, grants.open) = (accounts("read")?, accounts("debit")?, accounts("open")?);
     grants.grant_freezing(accounts("freeze")?);
     grants.grant_scheduling(accounts("schedule")?);
+
     if let Some(value) = table.get("tokens") {
         let expected = "a list as paxbank certs token prints it, such as [\"sha256:6b1f...\"]";
         grants.tokens = list(file, "tokens", value, expected, Fingerprint::from_str)?;
@@ -253,6 +256,7 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
     if let Some(value) = table.get("most") {
         limit(file, value, &mut grants)?;
     }
+
     if let Some(value) = table.get("may") {
         let powers: BTreeSet<&str> = list(file, "may", value, "a list, such as [\"settle\", \"members\"]", |text| {
             POWERS.iter().copied().find(|power| *power == text).ok_or_else(|| unknown_right_text(text))
@@ -268,6 +272,7 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
         if has("schedule") {
             grants.grant_scheduling("*@*".parse().map(|all: GrantedAccounts| all.except(except.clone())));
         }
+
         if let Some(right) = ["freeze", "schedule"].into_iter().find(|right| has(right) && table.get(*right).is_some())
         {
             let what = format!(

@@ -29,7 +29,7 @@ pub(crate) struct LostApproval {
     pub id: TransferId,
     /// The time of the approval, in milliseconds since 1970.
     pub time_ms: u64,
-    /// One part for each payer, in their order, and at least one. A row about one account has it on both sides.
+    /// The part of each payer, in their order, and at least one. A row about one account has it on both sides.
     pub parts: Vec<PaymentPart>,
     pub details: Details,
     /// The name of its group. Consecutive rows with the same name are made together.
@@ -157,6 +157,7 @@ impl LostApproval {
             Some(Schedule::End(end)) => end.ms(),
             _ => until_ms.or_else(|| refill?.start_ms),
         };
+
         match field {
             Field::Note if self.kind == ApprovalKind::Refill => refill.map(periods_text).unwrap_or_default().into(),
             Field::Until if schedule == Some(&Schedule::End(End::Never)) => NEVER.into(),

@@ -226,6 +226,7 @@ fn opening(
     // In the order of the file, so that the error names the first mistake, and the second one of two equal accounts.
     let mut entries: Vec<_> = accounts.iter().collect();
     entries.sort_by_key(|(name, _)| name.span().start);
+
     let mut opening = BTreeMap::new();
     let mut has_warned = false;
     for (name, amount) in entries {
@@ -236,6 +237,7 @@ fn opening(
             Ok(account) => account,
             Err(why) => return Err(GenesisFileError::Name { place: place(), key: key(), why }),
         };
+
         let unit = units.of(account);
         let (read, expected) = if unit.is_none() {
             (whole_number(amount.get_ref()), EXPECTED_WHOLE_AMOUNT)
@@ -254,6 +256,7 @@ fn opening(
             // A closed stderr must not stop the node from starting.
             let _ = writeln!(std::io::stderr(), "paxbank: {}: {warning}", place());
         }
+
         let home = account.home();
         if !nodes.contains(&home) {
             let nodes = nodes.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");

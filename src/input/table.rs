@@ -158,18 +158,21 @@ pub(crate) fn cells(row: &str, separator: Separator, is_text: impl Fn(usize) -> 
         rest = rest
             .trim_start_matches(|c: char| c.is_whitespace() && (separator == Separator::Blanks || !separator.is(c)));
         let is_text = is_text(cells.len());
+
         // In a text cell between blanks, a # that stands alone begins a comment. Directly before a word, it belongs to
         // the text.
         let is_comment = |after: &str| !is_text || after.is_empty() || after.starts_with(char::is_whitespace);
         if separator == Separator::Blanks && (rest.is_empty() || rest.strip_prefix('#').is_some_and(is_comment)) {
             return Ok(cells);
         }
+
         if !is_text && let Some(error) = failed_formula(rest, cells.is_empty()) {
             let number = cells.len() + 1;
             return Err(format!(
                 "a spreadsheet wrote {error:?} instead of cell {number}; correct the cell, and save again"
             ));
         }
+
         let (cell, after) = match quoted(rest, separator)? {
             Some((text, after)) => (Cell { text, is_quoted: true, kind: CellType::Text }, after),
             None => {
@@ -181,6 +184,7 @@ pub(crate) fn cells(row: &str, separator: Separator, is_text: impl Fn(usize) -> 
             check_readable(&cell)?;
         }
         cells.push(cell);
+
         let mut after = after.chars();
         match after.next() {
             Some(next) if separator.is(next) => rest = after.as_str(),

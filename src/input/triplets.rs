@@ -212,6 +212,7 @@ impl<R: Read> Reader<R> {
                 .skip_titles(self.table.layout(), &self.table.options, &mut self.table.skipped)
                 .map_err(at_line)?;
         }
+
         // Invalid characters are harmless in a comment, because names and amounts are ASCII.
         while let Some(RowText { line: number, text: row, undecoded }) =
             self.rows.next_row(self.table.header.as_ref())?
@@ -247,6 +248,7 @@ impl<R: Read> Reader<R> {
                 }
             }
         }
+
         self.table.end().map_or(Ok(None), |mistake| Err(at_line(mistake)))
     }
 }

@@ -330,12 +330,15 @@ fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> B
     added.sort_unstable_by_key(|node| members.joined(*node));
     let heirs = members.heirs().iter().map(|(node, heir)| (*node, heir.node)).collect();
     let money = bank.totals().clone();
+
     // Release 0.3.0 did not record the versions of its peers.
     let newest = known_peers.iter().filter(|(_, known)| known.newest > 0);
     let newest = newest.map(|(peer, known)| (*peer, known.newest)).collect();
+
     // A node that has left is not called. If it starts again, it connects by itself.
     let addresses =
         nodes.iter().filter_map(|node| Some((*node, members.nodes().get(node)?.address.clone()?))).collect();
+
     let voteless = bank.voteless();
     let voters = members.voters().cloned().unwrap_or_default();
     let has_joined = belonged;
@@ -344,6 +347,7 @@ fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> B
         Some(founders) => founders.contains(&me) && !nodes.is_subset(founders),
         None => !voters.is_empty() && !added.is_empty() && belonged && !added.contains(&me),
     };
+
     BankSummary {
         nodes,
         dials,

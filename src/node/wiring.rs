@@ -65,11 +65,14 @@ pub(super) fn wire(
 ) -> Result<Node, StoreError> {
     let (mut start, home, journal) = Start::new(config, others, recovered)?;
     start.shop_network = shop_network;
+
+    // The roles send messages to each other, so all of them get an address before any of them runs.
     let contexts = Contexts::new(start.linked_nodes());
     let root_tells_links = !start.summary.voters.is_empty();
     let links = contexts.links.iter().map(|(peer, link)| (*peer, link.address())).collect();
     let links = Links::new(links, start.link_growth(network.clone()));
     let mut addresses = Addresses { root_tells_links, ..contexts.addresses(start.me, links) };
+
     if let Some(core) = start.liaison() {
         addresses.liaison = Some(contexts.liaison.address());
         start.run_liaison(contexts.liaison, addresses.neighbours(), core);
@@ -82,13 +85,16 @@ pub(super) fn wire(
     for (peer, context) in contexts.links {
         start.run_link(context, addresses.neighbours(), peer, network.clone());
     }
+
     let steady = SteadyClock::start();
     addresses.ledger.do_send(UseSteadyClock(steady));
     let informed = (addresses.root.clone().recipient(), addresses.ledger.clone().recipient());
     start.run_persistence(contexts.persistence, informed, store, journal);
+
     let root = Root::new(start.me, addresses.roles(), addresses.links.clone(), events)
         .with_shops(start.shop_network.clone(), start.grows());
     contexts.root.run(root.asking_strangers(!start.strangers.is_empty()).telling_links(root_tells_links));
+
     Ok(Node {
         id: start.me,
         incarnation: start.incarnation,

@@ -106,17 +106,21 @@ impl CallBody {
             b"pay" => true,
             _ => return None,
         };
+
+        // `Pay` has the further field `until_ms`, and may have `details` as a fifth.
         let fields = from.fields()?;
         let has_details = has_deadline && fields == 5;
         if !has_details && fields != if has_deadline { 4 } else { 3 } {
             return None;
         }
+
         from.name("wait")?;
         let wait = std::str::from_utf8(from.text()?).ok()?;
         let wait = Wait::deserialize(StrDeserializer::<value::Error>::new(wait)).ok()?;
         from.name("within_ms")?;
         let within_ms = from.number()?;
         let until_ms = if has_deadline { Some(from.name("until_ms").and_then(|()| from.number())?) } else { None };
+
         from.name("transfers")?;
         let transfers = from.rows(Transfer::BYTES_MIN, Transfer::read)?;
         let detail = |from: &mut ValueReader<'_>| {
@@ -127,6 +131,7 @@ impl CallBody {
             true => from.name("details").and_then(|()| from.rows(6, detail))?,
             false => Vec::new(),
         };
+
         Some(match until_ms {
             Some(until_ms) => Self::Pay { wait, within_ms, until_ms, transfers, details },
             None => Self::Transfers { wait, within_ms, transfers },

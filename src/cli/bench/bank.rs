@@ -91,19 +91,25 @@ impl LocalBank {
             CommandFailure::usage(format!("no directory can be made for the nodes in {}: {error}", place.display()))
         };
         let directory = tempfile::Builder::new().prefix("paxbank-bench-").tempdir_in(&place).map_err(cannot)?;
+
         let names = ["A", "B", "C", "D", "E"].iter().take(settings.processes);
         let ids: Vec<NodeId> = names.filter_map(|name| name.parse().ok()).collect();
         fs::write(directory.path().join(GENESIS), settings.accounts.genesis_file(&ids)).map_err(cannot)?;
+
         let redis = match settings.store {
             BenchStore::Redis | BenchStore::Archive => Some(Redis::start(directory.path()).await?),
             BenchStore::Redb | BenchStore::Memory => None,
         };
+
+        // Each node gets a port for peers and one for clients, in this order. The port for HTTP comes last.
         let ports = (0..2 * ids.len() + usize::from(settings.serves_http)).map(|_| Port::reserve());
         let ports: Vec<_> = ports.collect::<Result<_, _>>().map_err(no_port)?;
+
         let has_till = settings.is_secured && settings.serves_http;
         let till_token = has_till.then(certs::token::new_token).transpose().map_err(CommandFailure::usage)?;
         let make_keys = || certs::make(&directory.path().join(KEYS), &ids, CALLER, till_token.as_deref());
         let identity = settings.is_secured.then(make_keys).transpose().map_err(CommandFailure::usage)?;
+
         let mut bank = Self {
             members: Vec::new(),
             accounts: settings.accounts,
@@ -121,6 +127,7 @@ impl LocalBank {
         for index in 0..ids.len() {
             bank.launch(index)?;
         }
+
         bank.wait_for_all(|status| status.state == State::Ready && status.peers_up.len() + 1 == ids.len()).await?;
         Ok(bank)
     }
@@ -136,6 +143,7 @@ impl LocalBank {
         let id = ids[index];
         let client_address = addresses[2 * index + 1].clone();
         let keys = self.path().join(KEYS);
+
         let mut arguments = vec!["node".to_owned()];
         let mut flag = |name: &str, value: String| arguments.extend([format!("--{name}"), value]);
         flag("id", id.to_string());
@@ -146,6 +154,8 @@ impl LocalBank {
             flag("archive", self.path().join("archive").display().to_string());
         }
         flag("genesis", self.path().join(GENESIS).display().to_string());
+
+        // To simulate a distance, a proxy on the way to each peer delays each direction by half of the round trip.
         for (other, peer) in ids.iter().enumerate().filter(|(other, _)| *other != index) {
             let mut address = addresses[2 * other].clone();
             if !settings.round_trip.is_zero() {
@@ -157,6 +167,7 @@ impl LocalBank {
             }
             flag("peer", format!("{peer}={address}"));
         }
+
         if let Some(http) = addresses.get(2 * ids.len()).filter(|_| index == 0) {
             flag("http-listen", http.clone());
         }
@@ -167,6 +178,7 @@ impl LocalBank {
             flag("identity", keys.join(format!("{id}.pem")).display().to_string());
             flag("access", keys.join("access.toml").display().to_string());
         }
+
         Ok(NodeProcess { id, client_address, arguments, process: None })
     }
 

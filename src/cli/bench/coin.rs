@@ -92,8 +92,11 @@ pub(super) async fn rounds(
     let directory = bank.as_ref().map_or_else(std::env::temp_dir, |bank| bank.path().to_owned());
     let running = bank.as_ref().map(LocalBank::processes).unwrap_or_default();
     let floors = Floors::measure(&directory, ENTRY_BYTES, ENTRY_BYTES).await?;
+
     let mut calls = super::load::latency_histogram();
     transfer(&client, rich, here).await?;
+
+    // These readings are taken again when the warm-up ends.
     let mut began = Instant::now();
     let mut before = Usage::default();
     let mut own = own_cpu();
@@ -107,6 +110,7 @@ pub(super) async fn rounds(
             own = own_cpu();
             calls.reset();
         }
+
         let taken = transfer(&client, here, there).await?;
         calls.saturating_record(u64::try_from(taken.as_nanos()).unwrap_or(u64::MAX));
         match workload {
@@ -118,10 +122,12 @@ pub(super) async fn rounds(
             }
         }
     }
+
     let nodes = Usage::of(&running);
     let own = own_cpu() - own;
     let during = began.elapsed();
     let nodes = nodes.with_writes(&client).await.since(&before);
+
     // The least work of a round: a node that keeps its ballot skips the first phase of Paxos.
     let (round_trips, syncs) = if workload == Workload::Shortage { (2, 1) } else { (3, 3) };
     report.load(&Measured {

@@ -30,6 +30,7 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
     let callers = bench.connections.map_or(CALLERS, std::num::NonZeroUsize::get);
     let mut entropy = Entropy::from_os();
     let ids = IdSequence::new(&mut entropy);
+
     let mut rates = [Vec::new(), Vec::new()];
     for turn in 0..2 * TURNS {
         let phase = Rc::new(Cell::new(LoadPhase::WarmUp));
@@ -45,23 +46,28 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
             let mut entropy = entropy.split();
             async move { load::run(&address, &spec, &ids, &mut entropy, &phase).await.map(|tally| tally.approved) }
         });
+
         sleep(WARM_UP).await;
         let since = Instant::now();
         phase.set(LoadPhase::Measured);
         sleep(bench.seconds()).await;
         phase.set(LoadPhase::Over);
         let during = since.elapsed();
+
         let paid = callers_task
             .await
             .map_err(|error| CommandFailure::usage(format!("the callers ended badly: {error}")))??;
         rates[turn % 2].push(rate(paid, during));
     }
+
+    // The median of each way is compared.
     let [port, over_http] = rates.map(|mut rates| {
         rates.sort_unstable();
         rates[TURNS / 2]
     });
     #[expect(clippy::cast_precision_loss, reason = "a figure")]
     let ratio = over_http as f64 / port.max(1) as f64;
+
     report.add_result(
         &format!(
             "http      {:<7} 1×{callers}: {} transfers/s over HTTP, {} over the port for clients: {ratio:.2} of it",

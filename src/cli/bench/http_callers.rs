@@ -41,12 +41,15 @@ async fn call(
     tally: &RefCell<Tally>,
 ) -> io::Result<()> {
     let mut stream = connect(address, load.identity.as_ref()).await?;
+
+    // Only the length of the body differs between requests, so the rest of the head is formatted once.
     let route = if load.batch == 1 { "transfers" } else { "batches" };
     let query = if load.wait == Wait::Settled { "?wait=settled" } else { "" };
     let mut head = format!("POST /v1/{route}{query} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\n");
     if let Some(token) = load.identity.as_ref().and_then(Identity::token) {
         head += &format!("Authorization: Bearer {token}\r\n");
     }
+
     let mut body = Vec::new();
     let mut bytes = Vec::with_capacity(1 << 16);
     while phase.get() != LoadPhase::Over && load.calls_left.get() > 0 {
@@ -55,6 +58,7 @@ async fn call(
         bytes.clear();
         write!(bytes, "{head}Content-Length: {}\r\n\r\n", body.len())?;
         bytes.append(&mut body);
+
         let began = Instant::now();
         let first_phase = phase.get();
         stream.write_all(&bytes).await?;
@@ -66,6 +70,7 @@ async fn call(
                 brief(&String::from_utf8_lossy(&bytes), 800)
             )));
         }
+
         if first_phase.count_call(phase) {
             let mut tally = tally.borrow_mut();
             tally.approved += load.batch as u64;

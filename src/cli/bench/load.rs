@@ -227,11 +227,13 @@ impl CallerSocket {
                 open += 1;
             }
         }
+
         while open > 0 {
             self.stream.write_all(&out).await?;
             self.stream.flush().await?;
             out.clear();
             replies.fill(&mut self.stream).await?;
+
             let mut busy = false;
             while let Some(Reply { tag, told }) = replies.next()? {
                 let tag = usize::try_from(tag).unwrap_or(usize::MAX);
@@ -248,6 +250,7 @@ impl CallerSocket {
                     }
                 }
             }
+
             if busy {
                 tokio::time::sleep(BUSY_RETRY_DELAY).await;
             }
@@ -283,6 +286,7 @@ impl CallerSocket {
         let Some(pending) = self.calls.get_mut(tag).and_then(Option::as_mut) else {
             return Err(std::io::Error::other("an answer to no call"));
         };
+
         pending.open = pending.open.saturating_sub(outcomes.len());
         let wait = self.frames.wait;
         for outcome in outcomes.into_iter().filter(|outcome| !outcome.is_done(wait)) {
@@ -298,9 +302,12 @@ impl CallerSocket {
                 }
             }
         }
+
         if pending.open > 0 {
             return Ok(CallProgress::Part);
         }
+
+        // The whole call is sent again. Its transfers keep their ids, so none of them is made twice.
         if pending.busy {
             pending.open = self.batch;
             pending.busy = false;
@@ -310,6 +317,7 @@ impl CallerSocket {
                 None => CallProgress::Part,
             });
         }
+
         let Some(pending) = self.calls[tag].take() else { return Ok(CallProgress::All) };
         if pending.all_approved {
             self.tally.approved_ids.push((pending.first_id, self.batch as u64));

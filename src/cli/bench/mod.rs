@@ -265,6 +265,7 @@ impl RunBench {
             let shown = place.display();
             return Err(CommandFailure::usage(format!("{shown} is no directory; give --directory an existing one")));
         }
+
         if let Some(program) = &self.beside_tigerbeetle {
             let mut report = report::BenchReport::beside_tigerbeetle(output);
             let both = [Workload::Local, Workload::Settled];
@@ -273,6 +274,7 @@ impl RunBench {
             }
             return Ok(report.end());
         }
+
         self.choose_request()?;
         let mut report = report::BenchReport::begin(output);
         for workload in if self.workloads.is_empty() { &[Workload::Local][..] } else { &self.workloads } {

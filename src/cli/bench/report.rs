@@ -59,6 +59,7 @@ impl BenchReport {
     pub(super) fn load(&mut self, measured: &Measured<'_>) {
         let Measured { workload, store, processes, batch, callers, homes, transfers, during, calls, .. } = measured;
         let Measured { nodes, own_cpu, pushed_back, floors, floor, .. } = measured;
+
         let seconds = during.as_secs_f64();
         let rate = *transfers as f64 / seconds;
         let floor_rate = (batch * callers * homes) as f64 / floor.as_secs_f64();
@@ -66,6 +67,7 @@ impl BenchReport {
         let at = |quantile| Duration::from_nanos(calls.value_at_quantile(quantile));
         let nodes_cpu = nodes.cpu.as_secs_f64() / seconds;
         let callers_cpu = own_cpu.as_secs_f64() / seconds;
+
         if self.output == Output::Human {
             if !self.has_head {
                 say(&head_of_loads());
@@ -94,6 +96,7 @@ impl BenchReport {
                 rate / floor_rate,
             ));
         }
+
         self.measured.push(json!({
             "workload": workload, "store": store, "processes": processes, "batch": batch, "callers": callers, "homes": homes,
             "http": measured.is_over_http, "references": measured.has_references,

@@ -97,23 +97,29 @@ async fn measure(bench: &RunBench, bank: &LocalBank, by: Decider) -> Result<Paym
     let site = |index| Ok((bank.client_of(index)?, AccountId::of_node(bank.id(index))));
     let sites = (0..bank.len()).map(site).collect::<Result<Vec<_>, CommandFailure>>()?;
     let (client, treasury) = sites[0].clone();
+
     let accounts = (0..CUSTOMERS).filter_map(|number| AccountId::new(&format!("c{number}"), treasury.home()).ok());
     let accounts: Vec<_> = accounts.collect();
     let open = async |account: &AccountId| client.send(&Order::open(*account).settled().within(TIMEOUT)).await;
     for opened in join_all(accounts.iter().map(open)).await {
         opened?;
     }
+
     let shop = Rc::new(Shop { by, sites, redis: bank.redis_socket(), tally: RefCell::new(None) });
     let mut entropy = Entropy::from_seed(1);
     let customers: Vec<_> =
         accounts.into_iter().map(|account| spawn_local(run_customer(shop.clone(), account, entropy.split()))).collect();
     sleep(PAUSE * PAYMENTS_A_MONTH).await;
+
+    // The customers record their payments only while there is a tally, so the warm-up is not counted.
     let answers = super::load::latency_histogram();
     *shop.tally.borrow_mut() = Some(PaymentTally { answers, refused: 0 });
     sleep(bench.seconds()).await;
     let is_empty = || shop.tally.borrow().as_ref().is_some_and(|tally| tally.answers.is_empty());
     extend_while(|| is_empty() && customers.iter().all(|customer| !customer.is_finished())).await;
     let tally = shop.tally.borrow_mut().take();
+
+    // A customer ends by itself only with an error.
     for customer in customers {
         match customer.is_finished() {
             true => {
@@ -122,6 +128,7 @@ async fn measure(bench: &RunBench, bank: &LocalBank, by: Decider) -> Result<Paym
             false => customer.abort(),
         }
     }
+
     tally
         .filter(|tally| !tally.answers.is_empty())
         .ok_or_else(|| CommandFailure::usage("no payment was answered in the time measured"))
@@ -135,6 +142,7 @@ async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) 
         }
         _ => None,
     };
+
     let mut site_index = 0;
     let mut payments_left_here = exponential(&mut entropy, STAYS_AT_HOME);
     // Customers begin at different days of the month.
@@ -142,12 +150,15 @@ async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) 
     let rest_of_wage = WAGE * u64::from(PAYMENTS_A_MONTH - day_of_month) / u64::from(PAYMENTS_A_MONTH);
     shop.pay_wage(account, rest_of_wage, &mut redis).await?;
     sleep(PAUSE.mul_f64(fraction(&mut entropy))).await;
+
     loop {
         day_of_month += 1;
         if day_of_month == PAYMENTS_A_MONTH {
             day_of_month = 0;
             shop.pay_wage(account, WAGE, &mut redis).await?;
         }
+
+        // A stay at home is followed by one at a random other site, and then the customer returns.
         payments_left_here -= 1.0;
         if payments_left_here < 0.0 {
             let others = shop.sites.len() as u64 - 1;
@@ -155,15 +166,18 @@ async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) 
                 if site_index == 0 { 1 + usize::try_from(entropy.below(others)).unwrap_or_default() } else { 0 };
             payments_left_here = exponential(&mut entropy, if site_index == 0 { STAYS_AT_HOME } else { STAYS_AWAY });
         }
+
         let began = Instant::now();
         let approved = shop.pay(account, site_index, price(&mut entropy), &mut redis).await?;
         let took = began.elapsed();
+
         if let Some(tally) = shop.tally.borrow_mut().as_mut() {
             match approved {
                 true => tally.answers.saturating_record(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX)),
                 false => tally.refused += 1,
             }
         }
+
         sleep(PAUSE.saturating_sub(took)).await;
     }
 }

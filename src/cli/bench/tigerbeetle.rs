@@ -43,9 +43,11 @@ pub(super) async fn compare(
             return Err(CommandFailure::usage(format!("{} has no counterpart; name local or settled", other.name())));
         }
     };
+
     let accounts = bench.accounts.get().max(2);
     let target = Target::own(bench.bank(replicas).await?, 1)?;
     let other = TigerBeetle::start(program, bench.directory.as_deref(), replicas, accounts).await?;
+
     let sizes = match (bench.batch, bench.connections) {
         (Some(batch), Some(callers)) => vec![(batch.get(), callers.get())],
         _ => SIZES.to_vec(),
@@ -54,11 +56,14 @@ pub(super) async fn compare(
         // Find the number of transfers for which TigerBeetle needs as long as this bank gets.
         let probed = other.rate(batch, callers, batch * callers * 20).await?;
         let transfers = usize::try_from(probed * bench.seconds().as_secs()).unwrap_or(usize::MAX);
+
+        // The banks take turns, because the speed of the machine varies.
         let mut rates = [Vec::new(), Vec::new()];
         for _ in 0..TURNS {
             rates[0].push(rate(bench, &target, wait, batch, callers).await?);
             rates[1].push(other.rate(batch, callers, transfers.max(batch * callers)).await?);
         }
+
         let [ours, theirs] = rates.map(|mut rates| {
             rates.sort_unstable();
             rates[TURNS / 2]

@@ -75,12 +75,15 @@ pub(super) async fn verify(
     }
     let peers = bank.len() - 1;
     bank.wait_for_all(|status| status.state == State::Ready && status.peers_up.len() == peers).await?;
+
     let client = bank.client()?;
     client.settle(None, PAGE_WITHIN).await?;
     // A single settlement may not be enough: the last block may miss a home that does not know it yet.
     let emptied = bank.wait_for_all(|status| status.log == Some(0)).await?;
     let settled = emptied.into_iter().max_by_key(|status| status.height).expect("a bank has nodes");
     bank.wait_for_all(|status| status.height >= settled.height && status.tip == settled.tip).await?;
+
+    // All chains are replayed. Equal tips mean equal chains, so the ids are collected from the first one only.
     let mut executed = Executed::new(tally);
     let mut tips = Vec::new();
     for index in 0..bank.len() {
@@ -94,10 +97,12 @@ pub(super) async fn verify(
     if tips.iter().any(|tip| *tip != tips[0]) {
         return Err(CommandFailure::damage("the nodes hold different chains"));
     }
+
     let missing = tally.approved_ids.iter().flat_map(|(first, count)| *first..*first + u128::from(*count));
     if let Some(id) = missing.into_iter().find(|id| !executed.contains(*id)) {
         return Err(CommandFailure::damage(format!("the id {id:032x} was approved, and is in no block")));
     }
+
     let acknowledged: u64 = tally.approved_ids.iter().map(|(_, count)| count).sum();
     let unknown: u64 = tally.unknown_ids.iter().map(|(_, count)| count).sum();
     report.add_result(

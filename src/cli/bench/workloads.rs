@@ -115,17 +115,21 @@ pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut Benc
         Workload::Settled => (3, Wait::Settled, 2),
         _ => (1, Wait::Local, 1),
     };
+
     for (batch, callers) in bench.sizes(workload) {
         let mut target = bench.target(processes).await?;
         let homes = target.homes.len();
         let bytes = batch * callers * homes * ENTRY_BYTES;
         let floors = Floors::measure(&target.directory(), bytes, bytes).await?;
+
         let running = Callers::start(bench, &target, wait, (batch, callers));
         let (nodes, own_cpu, during) = running.measure(&target, async { sleep(bench.seconds()).await }).await;
+        // The nodes are killed before the callers stop, so that the crash hits calls in progress.
         if let Some(bank) = target.bank.as_mut().filter(|_| bench.kill) {
             (0..bank.len()).for_each(|index| bank.kill(index));
         }
         let (mut tally, beside) = running.stop().await?;
+
         report.load(&Measured {
             workload: workload.name(),
             store: if target.bank.is_some() { bench.store.name() } else { "theirs" },
@@ -148,6 +152,7 @@ pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut Benc
             report.beside(workload.name(), &beside.calls, during);
             tally.add(beside);
         }
+
         if let Some(bank) = target.bank.as_mut().filter(|_| bench.verify) {
             verify::verify(bank, &tally, bench.kill, report).await?;
         }
@@ -271,14 +276,17 @@ pub(super) async fn restart(bench: &RunBench, report: &mut BenchReport) -> Resul
     let redis = bank.redis_memory();
     bank.stop(0).await?;
     let disk = directory_bytes(bank.path());
+
     let began = Instant::now();
     bank.launch(0)?;
     bank.until(0, |status| status.state == State::Ready).await?;
     let took = began.elapsed();
     let transfers = tally.approved;
+
     // The index has its own table of all accounts.
     bank.until_indexed(0).await?;
     let indexed = began.elapsed();
+
     let memory = Usage::of(&bank.processes()).memory_bytes;
     report.add_result(
         &format!(
@@ -297,6 +305,7 @@ pub(super) async fn restart(bench: &RunBench, report: &mut BenchReport) -> Resul
             "memory_bytes": memory, "redis_bytes": redis, "disk_bytes": disk,
         }),
     );
+
     if bench.verify {
         verify::verify(&mut bank, &tally, false, report).await?;
     }
@@ -309,12 +318,14 @@ pub(super) async fn catch_up(bench: &RunBench, report: &mut BenchReport) -> Resu
     bank.stop(2).await?;
     let tally = fill(bench, &bank, bench.calls_to_fill(1)).await?;
     let Some(ahead) = bank.status(0).await else { return Err(CommandFailure::usage("a node does not answer")) };
+
     bank.launch(2)?;
     // The node can only catch up when it is connected to a peer.
     bank.until(2, |status| !status.peers_up.is_empty()).await?;
     let began = Instant::now();
     bank.until(2, |status| status.height >= ahead.height).await?;
     let took = began.elapsed();
+
     let transfers = tally.approved;
     #[allow(clippy::cast_precision_loss, clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a figure")]
     let rate = (transfers as f64 / took.as_secs_f64()) as u64;
@@ -332,6 +343,7 @@ pub(super) async fn catch_up(bench: &RunBench, report: &mut BenchReport) -> Resu
             "seconds": took.as_secs_f64(), "transfers_per_second": rate,
         }),
     );
+
     if bench.verify {
         verify::verify(&mut bank, &tally, false, report).await?;
     }
@@ -347,6 +359,7 @@ pub(super) async fn growth(bench: &RunBench, report: &mut BenchReport) -> Result
     let mut bank = bench.bank_of_one(Workload::Growth).await?;
     let mut all = Tally::new();
     let mut cpu = Vec::new();
+
     let calls = bench.calls_to_fill(PARTS);
     for _ in 0..PARTS {
         let before = Usage::of(&bank.processes());
@@ -355,6 +368,7 @@ pub(super) async fn growth(bench: &RunBench, report: &mut BenchReport) -> Result
         cpu.push(used.as_secs_f64() * 1e6 / tally.approved as f64);
         all.add(tally);
     }
+
     let memory = Usage::of(&bank.processes()).memory_bytes;
     let redis = bank.redis_memory();
     let part = all.approved / PARTS as u64;
@@ -376,6 +390,7 @@ pub(super) async fn growth(bench: &RunBench, report: &mut BenchReport) -> Result
             "memory_bytes": memory, "redis_bytes": redis, "disk_bytes": disk,
         }),
     );
+
     if bench.verify {
         verify::verify(&mut bank, &all, false, report).await?;
     }

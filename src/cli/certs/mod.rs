@@ -162,6 +162,7 @@ impl New {
         if parties.is_empty() {
             return Err("name a node or client: NODE=HOST, such as A=10.0.0.1, or --client NAME".to_owned());
         }
+
         for (party, host) in parties.iter().flat_map(|(party, hosts)| hosts.iter().map(move |host| (party, host))) {
             if bare_host(host) != host {
                 remark(format_args!(
@@ -170,10 +171,12 @@ impl New {
                 ));
             }
         }
+
         let mut folder = Folder::make(&self.folder)?;
         folder.check_new(parties.keys())?;
         let made = parties.iter().map(|(party, hosts)| folder.issue(*party, hosts)).collect::<Result<Vec<_>, _>>()?;
         folder.grant(parties.keys())?;
+
         if folder.is_new {
             remark(format_args!(
                 "{} has a new authority, so its certificates belong to a new bank",

@@ -59,6 +59,7 @@ impl CheckAccess {
     pub(super) fn run(self) -> Result<Report, String> {
         let AccessFile { rights, restrictions, .. } =
             access_file::read_whole(&self.file).map_err(|error| error.to_string())?;
+
         let mut lines = Vec::new();
         if rights.plain_nodes {
             lines.push("nodes may connect without TLS".to_owned());
@@ -69,6 +70,7 @@ impl CheckAccess {
             let notes = if restrictions.without_notes.contains(name) { "; write no notes or metadata" } else { "" };
             lines.push(format!("{who} may {}{notes}{}", sentence(grants), at.unwrap_or_default()));
         }
+
         let mut sites = serde_json::Map::new();
         for (site, SiteLimits { parts, daily, entries }) in &restrictions.sites {
             let parts: Vec<_> = parts.iter().map(ToString::to_string).collect();
@@ -79,6 +81,7 @@ impl CheckAccess {
             ));
             sites.insert(site.to_string(), json!({ "parts": parts, "daily": daily, "entries": entries }));
         }
+
         for (node, settings) in &restrictions.settings {
             lines.extend(settings.floats.iter().map(|float| format!("{node} advances out of {float}")));
             lines.extend(settings.peers.iter().map(|(peer, at)| format!("{node} also dials {peer} at {at}")));
@@ -87,6 +90,7 @@ impl CheckAccess {
         if rights.clients.is_empty() {
             lines.push("no client may do anything".to_owned());
         }
+
         let shared: serde_json::Map<_, _> = rights
             .shared_tokens()
             .into_iter()
@@ -99,6 +103,7 @@ impl CheckAccess {
                 (token.to_string(), json!(owners))
             })
             .collect();
+
         let json = rights.clients.iter().map(|(name, grants)| (name.to_string(), json_of(grants)));
         let clients: serde_json::Map<_, _> = json.collect();
         let mut json = json!({ "plain_nodes": rights.plain_nodes, "clients": clients, "shared_tokens": shared });
@@ -121,10 +126,12 @@ fn sentence(grants: &Grants) -> String {
     let freezes = grants.may_freeze();
     let schedules = grants.may_schedule();
     let written = grants.written_most();
+
     // A limit is a whole number of smallest parts, or amounts that are written with their units.
     let parts = most.filter(|parts| parts.units() > 0 || written.is_empty()).map(|parts| parts.to_string());
     let limits: Vec<&str> = parts.as_deref().into_iter().chain(written.iter().map(AsRef::as_ref)).collect();
     let most = if limits.is_empty() { String::new() } else { format!(", at most {} at a time", limits.join(" or ")) };
+
     let mut parts = Vec::new();
     let lists = [
         ("read", read, ""),
@@ -138,6 +145,7 @@ fn sentence(grants: &Grants) -> String {
             parts.push(format!("{verb} {}{more}", texts(accounts).join(", ")));
         }
     }
+
     let powers = [
         (&grants.may_advance(), "get advances for these payments"),
         (settle, "settle"),
@@ -150,6 +158,7 @@ fn sentence(grants: &Grants) -> String {
             parts.push(what.to_owned());
         }
     }
+
     let except = match grants.except() {
         [] => String::new(),
         except => format!("; nothing of this for {}", texts(except).join(", ")),

@@ -217,22 +217,27 @@ impl<R: BufRead> ArchiveReader<R> {
                 "{name}, line {line}: the file is truncated after block {here} of {announced}. {TRUNCATION_ADVICE}"
             )));
         };
+
         // No block may follow the announced last one.
         if self.announced == Some(self.height) {
             let height = self.height;
             return Err(self.damage(&format!("the first line says that block {height} is the last")));
         }
+
         let block = block.block().map_err(|what| self.damage(&what))?;
         if self.is_exact && !says_only(&self.text, &block_line(&block)) {
             let height = block.height();
             return Err(self.damage(&format!("block {height} has a field or a spelling that its hash does not cover")));
         }
+
+        // A block that restores the bank gives it a new cluster id, which the next such block must name.
         if let Some(Change::Restore(restoration)) = block.change() {
             if restoration.earlier != self.cluster {
                 return Err(self.damage(&format!("block {} restores another bank", block.height())));
             }
             self.cluster = block.hash();
         }
+
         self.height = block.height();
         Ok(Some(Arc::new(block)))
     }

@@ -59,6 +59,7 @@ impl CancelTransfer {
         let from = accounts.first();
         let at = self.at;
         let payers = Payer::of_list(&accounts, at).map_err(|error| CommandFailure::usage(error.to_string()))?;
+
         let cancelled = async {
             for account in accounts.iter() {
                 client.check_node(account.home(), within).await?;
@@ -77,11 +78,14 @@ impl CancelTransfer {
             let message = followed_by(&failure.message, &advice);
             CommandFailure { message, ..failure }
         })?;
+
+        // The key may be a reference that only looks like an id. Cancelling the id has not stopped that payment.
         if !receipt.is_approved()
             && let Some(objection) = client.objection_to_cancelling(&key, &accounts).await
         {
             return Err(CommandFailure::usage(objection));
         }
+
         let findings = client.search_id(id, Payer::Any, LOOKUP_TIMEOUT).await.ok();
         let outcome = json::OutcomeJson::of_cancelling(&client, id, from, &payers, &receipt, findings.as_ref()).await;
         // The id may belong to a payment out of another account: then the user has named the wrong payer.
@@ -101,6 +105,7 @@ impl CancelTransfer {
                 paxbank("cancel").arg(id).arg(account)
             )));
         }
+
         let text = outcome_text(&outcome);
         // The exit statuses are listed in `NOTES`.
         let (status, text) = match outcome.outcome {
@@ -118,6 +123,7 @@ impl CancelTransfer {
                 (4, format!("{text}\nRun it again: {again}"))
             }
         };
+
         let human = format!("{}  {text}\nid {id}", request_text(&outcome));
         Ok(Finished { report: Some(Report { human, json: json::value(&outcome) }), status })
     }

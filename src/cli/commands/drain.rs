@@ -51,6 +51,7 @@ impl DrainCommand {
         );
         let FromNode { node, told: (height, not_heard) } =
             unless_interrupted(client.drain(node, self.deadline.deadline), &consequence).await?;
+
         let human = format!(
             "what {node} could spend of accounts of all sites is at the others, by block {height}; it takes none until it is started again"
         );
@@ -64,11 +65,13 @@ impl DrainCommand {
                 )
             }
         };
+
         let undrained = match client.conditions_of(node).await.map(|conditions| conditions.undrained) {
             Some(0) => None,
             Some(count) => Some(format!("{UNDRAINED}: {count}")),
             None => Some("The node did not report whether funds are left there. Check with paxbank status.".to_owned()),
         };
+
         let mut json = settled_json(height, &not_heard, node);
         let Some(undrained) = undrained else { return Ok(Report { human, json }.into()) };
         let human = format!("{human}\n{node}: {undrained}");

@@ -207,6 +207,7 @@ impl Follow {
         let mut pause = self.every;
         let mut is_disconnected = false;
         let mut is_wait_reported = false;
+
         loop {
             destination.keep_position()?;
             let blocks = match feed.poll(None).await {
@@ -221,13 +222,16 @@ impl Follow {
                     continue;
                 }
             };
+
             pause = self.every;
             if std::mem::replace(&mut is_disconnected, false) {
                 remark(format_args!("resuming with block {}", feed.next()));
             }
+
             if let Some(lineage) = feed.lineage() {
                 destination.move_to_bank(&lineage)?;
             }
+
             if blocks.is_empty() {
                 if let Some(end) = feed.certain_end() {
                     destination.check_end(end)?;

@@ -163,12 +163,14 @@ impl Release {
         let may_be_retry = release.is_some() || !reference.is_empty();
         let client = self.nodes.client()?;
         let left = self.deadline.start();
+
         let details = Details::default().out_of(id);
         let mut leg = OneLeg { id: release, details, ..OneLeg::short(None, Some(Amount::ZERO)) };
         leg.add_texts(Details::new(reference, "", None));
         let Some(accounts) = accounts else {
             return transfer::send_typed(&client, Order::of(leg).within(left()), None, None).await;
         };
+
         let accounts = client.full_names(&accounts, left()).await?;
         let account = accounts.first();
         let mut signals = Signals::new()?;
@@ -184,9 +186,11 @@ impl Release {
             CommandFailure { code: "not_held", status: 1, message }
         };
         let (from, to) = parties.ok_or_else(not_held)?;
+
         let from = if accounts.others().is_empty() { from.into() } else { accounts };
         let order = Order::of(OneLeg { from, to: to.into(), lookup: None, ..leg }).within(left());
         let ended = transfer::ask(&client, &order.prepare(&client).await, signals.next(), Typed::CommandLine).await?;
+
         let is_refused = ended.report.as_ref().is_some_and(|report| report.json["reason"]["code"] == "not_held");
         if is_refused && release.is_none() { Err(not_held()) } else { Ok(ended) }
     }

@@ -187,12 +187,14 @@ impl Invite {
         let ShopPlan { invitation, identity: wanted, .. } = plan;
         let name = wanted.node;
         let file = invitation.path.display();
+
         let is_new = !self.all && !bank.members.contains(&name);
         let takes_settings = bank.takes_new_keys() && !bank.older.contains(&name);
         let names_setting = !(self.advance.is_empty() && self.peers.is_empty());
         // The voters cannot announce an address to a shop that has lost them.
         let needs_addresses = bank.missing.contains(&name) && !self.peers.is_empty();
         let mut must_be_carried = is_new || needs_addresses || names_setting && !takes_settings;
+
         if let Some(identity) = identity {
             let has_new_key = !invitation.has_key_of(&identity);
             if has_new_key && invitation.value("bank") != Some(&bank.cluster.to_string()) {
@@ -202,6 +204,7 @@ impl Invite {
             let has_changed = invitation.write(&plan.text, &identity, !self.all || needs_file)?;
             must_be_carried |= has_changed && needs_file;
         }
+
         let token_file = plan.token.as_ref().map(|token| &token.file);
         let changes: Vec<_> = plan.values.iter().map(ToString::to_string).collect();
         let mut lines = if is_new { Vec::new() } else { changes.clone() };
@@ -233,6 +236,7 @@ impl Invite {
                  sections of {name} in the access file."
             )
         }));
+
         let json = json!({
             "similar": plan.similar,
             "invited": name, "file": invitation.path, "bank": bank.cluster, "voters": plan.voters,

@@ -123,6 +123,7 @@ impl PagedList {
         let mut head = vec![("height", json!(page.height)), ("node", json!(page.node))];
         head.extend(report_gaps(layout, page.node, page.gaps.as_ref(), self.unsettled));
         let mut listing = Listing::begin(layout, &head, self.items);
+
         loop {
             let has_room = limit.count_rows(page.rows.len());
             let is_last = !has_room || page.next.is_none();
@@ -136,6 +137,7 @@ impl PagedList {
             for row in &page.rows {
                 listing.item(|| form.line(row), || Form::json(row));
             }
+
             if is_last || !listing.is_read() {
                 break;
             }
@@ -144,6 +146,7 @@ impl PagedList {
                 Err(error) => return listing.fail(error.into()),
             };
         }
+
         let next = page.next.map(|next| next.to_string());
         if let Some(next) = next.as_ref().filter(|_| layout == ListFormat::Text && listing.is_read()) {
             remark(format_args!("{} {next}", self.more_text));

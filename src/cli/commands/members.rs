@@ -123,6 +123,7 @@ impl Remove {
         let client = self.nodes.client()?;
         let gone = self.node;
         let successor = self.heir;
+
         let report = client.status().await?;
         let is_running = report.is_running(gone);
         let has_settled = report.last_heard(gone).is_some_and(|last| last.is_closed);
@@ -132,9 +133,11 @@ impl Remove {
                 false => confirm(&loss_warning(gone), "Is it permanently offline?")?,
             }
         }
+
         let (FromNode { node, told }, departure) =
             unless_interrupted(client.remove_as(gone, successor, is_running, self.deadline.deadline), INTERRUPTED)
                 .await?;
+
         let rest = match departure {
             Departure::Earlier => format!("It had left before. {successor} serves its customers."),
             Departure::InOrder => {
@@ -203,6 +206,7 @@ impl Add {
         let mut lines = Vec::new();
         let mut json = json!({});
         let mut has_voters = false;
+
         for &new in &self.new {
             // If no node answers, the addition reports that.
             let report = client.direct_status().await.unwrap_or_default();
@@ -211,6 +215,7 @@ impl Add {
                     format!("Clients of release {release} and earlier cannot use a bank of more than {most} nodes.");
                 confirm(&what, "Are all of them updated?")?;
             }
+
             let FromNode { node, told } = unless_interrupted(client.add(new, within), INTERRUPTED).await?;
             has_voters = report.voters().is_some();
             let role = if has_voters { " without a vote" } else { "" };
@@ -223,6 +228,7 @@ impl Add {
             let added = if self.new.len() == 1 { json!(new) } else { json!(self.new) };
             json = json!({ "added": added, "height": told, "node": node });
         }
+
         let (receivers, settings) = match has_voters {
             true => ("founders", "--no-new-bank".to_owned()),
             false => ("others", settings(&client, within).await?),

@@ -94,11 +94,14 @@ impl MakeReport {
             moved: self.moved,
         };
         let FromNode { node, told: report } = self.nodes.client()?.report(&query, self.deadline.deadline).await?;
+
         let from = &self.from.text;
         let to = &self.to.text;
         let height = report.height;
         let mut head = vec![("from", json!(from)), ("to", json!(to)), ("height", json!(height)), ("node", json!(node))];
         head.extend(report_gaps(output.into(), node, report.gaps.as_ref(), Some(self.unsettled)));
+
+        // Warnings about the report are fields of the JSON. People get them on stderr, apart from the rows.
         match output {
             Output::Json if report.sites_off.is_empty() => {}
             Output::Json => head.push(("sites_off", json!(SiteOffJson::of_sites(&report.sites_off)))),
@@ -117,6 +120,7 @@ impl MakeReport {
             (Output::Json, Some(notice)) => head.push(("notice", json!(notice))),
             (Output::Human, Some(notice)) => remark(notice),
         }
+
         let mut listing = Listing::begin(output.into(), &head, "lines");
         let log = if query.unsettled { format!(" and the log of {node}") } else { String::new() };
         let period = format!("{from} to {to}, {}, by the chain up to height {height}{log}", self.zone.name());

@@ -175,16 +175,19 @@ impl Restore {
         let longest = longest.ok_or_else(|| CommandFailure::usage("all sources are empty"))?;
         check_sources_agree(&sources, longest)?;
         self.check_trust(sources.iter().filter_map(|source| source.log.as_ref()), &longest.bank)?;
+
         let mut restored = restore(&sources, &longest.bank);
         let bank = &longest.bank;
         let founders = self.founders(&longest.bank)?;
         restored.rehome_accounts(bank, &bank.nodes().chain(self.with).collect());
         restored.park_accounts(&founders);
         let sites: BTreeSet<_> = bank.nodes().filter(|node| !founders.contains(node)).collect();
+
         // From here on, amounts are shown in the units of that bank.
         bank.units().speak();
         let genesis = Genesis::with_units(founders, restored.balances.clone(), bank.units());
         let genesis = genesis.map_err(|error| CommandFailure::damage(error.to_string()))?;
+
         let SiteReturn { files: tables, steps } = SiteReturn::new(&sites, &restored, &genesis, &self.out);
         let truncations: Vec<_> = sources.iter().filter_map(|source| source.truncation.clone()).collect();
         let lost_blocks = truncations.iter().map(|truncation| truncation.text(bank.height())).collect();
@@ -192,6 +195,7 @@ impl Restore {
         let mut files = vec![(self.out.clone(), toml(&remarks, &restored, &genesis))];
         files.extend(tables);
         create_all(&files)?;
+
         let mut report = report(longest, &restored, &genesis, &self.out.display().to_string(), &remarks);
         Truncation::add_to(&mut report.json, &truncations);
         if !sites.is_empty() {
@@ -277,6 +281,7 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
             restored.renamed.len()
         ));
     }
+
     for node in &restored.without_store {
         let last = longest.bank.watermark(*node);
         remarks.push(format!(
@@ -288,6 +293,7 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
             "Not in it: what {node} had approved after entry {node}:{last}, if it ran after its newest store that is there."
         ));
     }
+
     let renamed = |account: AccountId| restored.renamed.get(&account).copied().unwrap_or(account);
     let holds = restored.encumbrances.holds().filter(|(_, held)| held.until_ms > wall_clock_ms());
     let holds = holds
@@ -295,10 +301,12 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
     let holds: Vec<_> =
         holds.map(|command| format!("Not in it: a hold, whose money is free. Run: {command}")).collect();
     remarks.extend(holds);
+
     remarks.extend(restored.encumbrances.debts().iter().map(|debt| {
         let command = repay_command(renamed(longest.bank.whole_of(debt.account)), renamed(debt.float), debt.amount);
         format!("Not in it: a debt for an advance. To collect it, run: {command}")
     }));
+
     // Any site can have frozen an account. Closed comes last in the order of states, and wins.
     let states: BTreeSet<_> =
         restored.encumbrances.states().map(|(part, state)| (longest.bank.whole_of(part), state)).collect();
@@ -314,6 +322,7 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
             }
         });
     }
+
     remarks.extend(lost_schedules(&longest.bank));
     let unfit = restored
         .unfit

@@ -146,6 +146,8 @@ impl SetRefill {
         let client = change.nodes.client()?;
         let left = change.deadline.start();
         let account = client.full_name(self.account, left()).await?;
+
+        // Only `--stop` can omit these flags.
         let (Some(total), Some(source), Some(every)) = (&self.to, self.from, self.every) else {
             let what = format!("stop refilling {account}");
             let (finished, notes) = change.send(&client, Order::stop_refill(account).within(left()), &what).await?;
@@ -157,6 +159,7 @@ impl SetRefill {
             }
             return Ok(finished);
         };
+
         let source = client.full_name(source, left()).await?;
         let mut refill = Refill::new(source, total.read(&client, account, left(), pending::<()>()).await?, every);
         // This read waits for hung sites, and must leave time for the order.
@@ -166,9 +169,11 @@ impl SetRefill {
         refill.start_ms = self.start.as_ref().map(|start| zone.of(start).0);
         refill.wanted_next_ms = self.next.as_ref().map(|next| zone.of(next).0);
         refill.up_to = self.up_to;
+
         let what = format!("refill {account} {}", refill_text(&refill));
         let (finished, notes) =
             change.send(&client, Order::refill(account, refill.clone()).within(left()), &what).await?;
+
         if let Some(next_ms) = notes.next_refill_ms {
             let other_period = old.filter(|old| old.every != every && self.next.is_none() && old.next_ms < next_ms);
             let advice = other_period.map(|old| earlier_refill_text(account, &refill, old.next_ms, &zone));

@@ -64,6 +64,7 @@ impl ShowStatement {
     pub(super) async fn run(mut self, output: Output) -> Result<Finished, CommandFailure> {
         let csv = self.csv.dialect(output)?;
         let period = self.period.range()?;
+
         // The first pages are fetched before anything is printed, so that most errors appear alone.
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
@@ -77,12 +78,14 @@ impl ShowStatement {
             None => self.holds(&client, &statement.head).await,
             Some(_) => Vec::new(),
         };
+
         let keys = self.metadata_columns.take().unwrap_or_default();
         let mut listing = self.begin(&statement.head, &holds, output.into(), csv, &keys);
         let row = |entry: &StatementEntry, balance: RunningBalance| match csv {
             Some(dialect) => csv_row(entry, balance, Unit::of(self.account), &self.period.zone, dialect, &keys),
             None => line(entry, balance, Unit::of(self.account), &self.period.zone),
         };
+
         // The rows go back in time, so the balance begins at the end of the period.
         let mut balance = RunningBalance::of(statement.head.told.settled, statement.head.told.uncovered);
         balance.0 += statement.unsettled_change;
@@ -104,6 +107,7 @@ impl ShowStatement {
             );
             balance = balance.before(&entry);
         }
+
         if let (Some(from), ListFormat::Text) = (&self.period.from, ListFormat::from(output)) {
             let details = Details::new("", "opening balance", None).ok();
             let opening =

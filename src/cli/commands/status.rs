@@ -62,11 +62,13 @@ fn report(report: &StatusReport) -> Report {
         "nodes": nodes.collect::<serde_json::Map<_, _>>(),
         "failed": failed.collect::<serde_json::Map<_, _>>(),
     });
+
     let mut lines = vec![table(report)];
     if let Some(voters) = report.voters() {
         json["voters"] = json!(voters);
         lines.push(roles(report, voters));
     }
+
     // Below the table: when each absent node was last heard, the allowances, and the remarks of the nodes.
     let off = report.sites_off();
     for (node, status) in &report.nodes {
@@ -75,6 +77,7 @@ fn report(report: &StatusReport) -> Report {
         lines.extend(join_reasons([absence, report.report_text(*node)]).map(|news| format!("{node}: {news}")));
     }
     lines.extend(report.nodes.keys().filter_map(|site| Some(format!("{site} {}", report.allowance_of(*site)?))));
+
     let statuses = || report.nodes.values().flatten();
     let reasons = statuses()
         .filter_map(|status| Some((status.node, format!(", {}: {}", status.state.name(), status.reason.as_ref()?))));
@@ -83,6 +86,7 @@ fn report(report: &StatusReport) -> Report {
         let trouble = status.access.as_ref().and_then(|access| access.trouble.as_deref());
         open.into_iter().chain(trouble).map(|text| (status.node, format!(": {text}")))
     });
+
     // A bank with named voters can have many nodes, so nodes with the same remark share a line there.
     let mut remarks: Vec<(Vec<NodeId>, String)> = Vec::new();
     for (node, text) in reasons.chain(accesses) {
@@ -92,6 +96,7 @@ fn report(report: &StatusReport) -> Report {
         }
     }
     lines.extend(remarks.iter().map(|(nodes, text)| format!("{}{text}", nodes_text(nodes))));
+
     let concerns = report.concerns();
     lines.extend(concerns.iter().map(|concern| format!("{}: {}", concern.site, concern.text)));
     if !concerns.is_empty() {

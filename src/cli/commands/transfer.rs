@@ -405,6 +405,7 @@ fn finished_for(
         let home = if is_home { format!("node {}: ", from.home()) } else { String::new() };
         CommandFailure { message: home + &failure.message, ..failure }
     })?;
+
     let mut outcome = json::OutcomeJson::of(id, receipt, from);
     outcome.note_wait(wait);
     let mut text = sentence(&outcome);
@@ -414,6 +415,7 @@ fn finished_for(
     if let Some(leg) = leg.filter(|_| receipt.is_approved()) {
         outcome = outcome.answering((&leg.action(), Some(&leg.payment.details)), receipt.payer).of_leg(leg);
     }
+
     // A void may have been repeated under another id.
     let id = if receipt.is_approved() { id } else { outcome.id };
     // The first of several payers may have paid nothing, so an id is looked up without it.
@@ -430,6 +432,7 @@ fn finished_for(
         }
         (Typed::Script | Typed::Prompt, _) => format!("Look up the outcome with: outcome {id}"),
     };
+
     let (status, advice) = match &receipt.outcome {
         // The approval is final, but the settlement did not come in time.
         Outcome::Approved(_) if outcome.reason.is_some() => {
@@ -445,6 +448,7 @@ fn finished_for(
         }
         Outcome::Unknown(_) => (4, Some(again)),
     };
+
     let advice = advice.map(|advice| format!("\n{advice}")).unwrap_or_default();
     let human = format!("{what}  {text}\nid {}{}{advice}", outcome.id, receipt_lines(&outcome));
     Ok(Finished { report: Some(Report { human, json: json::value(&outcome) }), status })

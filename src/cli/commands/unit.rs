@@ -61,11 +61,13 @@ impl NameUnit {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let known = client.units(within).await?;
+
         let consequence = "The unit may still be set. Check with paxbank unit.";
         let (what, FromNode { node, told: height }) = match (self.unit, self.accounts) {
             (Some(unit), Some(word)) => {
                 let further = FurtherUnit::new(word, unit);
                 if !known.further().contains(&further) {
+                    // A unit that does not fit the known ones is rejected before the user is asked to confirm it.
                     known.with([further]).map_err(|error| CommandFailure::usage(error.to_string()))?;
                     self.confirm(unit)?;
                 }
@@ -84,6 +86,7 @@ impl NameUnit {
                 return Ok(report(&client.units(within).await?).with_gaps(gaps).into());
             }
         };
+
         let unit = self.unit.unwrap_or_default();
         let human = format!("The unit is {what} (from node {node} at height {height}).{}", total_max_text(unit));
         let mut json = json_of(unit);

@@ -82,6 +82,7 @@ impl FromArgMatches for ShowConfig {
             SettingRow { kind: SettingType::of(&flag), name, values, source }
         };
         let mut rows: Vec<SettingRow> = flags().into_iter().map(row).collect();
+
         if std::env::var_os(PASSWORD_VARIABLE).is_some() {
             // Show that there is a password, but not the password.
             let source = SettingSource::Environment(PASSWORD_VARIABLE.to_owned());
@@ -92,6 +93,7 @@ impl FromArgMatches for ShowConfig {
                 source,
             });
         }
+
         let missing: Vec<String> = rows
             .iter()
             .filter(|row| row.source == SettingSource::Missing)
@@ -101,6 +103,7 @@ impl FromArgMatches for ShowConfig {
             true => NodeFlags::from_arg_matches(matches).map_err(|error| error.to_string()),
             false => Err(format!("{} must be given, as a flag, in the environment or in the file", missing.join(", "))),
         };
+
         let has_genesis = rows.iter().any(|row| row.name == "genesis" && !row.values.is_empty());
         for row in rows.iter_mut().filter(|row| has_genesis && row.name == "opening") {
             row.source = SettingSource::Unused;

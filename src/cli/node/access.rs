@@ -54,6 +54,8 @@ impl NodeFlags {
     /// Reads the credentials, and updates them while the node runs. Returns `None` if none are configured.
     pub(super) fn load_access(&self) -> Result<Option<Access>, CommandFailure> {
         let Some(files) = self.files()? else { return Ok(None) };
+
+        // The state is taken before the files are read, so that the watcher notices a change in between.
         let seen = files.read_state();
         let (rights, rest) = files.rights();
         let (text, restrictions) = rest.unzip();
@@ -63,18 +65,21 @@ impl NodeFlags {
             Err(why) => warn!("{why}; until that is fixed, this node votes, and serves no clients"),
             Ok(_) => {}
         }
+
         let withdrawn = files.withdrawn(&rights, &BTreeSet::new());
         let identity = files.identity(&restrictions).map_err(CommandFailure::usage)?;
         let warnings = files.warnings(&identity, &restrictions);
         let credentials = Credentials::new(files.node, identity, rights.map_err(|why| files.place_of(&why)));
         let credentials = credentials.map_err(CommandFailure::usage)?.without(withdrawn).troubled(joined(&warnings));
         let credentials = credentials.with_access_text(text).with_restrictions(restrictions);
+
         if let (Ok(_), Some(trouble)) = (credentials.rights(), credentials.trouble()) {
             warn!("{trouble}");
         }
         let file = files.identity.display();
         let ends = credentials.identity().ends_s().map(day);
         info!(node = %files.node, %file, ends, "peers and clients are authenticated by certificates, over TLS");
+
         let (sender, receiver) = watch::channel(Arc::new(credentials));
         let access = Access::new(receiver);
         let secured_peers = access.secured_peers().clone();
@@ -205,11 +210,14 @@ impl CredentialFiles {
         let mut checks = 0;
         let mut checks_alone = 0;
         let mut is_foreign = false;
+
         while !sender.is_closed() {
             std::thread::park_timeout(CHECK_INTERVAL);
             let now = self.read_state();
             checks_alone = if secured_peers.is_zero() { checks_alone + 1 } else { 0 };
             let is_shut_out = checks_alone >= SHUT_OUT_CHECKS;
+
+            // A file that has changed since the last check may be half written, so it is only read once it is stable.
             let needs_reload = now != loaded || (is_foreign && is_shut_out);
             let is_stable = now == before;
             if needs_reload && is_stable {
@@ -227,6 +235,7 @@ impl CredentialFiles {
                     loaded.clone_from(&now);
                 }
             }
+
             before = now;
             checks += 1;
             if checks == CHECKS_PER_WARNING {
@@ -247,6 +256,7 @@ impl CredentialFiles {
         let (read, rest) = self.rights();
         let (text, restrictions) = rest.unzip();
         let restrictions = restrictions.unwrap_or_else(|| before.restrictions().clone());
+
         let withdrawn = self.withdrawn(&read, before.withdrawn());
         let rights = read.or_else(|why| {
             // Clients only get the position of the error, and not the text of the file.
@@ -255,6 +265,7 @@ impl CredentialFiles {
             troubles.push(format!("{}; the previous permissions stay in force", why.place()));
             Ok::<_, String>(rights)
         });
+
         let own = |identity: Identity| Credentials::new(self.node, identity, rights.clone());
         let mut is_foreign = false;
         let credentials = self.identity(&restrictions).and_then(|identity| {
@@ -276,6 +287,7 @@ impl CredentialFiles {
             troubles.push(format!("{why}; the previous identity stays in force"));
             own(before.identity().clone())
         });
+
         // The previous credentials were valid, so they are valid again.
         let credentials = credentials.unwrap_or_else(|_| before.clone()).without(withdrawn);
         let credentials = credentials.with_access_text(text.or(before.access_text()));

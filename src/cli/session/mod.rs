@@ -170,6 +170,7 @@ impl Session {
         };
         let mut position = Position::new(prompt, has_several_lines);
         let is_piped = !prompt && self.arguments.commands.is_none();
+
         loop {
             if position.prompt {
                 signals::forget();
@@ -181,6 +182,7 @@ impl Session {
                 _ = signals.next() => break,
                 read = lines.next() => read,
             };
+
             position.line += 1;
             position.command = None;
             let then = match read {
@@ -208,6 +210,7 @@ impl Session {
                 break;
             }
         }
+
         lines.leave();
         Ok(if position.prompt { 0 } else { position.status })
     }
@@ -276,10 +279,12 @@ impl Session {
                 };
                 commands = client_commands.parse(line, self.grammar).into_iter().skip(index).collect();
             }
+
             let Some(command) = commands.pop_front() else { break };
             may_have_new_unit = command.may_set_unit();
             position.command = several.then_some(index + 1);
             position.is_read_only = command.is_read_only();
+
             let then = match command {
                 Statement::Answered(result) => self.print_result(result, position),
                 Statement::Client(command) => {
@@ -311,6 +316,7 @@ impl Session {
                     }
                 },
             };
+
             if then == Flow::End {
                 return Flow::End;
             }

@@ -64,7 +64,7 @@ impl Client {
         {
             let by_id = self.search_id_at(site, id, Payer::Any, time_after(&findings, within)).await?;
             findings.found = newest_first(findings.found.into_iter().chain(by_id.found.iter().filter_map(entry_of)));
-            // That search does not wait for all nodes once it has an approval.
+            // The search by id does not wait for all nodes once it has an approval.
             if findings.found.is_empty() {
                 findings.not_heard.extend(by_id.not_heard);
             }

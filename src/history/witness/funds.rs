@@ -24,6 +24,7 @@ impl Witness<'_> {
         let account = identity.0;
         let asked = story.first_asked();
         let height = reason.height().unwrap_or_default();
+
         let possible = match &Refusal::from_released(reason, None) {
             Refusal::InsufficientFunds { spendable, not_heard } => {
                 // The older of two processes may have contributed an outdated log.
@@ -31,6 +32,7 @@ impl Witness<'_> {
                 let counted = |origin: NodeId| !not_heard.contains(&origin) && !doubled(origin);
                 self.r9_includes_earlier_approvals(account, asked, height, counted)
                     .map_err(|what| Violation::of(Rule::CountsBefore, *identity, self.with_story(identity, &what)))?;
+
                 let possible = self.could_spend(account, height, *spendable, asked, *answered);
                 if *spendable < *amount && possible != Possible::No {
                     possible
@@ -57,6 +59,7 @@ impl Witness<'_> {
             // The other refusals in a history are those of malformed requests, which `refused_by_form` checks.
             _ => Possible::Yes,
         };
+
         match possible {
             Possible::No => self.violation(Rule::TrueReason, identity, story),
             Possible::Open => {
@@ -119,6 +122,7 @@ impl Witness<'_> {
         let home = account.home();
         let chain = self.evidence.chain;
         let Some(bank) = chain.at(height) else { return self.judge_missing_data(home) };
+
         let holds = |entry: &Entry| matches!(entry.operation.action, Action::Hold { from, .. } if from == account);
         // The entries do not show how much money was held at each moment.
         if chain.has_held(account) || self.evidence.logs.get(&home).into_iter().flatten().any(holds) {
@@ -128,10 +132,12 @@ impl Witness<'_> {
         if self.exempt.destroyed.contains(&home) {
             return Possible::Yes;
         }
+
         let settled = bank.watermark(home);
         let least = self.moments.last_confirmed_before(home, called).max(settled);
         let too_late = self.moments.first_requested_after(home, returned);
         let in_log = self.evidence.logs.get(&home).into_iter().flatten().copied();
+
         // Replay the home's entries after that block. The answer is possible if the balance equals `amount` at some
         // point from entry `least` on, and before entry `too_late`.
         let mut sum = bank.balance(account);
@@ -169,6 +175,7 @@ impl Witness<'_> {
                 format!("{node} reported between {called} and {returned}: {account} {spendable}settled {settled}");
             Err(Violation { rule, about: None, what: format!("{reported} at height {height}; {why}") })
         };
+
         if balance.height < *seen {
             return wrong_balance(Rule::GoesBack, format!("the client had seen height {seen}"));
         }
@@ -179,6 +186,7 @@ impl Witness<'_> {
             self.count_unchecked();
             return Ok(());
         };
+
         // Only the home reports `spendable`.
         // An account that only its home's log has opened has nothing settled (A3).
         if bank.balance(account).or(balance.spendable.map(|_| Amount::ZERO)) != Some(balance.settled) {
@@ -187,6 +195,7 @@ impl Witness<'_> {
                 format!("the settled balance at that height is {:?}", bank.balance(account)),
             );
         }
+
         // The older of two processes returns outdated data until it notices the other.
         let doubled = self.exempt.was_doubled(account.home(), *called, *returned);
         if let Some(amount) = balance.spendable.filter(|_| !doubled) {
@@ -201,6 +210,7 @@ impl Witness<'_> {
                 Possible::Yes => {}
             }
         }
+
         let counted = |origin: NodeId| {
             let exempt = self.exempt.destroyed.contains(&origin) || balance.not_heard.contains(&origin);
             !exempt && !self.exempt.was_doubled(origin, *called, *returned)

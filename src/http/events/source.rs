@@ -203,12 +203,13 @@ impl OpenStream {
     /// Waits for the next event to send: a block or an entry, or the position, which also serves as heartbeat.
     async fn next(&mut self) -> Result<Bytes, Problem> {
         loop {
-            // The stream ends when the caller loses the right to it, even if there are no events.
+            // The stream ends when the caller loses its permission, even if there are no events.
             self.source.caller.check(&self.of.ask())?;
             if let Some(event) = self.ready.pop_front() {
                 self.last_sent = Instant::now();
                 return Ok(event);
             }
+
             let feed = &self.source.server_state.streams.feed;
             let found = match self.of {
                 StreamSubject::Blocks => feed.blocks(&self.source.caller, self.last).await,
@@ -224,6 +225,7 @@ impl OpenStream {
                     Err(problem) => Err(problem),
                 },
             };
+
             match found {
                 Ok(found) => {
                     if let Some((last, _)) = found.last() {
@@ -237,6 +239,7 @@ impl OpenStream {
                 Err(problem) if problem.is_temporary() => {}
                 Err(problem) => return Err(problem),
             }
+
             if self.ready.is_empty() {
                 if !self.is_known {
                     match self.source.has_event(self.last, self.of).await {
@@ -245,6 +248,8 @@ impl OpenStream {
                         Err(problem) => return Err(problem),
                     }
                 }
+
+                // The position is also sent as soon as the node goes offline or reconnects.
                 let was_incomplete = self.incomplete.is_some();
                 self.incomplete = self.source.incomplete().await;
                 if was_incomplete != self.incomplete.is_some() || self.last_sent.elapsed() >= HEARTBEAT_INTERVAL {

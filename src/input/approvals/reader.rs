@@ -125,6 +125,7 @@ fn read_rows(input: impl Read, options: &TableOptions, amounts: &mut Amounts) ->
     let mut skipped = SkippedRows::default();
     let header = read_header(&mut rows, options, &mut skipped)?;
     amounts.next_table(header.denomination()).map_err(|what| (1, what))?;
+
     let mut approvals = Vec::new();
     let mut references = Identifiers::new("reference");
     let mut sheet = SheetReader::new(options);
@@ -132,6 +133,7 @@ fn read_rows(input: impl Read, options: &TableOptions, amounts: &mut Amounts) ->
     while let Some(RowText { line, text, undecoded }) = rows.next_row(Some(&header)).map_err(text_mistake)? {
         undecoded.map_or(Ok(()), |error| Err(text_mistake(error)))?;
         let at_line = |what| (line, what);
+
         let candidate = TotalsCandidate { line, text: &text, header: Some(&header), amounts, sheet: &sheet };
         if totals.skip(&candidate, &mut skipped).map_err(at_line)? {
             continue;
@@ -140,6 +142,7 @@ fn read_rows(input: impl Read, options: &TableOptions, amounts: &mut Amounts) ->
         if cells.iter().all(|cell| cell.text.is_empty()) {
             continue;
         }
+
         sheet.read_below(&header, line, &mut cells).map_err(at_line)?;
         sheet.add_row(line);
         let row = ApprovalCells { line, header: &header, cells };
@@ -148,6 +151,8 @@ fn read_rows(input: impl Read, options: &TableOptions, amounts: &mut Amounts) ->
         totals.add(line, &text, Unit::of(approval.from()), approval.amount());
         approvals.push(approval);
     }
+
+    // These mistakes only show once all rows are known.
     if let Some(mistake) = amounts.end().or(references.changed()).or(totals.end(amounts)) {
         return Err(mistake);
     }

@@ -79,17 +79,20 @@ impl<'a> TableReader<'a> {
         let mut rows = RowReader::new(input);
         let titles = rows.skip_titles(self.layout(), self.options, &mut self.table.skipped);
         titles.map_err(|(line, what)| TableError { line, what })?;
+
         while let Some(RowText { line, text, undecoded }) = rows.next_row(self.header.as_ref())? {
             let error = |what| TableError { line, what };
             if let Some(header) = self.header_in(&text) {
                 self.begin_table(line, header.map_err(error)?)?;
                 continue;
             }
+
             let header = self.header.as_ref();
             let candidate = TotalsCandidate { line, text: &text, header, amounts: &self.balances, sheet: &self.sheet };
             if self.totals.skip(&candidate, &mut self.table.skipped).map_err(error)? {
                 continue;
             }
+
             let read = match row(line, &text, header, &mut self.sheet) {
                 Ok(None) => Ok(()),
                 Ok(Some(row)) => match undecoded {
@@ -109,6 +112,7 @@ impl<'a> TableReader<'a> {
                 });
             }
         }
+
         let warnings =
             [self.sheet.warning(), rows.warning(), self.balances.warning(), self.dates.warning(&self.options.ignored)];
         self.table.reading_warnings.extend(warnings.into_iter().flatten());

@@ -35,6 +35,7 @@ pub(super) fn row<'a>(
     if is_empty(text) {
         return Ok(None);
     }
+
     let no_row = || {
         let shown: String = text.trim().chars().take(60).collect();
         format!(
@@ -43,6 +44,8 @@ pub(super) fn row<'a>(
         )
     };
     let separator = Separator::of(text);
+
+    // Without a header, the number of cells determines their meaning.
     let Some(header) = header else {
         let mut cells = cells(text, separator, |_| false)?;
         let roles: &[_] = match without_margins(&cells).len() {
@@ -71,16 +74,19 @@ pub(super) fn row<'a>(
             _ => Err(no_row()),
         };
     };
+
     let mut cells = header.cells(text)?;
     if cells.iter().all(|cell| cell.text.is_empty()) {
         return Ok(None);
     }
     sheet.read_below(header, line, &mut cells)?;
+
     let cell = |kind| header.position(kind).and_then(|at| cells.get(at)).filter(|cell| !cell.text.is_empty()).cloned();
     let has_balances = header.position(GenesisColumnKind::Balance).is_some();
     if !has_balances {
         header.check_no_amount("balance", &cells)?;
     }
+
     match (cell(GenesisColumnKind::Account), cell(GenesisColumnKind::Balance)) {
         (Some(account), balance) if balance.is_some() == has_balances => {
             let [home, currency, note] =
@@ -116,6 +122,7 @@ pub(super) fn account(
         })
     };
     let written = without_apostrophe(&row.account.text);
+
     // In alice@1,1,000 the second cell is not a home, but a part of the balance.
     let split_balance_error =
         row.home.as_ref().and_then(|home| split_number(home, row.balance.as_ref()?, row.separator));
@@ -130,6 +137,8 @@ pub(super) fn account(
         }
         (named, _) => named.transpose()?,
     };
+
+    // A home in the name or in its column comes first, then a node of that name, `--home`, and the only node.
     let (name, home) = match written.rsplit_once('@') {
         Some((name, home)) => {
             let home = node(home.trim())?;
@@ -149,6 +158,8 @@ pub(super) fn account(
             }
         },
     };
+
+    // A name that is not valid as it stands is changed into one that is.
     if let Ok(account) = AccountId::new(name, home) {
         return Ok((account, None));
     }

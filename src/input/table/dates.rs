@@ -74,6 +74,7 @@ impl Dates {
         if is_never(text) {
             return Ok(None);
         }
+
         let shown = brief(text, 40);
         let iso = match (readings(text), self.order) {
             (_, Some(DateOrder::YearFirst)) => reading(text, DateOrder::YearFirst)
@@ -103,6 +104,7 @@ impl Dates {
                 ));
             }
         };
+
         if NEVER_DAYS.iter().any(|day| iso.starts_with(day)) { Ok(None) } else { moment(&iso).map(Some) }
     }
 

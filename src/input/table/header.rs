@@ -292,6 +292,7 @@ impl<K: Copy + PartialEq> Header<K> {
         let Some(at) = self.amount_position() else { return Ok(()) };
         let Some([first, second]) = cells.get(at..at + 2) else { return Ok(()) };
         let Some((written, instead)) = split_number(first, second, separator) else { return Ok(()) };
+
         let first = &first.text;
         let second = &second.text;
         match self.column(at + 1) {
@@ -381,12 +382,14 @@ pub(crate) fn heading<K: Copy + PartialEq>(
 ) -> Option<String> {
     let needed = layout.columns.iter().filter(|column| column.number == ColumnCount::One);
     let needed: Vec<_> = needed.map(|column| column.names[0]).collect();
+
     // A cell may name a column if it begins with a letter and is not an amount with a currency.
     let is_name = |cell: &Cell<'_>| {
         let letters = cell.text.trim_end_matches(|c: char| !c.is_alphabetic());
         cell.text.starts_with(char::is_alphabetic) && (letters == cell.text || !is_currency(letters))
     };
     let is_header = |cells: &[Cell<'_>]| cells.len() >= needed.len() && cells.iter().all(is_name);
+
     let found = filled(row);
     let is_foreign = is_header(&found);
     let is_short = found.len() < needed.len();
@@ -397,6 +400,7 @@ pub(crate) fn heading<K: Copy + PartialEq>(
     {
         return None;
     }
+
     let flags: String = needed.iter().map(|name| format!(" --column {name}=TITLE")).collect();
     let advice = format!("name its columns {}, or give{flags}", needed.join(", "));
     for _ in 0..TITLE_LINES_MAX {
@@ -408,6 +412,7 @@ pub(crate) fn heading<K: Copy + PartialEq>(
             return Some(format!("if it is a title, and line {} is the header, {advice}", below.line));
         }
     }
+
     if is_foreign {
         return Some(format!("if it is the header, {advice}"));
     }

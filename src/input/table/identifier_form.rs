@@ -110,6 +110,7 @@ fn number(text: &str) -> Option<Form> {
     if !is_number || parts.len() < 2 || first.starts_with('0') {
         return None;
     }
+
     let has_zero_fraction = last.bytes().all(|byte| byte == b'0') && matches!(separators.last(), Some('.' | ','));
     let are_thousands = |parts: &[&str]| first.len() <= 3 && parts.iter().skip(1).all(|part| part.len() == 3);
     let are_same = |separators: &[char]| separators.iter().all(|c| *c == separators[0]);
@@ -122,6 +123,7 @@ fn number(text: &str) -> Option<Form> {
     };
     // The number ends in `.0` or `,00`, after plain digits or after thousands with another separator.
     let is_whole_with_decimals = has_zero_fraction && (whole_parts.len() == 1 || is_grouped_before_fraction());
+
     Some(if are_thousands(&parts) && are_same(&separators) {
         let change = SpreadsheetChange { what: "put something between the digits of", before: Some(parts.concat()) };
         // People type such values too: versions have points, and a comma may separate two numbers.
@@ -138,12 +140,15 @@ fn number(text: &str) -> Option<Form> {
 
 /// Reads a day or a month, in numbers or with the name of the month.
 fn day(text: &str) -> Option<Form> {
+    // A date with the time of midnight.
     if let Some((day, time)) = text.split_once([' ', 'T'])
         && MIDNIGHTS.iter().any(|midnight| time.starts_with(midnight))
         && numbers(day).is_some()
     {
         return Some(Form::Changed(A_DAY));
     }
+
+    // A date of three numbers.
     if let Some([first, second, year]) = numbers(text) {
         let is_day = (1900..2100).contains(&year) && (1..=31).contains(&first) && (1..=31).contains(&second);
         // The locale is unknown, so either number may be the month.
@@ -156,6 +161,8 @@ fn day(text: &str) -> Option<Form> {
             false => Form::Day(is_first),
         });
     }
+
+    // A date with the name of its month.
     let plain = deunicode(text);
     let is_separator = |c: char| matches!(c, '-' | '/' | '.' | ' ');
     let parts: Vec<&str> = plain.split(is_separator).filter(|part| !part.is_empty()).collect();
@@ -166,6 +173,7 @@ fn day(text: &str) -> Option<Form> {
     };
     let is_day = |part: &str| part.parse().is_ok_and(|day: u8| (1..=31).contains(&day)) && part.len() <= 2;
     let is_year = |part: &str| matches!(part.len(), 2 | 4) && part.bytes().all(|byte| byte.is_ascii_digit());
+
     let is_changed = match parts[..] {
         [month, year] if is_month(month) => is_year(year) && year.len() == 2,
         [day, month] => is_day(day) && is_month(month),

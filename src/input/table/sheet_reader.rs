@@ -153,6 +153,7 @@ impl SheetReader {
     fn read_cell(&mut self, cell: &SheetCell, at: Position, role: CellRole) -> Result<Cell<'static>, String> {
         let shown = cell.shown.as_deref();
         let seen_text = || shown.filter(|shown| !shown.is_empty()).map_or(cell.value_text(at), Into::into).into_owned();
+
         let mut kind = CellType::Text;
         let text = match (&cell.value, role) {
             (CellValue::Unusable(fault), _) => return Err(fault.to_string()),
@@ -202,7 +203,8 @@ impl SheetReader {
                 ));
             }
         };
-        // As between quotes, the text cannot be the half of a number that a comma has split.
+
+        // The cell counts as quoted, because it cannot be one half of a number that a comma has split.
         Ok(Cell { text: text.into(), is_quoted: true, kind })
     }
 

@@ -61,6 +61,7 @@ impl EarlierRows {
         if self.skip_total(line, row).map_err(TripletFault::Form)? {
             return Ok(None);
         }
+
         let layout = self.layout();
         // The row is read as a transfer first, and as a header only if that fails.
         let read = match self.header {
@@ -73,6 +74,7 @@ impl EarlierRows {
             self.totals.add(line, row, Unit::of(triplet.from), triplet.amount);
             self.sheet.add_row(line);
         }
+
         // A header cannot be a transfer, because it has no amount. A file that was joined from others has several.
         read.or_else(|fault| match Header::read(row, layout, &self.options) {
             Some(header) => {

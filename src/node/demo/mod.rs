@@ -202,6 +202,7 @@ impl Demo {
         for node in genesis.nodes() {
             patiently(STORE_WAIT, || store.check(*node, genesis.id())).await?;
         }
+
         let mut ports = BTreeMap::new();
         let mut sockets = Vec::new();
         for node in genesis.nodes() {
@@ -209,6 +210,8 @@ impl Demo {
             sockets.push((*node, reserved.listen()?));
             ports.insert(*node, reserved);
         }
+
+        // Each connection goes through a proxy, so that the demo can partition the nodes.
         let mut wires = BTreeMap::new();
         for (one, other) in links(genesis.nodes()) {
             for (from, to) in [(one, other), (other, one)] {
@@ -216,6 +219,7 @@ impl Demo {
                 wires.insert((from, to), TcpProxy::new(listener, ports[&to].peers.address(), Duration::ZERO)?);
             }
         }
+
         let (order_sender, order_receiver) = mpsc::channel(ORDERS_MAX);
         let mut demo = Self {
             genesis,
@@ -229,6 +233,7 @@ impl Demo {
             order_sender,
             order_receiver,
         };
+
         for (node, sockets) in sockets {
             demo.run(node, sockets).await?;
         }

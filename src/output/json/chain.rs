@@ -177,6 +177,8 @@ impl BlockJson {
     /// Returns a block with at most `most` of its entries.
     pub(crate) fn with_first(block: &ledger::Block, most: usize) -> Self {
         let entry = |(entry, time_ms, details)| EntryJson::new(&entry, time_ms, details);
+
+        // A block has at most one change, so at most one of these fields is set.
         let mut level = None;
         let mut replaced = None;
         let mut added = None;
@@ -214,6 +216,7 @@ impl BlockJson {
             Some(Change::Expiry(rule)) => expiry = Some(RuleJson::from(rule)),
             None => {}
         }
+
         let height = block.height();
         let hash = block.hash();
         let parent = block.parent();

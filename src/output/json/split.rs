@@ -186,9 +186,11 @@ impl SplitJson {
                 balance_text: balance.map(Digits),
             }
         };
+
         let out_of_reach = (!by_site.is_empty()).then(|| sum(by_site.values().copied()));
         let left = left_behind.unwrap_or_default();
         let [held, owed] = [left.held, left.owed].map(|amount| (amount > Amount::ZERO).then_some(amount));
+
         Self {
             accounts: receipt.accounts.iter().map(Into::into).collect(),
             kept: receipt.kept,

@@ -44,7 +44,7 @@ pub(crate) fn new_ids_advice(ids_from_ms: u64) -> String {
 /// The facts that the message of a refusal is made from.
 struct Explanation<'a> {
     refusal: Refusal,
-    /// What the payer could spend at the deciding site.
+    /// The amount that the payer could spend at the deciding site.
     spendable: Option<Amount>,
     receipt: &'a Receipt,
     unit: Unit,

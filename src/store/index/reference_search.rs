@@ -36,11 +36,11 @@ pub(crate) struct ReferenceSearch {
 /// The way in which an entry has used the text.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Match {
-    /// As the reference of a request of this kind.
+    /// The text is the reference of a request of this kind.
     Reference(ReferenceKind),
-    /// As the key of a single payment or hold, which has another reference.
+    /// The text is the key of a single payment or hold, which has another reference.
     Key,
-    /// As the key of its batch.
+    /// The text is the key of the entry's batch.
     Batch,
 }
 

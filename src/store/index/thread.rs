@@ -58,7 +58,7 @@ pub(crate) enum Question {
     Refunded(Vec<RepeatedEntry>, oneshot::Sender<Result<Vec<Amount>, Failure>>),
     /// A page of a search by reference, up to a number of results, of accounts that the client may read.
     Referred(Arc<ReferenceSearch>, usize, MayRead, oneshot::Sender<Result<SearchPage, Failure>>),
-    /// The same payments, with their settled refunds added.
+    /// The given payments, with their settled refunds added.
     Refunds(RefundsByPayment, oneshot::Sender<Result<RefundsByPayment, Failure>>),
     HaveRefunds(Vec<RefundedPayment>, oneshot::Sender<Result<Vec<bool>, Failure>>),
     Accounts(AccountsQuery, Box<dyn ReadAccess>, oneshot::Sender<Result<SortedNames, Failure>>),

@@ -143,7 +143,7 @@ impl Unit {
             let is_word = name.len() <= NAME_MAX && name.bytes().all(|byte| byte.is_ascii_alphabetic());
             is_word || is_currency(name) || is_any_sign(name)
         };
-        // Of a sign and a name, only one is a word: `Flat 3 left` is no amount.
+        // At most one of the texts around the number may be a word that is no currency: `Flat 3 left` is no amount.
         let has_one_word = names_around(&text).filter(|name| !is_currency(name)).count() <= 1;
         let fits = |(whole, decimals): (String, &str)| {
             (0..=DECIMALS_MAX).any(|width| parts_in(&whole, decimals, width.into()).is_some())

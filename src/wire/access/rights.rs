@@ -177,7 +177,7 @@ impl Grants {
     /// Some answers also leave out what the client may not read.
     ///
     /// # Errors
-    /// The missing right.
+    /// The missing permission.
     pub(crate) fn allow_in(&self, facts: &BankFacts, ask: &CallBody) -> Result<(), Denial> {
         let unless = |is_allowed: bool, denial| if is_allowed { Ok(()) } else { Err(denial) };
         let order = ask.as_order();

@@ -315,6 +315,7 @@ pub(crate) fn trouble(error: &io::Error, identity: &Identity) -> String {
             _ => error.to_string(),
         };
     };
+
     match found {
         Error::InvalidMessage(_) => no_tls.to_owned(),
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {

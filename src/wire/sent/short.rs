@@ -24,6 +24,7 @@ impl SentMessage {
             why: None,
         };
         let count = |count: usize| Some(count as u64);
+
         Some(match message {
             Message::Hello(hello) if !hello.known.lacks.is_empty() => {
                 Self { name: "PULL".into(), entries: count(hello.known.lacks.len()), ..bare }

@@ -36,22 +36,29 @@ pub(super) async fn measure(bench: &RunBench, sites: usize, report: &mut BenchRe
     bank.client()?.name_voters(&[bank.id(0)].into(), TIMEOUT).await?;
     let shops: Vec<_> = (1..sites).collect();
     let tills = wait_for_tills(&mut bank, &shops).await?;
+
     let mut entropy = Entropy::from_seed(1);
     let cards =
         (0..CUSTOMERS_A_SECOND * bench.seconds.get()).map(|number| tills[number % tills.len()].sell_card(number));
     let customer =
         |card| Shopper { card, is_regular: entropy.below(2) == 0, entropy: entropy.split(), orders: 0, spent: 0 };
     let mut customers: Vec<_> = try_join_all(cards).await?.into_iter().map(customer).collect();
+
+    // All shops are open on the first day, which is not measured.
     run_day(&mut bank, &shops, &mut customers, bench.seconds()).await?;
+
+    // Each half of the shops then opens for a day, while the other half is closed.
     let mut approvals = Vec::new();
     for open in shops.chunks(shops.len() / 2) {
         open.iter().try_for_each(|shop| bank.launch(*shop))?;
         approvals.extend(run_day(&mut bank, open, &mut customers, bench.seconds()).await?);
     }
+
     let covered = approvals.len();
     let approved = approvals.iter().filter(|is_approved| **is_approved).count();
     #[allow(clippy::cast_precision_loss, reason = "figures for people")]
     let served = approved as f64 / covered.max(1) as f64;
+
     let text = format!(
         "weekend   a voter and {} shops, half of them closed: the others approved {:.1} % of {} covered purchases; no advances",
         shops.len(),

@@ -53,6 +53,7 @@ impl Folder {
         let access = self.access();
         let file = TomlText::read(&access).map_err(|error| error.to_string())?;
         let table = file.parse().map_err(|error| error.to_string())?;
+
         let mut same_keys = Vec::new();
         let mut certificates = Vec::new();
         let mut renewed = Vec::new();
@@ -61,6 +62,7 @@ impl Folder {
             let key = blocks(&read(&self.file(&name))?.unwrap_or_default().text, "PRIVATE KEY").pop();
             let key = key.ok_or_else(|| format!("the key of {name} was not created by paxbank certs"))?;
             let signed = self.signer.sign(*party, self.is_limited(*party), hosts, Some(&key))?;
+
             let mut keys = list_in(&table, &[SAME_KEY], &name).unwrap_or_default();
             let has_new_key = add_successor(&mut keys, self.fingerprint(*party)?, Fingerprint::of(&signed.der));
             if has_new_key && matches!(party, Party::Node(_)) {
@@ -71,6 +73,7 @@ impl Folder {
                 ));
             }
             same_keys.push(NewValue::new(&[SAME_KEY], &name, json!(keys)));
+
             if matches!(party, Party::Node(_)) {
                 // A machine with an earlier key keeps the last certificate of that key.
                 let earlier =
@@ -79,8 +82,10 @@ impl Folder {
                 let pem = format!("'''\n{}{}'''", signed.certificate, of_earlier_keys.collect::<String>());
                 certificates.push(NewValue::new(&[SETTINGS, &name], "certificate", pem));
             }
+
             renewed.push((*party, signed));
         }
+
         // The access file comes first, so that no certificate exists that a withdrawal of its key would miss.
         same_keys.extend(certificates);
         access_file::set_values(&access, &same_keys)?;

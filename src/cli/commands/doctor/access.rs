@@ -13,6 +13,7 @@ const OPEN_ACCESS_ADVICE: &str =
 
 pub(super) fn check_all(statuses: &[&Status], findings: &mut CheckResults) {
     check_parts(statuses, findings);
+
     let mut files: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
     for status in statuses {
         let Some(access) = &status.access else { continue };
@@ -42,6 +43,7 @@ pub(super) fn check_all(statuses: &[&Status], findings: &mut CheckResults) {
             let advice = "Delete [client.plain] from its access file once all clients have an identity.";
             findings.warning(&subject, "clients may connect without TLS", advice);
         }
+
         if let Some(file) = &access.file {
             // A shop of release 0.6.0 has only a part of the voters' file.
             let mut all = statuses.iter().filter(|status| !status.is_limited()).flat_map(|status| &status.access);
@@ -49,6 +51,7 @@ pub(super) fn check_all(statuses: &[&Status], findings: &mut CheckResults) {
             files.entry(whole.and_then(|whole| whole.file.as_ref()).unwrap_or(file)).or_default().push(status.node);
         }
     }
+
     if files.len() > 1 {
         let groups: Vec<_> = files.values().map(nodes_text).collect();
         let message = format!("the access files differ: {}", groups.join(" / "));
@@ -78,8 +81,10 @@ const WARNING_PERCENT: u8 = 80;
 pub(super) fn check_allowances(report: &StatusReport, findings: &mut CheckResults) {
     const ADVICE: &str = "Raise its limits in the voters' access file, or run paxbank members remove --stolen.";
     const DAILY_ADVICE: &str = "Set a limit with paxbank invite --daily, and copy the access file to the voters.";
+
     let newest = report.believed().max_by_key(|status| status.height);
     let own_unit = newest.and_then(|status| status.levels.as_ref()).map(|levels| levels.unit);
+
     // Sites that need no warning get one line, for the site that has used most of its allowance.
     let mut fullest = None;
     for (site, status) in &report.nodes {
@@ -114,6 +119,7 @@ pub(super) fn check_allowances(report: &StatusReport, findings: &mut CheckResult
             fullest = fullest.max(Some((allowance.percent(), subject, allowance.to_string())));
         }
     }
+
     if let Some((_, subject, usage)) = fullest {
         findings.ok(
             &subject,

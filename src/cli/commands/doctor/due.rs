@@ -29,6 +29,7 @@ pub(super) fn check(subject: &str, status: &Status, findings: &mut CheckResults)
             "Check that a majority of the voters is up, and that their clocks are correct.",
         );
     }
+
     for (what, overdue) in
         [("expired accounts that could not be swept", &due.sweeps), ("refills not paid", &due.refills)]
     {
@@ -39,12 +40,14 @@ pub(super) fn check(subject: &str, status: &Status, findings: &mut CheckResults)
             findings.warning(subject, message, "Fix the cause, and the node will retry automatically.");
         }
     }
+
     if due.spent_sources.count > 0 {
         let example = due.spent_sources.example.map(|(account, _)| format!(", such as {account}"));
         let count = due.spent_sources.count;
         findings
             .ok(subject, format!("refills with --up-to whose payer is empty: {count}{}", example.unwrap_or_default()));
     }
+
     if !due.not_heard.is_empty() {
         let message = format!("made refills while it could not reach {}", nodes_text(&due.not_heard));
         findings.warning(subject, message, "Spending there since the last block is refilled in the next period.");

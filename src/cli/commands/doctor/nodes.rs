@@ -44,20 +44,24 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     let of_another_bank = failed.values().any(|error| matches!(error, NodeError::WrongCluster { .. }));
     let no_address_advice =
         if of_another_bank { "See below for the node that belongs to another bank." } else { UNREACHABLE_ADVICE };
+
     for (node, status) in report.nodes.iter().filter(|(node, _)| !off.contains(node)) {
         let subject = format!("node {node}");
         match status {
             Some(status) => check_node(&subject, status, &off, findings),
-            // The error of a silent node is found by its client address, which the other nodes know.
+            // The error of an unreachable node is found by its client address, which the other nodes know.
             None => match statuses.iter().find_map(|status| failed.remove(status.homes.get(node)?.as_ref()?)) {
                 Some(error) => report_unreachable(&subject, &error, findings),
                 None => findings.problem(&subject, "its client address is unknown", no_address_advice),
             },
         }
     }
+
+    // The remaining errors could not be matched to a node, so they are reported by address.
     for (address, error) in &failed {
         report_unreachable(address, error, findings);
     }
+
     let is_ready_voter = |status: &&&Status| status.state == State::Ready && !report.is_site(status.node);
     let ready_nodes = || statuses.iter().filter(is_ready_voter).map(|status| &status.node);
     // The node with the longest chain knows the members of the bank best.
@@ -70,11 +74,13 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
         let message = format!("{}, {majority} {verb} needed", ready_text(ready_nodes().count(), report));
         findings.problem("bank", message, "Start more nodes, because nothing is settled without a quorum.");
     }
+
     check_tips(&statuses, findings);
     check_versions(&statuses, findings);
     check_level(&statuses, findings);
     check_clocks(report, findings);
     access::check_all(&statuses, findings);
+
     if report.voters().is_some() {
         check_founders(&statuses, findings);
         access::check_allowances(report, findings);
@@ -216,10 +222,12 @@ fn check_node(subject: &str, status: &Status, off: &BTreeSet<NodeId>, findings: 
             None => findings.ok(subject, format!("ready at height {height}")),
         },
     }
+
     if *behind > 0 && *state == State::Ready {
         let message = format!("{} the longest chain", blocks_behind(*behind));
         findings.warning(subject, message, "Wait. If it makes no progress, check its connections.");
     }
+
     check_links(subject, status, off, findings);
     due::check(subject, status, findings);
     if status.store == "memory" {

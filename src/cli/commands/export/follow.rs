@@ -114,11 +114,14 @@ impl<'a> GrowingFile<'a> {
         let mut pause = POLL_INTERVAL;
         let mut is_disconnected = false;
         let mut has_reported_up_to_date = false;
+
         loop {
             let polled = feed.poll(None).await;
+            // Another process may have moved or changed the file during the poll, so this is checked before each write.
             if !self.is_in_place() {
                 return Ok(());
             }
+
             match polled {
                 Ok(blocks) if blocks.is_empty() => {
                     if feed.is_up_to_date() && !std::mem::replace(&mut has_reported_up_to_date, true) {
@@ -142,6 +145,7 @@ impl<'a> GrowingFile<'a> {
                     has_reported_up_to_date = false;
                 }
             }
+
             sleep(pause).await;
         }
     }

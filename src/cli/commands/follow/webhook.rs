@@ -212,8 +212,11 @@ impl Webhook {
                 }
                 return Ok(());
             }
+
+            // The operator can only skip the payment that the position file names as rejected.
             self.position.rejected = Some(id.clone());
             self.file.write(&self.position)?;
+
             let (why, retry_after) = match response {
                 Ok(ResponseHead { status: 410, .. }) => {
                     let message =
@@ -223,6 +226,7 @@ impl Webhook {
                 Ok(ResponseHead { status, retry_after }) => (status_text(status), retry_after),
                 Err(why) => (why, None),
             };
+
             let jittered = self.entropy.upper_half(backoff);
             let requested = retry_after.unwrap_or_default().min(RETRY_AFTER_MAX);
             let pause = jittered.max(requested);
@@ -235,12 +239,15 @@ impl Webhook {
                     "later payments wait for {payment}. If it will never be accepted, skip it: {skip}"
                 ));
             }
+
+            // The pause is taken in short steps, so that a skip takes effect soon.
             let until = Instant::now() + pause;
             while Instant::now() < until && !self.file.is_skipped(id) {
                 sleep_until(until.min(Instant::now() + SKIP_POLL_INTERVAL)).await;
             }
             backoff = (backoff * 2).min(RETRY_MAX);
         }
+
         remark(format_args!("skipped {id}: {name} will not receive {payment}"));
         self.file.forget_skip();
         Ok(())

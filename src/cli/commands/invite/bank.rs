@@ -38,23 +38,28 @@ impl InvitingBank {
             let why = "this bank has no certificates; start the shop with --dial-out, --bank and --peer";
             return Err(CommandFailure::usage(why));
         }
+
         let cluster = client
             .cluster()
             .ok_or_else(|| CommandFailure::usage("no node has reported the id of its bank. Try again"))?;
         let units = client.units(STATUS_WITHIN).await?;
+
         let of_voters = report.believed().filter(|status| voters.contains(&status.node));
         let addresses = of_voters.filter_map(|status| Some((status.node, status.access.as_ref()?.peers_at.clone()?)));
         let left: BTreeSet<_> = report.believed().flat_map(|status| status.heirs.keys().copied()).collect();
         let homes = || report.believed().flat_map(|status| &status.homes).filter(|(node, _)| !left.contains(node));
         let members: BTreeSet<_> = homes().map(|(node, _)| *node).collect();
+
         let level_of = |node| report.believed().filter_map(|status| status.levels.as_ref()?.read.get(node)).max();
         let is_older = |node| level_of(node).is_some_and(|level| *level < level_read_by(SETTINGS_PROTOCOL));
         let older: BTreeSet<_> = members.iter().filter(|node| is_older(*node)).copied().collect();
+
         let dialling_out = homes().filter(|(_, at)| at.as_deref().is_some_and(is_dial_out)).map(|(node, _)| *node);
         let dialling_out = dialling_out.collect();
         let listening = homes().filter(|(_, at)| at.as_deref().is_some_and(|at| !is_dial_out(at)));
         let readers = listening.map(|(node, _)| *node).chain(voters.iter().copied());
         let older_readers = readers.filter(|node| older.contains(node)).collect();
+
         Ok(Self {
             missing: missing_since_restore(client).await?,
             cluster,

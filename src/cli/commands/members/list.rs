@@ -85,6 +85,7 @@ fn line(member: &MemberStatus, responder: NodeId) -> String {
     if member.outside {
         return format!("{node}  does not belong to the bank, and is there: {}", paxbank("members add").arg(node));
     }
+
     let since = match (member.joined, member.since) {
         (Height(0), Height(0)) => "since the beginning".to_owned(),
         (joined, since) if joined == since => format!("since block {joined}"),
@@ -103,6 +104,7 @@ fn line(member: &MemberStatus, responder: NodeId) -> String {
         (Some(ms), None) => format!("; away for {}", seconds(ms)),
         (None, None) => String::new(),
     };
+
     let role = member.votes.map_or("", |votes| if votes { "voter, " } else { "no vote, " });
     format!("{node}  {role}{since}{state}")
 }

@@ -92,8 +92,10 @@ async fn find_losses(
     archives: &[PathBuf],
     within: Duration,
 ) -> Result<(Vec<Loss>, Height), CommandFailure> {
+    // `lineage_for` needs a client to which a node has responded.
     client.members(within).await?;
     let units = client.units_for_parsing(within).await?;
+
     let mut losses = Vec::new();
     let mut logs = Vec::new();
     let mut lost_at = Height(u64::MAX);
@@ -108,6 +110,7 @@ async fn find_losses(
         if fork.is_none() && cluster != lineage.cluster() {
             return Err(CommandFailure::usage(format!("This store of {node} belongs to another bank.")));
         }
+
         let old = OldStore::read(&mut store, fork)?;
         let Some(end) = old.end(client, within).await? else {
             return Err(CommandFailure::usage(format!(
@@ -115,11 +118,14 @@ async fn find_losses(
             )));
         };
         check_units(&old.units, &units)?;
+
         let is_lost = |loss: &Loss| !matches!(loss, Loss::Entry(lost) if end.includes(&lost.entry));
         losses.extend(old.settled.into_iter().filter(is_lost));
         logs.extend(old.log.into_iter().filter(is_lost));
         lost_at = lost_at.min(end.height);
     }
+
+    // The entries of blocks come before those of logs.
     losses.append(&mut logs);
     losses.retain(|loss| match loss {
         Loss::Entry(LostEntry { entry, .. }) => seen_entries.insert((entry.origin, entry.seq)),

@@ -26,6 +26,7 @@ impl Replace {
         if let Some(unknown) = self.except.iter().find(|name| members.iter().all(|member| member.node != **name)) {
             return Err(CommandFailure::usage(format!("--except names {unknown}, which the bank does not know")));
         }
+
         let mut waiting = waiting_shops(client).await?;
         waiting.retain(|shop| !self.except.contains(shop));
         if !self.yes && !waiting.is_empty() {
@@ -36,6 +37,7 @@ impl Replace {
             );
             confirm(&what, "Are all of them yours?")?;
         }
+
         let mut lines = Vec::from_iter(waiting.is_empty().then(|| "No shop waits to be let in.".to_owned()));
         let mut results = serde_json::Map::new();
         let mut worst = 0;
@@ -52,11 +54,13 @@ impl Replace {
                 results.insert(shop.to_string(), json);
             }
         }
+
         let absent = members.iter().filter(|member| member.heir.is_none() && is_absent(member));
         let missing: Vec<_> = absent.map(|member| member.node).filter(|site| !waiting.contains(site)).collect();
         if !missing.is_empty() {
             lines.push(format!("Not back: {}. A shop that asks later needs this command again.", nodes_text(&missing)));
         }
+
         let json = json!({ "shops": Value::Object(results), "missing": missing });
         Ok(Finished { report: Some(Report { human: lines.join("\n"), json }), status: worst })
     }

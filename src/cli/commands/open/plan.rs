@@ -89,6 +89,7 @@ pub(super) fn preview(
         outlook.add(*account, schedules.get(account), effects);
     }
     outlook.warn();
+
     let mut lines = vec![match table.columns.is_empty() {
         true => "Without a header, a row is an account, its home if it has three cells, and a balance.\n".to_owned(),
         false => table.columns.to_string(),
@@ -101,6 +102,7 @@ pub(super) fn preview(
     let accounts = if count == 1 { "account" } else { "accounts" };
     lines.push(format!("\n{count} {accounts} with {} in all{from}. Nothing was sent.", totals.join(" and ")));
     lines.extend(outlook.lines());
+
     let row = |(Card { account, balance, note, .. }, effects): (Card<'_>, &RowEffects)| {
         let schedule = schedules.get(&account).cloned().unwrap_or_default();
         let end_ms = schedule.end.or(schedule.rule_end.filter(|_| effects.is_new)).and_then(|end| end.ms());
@@ -114,6 +116,7 @@ pub(super) fn preview(
         effects.add_to(&mut json);
         json
     };
+
     let mut json = json!({
         "dry_run": true, "columns": table.columns.json(), "accounts": cards(table).zip(effects).map(row).collect::<Value>(),
         "renamed": renamed_json(table), "skipped": table.skipped.json(),

@@ -25,7 +25,7 @@ pub(super) struct RowSchedule {
     pub(super) unloaded: Amount,
     /// True if the table has a column for refills, so that a row without one says that there is none.
     pub(super) names_refill: bool,
-    /// It wants a next time only if that is still to come.
+    /// The refill in the row. Its `wanted_next_ms` is set only if that time is still to come.
     pub(super) refill: Option<Refill>,
 }
 

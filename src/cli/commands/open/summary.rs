@@ -60,12 +60,14 @@ pub(super) fn summary(
         outlook.add(row.account, schedules.get(&row.account), &row.effects);
     }
     outlook.warn();
+
     let unit = payer.map_or_else(Unit::spoken, Unit::of);
     let opened = |done| rows.iter().filter(|row| row.opened == Some(done)).count();
     let loaded = |done| rows.iter().filter(move |row| row.loaded == Some(done));
     // All loads are in one unit, and the reader of the table has checked that their sum fits.
     let paid = Amount::new(loaded(Done::Now).map(|row| row.balance.units()).sum());
     let failures: Vec<_> = rows.iter().filter_map(|row| Some((row.account, row.failure.as_ref()?))).collect();
+
     let line = |(account, failure): &(AccountId, &CommandFailure)| format!("{account}  {}", failure.message);
     let mut lines: Vec<String> = failures.iter().take(FAILURES_SHOWN).map(line).collect();
     if failures.len() > FAILURES_SHOWN {
@@ -84,6 +86,7 @@ pub(super) fn summary(
     if !failures.is_empty() {
         lines.push("Correct the cause, and repeat the command: no account is loaded twice.".to_owned());
     }
+
     let mut json = json!({
         "accounts": rows.iter().map(|row| row.json(schedules)).collect::<Vec<_>>(),
         "columns": table.columns.json(), "renamed": renamed_json(table),
@@ -94,6 +97,7 @@ pub(super) fn summary(
     if let Some(payer) = payer {
         set_unit(&mut json, payer);
     }
+
     let status = failures.iter().map(|(_, failure)| failure.status).max().unwrap_or(0);
     Finished { report: Some(Report { human: lines.join("\n"), json }), status }
 }

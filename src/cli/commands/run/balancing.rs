@@ -88,12 +88,14 @@ impl LineFlags {
             _ if self.all => *amount = Amount::new(u64::MAX),
             _ => {}
         }
+
         // A line without a reference gets that of `--reference`.
         if let (Some(text), Ok(details @ Details { reference: None, .. })) = (&self.reference, &mut line.details) {
             let reference =
                 check_visible(text).and_then(|()| Details::new(&fit_reference(&format!("{text} {to}")), "", None));
             details.reference = reference.map_err(|error| format!("--reference: {error}"))?.reference;
         }
+
         // A refill with a reference records its total, unless the line has a note of its own.
         if let (Some(_), Ok(Details { reference: Some(_), note: note @ None, .. })) = (&self.fill_to, &mut line.details)
         {
@@ -102,6 +104,7 @@ impl LineFlags {
         if line.lists.is_none() && self.at.is_none() && self.are_ordinary() {
             return Ok(Vec::new());
         }
+
         // Checks the line as the client will check its payment. The id does not matter for that.
         let [payers, payees] = line.lists.take().map_or_else(|| [(*from).into(), (*to).into()], |lists| *lists);
         let site = self.at.filter(|_| !from.is_remote_part()).or(self.alone.then(|| from.home()));

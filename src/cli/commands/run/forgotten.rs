@@ -174,11 +174,13 @@ impl ForgottenPayments {
         ids.for_each(|(account, id)| raise(&mut own_ids, account, id));
         own_ids.iter().for_each(|(account, id)| raise(&mut self.queued.borrow_mut(), *account, *id));
         let _guard = self.learning.lock().await;
+
         // Another call may have done the work while this one waited for the lock.
         own_ids.retain(|account, id| self.expired.borrow().get(account).is_none_or(|greatest| greatest < &*id));
         if own_ids.is_empty() {
             return Ok(BTreeSet::new());
         }
+
         // This call now works for all that wait. It establishes the three conditions at the top of this file.
         let mut all_ids = self.queued.take();
         own_ids.into_iter().for_each(|(account, id)| raise(&mut all_ids, account, id));
@@ -192,6 +194,7 @@ impl ForgottenPayments {
             }
             self.past.read_new_entries(&self.client, home, self.within).await?;
         }
+
         // Accounts without a valid id are not recorded, so that other calls search again and get the same answer.
         all_ids.retain(|account, _| !without_valid_id.contains(account));
         let mut expired = self.expired.borrow_mut();
@@ -215,11 +218,13 @@ impl ForgottenPayments {
         if expired.values().all(|id| self.ids.step_of(*id) == 0) {
             return Ok(without_valid_id);
         }
+
         let mut clocks = BTreeMap::new();
         for home in expired.keys().map(AccountId::home).collect::<BTreeSet<_>>() {
             clocks.insert(home, self.client.clock_for_ids(home).await);
         }
         let now_ms = |home: NodeId| clocks.get(&home).copied().flatten().unwrap_or_else(wall_clock_ms);
+
         let mut ranges = BTreeMap::new();
         for (account, id) in &*expired {
             let expired_step = self.ids.step_of(*id);
@@ -233,6 +238,7 @@ impl ForgottenPayments {
                 ranges.insert(*account, StepRange { expired: expired_step, valid: expired_step.max(current_step) + 1 });
             }
         }
+
         let unknown_payee = self.unknown_payee().await?;
         loop {
             let open = ranges.iter().filter(|(_, range)| range.valid - range.expired > 1);
@@ -240,11 +246,13 @@ impl ForgottenPayments {
             if probes.is_empty() {
                 break;
             }
+
             let probe = |(account, step): &(AccountId, u64)| {
                 Transfer(self.ids.last_of(*step), *account, unknown_payee, Amount::new(1))
             };
             let transfers: Vec<_> = probes.iter().map(probe).collect();
             let replies = self.client.submit_transfers(&transfers, Wait::Local, self.within).await;
+
             for ((account, step), reply) in probes.into_iter().zip(replies) {
                 let Some(range) = ranges.get_mut(&account) else { continue };
                 match reply? {

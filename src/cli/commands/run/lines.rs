@@ -117,9 +117,11 @@ impl Checked {
             has_read_hidden: false,
             flags,
         };
+
         let (input, options) = options
             .look_ahead(input, |input, options| Reader::with_options(input, options).find_decimal_marks())
             .map_err(|error| CommandFailure::usage(format!("{shown} cannot be read: {error}")))?;
+
         let mut reader = Reader::with_options(input, options);
         while let Some(line) = reader.next() {
             let mut line = line.map_err(|error| CommandFailure::usage(format!("{shown}, {error}")))?;
@@ -127,6 +129,7 @@ impl Checked {
             let others =
                 others.map_err(|why| CommandFailure::usage(format!("{shown}, line {}: {why}", line.number)))?;
             checked.respelled.add(&mut line, &others, &checked.flags);
+
             let details = line.details.unwrap_or_else(|error| {
                 checked.invalid_details.get_or_insert((line.number, error));
                 Details::default()
@@ -136,6 +139,9 @@ impl Checked {
                 checked.doubtful.push((number.clone(), line.triplet));
             }
         }
+
+        // A later line may have shown that the column has kept its digits. The reader then has no doubtful numbers
+        // left.
         checked.doubtful.truncate(reader.doubtful().len());
         checked.columns = reader.columns().clone();
         checked.skipped = reader.skipped().clone();

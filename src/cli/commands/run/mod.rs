@@ -151,14 +151,17 @@ impl RunFile {
         let client = self.nodes.client_with(self.client_options())?;
         let within = self.deadline.deadline;
         let shown = shown(&self.file);
+
         // FILE.run-id has the id of an unfinished run. A run with another id would pay its lines again.
         let id_file = KeptId::of(&self.file, &shown).filter(|_| !self.dry_run);
         if let Some(id_file) = &id_file {
             id_file.check_can_begin(self.run_id)?;
         }
+
         // The units of the bank determine how the amounts are read.
         client.units_for_parsing(within).await?;
         let (input, options) = opened(&self.file, &self.table)?;
+
         // A table from `paxbank members lost` is recognized by its header, and is replayed instead.
         let peeked = approvals::peek(input);
         let (has_lost_approvals, input) =
@@ -166,6 +169,7 @@ impl RunFile {
         if has_lost_approvals {
             return self.replay(&client, input, &options, &shown, output).await;
         }
+
         let (checked, records_details) = self.check(&client, input, options, &shown).await?;
         if checked.has_read_hidden && !self.dry_run {
             confirm_hidden_cells()?;
@@ -178,6 +182,7 @@ impl RunFile {
                 false => preview.show(lines),
             };
         }
+
         let history =
             self.history.as_deref().map(|file| HistoryWriter::new(file, self.run_id.is_some())).transpose()?;
         let homes = self.begin(client).await;
@@ -186,10 +191,12 @@ impl RunFile {
         if total == 0 {
             remark(format_args!("{shown} contains no payments."));
         }
+
         // A file in which each line has a reference can be begun anew at any time, so its run id need not be kept.
         let id_file = id_file.filter(|_| !checked.is_paid_once());
         let mut lines = checked.into_lines(homes.ids, records_details)?;
         let group = if self.together { Some(together::all(&homes.client, &mut lines, within).await?) } else { None };
+
         let mut signals = Signals::new()?;
         if let Some(id_file) = &id_file {
             id_file.keep(run)?;
@@ -197,6 +204,7 @@ impl RunFile {
         // The id is printed before anything is sent, with every output format: without it, an interrupted run could
         // only be begun anew.
         remark(format_args!("run {run}; to resume after an interruption, pass --run-id {run}"));
+
         let began = Instant::now();
         let mut results = Results::new(run, output, progress(total, "transfers"), history, id_file);
         if let Some(lines) = group {
@@ -206,6 +214,7 @@ impl RunFile {
             let status = finished.status.max(if are_paid { 0 } else { 1 });
             return Ok(Finished { status, ..finished });
         }
+
         if let Err(error) = Sender::new(&homes, lines, self.window.get()).send(signals.next(), &mut results).await {
             remark(format_args!("the rest of the lines cannot be read back from the temporary files: {error}"));
         }

@@ -78,6 +78,7 @@ impl RunFile {
                 "{shown} lists lost approvals, which are repeated unchanged. Omit the flags for lines and columns."
             )));
         }
+
         let lost = approvals::read(input, options).map_err(|what| CommandFailure::usage(format!("{shown}, {what}")))?;
         lost.warnings.iter().for_each(remark);
         if *dry_run {
@@ -86,10 +87,12 @@ impl RunFile {
         if lost.has_read_hidden {
             confirm_hidden_cells()?;
         }
+
         let within = deadline.deadline;
         let mut report = ReplayReport::new(output);
         let warnings = make_all(client, &lost.approvals, within, |approval, end| report.record(approval, end)).await?;
         warnings.into_iter().for_each(remark);
+
         // Only a block takes a freeze to the other sites.
         if let Err(error) = client.settle(None, within).await {
             remark(format_args!("the approved rows are not settled yet: {error}"));

@@ -127,11 +127,13 @@ impl Results {
         self.history.take().into_iter().for_each(HistoryWriter::finish);
         self.not_sent += total.saturating_sub(self.result_count());
         let Self { run, approved, paid_before, refused, unknown, not_sent, conflicts, .. } = self;
+
         // Running the file again would change nothing if each line is decided or has a conflict.
         let is_over = unknown == 0 && not_sent == conflicts;
         if let Some(id_file) = self.id_file.take().filter(|_| is_over) {
             id_file.end();
         }
+
         let status = exit_status(unknown, not_sent);
         if self.not_emptied > 0 {
             remark(format_args!(
@@ -140,6 +142,7 @@ impl Results {
                 self.not_emptied
             ));
         }
+
         if self.output == Output::Json {
             let mut summary = json!({
                 "approved": approved, "paid_before": paid_before, "refused": refused, "unknown": unknown,
@@ -155,6 +158,7 @@ impl Results {
             self.flush_buffer();
             return Finished { report: None, status };
         }
+
         let unsent = if not_sent == 0 { String::new() } else { format!(", {not_sent} not sent") };
         let before = match paid_before {
             0 => String::new(),

@@ -36,11 +36,14 @@ impl DoubtfulPayment<'_> {
         let (kept, zeros) = digits.split_at(DIGITS_KEPT);
         let width = zeros.len();
         let mut node = self.home;
+
+        // The candidates are numbers that a spreadsheet may have turned into these digits.
         let tails = if width == 1 { 0..10 } else { 0..100 };
         let cut = tails.map(|tail| format!("{kept}{tail:0width$}"));
         // Some programs round 17 digits up. With 16, the numbers just below are too often those of earlier cards.
         let below = kept.parse::<u64>().ok().filter(|_| width == 2).and_then(|kept| kept.checked_sub(1));
         let raised = below.into_iter().flat_map(|below| (50..100).map(move |tail| format!("{below}{tail}")));
+
         for number in cut.chain(raised) {
             let found = match client.referred_at(Some(node), &(self.reference)(&number), within).await {
                 Ok(found) => found,
@@ -51,6 +54,7 @@ impl DoubtfulPayment<'_> {
             };
             // If the home is silent, each further search would wait for it again.
             node = found.node;
+
             match found.told.iter().any(self.is_alike) {
                 false => {}
                 true if number == *digits => break,

@@ -127,6 +127,7 @@ impl<'a> Sender<'a> {
         let mut under_way: VecDeque<Rc<Slice>> = VecDeque::new();
         let mut in_flight = FuturesOrdered::new();
         let mut read_result = Ok(());
+
         loop {
             while read_result.is_ok() && in_flight.len() < self.window.div_ceil(slice_max) {
                 let slice = match self.take(slice_max, in_flight.is_empty()) {
@@ -141,6 +142,7 @@ impl<'a> Sender<'a> {
                 under_way.push_back(slice.clone());
                 in_flight.push_back(async move { homes.decide(&slice, slice.sendable()).await });
             }
+
             let ended_slice = tokio::select! {
                 biased;
                 // The interruption is checked before results, which may arrive without a pause.
@@ -150,8 +152,10 @@ impl<'a> Sender<'a> {
             if ended_slice.is_none() {
                 return read_result;
             }
+            // Results arrive in the order in which the slices were sent, so the oldest slice has ended.
             under_way.pop_front().iter().for_each(|slice| self.report(slice, 0..slice.lines.len(), sink));
         }
+
         // Results that arrived together with the interruption still count. The other lines may be decided now or later.
         while let Some(Some(())) = in_flight.next().now_or_never() {}
         drop(in_flight);

@@ -111,6 +111,7 @@ impl<'a> LineGroup<'a> {
             let mut delivery = Delivery::new(Wait::Local, *within).together(true);
             delivery.has_new_ids = has_new_ids;
             let replies = client.prepare_rows(&legs, delivery).send().await;
+
             // The usual case: no id has expired, so the replies are the results.
             if !replies.iter().any(has_expired) {
                 if replies.iter().any(|reply| matches!(reply, Err(ClientError::Conflict(_)))) {
@@ -118,6 +119,7 @@ impl<'a> LineGroup<'a> {
                 }
                 return Ok(lines.iter().zip(replies).map(|(line, reply)| End::of_line(line, reply)).collect());
             }
+
             // The home does not say for which payer an id has expired. Any one is enough to stop the whole group.
             let ids_of_payers = legs.iter().flat_map(|leg| leg.payers().map(|payer| (payer, leg.id())));
             let next = match forgotten.learn(ids_of_payers).await {
@@ -132,6 +134,7 @@ impl<'a> LineGroup<'a> {
                 Ok(next) => next,
                 Err(error) => return Ok(vec![End::forgotten(&error.to_string()); lines.len()]),
             };
+
             // If any line was paid, the group must not be sent again.
             let is_any_paid = next.iter().any(|next| matches!(next, Next::Paid(..)));
             let (next_ids, ends) = next.into_iter().map(id_and_end_in_paid_group).unzip();

@@ -91,7 +91,7 @@ impl Repeater {
         let old_store = self.comeback.old_store();
         let mut pause = PAUSE_MIN;
         loop {
-            // The tills need not wait while the shop is cut off, or while the voters hold its entries back.
+            // The tills need not wait while the shop is offline, or while the voters hold its entries back.
             if self.cannot_settle(client).await {
                 self.own_client.let_others_in();
             }
@@ -101,6 +101,7 @@ impl Repeater {
             }
             sleep(PAUSE_MIN).await;
         }
+
         while old_store.exists() {
             let why = match self.try_all(client).await {
                 Ok(0) => {
@@ -117,6 +118,7 @@ impl Repeater {
             sleep(pause).await;
             pause = PAUSE_MAX.min(pause + pause / 4);
         }
+
         self.sell_in(ComebackStage::Done);
         status.do_send(Remark::Done);
     }

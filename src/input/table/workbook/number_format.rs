@@ -28,11 +28,11 @@ struct Section {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Token {
     Literal(char),
-    /// One of `0#?.,%/@`, outside of quotes.
+    /// A character of `0#?.,%/@`, outside of quotes.
     Symbol(char),
     /// The number as it is.
     General,
-    /// One of the letters `ymdhs`, and how often it is repeated.
+    /// A letter of `ymdhs`, and how often it is repeated.
     DatePart(char, usize),
     AmPm,
     Unsupported,

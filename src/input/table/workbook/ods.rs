@@ -81,6 +81,7 @@ impl OdsContent {
         let count = |name| attribute::<u32>(&element, name).unwrap_or(1).max(1);
         let following = |before: &Range<u32>, name| before.end..before.end.saturating_add(count(name));
         let is_hidden = || attribute::<String>(&element, "table:visibility").is_some_and(|value| value != "visible");
+
         match element.name().0 {
             "style:style" => self.style = attribute(&element, "style:name").unwrap_or_default(),
             "style:table-properties" if attribute(&element, "table:display") == Some(false) => {

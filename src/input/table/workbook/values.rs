@@ -119,7 +119,7 @@ impl SheetCell {
     /// Returns the value as text, whatever its format is. Releases up to 0.8.0 read only this text.
     pub(crate) fn value_text(&self, at: Position) -> Cow<'_, str> {
         match &self.value {
-            // As a text, a long number has kept its digits.
+            // A long number that is stored as text has kept its digits.
             CellValue::Text { text, .. } if may_be_rounded(text) => format!("'{text}").into(),
             // The point of 1.125 could otherwise be taken for a separator of thousands.
             CellValue::Number(digits) if DecimalMark::doubtful_in(digits).is_some() => format!("{digits}0").into(),

@@ -113,6 +113,7 @@ fn read_layout(xml: &str, sheet: &mut Sheet) -> Result<BTreeMap<Position, usize>
     let mut next = Position::default();
     let mut styled_cell = None;
     let is_hidden = |element: &BytesStart<'_>, size| is_set(element, "hidden") || attribute(element, size) == Some(0.0);
+
     for_each_event(xml, |event| {
         let element = match event {
             Event::Start(element) => element,
@@ -122,6 +123,7 @@ fn read_layout(xml: &str, sheet: &mut Sheet) -> Result<BTreeMap<Position, usize>
             }
             _ => return Ok(()),
         };
+
         let index = |name| attribute::<u32>(&element, name).and_then(|number| number.checked_sub(1));
         match element.local_name().as_ref() {
             "col" if is_hidden(&element, "width") => {
@@ -148,6 +150,7 @@ fn read_layout(xml: &str, sheet: &mut Sheet) -> Result<BTreeMap<Position, usize>
             }
             _ => {}
         }
+
         if styles.len() as u64 > CELLS_MAX { Err(too_many_cells()) } else { Ok(()) }
     })?;
     Ok(styles)

@@ -21,7 +21,7 @@ pub struct Genesis {
     nodes: BTreeSet<NodeId>,
     /// The opening balances, whose positions are in account order. Clones share them.
     balances: Arc<Accounts<Amount>>,
-    /// The same balances, once a caller has asked for them in this form. Nodes never do.
+    /// A copy of `balances` as a map, made when a caller first asks for it. Nodes never do.
     opening: IgnoredInEq<Arc<OnceLock<BTreeMap<AccountId, Amount>>>>,
     has_extended_names: bool,
     totals: Totals,

@@ -110,6 +110,7 @@ impl BlockLine {
             let RestoreLine { earlier, fork, horizon, random: StoreId(Incarnation(random)), .. } = *line;
             Restoration { earlier, fork, nodes: line.nodes.clone(), voters: line.voters.clone(), horizon, random }
         };
+
         let changes = [
             self.restore.as_ref().map(restore).map(Change::Restore),
             self.level.map(Change::Level),
@@ -122,6 +123,7 @@ impl BlockLine {
             self.supply.as_ref().map(supply).map(Change::Supply),
             self.expiry.clone().map(Change::Expiry),
         ];
+
         let mut changes = changes.into_iter().flatten();
         let Some(change) = changes.next() else { return Ok(None) };
         if changes.next().is_some() {

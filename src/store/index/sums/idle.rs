@@ -18,7 +18,7 @@ pub(crate) enum IdleAccounts {
     Listed,
     /// Their balances are added up by home and unit, under the name of the first such account.
     BySite { units: UnitTable, sums: BTreeMap<(NodeId, usize), (AccountId, i128)> },
-    /// They are left out, unless their account is active at another site or in the log.
+    /// Idle accounts are left out, unless they are active at another site or in the log.
     LeftOut(ActiveAccounts),
 }
 

@@ -179,6 +179,7 @@ fn postpone_restrictions(approvals: Vec<LostApproval>) -> Vec<LostApproval> {
         if approval.group.is_none() || approval.group != end_of_group.0 {
             end_of_group = (approval.group.clone(), index);
         }
+
         let account = approval.from().whole();
         let mut behind = None;
         match approval.kind {
@@ -206,10 +207,12 @@ fn postpone_restrictions(approvals: Vec<LostApproval>) -> Vec<LostApproval> {
             ApprovalKind::Release | ApprovalKind::Open | ApprovalKind::Supply => {}
             ApprovalKind::Expire | ApprovalKind::Refill | ApprovalKind::StopRefill => {}
         }
+
         // A moved row is sorted right after the row `behind`. Moved rows keep their order.
         let sort_key = (behind.unwrap_or(index), behind.is_some(), index);
         placed.push((sort_key, approval));
     }
+
     placed.sort_unstable_by_key(|(place, _)| *place);
     placed.into_iter().map(|(_, approval)| approval).collect()
 }

@@ -68,9 +68,12 @@ impl SinceLoss {
     pub(super) async fn find(client: &Client, rows: &[LostApproval], within: Duration) -> Result<Self, CommandFailure> {
         let mut earlier = Self::default();
         let Some(lost_at) = rows.iter().map(|row| row.lost_at).min() else { return Ok(earlier) };
+
+        // After this settlement, the chain has all that earlier runs have made at the sites of the rows.
         let settled = client.settle(None, within).await?;
         let (height, not_heard) = settled.told;
         check_sites(client, rows, &not_heard, within).await?;
+
         let wanted: BTreeSet<_> = rows.iter().flat_map(identities).collect();
         let mut restricted_since = BTreeSet::new();
         let mut pages = client.chain(Some(settled.node), lost_at.next(), Some(height), within);
@@ -81,6 +84,7 @@ impl SinceLoss {
                     earlier
                         .scheduled_ms
                         .extend(details.and_then(|one| Scheduled::changed_by(account, one)).zip(time_ms));
+
                     let identity = (entry.operation.id, account);
                     let approval = Approval { origin: entry.origin, seq: entry.seq, height: Some(block.height()) };
                     match entry.operation.action {
@@ -102,6 +106,7 @@ impl SinceLoss {
                 }
             }
         }
+
         earlier.find_overruled(rows, &restricted_since);
         earlier.find_refilled(rows);
         Ok(earlier)
@@ -130,6 +135,8 @@ impl SinceLoss {
     fn find_overruled(&mut self, rows: &[LostApproval], restricted_since: &BTreeSet<AccountId>) {
         let mut with_later_state = BTreeSet::new();
         let mut ended_holds = BTreeSet::new();
+
+        // The rows are visited from the last to the first, because a later row overrules an earlier one.
         for row in rows.iter().rev() {
             let account = row.from();
             let is_made = self.approval_of(row).is_some();

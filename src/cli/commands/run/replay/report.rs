@@ -148,6 +148,7 @@ impl ReplayReport {
             OutcomeCode::Unknown => self.counts.unknown += 1,
             OutcomeCode::NotSent => self.counts.not_sent += 1,
         }
+
         if self.output == Output::Json {
             let outcome = match action_of(row) {
                 Some(action) => outcome.asked(&action, None),
@@ -158,6 +159,7 @@ impl ReplayReport {
             json["lost_id"] = json!(row.id);
             return self.rows.push(json);
         }
+
         let result = match (end, &outcome.reason) {
             (RowEnd::Supplied | RowEnd::Reduced(..) | RowEnd::Needless(_), Some(reason)) => {
                 reason.message.clone().unwrap_or_default()
