@@ -245,7 +245,9 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
         let accounts = named(key)?.into_iter().map(|accounts| accounts.except(except.clone()));
         Ok::<Vec<_>, AccessFileError>(accounts.collect())
     };
-    (grants.read, grants.debit, grants.open) = (accounts("read")?, accounts("debit")?, accounts("open")?);
+    grants.read = accounts("read")?;
+    grants.debit = accounts("debit")?;
+    grants.open = accounts("open")?;
     grants.grant_freezing(accounts("freeze")?);
     grants.grant_scheduling(accounts("schedule")?);
 

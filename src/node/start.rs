@@ -323,9 +323,10 @@ fn level_read_by_all(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Pee
 fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> BankSummary {
     let nodes: BTreeSet<_> = bank.nodes().chain([me]).collect();
     let members = bank.members();
-    let belonged = bank.watermarks().contains_key(&me);
+    let has_joined = bank.watermarks().contains_key(&me);
     let linked = bank.watermarks().keys().copied().filter(|peer| *peer != me);
-    let dials = linked.filter(|peer| members.dials(me, *peer, belonged)).collect();
+    let dials = linked.filter(|peer| members.dials(me, *peer, has_joined)).collect();
+
     let mut added: Vec<_> = members.added().collect();
     added.sort_unstable_by_key(|node| members.joined(*node));
     let heirs = members.heirs().iter().map(|(node, heir)| (*node, heir.node)).collect();
@@ -341,11 +342,10 @@ fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> B
 
     let voteless = bank.voteless();
     let voters = members.voters().cloned().unwrap_or_default();
-    let has_joined = belonged;
     let changed = members.changed();
     let founds_alone = match members.restored_founders() {
         Some(founders) => founders.contains(&me) && !nodes.is_subset(founders),
-        None => !voters.is_empty() && !added.is_empty() && belonged && !added.contains(&me),
+        None => !voters.is_empty() && !added.is_empty() && has_joined && !added.contains(&me),
     };
 
     BankSummary {

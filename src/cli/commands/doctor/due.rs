@@ -30,9 +30,8 @@ pub(super) fn check(subject: &str, status: &Status, findings: &mut CheckResults)
         );
     }
 
-    for (what, overdue) in
-        [("expired accounts that could not be swept", &due.sweeps), ("refills not paid", &due.refills)]
-    {
+    let failures = [("expired accounts that could not be swept", &due.sweeps), ("refills not paid", &due.refills)];
+    for (what, overdue) in failures {
         // `check_bank` names the mistimed accounts, which are the example only if there is no other.
         if overdue.count > 0 && !overdue.example.is_some_and(|(_, why)| why.is_mistimed()) {
             let example = overdue.example.map(|(account, why)| format!(", such as {account}: {why}"));

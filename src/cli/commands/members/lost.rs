@@ -99,9 +99,6 @@ async fn find_losses(
     let mut losses = Vec::new();
     let mut logs = Vec::new();
     let mut lost_at = Height(u64::MAX);
-    // The stores in one Redis may have the same blocks above the fork.
-    let mut seen_entries = BTreeSet::new();
-    let mut seen_supplies = BTreeSet::new();
     for mut store in OpenStore::all_at(store, archives)? {
         let node = store.content.log.node;
         let cluster = store.content.genesis.cluster();
@@ -127,6 +124,10 @@ async fn find_losses(
 
     // The entries of blocks come before those of logs.
     losses.append(&mut logs);
+
+    // The stores in one Redis may have the same blocks above the fork.
+    let mut seen_entries = BTreeSet::new();
+    let mut seen_supplies = BTreeSet::new();
     losses.retain(|loss| match loss {
         Loss::Entry(LostEntry { entry, .. }) => seen_entries.insert((entry.origin, entry.seq)),
         Loss::Supply(supply) => seen_supplies.insert(supply.id),
