@@ -60,7 +60,7 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
         rates[turn % 2].push(rate(paid, during));
     }
 
-    // The median of each way is compared.
+    // Medians are compared, so that one disturbed turn does not decide the result.
     let [port, over_http] = rates.map(|mut rates| {
         rates.sort_unstable();
         rates[TURNS / 2]

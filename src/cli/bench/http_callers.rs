@@ -42,7 +42,7 @@ async fn call(
 ) -> io::Result<()> {
     let mut stream = connect(address, load.identity.as_ref()).await?;
 
-    // Only the length of the body differs between requests, so the rest of the head is formatted once.
+    // The heads of all requests differ only in Content-Length, so the rest is formatted once.
     let route = if load.batch == 1 { "transfers" } else { "batches" };
     let query = if load.wait == Wait::Settled { "?wait=settled" } else { "" };
     let mut head = format!("POST /v1/{route}{query} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\n");

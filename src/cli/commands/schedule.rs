@@ -147,7 +147,7 @@ impl SetRefill {
         let left = change.deadline.start();
         let account = client.full_name(self.account, left()).await?;
 
-        // Only `--stop` can omit these flags.
+        // These flags are absent only with `--stop`.
         let (Some(total), Some(source), Some(every)) = (&self.to, self.from, self.every) else {
             let what = format!("stop refilling {account}");
             let (finished, notes) = change.send(&client, Order::stop_refill(account).within(left()), &what).await?;

@@ -122,7 +122,7 @@ async fn find_losses(
         lost_at = lost_at.min(end.height);
     }
 
-    // The entries of blocks come before those of logs.
+    // The entries of blocks come first, so that one which is also in a log keeps the place that its block gave it.
     losses.append(&mut logs);
 
     // The stores in one Redis may have the same blocks above the fork.

@@ -140,8 +140,7 @@ impl Checked {
             }
         }
 
-        // A later line may have shown that the column has kept its digits. The reader then has no doubtful numbers
-        // left.
+        // A later line may have shown that the column has kept its digits, and then no number is doubtful.
         checked.doubtful.truncate(reader.doubtful().len());
         checked.columns = reader.columns().clone();
         checked.skipped = reader.skipped().clone();
