@@ -53,7 +53,7 @@ impl Distances {
     /// Returns the time within which enough peers answer to be a majority together with this node. Sites without a vote
     /// do not count (V3).
     pub(super) fn majority_answers_within(&self) -> Duration {
-        let counts = |peer: NodeId| self.voters.is_none_or(|voters| !voters.is_site(peer));
+        let counts = |peer: NodeId| self.voters.is_none_or(|voters| !voters.is_shop(peer));
         let mut times: Vec<_> = self.by_peer.iter().filter(|(peer, _)| counts(**peer)).map(|(_, time)| *time).collect();
         times.sort_unstable();
         let others = times.len().div_ceil(2);
@@ -72,7 +72,7 @@ const SLOW: Duration = Duration::from_millis(200);
 pub(super) const ROUND_TRIP_MAX: Duration = Duration::from_secs(4);
 
 /// The pause before a block is sent to a far peer again. The connection loses nothing, so the peer needs the copy only
-/// if it was too busy for the first one, and on a slow line a copy delays everything behind it.
+/// if it was too busy for the first one, and on a slow network a copy delays everything behind it.
 const BLOCK_RESEND_DELAY: Duration = Duration::from_secs(10);
 
 /// The largest number of unanswered questions that are timed. Some are never answered.

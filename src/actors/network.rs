@@ -111,7 +111,7 @@ const HELLO_BYTES_MAX: usize = 4 << 10;
 const QUEUE_MAX: usize = 64;
 
 impl NetworkTiming {
-    /// Returns the timeout for the TLS handshake. The modem of a satellite line may accept a connection at once, so
+    /// Returns the timeout for the TLS handshake. The modem of a satellite link may accept a connection at once, so
     /// that the time for connecting is spent here, too.
     fn handshake(&self) -> Duration {
         2 * self.connect
@@ -206,7 +206,7 @@ struct LinkConnection {
     dials_out: bool,
     has_settings: bool,
     /// Tells forwarded connections of the end of this one.
-    line: watch::Sender<()>,
+    link_alive: watch::Sender<()>,
 }
 
 impl TcpNetwork {

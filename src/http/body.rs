@@ -25,7 +25,7 @@ use crate::types::text::printable;
 /// Maximum length of a body: the most transfers in one call, with long names and notes.
 pub(crate) const BODY_BYTES_MAX: usize = 4 << 20;
 
-/// Time limit for the arrival of a body. The payment in it has a deadline of its own: a client with a slow line would
+/// Time limit for the arrival of a body. The payment in it has a deadline of its own: a client with a slow link would
 /// otherwise send a large body again and again.
 pub(crate) const BODY_WITHIN: Duration = Duration::from_secs(120);
 

@@ -46,7 +46,7 @@ pub(super) async fn incomplete(client: &Client, node: Option<NodeId>) -> Option<
 /// Returns the greatest height that any client of the server has seen, below which no node answers its reads.
 ///
 /// A task lowers it to the height of the server's own node while that is cut off. Otherwise one read at head office,
-/// just before the line fails, would keep a shop from reading its own cards for the whole outage.
+/// just before the connection fails, would keep a shop from reading its own cards for the whole outage.
 pub(super) fn seen_height(monitor: Watched) -> Arc<AtomicU64> {
     let seen = Arc::default();
     actix_rt::spawn(lower_while_cut_off(Arc::downgrade(&seen), monitor));

@@ -332,14 +332,14 @@ fn links(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fmt::Result {
         (false, "peer_up", "Whether the link to a peer is up, except for sites without a vote"),
         (true, "site_up", "Whether the link to a site without a vote is up"),
     ];
-    for (is_site, name, help) in kinds {
+    for (is_shop, name, help) in kinds {
         let mut links = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
-        for peer in status.homes.keys().filter(|peer| **peer != status.node && status.is_site(**peer) == is_site) {
+        for peer in status.homes.keys().filter(|peer| **peer != status.node && status.is_shop(**peer) == is_shop) {
             let up = i64::from(status.peers_up.contains(peer));
             links.encode_family(&[("peer", peer.as_str())])?.encode_gauge(&up)?;
         }
     }
-    let may_be_off = Some(to_f64(status.is_site(status.node)));
+    let may_be_off = Some(to_f64(status.is_shop(status.node)));
     gauge(encoder, "may_be_off", "1 if the voters are named, and this node is none of them", may_be_off)
 }
 

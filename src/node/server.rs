@@ -347,7 +347,7 @@ impl Server {
     pub async fn drain_site(&self) {
         let Ok(status) = self.status().await else { return };
         let has_ledger = matches!(status.state, State::Ready | State::Zombie);
-        if !status.is_site(status.node) || !has_ledger || status.heirs.contains_key(&status.node) {
+        if !status.is_shop(status.node) || !has_ledger || status.heirs.contains_key(&status.node) {
             return;
         }
         let drained = match status.can_settle() {
@@ -408,7 +408,7 @@ impl Server {
 
     /// Returns the height of a site without a vote whose log is empty (V10).
     async fn settled_height_of_site(&self) -> Option<Height> {
-        self.status().await.ok().filter(|status| status.is_site(status.node) && status.state == State::Ready)?;
+        self.status().await.ok().filter(|status| status.is_shop(status.node) && status.state == State::Ready)?;
         match timeout(FAREWELL, self.service.answer(CallBody::Status)).await {
             Ok(Ok(ReplyBody::Status(Status { log: Some(0), height, .. }))) => Some(height),
             _ => None,

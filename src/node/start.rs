@@ -123,7 +123,7 @@ impl Start {
         if start.others.dials_out {
             // A node that has lost its vote is only a way to learn of the present voters.
             let may_vote =
-                |node: &NodeId| !admitted || !start.bank.voters().is_site(*node) || start.strangers.contains(node);
+                |node: &NodeId| !admitted || !start.bank.voters().is_shop(*node) || start.strangers.contains(node);
             start.summary.dials = start.linked_nodes().filter(may_vote).collect();
         }
         Ok((start, (home, effects), journal))
@@ -165,7 +165,7 @@ impl Start {
     }
 
     fn is_shop(&self, node: NodeId) -> bool {
-        self.shop_network.is_some() && self.bank.voters().is_site(node)
+        self.shop_network.is_some() && self.bank.voters().is_shop(node)
     }
 
     /// Returns true if this process goes on after a block that adds a site (V6). One whose own place in the bank is

@@ -123,7 +123,7 @@ impl Acceptor {
     /// Sets the voters of the bank.
     #[must_use]
     pub fn among(self, voters: Voters) -> Self {
-        Self { is_shop: voters.is_site(self.me), ..self }
+        Self { is_shop: voters.is_shop(self.me), ..self }
     }
 
     #[must_use]

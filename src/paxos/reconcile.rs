@@ -486,7 +486,7 @@ impl Reconcile {
     fn request_heights(&mut self) -> Effects {
         let voters = self.voters;
         let is_ready = self.standing == Standing::Ready;
-        self.request_heights_of(|peer| !is_ready || !voters.is_site(peer))
+        self.request_heights_of(|peer| !is_ready || !voters.is_shop(peer))
     }
 
     /// Asks the connected peers that match for their heights. Earlier answers and failures no longer count.

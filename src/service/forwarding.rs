@@ -28,7 +28,7 @@ use crate::wire::socket::{ReadHalf, WriteHalf};
 /// Time limit to resolve the address of a peer, and to connect.
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 
-/// Time limit for the connection of a shop that was called. It takes two round trips of the shop's line (D8).
+/// Time limit for the connection of a shop that was called. It takes two round trips of the shop's network (D8).
 const CALL_BACK_WITHIN: Duration = Duration::from_secs(4);
 
 /// Time for the last answers of a shop whose link has ended.
@@ -49,8 +49,8 @@ pub(super) struct Forwarder {
 /// A connection with the peer that a client has asked for.
 pub(super) struct Forwarding {
     peer: TcpStream,
-    /// See [`PlacedCall::line`].
-    line: Option<watch::Receiver<()>>,
+    /// See [`PlacedCall::link_alive`].
+    link_alive: Option<watch::Receiver<()>>,
     answer: Forwarded,
     _place: OwnedSemaphorePermit,
 }
@@ -72,17 +72,17 @@ impl Forwarder {
         let place = self.places.clone().try_acquire_owned();
         let place = place.map_err(|_| io::Error::other("too many connections are forwarded"))?;
 
-        let ((forwarded, peer), line) = match self.call(wanted).await {
-            Some(PlacedCall { stream, line }) => {
+        let ((forwarded, peer), link_alive) = match self.call(wanted).await {
+            Some(PlacedCall { stream, link_alive }) => {
                 let stream = timeout(CALL_BACK_WITHIN, stream).await;
                 let stream = stream.map_err(|_| io::Error::other("the shop did not call back in time"))?;
                 let stream = stream.map_err(|_| io::Error::other("the call to the shop was dropped"))?;
-                ((wanted, stream), Some(line))
+                ((wanted, stream), Some(link_alive))
             }
             None => (self.dial(wanted).await?, None),
         };
         peer.set_nodelay(true)?;
-        Ok(Forwarding { peer, line, answer: Forwarded { tag, forwarded }, _place: place })
+        Ok(Forwarding { peer, link_alive, answer: Forwarded { tag, forwarded }, _place: place })
     }
 
     /// Asks a shop to dial this voter (D3).
@@ -128,14 +128,14 @@ impl Forwarding {
             biased;
             ended = copy(from_peer, to_client, &pulse) => ended,
             failed = calls => failed,
-            () = line_ended(self.line) => Err(io::ErrorKind::ConnectionAborted.into()),
+            () = link_ended(self.link_alive) => Err(io::ErrorKind::ConnectionAborted.into()),
         }
     }
 }
 
-async fn line_ended(line: Option<watch::Receiver<()>>) {
-    let Some(mut line) = line else { return std::future::pending().await };
-    while line.changed().await.is_ok() {}
+async fn link_ended(link_alive: Option<watch::Receiver<()>>) {
+    let Some(mut link_alive) = link_alive else { return std::future::pending().await };
+    while link_alive.changed().await.is_ok() {}
     sleep(LINGER).await;
 }
 

@@ -113,6 +113,11 @@ impl Status {
 
     /// Returns true if the voters are named, and this node is none of them. Such a site may be off for any time.
     pub fn is_site(&self, node: NodeId) -> bool {
+        self.is_shop(node)
+    }
+
+    /// Returns true if a node is a shop, that is, a site without a vote. [`Self::is_site`] is the released name.
+    pub(crate) fn is_shop(&self, node: NodeId) -> bool {
         self.named_voters().is_some_and(|voters| !voters.contains(&node))
     }
 
@@ -146,9 +151,9 @@ impl Status {
     }
 
     /// Returns the sites without a vote whose new stores wait to be let in.
-    pub(crate) fn waiting_boxes(&self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn waiting_servers(&self) -> impl Iterator<Item = NodeId> {
         let newcomers = self.peers.iter().filter(|(_, peer)| peer.newcomer.is_some()).map(|(site, _)| *site);
-        newcomers.filter(|site| self.is_site(*site) && !self.heirs.contains_key(site))
+        newcomers.filter(|site| self.is_shop(*site) && !self.heirs.contains_key(site))
     }
 
     /// Returns true if the node's own entries wait for its limits.

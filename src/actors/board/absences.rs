@@ -145,7 +145,7 @@ impl Absences {
             Happened::Link(_) => self.saved_ms = None,
 
             Happened::Applied(block) => {
-                // An operator has chosen between the two boxes.
+                // An operator has chosen between the two servers.
                 if let Some(Change::Replace(replacement)) = block.change() {
                     self.contacts.entry(replacement.node).or_default().news.second_box_ms = None;
                 }

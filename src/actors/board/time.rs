@@ -16,7 +16,7 @@ use crate::wire::clock::set_process_time;
 const SAVE_INTERVAL_MS: u64 = 60_000;
 
 /// Like [`SAVE_INTERVAL_MS`], if the shop has got new entries. After a restart, it must date none before these. A start
-/// without a line takes about as long.
+/// without a connection takes about as long.
 const BUSY_SAVE_INTERVAL_MS: u64 = 4_000;
 
 /// The time of a shop, as its Ledger knows it.

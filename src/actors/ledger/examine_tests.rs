@@ -154,7 +154,7 @@ async fn r7_an_unanswered_entry_is_not_offered_before_it_is_durable() {
 }
 
 #[actix_rt::test]
-async fn s6_a_gift_joins_the_own_collection_once_it_is_durable() {
+async fn s6_a_move_joins_the_own_collection_once_it_is_durable() {
     let recorder = Recorder::new(tokio::time::pause);
     let (from, to) = ("alice@A".parse().unwrap(), "alice..A@B".parse().unwrap());
     let opening = [(from, Amount::new(40)), (to, Amount::ZERO)];

@@ -32,7 +32,7 @@ pub(crate) struct CallShop {
 pub(crate) struct PlacedCall {
     pub(crate) stream: oneshot::Receiver<TcpStream>,
     /// Closed when the connection of the link ends. The shop's router has then probably dropped `stream`, too.
-    pub(crate) line: watch::Receiver<()>,
+    pub(crate) link_alive: watch::Receiver<()>,
 }
 
 impl Handler<CallShop> for TcpNetwork {
@@ -50,7 +50,7 @@ impl Handler<CallShop> for TcpNetwork {
         self.calls.insert(ticket, answer);
         let call = Notice::Call { ticket, client: client.address, token: client.token.map(|token| token.to_string()) };
         let is_sent = connection.queue.push(Frame::Notice(call));
-        is_sent.then(|| PlacedCall { stream, line: connection.line.subscribe() })
+        is_sent.then(|| PlacedCall { stream, link_alive: connection.link_alive.subscribe() })
     }
 }
 

@@ -45,7 +45,7 @@ pub(super) const REASON_MAX: usize = 400;
 const HANDSHAKE: usize = 0x16;
 
 /// The time by which an empty frame may leave later than a HELLO. The connection waits that much longer, so that it
-/// survives the same stalls of its line. The link does not, because tills wait until it notices a dead line (D8).
+/// survives the same network stalls. The link does not, because tills wait until it notices an outage (D8).
 const EMPTY_FRAME_DELAY: Duration = Duration::from_millis(1_500);
 
 /// The time for which a refused peer can read the reason.

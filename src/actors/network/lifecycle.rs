@@ -62,7 +62,7 @@ impl Handler<Opened> for TcpNetwork {
             knows_shops: hello.newest >= SHOP_PROTOCOL,
             dials_out: hello.client_address.as_deref().is_some_and(is_dial_out),
             has_settings: false,
-            line: watch::Sender::new(()),
+            link_alive: watch::Sender::new(()),
         };
         let before = self.connections.insert(peer, connection);
         self.publish_count();

@@ -190,7 +190,7 @@ impl Handler<FindLink> for TcpNetwork {
             return Err(NoLink::WouldVote);
         }
         if let Some(port) = self.ports.get(&peer) {
-            self.look_for_second_box(&hello);
+            self.look_for_second_server(&hello);
             if is_limited {
                 self.shop_ports.get(&peer).ok_or(NoLink::WouldVote)?.do_send(IncomingShop::Limited);
             }

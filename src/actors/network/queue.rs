@@ -106,7 +106,7 @@ impl SendQueue {
         self.queue.try_send(Queued { earlier: std::mem::take(&mut self.held), frame, _permit: permit }).is_ok()
     }
 
-    /// Returns false if a message is too large to be held, or if the line is slow. Held messages need no permit.
+    /// Returns false if a message is too large to be held, or if the network is slow. Held messages need no permit.
     fn reserve_held_bytes(&mut self, message: &Message) -> bool {
         self.held_bytes += match message {
             Message::Accept(Accept { block, .. }) | Message::Commit(Commit { block: Some(block), .. }) => {

@@ -1,4 +1,4 @@
-//! Carries the reports of shops to the voters, and notices a second box with the key of a shop (D6).
+//! Carries the reports of shops to the voters, and notices a second server with the key of a shop (D6).
 
 use std::collections::BTreeMap;
 
@@ -78,21 +78,21 @@ impl Handler<StopReport> for TcpNetwork {
         match self.connections.get(&node) {
             // Somebody has tried to start the shop although it runs.
             Some(_) if epoch.is_none() => {}
-            Some(link) if epoch != Some(link.epoch) => self.tell_board(SiteEvent::SecondBox(node)),
+            Some(link) if epoch != Some(link.epoch) => self.tell_board(SiteEvent::SecondServer(node)),
             _ => self.tell_board(SiteEvent::Reported(node, report)),
         }
     }
 }
 
 impl TcpNetwork {
-    /// Tells the Board if a HELLO comes from another box than the link of its sender. A box that restarts keeps its
-    /// store, and has a later epoch.
-    pub(super) fn look_for_second_box(&self, hello: &Hello) {
+    /// Tells the Board if a HELLO comes from another server than the link of its sender. A server that restarts keeps
+    /// its store, and has a later epoch.
+    pub(super) fn look_for_second_server(&self, hello: &Hello) {
         let Some(link) = self.connections.get(&hello.node) else { return };
         let is_same_or_later = hello.epoch == link.epoch || hello.epoch.number > link.epoch.number;
         let is_of_bank = self.bank.as_ref().is_some_and(|bank| bank.genesis.cluster() == hello.cluster);
         if is_of_bank && !(hello.incarnation == link.store && is_same_or_later) {
-            self.tell_board(SiteEvent::SecondBox(hello.node));
+            self.tell_board(SiteEvent::SecondServer(hello.node));
         }
     }
 

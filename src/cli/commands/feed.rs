@@ -223,7 +223,7 @@ impl LongestChain {
         let &Status { node, height, tip, .. } = ready.max_by_key(|status| (!status.is_limited(), status.height))?;
         let mut unready = report.nodes.iter().filter(|(_, status)| !status.as_ref().is_some_and(is_ready));
         let are_all_ready = unready.clone().next().is_none();
-        let are_voters_ready = unready.all(|(node, _)| report.is_site(*node));
+        let are_voters_ready = unready.all(|(node, _)| report.is_shop(*node));
         Some(Self { node, height, tip, asked_at, are_all_ready, are_voters_ready, has_gaps })
     }
 }

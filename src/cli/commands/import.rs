@@ -212,7 +212,7 @@ impl Compared {
     /// Returns the voters that lack blocks of the file, each with the number of those blocks.
     fn lagging_voters(&self, voters: Voters) -> BTreeMap<NodeId, u64> {
         let lagging = self.nodes.iter().filter_map(|(node, relation)| match relation {
-            Relation::Prefix(missing) if !voters.is_site(*node) => Some((*node, *missing)),
+            Relation::Prefix(missing) if !voters.is_shop(*node) => Some((*node, *missing)),
             _ => None,
         });
         lagging.collect()
@@ -222,7 +222,7 @@ impl Compared {
     /// minority without it may only be behind.
     fn lost_blocks(&self, voters: Voters) -> Option<u64> {
         let lagging = self.lagging_voters(voters);
-        let are_all_lagging = self.nodes.keys().all(|node| voters.is_site(*node) || lagging.contains_key(node));
+        let are_all_lagging = self.nodes.keys().all(|node| voters.is_shop(*node) || lagging.contains_key(node));
         // The lost blocks may have added voters, of which the nodes know nothing.
         let are_enough = voters.are_enough(lagging.keys()) || self.not_heard.is_empty();
         lagging.into_values().min().filter(|_| are_all_lagging && are_enough)

@@ -120,7 +120,7 @@ fn table(report: &StatusReport) -> String {
     let off = report.sites_off();
     let mut shown: Vec<_> = report.nodes.iter().filter(|(node, _)| !off.contains(node)).collect();
     // The voters come first.
-    shown.sort_by_cached_key(|(node, _)| report.is_site(**node));
+    shown.sort_by_cached_key(|(node, _)| report.is_shop(**node));
     columns::table(head, shown.into_iter().map(|(node, status)| row(node, status.as_ref())))
 }
 
@@ -132,7 +132,7 @@ fn row(node: &NodeId, status: Option<&Status>) -> [String; 9] {
         row[1] = "unreachable".to_owned();
         return row;
     };
-    let (sites, voters): (Vec<_>, Vec<_>) = status.peers_up.iter().partition(|peer| status.is_site(**peer));
+    let (sites, voters): (Vec<_>, Vec<_>) = status.peers_up.iter().partition(|peer| status.is_shop(**peer));
     let peers = match sites.len() {
         0 => nodes_text(voters),
         1 => format!("{} + 1 site", nodes_text(voters)),

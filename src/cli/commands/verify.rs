@@ -74,7 +74,7 @@ async fn verify(client: &Client, within: Duration, is_quick: bool) -> Result<Fin
         results.record_failure(node, error)?;
     }
     let chain_of = |(node, last)| {
-        let is_shop = report.is_site(node);
+        let is_shop = report.is_shop(node);
         NodeChain { node, last, is_shop, is_whole: !(is_quick && is_shop) }
     };
     let mut chains: Vec<_> = heights.into_iter().map(chain_of).collect();
@@ -88,7 +88,7 @@ async fn verify(client: &Client, within: Duration, is_quick: bool) -> Result<Fin
 
     // A stolen shop could append valid blocks of its own, so the anchor is that of a voter if one has responded.
     let whole = results.sound.iter().filter(|(_, end)| end.is_whole);
-    let Some((_, end)) = whole.max_by_key(|(node, end)| (!report.is_site(**node), end.height)) else {
+    let Some((_, end)) = whole.max_by_key(|(node, end)| (!report.is_shop(**node), end.height)) else {
         return Err(none_verified(&results, &report));
     };
     Ok(finished(client, &results, Anchor { height: end.height, hash: end.tip }, &unsettled).into())
@@ -135,7 +135,7 @@ async fn common_genesis(
 
 /// Returns the failure if no node has sent its whole chain: that of a voter, because shops may be off.
 fn none_verified(results: &NodeResults, report: &StatusReport) -> CommandFailure {
-    match results.not_heard.iter().min_by_key(|(node, _)| report.is_site(**node)) {
+    match results.not_heard.iter().min_by_key(|(node, _)| report.is_shop(**node)) {
         Some((_, error)) => error.clone().into(),
         None => CommandFailure { code: "no_node", status: 3, message: "No voter responded. Try again.".to_owned() },
     }

@@ -1,4 +1,4 @@
-//! The settings of the voters, which a shop keeps beside its store, so that it can start while its line is down (D4).
+//! The settings of the voters, which a shop keeps beside its store, so that it can start while it is offline (D4).
 //!
 //! They are the addresses of the voters, the certificates that these have withdrawn, and with `--access voters` their
 //! access file. The voters send them over their links, and a thread writes each change. If the store is a Redis, that

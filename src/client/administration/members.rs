@@ -154,7 +154,7 @@ impl Client {
             let has_seen_new_store = peer.is_some_and(|peer| peer.newcomer.is_some());
             // `false` sorts first: a node with a link, then a voter, then one that has seen the new store, then one
             // that knows the node at all.
-            (!status.peers_up.contains(&node), status.is_site(status.node), !has_seen_new_store, peer.is_none())
+            (!status.peers_up.contains(&node), status.is_shop(status.node), !has_seen_new_store, peer.is_none())
         };
         let Some(other) = others.min_by_key(rank) else {
             return Err(failed(
@@ -200,7 +200,7 @@ impl Client {
                 }
                 // The node restarts, or the others do not know its new address yet.
                 Err((ClientError::NoNode(_), _)) if other == node => Err(silent()),
-                // A box without a clock rejects all certificates until the voters have told it the time (D7).
+                // A shop server without a clock rejects all certificates until the voters have told it the time (D7).
                 Err((error, _)) if other == node && error.to_string().contains(OTHER_CLOCK) => {
                     Err((error, Retry::Later))
                 }
@@ -296,7 +296,7 @@ impl Client {
             }
 
             let witnesses = others().filter(|status| status.state == State::Ready && shown(status).is_some());
-            if let Some(status) = witnesses.min_by_key(|status| status.is_site(status.node)) {
+            if let Some(status) = witnesses.min_by_key(|status| status.is_shop(status.node)) {
                 return Ok((status.node, shown(status)));
             }
 

@@ -28,7 +28,7 @@ pub(crate) struct Concern {
 
 impl StatusReport {
     fn of_voters(&self) -> impl Iterator<Item = &Status> {
-        self.nodes.values().flatten().filter(|status| !status.is_limited() && !status.is_site(status.node))
+        self.nodes.values().flatten().filter(|status| !status.is_limited() && !status.is_shop(status.node))
     }
 
     fn news_of(&self, site: NodeId) -> impl Iterator<Item = &SiteNews> {
@@ -63,7 +63,7 @@ impl StatusReport {
 
     /// Returns all that needs a person, without what shops that answer say in their own status.
     pub(crate) fn concerns(&self) -> Vec<Concern> {
-        let waiting: BTreeMap<_, _> = self.of_voters().flat_map(waiting_boxes).map(|one| (one.site, one)).collect();
+        let waiting: BTreeMap<_, _> = self.of_voters().flat_map(waiting_servers).map(|one| (one.site, one)).collect();
         waiting.into_values().chain(self.nodes.keys().flat_map(|site| self.concerns_of(*site))).collect()
     }
 
@@ -106,9 +106,9 @@ impl StatusReport {
     }
 }
 
-/// Returns the boxes that ask this voter to be let in.
-fn waiting_boxes(voter: &Status) -> impl Iterator<Item = Concern> {
-    voter.waiting_boxes().map(|site| {
+/// Returns the shop servers that ask this voter to be let in.
+fn waiting_servers(voter: &Status) -> impl Iterator<Item = Concern> {
+    voter.waiting_servers().map(|site| {
         let is_member = voter.homes.contains_key(&site);
         let command = paxbank(if is_member { "members replace" } else { "members add" }).arg(site);
         let text = match (voter.peers[&site].returns, is_member) {

@@ -81,7 +81,7 @@ impl StatusReport {
     }
 
     /// Returns true if the voters are named, and this node is none of them.
-    pub(crate) fn is_site(&self, node: NodeId) -> bool {
+    pub(crate) fn is_shop(&self, node: NodeId) -> bool {
         self.voters().is_some_and(|voters| !voters.contains(&node))
     }
 
@@ -89,7 +89,7 @@ impl StatusReport {
     pub(crate) fn sites_off(&self) -> BTreeSet<NodeId> {
         let is_linked = |node: &NodeId| self.nodes.values().flatten().any(|status| status.peers_up.contains(node));
         let silent = self.nodes.iter().filter(|(_, status)| status.is_none()).map(|(node, _)| *node);
-        silent.filter(|node| self.is_site(*node) && !is_linked(node)).collect()
+        silent.filter(|node| self.is_shop(*node) && !is_linked(node)).collect()
     }
 
     /// Returns when any node was last in contact with `node`, or `None` if one is connected to it now.

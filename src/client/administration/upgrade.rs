@@ -103,7 +103,7 @@ impl Client {
         let is_serving =
             |status: &&Status| survey.can_decide(status.node, Ability::Log) && !without.contains(&status.node);
         let mut serving: Vec<_> = report.believed().filter(is_serving).collect();
-        serving.sort_by_key(|status| status.is_site(status.node));
+        serving.sort_by_key(|status| status.is_shop(status.node));
         serving.sort_by_key(|status| status.levels.as_ref().and_then(|levels| levels.read.get(&status.node).copied()));
         Ok(serving.into_iter().map(|status| status.node).collect())
     }

@@ -43,11 +43,11 @@ pub(super) const REPLY_LIMITS: FrameLimits =
 const GREETING_TIME_FACTOR: u32 = 5;
 
 /// Time limit for the greeting of a shop that dials out. The voter calls it, and it dials, opens TLS and answers. That
-/// takes four round trips of its line (D8).
+/// takes four round trips of its network (D8).
 pub(super) const SHOP_GREETING_WITHIN: Duration = Duration::from_secs(8);
 
 /// The longest round trip for which a call waits beyond its time limit.
-const LINE_DELAY_MAX: Duration = Duration::from_secs(2);
+const NETWORK_DELAY_MAX: Duration = Duration::from_secs(2);
 
 /// Maximum number of frames that wait for the writer. Each has less than two megabytes.
 const QUEUE_FRAMES: usize = 16;
@@ -63,8 +63,8 @@ pub(in crate::client) struct NodeConnection {
     address: String,
     /// Version of the protocol on this connection.
     protocol_version: u32,
-    /// The round trip of a slow line, or else zero. An answer that left the node in time needs that long to arrive.
-    line_delay: Duration,
+    /// The round trip of a slow network, or else zero. An answer that left the node in time needs that long to arrive.
+    network_delay: Duration,
     /// The last reading of the node's monotonic clock. Deadlines are times on that clock.
     steady: Mutex<SteadyReading>,
     /// Held while the clock is read again.
@@ -139,12 +139,13 @@ impl NodeConnection {
         let steady = Mutex::new(SteadyReading::new(welcome.steady_ms, greeted_at));
         // Rounded up, because a proxy on the way may save one of the four round trips.
         let round_trip = if is_called { greeted_at.elapsed() / 3 } else { connecting };
-        let line_delay = if round_trip > ROUND_TRIP_MAX { round_trip.min(LINE_DELAY_MAX) } else { Duration::ZERO };
+        let network_delay =
+            if round_trip > ROUND_TRIP_MAX { round_trip.min(NETWORK_DELAY_MAX) } else { Duration::ZERO };
 
         let connection = Self {
             address: address.to_owned(),
             protocol_version: common_version(welcome.version, welcome.newest).unwrap_or(CLIENT_PROTOCOL_VERSION),
-            line_delay,
+            network_delay,
             steady,
             clock_refresh: Default::default(),
             calls,
@@ -174,10 +175,10 @@ impl NodeConnection {
         self.protocol_version
     }
 
-    /// Returns the time for one attempt, which is `usual` unless the line is slow. The node may need two round trips of
-    /// the same line for a settlement.
+    /// Returns the time for one attempt, which is `usual` unless the network is slow. The node may need two round trips
+    /// of the same network for a settlement.
     pub(in crate::client) fn attempt_limit(&self, usual: Duration) -> Duration {
-        usual.saturating_add(2 * self.line_delay)
+        usual.saturating_add(2 * self.network_delay)
     }
 
     /// Converts `until` to a time on the node's monotonic clock. The result may be early, but is never late.
@@ -259,7 +260,7 @@ impl NodeConnection {
         let Some((_permit, queue_slot)) = self.reserve_call(until).await else { return Err(self.last_error()) };
         let (tag, answer) = self.calls.wait_for_one()?;
         queue_slot.send(frame_of(&self.call(tag.number(), ask(within(until)), parsed_with)));
-        match timeout_at(until + self.line_delay, answer).await {
+        match timeout_at(until + self.network_delay, answer).await {
             Ok(Ok(result)) => result.map(|reply| self.believed(reply)),
             Ok(Err(_)) => Err(self.last_error()),
             Err(_) => Err(self.give_up(began)),
@@ -308,7 +309,7 @@ impl NodeConnection {
             Err(error) => return BatchResult::unsent(count, error),
         };
         queue_slot.send(frame_of(&call(tag.number())));
-        match timeout_at(until + self.line_delay, ended).await {
+        match timeout_at(until + self.network_delay, ended).await {
             Ok(Ok(FinishedBatch(batch))) => batch,
             Ok(Err(_)) => BatchResult::lost(count, self.last_error()),
             Err(_) => {

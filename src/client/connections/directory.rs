@@ -85,7 +85,7 @@ impl KnownNodes {
         !self.limited.contains(&node) || self.at_given.values().any(|given| *given == node)
     }
 
-    /// Returns true if the client may ask this node what any node knows. Other sites are behind the lines of shops (D3).
+    /// Returns true if the client may ask this node what any node knows. Other sites are on shops' networks (D3).
     fn is_central(&self, node: NodeId) -> bool {
         self.voters.is_empty() || self.voters.contains(&node) || self.at_given.values().any(|given| *given == node)
     }

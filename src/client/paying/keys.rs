@@ -71,7 +71,7 @@ impl Client {
     }
 
     /// Returns the amounts of the entries for which these parts have used these keys. Passes over silent sites, so that a
-    /// till works without a line (K4).
+    /// till works offline (K4).
     async fn find_uses(&self, parts: &BTreeSet<AccountId>, keys: &[Details], within: Duration) -> Vec<Amount> {
         let mut questions = Vec::new();
         for &account in parts {

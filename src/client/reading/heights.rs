@@ -26,14 +26,14 @@ impl Heights {
     /// Returns the node with the longest chain. Among equals, prefers one that is ready, votes, and has the most links.
     pub(super) fn longest(&self) -> Option<NodeId> {
         let rank = |status: &&Status| {
-            (status.height, status.state == State::Ready, !status.is_site(status.node), status.peers_up.len())
+            (status.height, status.state == State::Ready, !status.is_shop(status.node), status.peers_up.len())
         };
         // A zombie is catching up, but has a chain to read.
         let is_serving = |status: &&Status| matches!(status.state, State::Ready | State::Zombie);
         self.0.values().filter(is_serving).max_by_key(rank).map(|status| status.node)
     }
 
-    /// Returns true if the nodes that have responded have links to no others. These may be behind dead lines.
+    /// Returns true if the nodes that have responded have links to no others. These may be offline.
     fn is_closed(&self) -> bool {
         self.0.values().flat_map(|status| &status.peers_up).all(|peer| self.0.contains_key(peer))
     }

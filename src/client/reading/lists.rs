@@ -198,7 +198,7 @@ impl Client {
     ) -> Result<FromNode<ReplyBody>, ClientError> {
         self.check_has_block(needed, until).await?;
         let first = self.given_nodes().first().copied();
-        self.ask_around_dead_lines(first, ask, until.saturating_duration_since(Instant::now())).await
+        self.ask_reachable_node(first, ask, until.saturating_duration_since(Instant::now())).await
     }
 
     /// Connects with the bank. Fails if it certainly has no block of this height.

@@ -179,7 +179,7 @@ impl Client {
         within: Duration,
     ) -> Result<FromNode<StatementPage>, ClientError> {
         let ask = || CallBody::Statement(StatementQuery { seen: self.seen(), ..query.clone() });
-        let FromNode { node, told: response } = self.ask_around_dead_lines(Some(first), ask, within).await?;
+        let FromNode { node, told: response } = self.ask_reachable_node(Some(first), ask, within).await?;
         let ReplyBody::Statement(page) = response else { return Err(self.unexpected_response(node, "a statement")) };
         self.record_height_of(node, page.height);
         Ok(FromNode { node, told: page })

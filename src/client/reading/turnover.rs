@@ -21,7 +21,7 @@ impl Client {
         let ask = || CallBody::Turnover(query.clone());
         let FromNode { node, told } = match query.unsettled {
             true => self.ask(site, false, deadline, |_| ask()).await.map(|(node, told)| FromNode { node, told })?,
-            false => self.ask_around_dead_lines(site, ask, deadline).await?,
+            false => self.ask_reachable_node(site, ask, deadline).await?,
         };
         match told {
             // The periods lie between the edges in the query, and each line has the number of its period.

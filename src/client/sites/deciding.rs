@@ -165,7 +165,7 @@ impl Client {
                 questions.preferred.insert(request.account().home());
             }
         }
-        // The `needed` sites get time to connect over a slow line (D8). A freeze does not wait for that: it is urgent,
+        // The `needed` sites get time to connect over a slow link (D8). A freeze does not wait for that: it is urgent,
         // and any other site can make it.
         let patient = requests.iter().filter(|request| request.kind != SiteRequestKind::Freeze);
         let needed: BTreeSet<_> =

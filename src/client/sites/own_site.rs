@@ -1,4 +1,4 @@
-//! Reads at a site whose lines may be dead (A7), so that it has no link to other nodes. The client's *own site* is the
+//! Reads at a site that may be offline (A7), so that it has no link to other nodes. The client's *own site* is the
 //! node at the first address that it was given. A *given node* is one at any such address.
 
 use std::future::pending;
@@ -16,7 +16,7 @@ use crate::wire::client::{CallBody, ReplyBody, STATEMENT_PAGE_MAX, StatementQuer
 /// Time for which the preferred node is asked alone. A client may reach a node to which its site has no link.
 const HEAD_START: Duration = Duration::from_millis(250);
 
-/// Pause between two looks at the links of a node, which needs some seconds to notice that a line is silent.
+/// Pause between two looks at the links of a node, which needs some seconds to notice that a link is dead.
 const LINKS_POLL: Duration = Duration::from_millis(250);
 
 /// The first page of a statement, with the entries that its site has approved since.
@@ -40,7 +40,7 @@ impl Client {
     }
 
     /// Like [`Client::ask_any`]. If `first` is silent, a given node that has no link to it answers instead.
-    pub(in crate::client) async fn ask_around_dead_lines(
+    pub(in crate::client) async fn ask_reachable_node(
         &self,
         first: Option<NodeId>,
         ask: impl Fn() -> CallBody,

@@ -57,7 +57,7 @@ pub(in crate::client) struct Questions {
     pub(in crate::client) named: Option<BTreeSet<NodeId>>,
     /// The remote parts that the requests name. A limited site is not believed about the ids of others (T4).
     pub(super) named_parts: BTreeSet<AccountId>,
-    /// The sites that get the time to connect over a slow line, before the survey asks any site (D8). `None` stands
+    /// The sites that get the time to connect over a slow link, before the survey asks any site (D8). `None` stands
     /// for all.
     pub(super) needed: Option<Vec<NodeId>>,
 }

@@ -62,7 +62,7 @@ pub(super) fn encode(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fm
     family(encoder, "site_reason", "1 for the reason why a shop does not do all of its work, in its words", reasons)?;
     let copied = news().filter(|(_, news)| news.second_box_ms.is_some()).map(|(site, _)| one(*site, None));
     family(encoder, "site_second_box", "1 if a second server has recently used the key of a shop", copied)?;
-    let waiting = status.waiting_boxes().map(|site| one(site, None));
+    let waiting = status.waiting_servers().map(|site| one(site, None));
     family(encoder, "site_box_waits", "1 if a shop server with a new store is waiting to be admitted", waiting)
 }
 

@@ -55,12 +55,17 @@ impl Voters {
 
     /// Returns true if a block has named the voters, and this node is none of them. Such a site may be off for any time.
     pub fn is_site(self, node: NodeId) -> bool {
+        self.is_shop(node)
+    }
+
+    /// Returns true if a node is a shop, that is, a site without a vote. [`Self::is_site`] is the released name.
+    pub(crate) fn is_shop(self, node: NodeId) -> bool {
         self.named.is_some_and(|voters| !voters.contains(&Some(node)))
     }
 
     /// Returns true if this node alone is a majority, so that no other node need have what it settles.
     pub fn is_alone(self, node: NodeId) -> bool {
-        self.enough == 1 && !self.is_site(node)
+        self.enough == 1 && !self.is_shop(node)
     }
 
     /// Returns the voters of a bank with this number of nodes.
@@ -75,7 +80,7 @@ impl Voters {
 
     /// Returns true if a node of the bank has a vote.
     pub fn include(self, node: NodeId) -> bool {
-        self.voteless != Some(node) && !self.is_site(node)
+        self.voteless != Some(node) && !self.is_shop(node)
     }
 
     /// Returns how many of these nodes have a vote.
@@ -107,6 +112,6 @@ mod tests {
         assert!(voters.are_enough(&[a, b]) && voters.are_enough(&[a, b, c]) && !voters.are_enough(&[a, d]));
         assert!(!Voters::among(4, None).are_enough(&[a, b]) && Voters::among(4, None).are_enough(&[a, b, d]));
         let named = Voters::named(&[b, c, d].into());
-        assert!(named.are_enough(&[c, d]) && !named.are_enough(&[a, b]) && named.is_site(a) && !voters.is_site(d));
+        assert!(named.are_enough(&[c, d]) && !named.are_enough(&[a, b]) && named.is_shop(a) && !voters.is_shop(d));
     }
 }

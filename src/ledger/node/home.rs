@@ -216,7 +216,7 @@ impl Home {
             limits,
             local: LocalBank::new(me, voters, bank, limits.log_entries_max),
             links: Links::default(),
-            clock: Clock::new(voters.is_site(me)),
+            clock: Clock::new(voters.is_shop(me)),
             membership: Membership::default(),
             pending: PendingOrders::default(),
             memory,

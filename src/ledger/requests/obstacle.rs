@@ -1,4 +1,4 @@
-//! The circumstances of a refusal at a site that lacks a line (A8). They leave its code as it is, and are not stored.
+//! The circumstances of a refusal at a site that is offline (A8). They leave its code as it is, and are not stored.
 
 use serde::{Deserialize, Serialize};
 

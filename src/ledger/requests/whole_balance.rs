@@ -256,7 +256,7 @@ mod tests {
         for (height, watermarks) in [(6, [4, 4]), (4, [2, 2])] {
             let mut other = answer(1, height, watermarks, AccountState::Open);
             assert_eq!(home.with_answers(&[other.clone()]).can_spend(), Amount::new(20), "{height}");
-            // A gift may have moved money between the two chains.
+            // Money may have moved to another site between the two chains.
             other.parts[0].settled = Amount::new(7);
             assert_eq!(home.with_answers(&[other]).can_spend(), Amount::new(10), "{height}");
         }

@@ -18,7 +18,7 @@ pub(super) fn is_stable(running: &BTreeMap<NodeId, Status>, wires: &BTreeMap<Lin
         let Some(peer) = running.get(to).filter(|_| !wire.is_cut()) else { return !node.peers_up.contains(to) };
 
         // Two sites without a vote never connect to each other.
-        let both_are_shops = [node, peer].iter().any(|status| status.is_site(*from) && status.is_site(*to));
+        let both_are_shops = [node, peer].iter().any(|status| status.is_shop(*from) && status.is_shop(*to));
         both_are_shops || !takes_part(peer) || (has_lasting_link(node, *to, wire) && has_caught_up(node, peer))
     })
 }
@@ -28,7 +28,7 @@ pub(super) fn is_stable(running: &BTreeMap<NodeId, Status>, wires: &BTreeMap<Lin
 /// Of two nodes, the one with the smaller name dials. An isolated voter also dials out of turn, and its peer soon
 /// replaces that connection with its own.
 fn has_lasting_link(node: &Status, peer: NodeId, wire: &TcpProxy) -> bool {
-    let is_out_of_turn = node.node > peer && !node.is_site(node.node) && wire.is_in_use();
+    let is_out_of_turn = node.node > peer && !node.is_shop(node.node) && wire.is_in_use();
     node.peers_up.contains(&peer) && !is_out_of_turn
 }
 

@@ -33,7 +33,7 @@ impl Link {
             }
             Message::Promise(promise) => self.handle_message(Promise { accepted: None, ..promise }.into()),
             Message::Accepted(vote) if vote.ballot.node == self.own.node => self.handle_message(message),
-            // R_ACK only measures the line. The actor delivers it to no role.
+            // R_ACK only measures the round trip. The actor delivers it to no role.
             Message::ReconcileRequest(_) | Message::ReconcileAck(_) | Message::BlocksRequest(_) => {
                 self.handle_message(message)
             }

@@ -72,7 +72,7 @@ impl OwnRoster {
     }
 
     pub(super) fn shops_on(&self) -> impl Iterator<Item = NodeId> {
-        self.sites.iter().filter(|(node, (site, _))| site.is_on && self.voters.is_site(**node)).map(|(node, _)| *node)
+        self.sites.iter().filter(|(node, (site, _))| site.is_on && self.voters.is_shop(**node)).map(|(node, _)| *node)
     }
 
     fn has_majority(&self) -> bool {

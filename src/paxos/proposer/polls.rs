@@ -95,7 +95,7 @@ impl Proposer {
     /// Returns the slow shops whose logs a voter gets through polls.
     fn polled_shops(&self) -> impl Iterator<Item = NodeId> {
         let is_polled = move |shop: &NodeId| self.is_connected(*shop) && !self.shops.polls.overdue.contains(shop);
-        self.shops.slow.iter().filter(move |shop| !self.voters.is_site(self.me) && is_polled(shop))
+        self.shops.slow.iter().filter(move |shop| !self.voters.is_shop(self.me) && is_polled(shop))
     }
 
     fn shops_missing_in(&self, poll: Poll) -> impl Iterator<Item = NodeId> {

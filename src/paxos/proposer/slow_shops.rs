@@ -73,7 +73,7 @@ impl SlowShops {
 
 impl Proposer {
     pub(crate) fn on_distance(&mut self, Distance { peer, answers_within }: Distance) {
-        if self.voters.is_site(peer) && answers_within > Some(SLOW_ABOVE) {
+        if self.voters.is_shop(peer) && answers_within > Some(SLOW_ABOVE) {
             self.shops.slow.members.insert(peer);
         } else {
             self.shops.slow.members.remove(&peer);

@@ -1,5 +1,5 @@
 //! A copy of the settings that a shop has got from its voters. A replica has it, too, so a spare machine can serve
-//! tills without a line (D4).
+//! tills while offline (D4).
 //!
 //! The copy is no part of the store: the voters send all of it again.
 

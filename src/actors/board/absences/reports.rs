@@ -1,4 +1,4 @@
-//! Keeps the last report of each shop, and the time at which a second box with its key was seen (D6).
+//! Keeps the last report of each shop, and the time at which a second server with its key was seen (D6).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,8 +10,8 @@ use crate::types::NodeId;
 use crate::wire::client::{SiteNews, SiteReport, State};
 use crate::wire::wall_clock_ms;
 
-/// A second box is named until its shop has been heard this much later.
-const SECOND_BOX_NAMED_MS: u64 = 15 * 60_000;
+/// A second server is named until its shop has been heard this much later.
+const SECOND_SERVER_NAMED_MS: u64 = 15 * 60_000;
 
 /// News of a shop, from the network.
 #[derive(ActixMessage)]
@@ -19,7 +19,7 @@ const SECOND_BOX_NAMED_MS: u64 = 15 * 60_000;
 pub(crate) enum SiteEvent {
     Reported(NodeId, Box<SiteReport>),
     /// A further process has used the key of a shop that has a link.
-    SecondBox(NodeId),
+    SecondServer(NodeId),
     /// The voters have told this shop which shops have sales to replay.
     Replaying(BTreeSet<NodeId>),
 }
@@ -30,13 +30,13 @@ pub(crate) enum SiteEvent {
 pub(crate) struct ReadSiteNews;
 
 impl Contact {
-    fn second_box_ms(&self) -> Option<u64> {
-        self.news.second_box_ms.filter(|seen_ms| self.heard_ms < seen_ms.saturating_add(SECOND_BOX_NAMED_MS))
+    fn second_server_ms(&self) -> Option<u64> {
+        self.news.second_box_ms.filter(|seen_ms| self.heard_ms < seen_ms.saturating_add(SECOND_SERVER_NAMED_MS))
     }
 
-    /// Records a second box. Returns true if that is worth saving at once.
-    fn record_second_box(&mut self, site: NodeId) -> bool {
-        let is_new = self.second_box_ms().is_none();
+    /// Records a second server. Returns true if that is worth saving at once.
+    fn record_second_server(&mut self, site: NodeId) -> bool {
+        let is_new = self.second_server_ms().is_none();
         if is_new {
             warn!(%site, "a second server uses the key of this shop, with a copy of its store or its invitation");
         }
@@ -84,7 +84,7 @@ impl Board {
             return;
         }
         self.change_absences(|absences| {
-            // A stolen box must not keep the disk busy, so its news cause one write a second at most.
+            // A stolen server must not keep the disk busy, so its news cause one write a second at most.
             if record(absences.contacts.entry(site).or_default()) {
                 absences.saved_ms.take_if(|saved_ms| wall_clock_ms().abs_diff(*saved_ms) >= 1_000);
             }
@@ -104,7 +104,7 @@ impl Handler<SiteEvent> for Board {
                 self.record_news(site, |contact| contact.record_report(site, *report));
                 self.announce_replays();
             }
-            SiteEvent::SecondBox(site) => self.record_news(site, |contact| contact.record_second_box(site)),
+            SiteEvent::SecondServer(site) => self.record_news(site, |contact| contact.record_second_server(site)),
             SiteEvent::Replaying(shops) => self.replays.relayed = shops,
         }
     }
@@ -120,7 +120,7 @@ impl Handler<ReadSiteNews> for Board {
             if let Some(report) = report.as_mut().filter(|report| report.state != State::Stopped) {
                 report.reason.take_if(|_| !self.links_up.contains(site));
             }
-            (*site, SiteNews { report, second_box_ms: contact.second_box_ms() })
+            (*site, SiteNews { report, second_box_ms: contact.second_server_ms() })
         };
         let all = self.absences.iter().flat_map(|absences| &absences.contacts).map(news_of);
         MessageResult(all.filter(|(site, news)| self.is_shop(*site) && *news != SiteNews::default()).collect())

@@ -1,4 +1,4 @@
-//! Saves the traffic of an idle link with a shop, whose line may be paid by the byte (D8).
+//! Saves the traffic of an idle link with a shop, whose connection may be paid by the byte (D8).
 //!
 //! Roles repeat HELLO and ROSTER_REQUEST, because messages may be lost. A connection loses nothing. So the sender leaves
 //! out the repetitions, and now and then sends an *empty frame*, for which the receiver repeats the last of both.

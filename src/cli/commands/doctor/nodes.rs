@@ -62,7 +62,7 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
         report_unreachable(address, error, findings);
     }
 
-    let is_ready_voter = |status: &&&Status| status.state == State::Ready && !report.is_site(status.node);
+    let is_ready_voter = |status: &&&Status| status.state == State::Ready && !report.is_shop(status.node);
     let ready_nodes = || statuses.iter().filter(is_ready_voter).map(|status| &status.node);
     // The node with the longest chain knows the members of the bank best.
     let newest = statuses.iter().max_by_key(|status| status.height);
@@ -329,7 +329,7 @@ fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
     }
 
     // Shops, and other nodes that joined later, never raise the level. That matters only to users of metadata.
-    let has_shops = statuses.iter().any(|status| status.homes.keys().any(|node| status.is_site(*node)));
+    let has_shops = statuses.iter().any(|status| status.homes.keys().any(|node| status.is_shop(*node)));
     if level < LEVEL_WITH_METADATA && (has_shops || levels().any(|levels| levels.rises_to < LEVEL_WITH_METADATA)) {
         let advice = "Before tills send metadata, run paxbank upgrade, and let every shop catch up.";
         return findings.ok("bank", format!("{message}. {advice}"));

@@ -54,7 +54,7 @@ impl<'a> Search<'a> {
     pub(in crate::cli::commands) fn new(client: &'a Client, report: &'a StatusReport, within: Duration) -> Self {
         let newest = report.believed().max_by_key(|status| status.height).and_then(|status| status.levels.as_ref());
         let rules = newest.map_or(&[][..], |levels| &levels.expiry_rules);
-        let of_voters = report.clocks.iter().filter(|(node, _)| !report.is_site(**node));
+        let of_voters = report.clocks.iter().filter(|(node, _)| !report.is_shop(**node));
         let mut leads_ms: Vec<_> = of_voters.map(|(_, lead)| lead.least_ms.midpoint(lead.most_ms)).collect();
         leads_ms.sort_unstable();
         let lead_ms = leads_ms.get(leads_ms.len().saturating_sub(1) / 2).copied().unwrap_or_default();

@@ -75,7 +75,7 @@ fn is_absent(member: &MemberStatus) -> bool {
 /// Returns the shops that have asked any voter to return.
 async fn waiting_shops(client: &Client) -> Result<BTreeSet<NodeId>, CommandFailure> {
     let report = client.direct_status().await?;
-    let voters = || report.believed().filter(|status| !report.is_site(status.node));
+    let voters = || report.believed().filter(|status| !report.is_shop(status.node));
     if !voters().any(|status| status.state == State::Ready) {
         let message =
             "no voter is ready, so the waiting shops cannot be listed. Run paxbank doctor to find out why".to_owned();
@@ -83,7 +83,7 @@ async fn waiting_shops(client: &Client) -> Result<BTreeSet<NodeId>, CommandFailu
     }
     let asking = voters().flat_map(|status| &status.peers).filter(|(_, peer)| peer.returns).map(|(shop, _)| *shop);
     let has_left = |shop: &NodeId| report.believed().any(|status| status.heirs.contains_key(shop));
-    Ok(asking.filter(|shop| report.is_site(*shop) && !has_left(shop)).collect())
+    Ok(asking.filter(|shop| report.is_shop(*shop) && !has_left(shop)).collect())
 }
 
 fn not_back(shop: NodeId, failure: &CommandFailure) -> Finished {

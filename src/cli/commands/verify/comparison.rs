@@ -23,7 +23,7 @@ use crate::types::{Hash, Height, NodeId};
 /// Number of nodes whose pages are fetched at the same time, and are in memory.
 const NODES_AT_ONCE: usize = 16;
 
-/// Bytes over the lines of all shops from which the command points to `--quick`.
+/// Bytes over the connections of all shops from which the command points to `--quick`.
 const MUCH_BYTES: u64 = 100_000_000;
 
 /// The blocks to fetch from one node.

@@ -60,7 +60,7 @@ impl Directory {
         }
     }
 
-    /// Connects with those of these sites that only dial out, for a step with the time limit `until`. Over a slow line
+    /// Connects with those of these sites that only dial out, for a step with the time limit `until`. Over a slow link
     /// that takes longer than most steps may (D8). Returns the new time limit of the step.
     ///
     /// A shop that is off costs no time, because no voter has a link to it. The client of a till never waits.

@@ -289,7 +289,7 @@ impl Clock {
         let is_peer = |node: &NodeId| *node != local.me && local.bank.has_node(*node);
         let now_ms = self.now.0;
         for (node, clock_ms) in reported.iter().filter(|(node, _)| is_peer(node)) {
-            if *node != sender && local.voters.is_site(sender) {
+            if *node != sender && local.voters.is_shop(sender) {
                 continue;
             }
 

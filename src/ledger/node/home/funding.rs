@@ -2,7 +2,7 @@
 //! S9, V8). The folder `parts` decides on the amounts.
 //!
 //! A *part* is the money of an account at one site. A *collection* gets the unsettled logs of all nodes for the next
-//! block. A [`Lack`] is a request to another part of the same account, and a *gift* is the move that answers it. An
+//! block. A [`Lack`] is a request to another part of the same account, and a *move* is the transfer that answers it. An
 //! account is *shared* if it has several parts. A `Step` gathers the effects of one input of the home.
 
 use std::collections::BTreeSet;
@@ -37,7 +37,7 @@ impl Home {
         self.is_deciding() && !self.is_draining()
     }
 
-    /// Asks for the money of a new pending payment while a settlement is in progress (S5). The gift is then in the next
+    /// Asks for the money of a new pending payment while a settlement is in progress (S5). The move is then in the next
     /// block, whichever node proposes it. Further payments of the account are asked for with the next settlement.
     pub(super) fn request_funds_at_once(&mut self, step: &mut Step, to: AccountId) {
         if self.pending.is_settling() && self.local.is_shared(to) && self.pending.needs_of(to).nth(1).is_none() {
@@ -83,7 +83,7 @@ impl Home {
     /// Asks the other sites for the money that parts owe, if it is time (A6).
     ///
     /// This starts no settlement, because the money may be out of reach for ever. The sites that give settle their
-    /// gifts.
+    /// moves.
     pub(super) fn request_owed_funds(&mut self, step: &mut Step) {
         let now = self.clock.now();
         if self.next_debt_request().is_none_or(|at| at > now) {
@@ -168,11 +168,11 @@ impl Home {
 
     /// Sends money to the site `by`. Returns false if there is nothing to give.
     fn send_requested_funds(&mut self, step: &mut Step, by: NodeId, lack: Lack) -> bool {
-        let Some(gift) = parts::gift_for(&self.local, &self.pending, by, lack) else { return false };
+        let Some(entry) = parts::move_for(&self.local, &self.pending, by, lack) else { return false };
         if !self.limited.has_entries_to_spare(&self.local) {
             return false;
         }
-        self.append_own(step, gift);
+        self.append_own(step, entry);
         true
     }
 }
@@ -207,9 +207,9 @@ impl Home {
         for lack in round.openings {
             step.funds_requests.insert(lack.from.home(), lack);
         }
-        for gift in round.gifts {
+        for entry in round.moves {
             if self.local.has_room() {
-                self.append_own(step, gift);
+                self.append_own(step, entry);
             }
         }
         round.needs_another_round
@@ -222,8 +222,8 @@ impl Home {
         }
 
         let requests = &mut step.funds_requests;
-        if let Some(gift) = parts::give_to_a_voter(&self.local, &self.links, &self.clock, from, amount, requests) {
-            self.append_own(step, gift);
+        if let Some(entry) = parts::give_to_a_voter(&self.local, &self.links, &self.clock, from, amount, requests) {
+            self.append_own(step, entry);
         }
     }
 }

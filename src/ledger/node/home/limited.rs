@@ -90,10 +90,10 @@ impl LimitedSites {
         // A site stays listed while it is a member. Otherwise, deleting the section of a stolen site would lift the
         // limit on the money that is forwarded to the thief's cards (T6).
         let sites = listed.iter().filter(|site| local.bank.has_node(**site)).chain(by_site.keys());
-        *listed = Arc::new(sites.copied().filter(|site| local.voters.is_site(*site)).collect());
+        *listed = Arc::new(sites.copied().filter(|site| local.voters.is_shop(*site)).collect());
 
         budgets.retain(|site, _| by_site.contains_key(site));
-        for (site, limits) in by_site.iter().filter(|(site, _)| local.voters.is_site(**site)) {
+        for (site, limits) in by_site.iter().filter(|(site, _)| local.voters.is_shop(**site)) {
             if !local.is_shop() {
                 budgets.entry(*site).or_default().limits = limits.clone();
             }

@@ -75,7 +75,7 @@ impl LocalBank {
     /// Returns true if this node is a shop: the bank has named its voters, and this node is none of them. [`Voters`]
     /// calls such a node a site.
     pub(super) fn is_shop(&self) -> bool {
-        self.voters.is_site(self.me)
+        self.voters.is_shop(self.me)
     }
 
     /// Returns true if this node approves payments out of the account.

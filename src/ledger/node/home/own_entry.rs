@@ -67,6 +67,7 @@ impl OwnEntry {
 }
 
 fn derive_id(home: NodeId, seq: Seq, unix_ms: u64) -> TransferId {
+    // The label is part of every derived id, so it keeps the word that earlier releases used for a move.
     let hash = Hasher::new("paxbank gift").text(home.as_str()).number(seq.0).finish();
     let random = hash.as_bytes().first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes));
     TransferId::from_parts(unix_ms, random)

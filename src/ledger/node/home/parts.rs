@@ -5,7 +5,7 @@
 //!
 //! A *part* is the money of an account at one site. A *site* is the node that is the home of a
 //! part. A *collection* gets the unsettled logs of all nodes for the next block. A [`Lack`] is a request for money, and
-//! a *gift* is the transfer that answers it.
+//! a *move* is the transfer that answers it.
 //!
 //! This file decides whom to ask and how much to give. `lack.rs` has the requests, and `drain.rs` empties a site.
 
@@ -130,7 +130,7 @@ pub(super) fn reserve_request_after(local: &LocalBank, paid: &Request) -> Option
 ///
 /// The transfer has the missing amount, or half of this part's money if that is more and no payment waits here (S6). If
 /// payments wait at both sites, the smaller id has priority, and for equal ids the site with the smaller name.
-pub(super) fn gift_for(local: &LocalBank, pending: &PendingOrders, by: NodeId, lack: Lack) -> Option<OwnEntry> {
+pub(super) fn move_for(local: &LocalBank, pending: &PendingOrders, by: NodeId, lack: Lack) -> Option<OwnEntry> {
     let Lack { to, from, lacks, id, .. } = lack;
     let is_one_account = from != to && local.bank.whole_of(from) == local.bank.whole_of(to);
     let available = local.spendable(from).unwrap_or_default();

@@ -137,7 +137,7 @@ impl Continuation {
         let logged = blocks.iter().map(|block| block.entry_count()).sum::<usize>() - voted;
 
         let lost_voters = self.bank.voters();
-        let shops = self.bank.nodes().filter(|node| lost_voters.is_site(*node)).collect();
+        let shops = self.bank.nodes().filter(|node| lost_voters.is_shop(*node)).collect();
         self.append(self.restore_block(fork, voters, now_ms, entropy), &mut blocks);
 
         let stores = logs.iter().map(|(node, compared)| (*node, compared.log.height)).collect();

@@ -84,19 +84,19 @@ impl Site {
         matches!(answer(&effects), Some(Answer::Approved(_)))
     }
 
-    /// Settles the log of A, with these gifts of ann's home.
-    fn settle(&mut self, gifts: &[u64]) -> Vec<Effect<HomeAction>> {
-        let block = self.next_block(gifts);
+    /// Settles the log of A, with these moves from ann's home.
+    fn settle(&mut self, moves: &[u64]) -> Vec<Effect<HomeAction>> {
+        let block = self.next_block(moves);
         self.home.apply(&block)
     }
 
-    fn next_block(&mut self, gifts: &[u64]) -> Arc<Block> {
+    fn next_block(&mut self, moves: &[u64]) -> Arc<Block> {
         let first = self.home.bank().watermark(node("B")).next();
-        let gift = |amount: &u64| Operation {
+        let move_of = |amount: &u64| Operation {
             id: u128::from(900 + first.0).into(),
             action: Action::Transfer { from: account("ann@B"), to: account(ANN), amount: Amount::new(*amount) },
         };
-        let of_b = LogOffer { first, operations: gifts.iter().map(gift).collect(), ..LogOffer::default() };
+        let of_b = LogOffer { first, operations: moves.iter().map(move_of).collect(), ..LogOffer::default() };
         let candidate = |log| Arc::new(Candidate { accepted: None, log });
         let logs = [(node("A"), candidate(self.home.offer())), (node("B"), candidate(of_b))];
         let Value::Built(block) = self.home.compose(&Logs::Collected(logs.into())).value else { panic!("no block") };

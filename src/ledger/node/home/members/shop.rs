@@ -68,7 +68,7 @@ impl Home {
     /// Returns true if a shop's own collection, for a change, has missed shops that a voter would have heard.
     pub(in crate::ledger::node::home) fn has_missed_shops(&self, not_heard: &BTreeSet<NodeId>) -> bool {
         let is_reachable_shop =
-            |node: &NodeId| self.local.voters.is_site(*node) && !self.links.unheard().contains(node);
+            |node: &NodeId| self.local.voters.is_shop(*node) && !self.links.unheard().contains(node);
         self.local.is_shop() && self.has_change_to_propose() && not_heard.iter().any(is_reachable_shop)
     }
 

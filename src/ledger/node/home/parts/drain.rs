@@ -4,7 +4,7 @@
 //! A *shop* is a site without a vote. Any shop may be the next to close, so the money goes to a voter. Only that voter
 //! can open a part for it, and the site asks for this with a request for money (PULL) that names the missing part.
 //!
-//! A drain takes several *rounds*, one after each collection of the logs. A *gift* is a transfer to another part of the
+//! A drain takes several *rounds*, one after each collection of the logs. A *move* is a transfer to another part of the
 //! same account.
 
 use std::cmp::Reverse;
@@ -62,7 +62,7 @@ impl OpeningProgress {
 /// The work of a drain at the end of one collection.
 #[derive(Default)]
 pub(in crate::ledger::node::home) struct DrainRound {
-    pub(in crate::ledger::node::home) gifts: Vec<OwnEntry>,
+    pub(in crate::ledger::node::home) moves: Vec<OwnEntry>,
     /// The requests to a voter for parts that are missing.
     pub(in crate::ledger::node::home) openings: Vec<Lack>,
     /// True if the drain needs another collection.
@@ -95,17 +95,17 @@ impl Drain {
         // 1. List each part that has money, with the part that could take it, if there is one.
         let with_funds = |part| Some((part, local.spendable(part).filter(|amount| *amount > Amount::ZERO)?));
         let funds = self.parts_to_drain(local, floats).filter_map(with_funds);
-        let mut gifts: Vec<_> =
+        let mut moves: Vec<_> =
             funds.map(|(from, amount)| (from, taker_of(local, from, tries, not_heard), amount)).collect();
 
         // A limited site may make only so many entries, and uses them for the largest amounts.
         if let Some(last) = self.last_seq {
-            gifts.sort_by_key(|(.., amount)| Reverse(*amount));
-            gifts.truncate(last.0.saturating_sub(local.last_seq().0).try_into().unwrap_or(usize::MAX));
+            moves.sort_by_key(|(.., amount)| Reverse(*amount));
+            moves.truncate(last.0.saturating_sub(local.last_seq().0).try_into().unwrap_or(usize::MAX));
         }
 
         // 2. Choose the voter that opens parts for the accounts that have no taker at a voter.
-        let missing = gifts.iter().filter(|(_, to, _)| !to.is_some_and(|to| is_at_voter(local, to))).count();
+        let missing = moves.iter().filter(|(_, to, _)| !to.is_some_and(|to| is_at_voter(local, to))).count();
         let named = local.bank.members().voters().into_iter().flatten().copied();
         let voters: Vec<_> = named.filter(|voter| *voter != local.me && !not_heard.contains(voter)).collect();
         let opener = self.openings.next_voter(&voters, missing);
@@ -114,7 +114,7 @@ impl Drain {
         // now.
         let mut round = DrainRound::default();
         let mut asked = 0;
-        for (from, to, amount) in gifts {
+        for (from, to, amount) in moves {
             let opener = opener.filter(|_| !to.is_some_and(|to| is_at_voter(local, to)));
             if let Some(part) = opener.and_then(|voter| local.bank.whole_of(from).at(voter).ok()) {
                 asked += 1;
@@ -122,11 +122,11 @@ impl Drain {
                     round.openings.push(Lack::drain_request(from, part, amount, clock.id_of_now()));
                 }
             } else if let Some(to) = to {
-                round.gifts.push(OwnEntry::transfer(from, to, amount));
+                round.moves.push(OwnEntry::transfer(from, to, amount));
             }
         }
 
-        round.needs_another_round = !round.gifts.is_empty() || asked > 0;
+        round.needs_another_round = !round.moves.is_empty() || asked > 0;
         self.left = if round.needs_another_round { 0 } else { self.undrained(local, floats).len() };
         round
     }
@@ -148,7 +148,7 @@ impl Drain {
     }
 
     /// Returns the customers' money that nobody can spend while this site is off, by account, the largest amount first.
-    /// It includes held money, and gifts that no block has yet.
+    /// It includes held money, and moves that no block has yet.
     pub(in crate::ledger::node::home) fn undrained(
         &self,
         local: &LocalBank,
@@ -237,7 +237,7 @@ pub(in crate::ledger::node::home) fn request_funds_back(
 }
 
 fn is_at_voter(local: &LocalBank, part: AccountId) -> bool {
-    !local.voters.is_site(local.bank.home_of(part))
+    !local.voters.is_shop(local.bank.home_of(part))
 }
 
 /// Returns the existing part that can take the money of `from`, at a voter if possible.

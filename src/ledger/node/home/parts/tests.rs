@@ -232,8 +232,8 @@ fn a_drain_ends_only_after_money_in_transit_has_also_moved_to_other_sites() {
     let effects = home.collection_done(0, None);
     // B gave some money before it learned of the drain.
     let (from, to, amount) = (account("alice..A@B"), account("alice@A"), Amount::new(5));
-    let gift = Operation { id: 9.into(), action: Action::Transfer { from, to, amount } };
-    let settled = block(&home, Some(gift));
+    let moved = Operation { id: 9.into(), action: Action::Transfer { from, to, amount } };
+    let settled = block(&home, Some(moved));
     drop(home.apply(&settled));
     let is_over = |effects: &[Effect<HomeAction>]| {
         effects

@@ -383,7 +383,7 @@ fn a2_a_site_that_decides_alone_pays_the_whole_price_or_refuses_for_good() {
 }
 
 #[test]
-fn a2_nothing_that_is_decided_alone_waits_for_a_line_that_is_down() {
+fn a2_nothing_that_is_decided_alone_waits_for_a_connection_that_is_down() {
     let mut till = Till::with_terms();
     assert_eq!([till.pay(&alone(1, "alice@A", 60)), till.pay(&fixed(2, "alice@A", 60))], [WAITS; 2]);
     assert_eq!(codes(&till.home.set_link(node("C"), false)), [""; 0], "A and B are a majority");

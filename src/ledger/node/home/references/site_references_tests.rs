@@ -60,9 +60,9 @@ fn s10_an_order_that_waits_for_money_is_not_paid_if_the_block_has_it() {
         {
             Sites::run(&[(paid, 30), (waits, 0)], |sites| {
                 assert_eq!(sites.pay(first, &order(sites, (1, paid, 5), 0)), "approved");
-                let mut gift = payment(2, paid, 10, Details::default());
-                gift.request.to = waits.parse().unwrap();
-                assert_eq!(sites.pay(first, &gift), "approved");
+                let mut top_up = payment(2, paid, 10, Details::default());
+                top_up.request.to = waits.parse().unwrap();
+                assert_eq!(sites.pay(first, &top_up), "approved");
                 assert_eq!(sites.pay(second, &order(sites, (3, waits, amount), 0)), "", "it waits");
                 sites.settle(&[first]);
                 assert_eq!(outcomes(&sites.catch_up(second)), [outcome]);

@@ -366,9 +366,9 @@ fn f2_a_source_that_has_too_little_is_tried_again_or_pays_what_it_has() {
 #[test]
 fn f2_a_source_whose_money_is_at_another_site_pays_no_refill_short() {
     run(|sites| {
-        let mut gift = payment(1, "pool@B", 200, Details::default()).request;
-        gift.to = account("gift-1..A@B");
-        assert_eq!(outcomes(&at(sites, "B", NOON).submit([(ticket(0), gift)])), ["approved"]);
+        let mut top_up = payment(1, "pool@B", 200, Details::default()).request;
+        top_up.to = account("gift-1..A@B");
+        assert_eq!(outcomes(&at(sites, "B", NOON).submit([(ticket(0), top_up)])), ["approved"]);
         settle(sites, &NODES);
         let refill = Refill { source: account("gift-1@A"), up_to: true, ..daily(100) };
         for (id, name) in [(2, "plan@A"), (3, "gift-2@A")] {
