@@ -46,7 +46,7 @@ use super::respelling::SpellingGuard;
 use super::{DeadlineArgs, NodesArgs, confirm_hidden_cells};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, count, remark};
-use crate::client::{Client, ClientOptions, ClockLead};
+use crate::client::{Client, ClientOptions, ClockLead, State, Status};
 use crate::input::approvals;
 use crate::input::table::{TableOptions, as_text};
 use crate::ledger::LEVEL_WITH_EXTRAS;
@@ -282,12 +282,16 @@ impl RunFile {
     }
 }
 
-/// Returns true if any node reports that the chain has room for references and notes, or will have when the first is
-/// used.
+/// Returns false if the nodes report that the chain has no room for references and notes, and will not get it when the
+/// first is used.
 async fn may_hold_details(client: &Client) -> Result<bool, CommandFailure> {
     let report = client.status().await?;
-    let mut levels = report.nodes.values().flatten().filter_map(|status| status.levels.as_ref());
-    Ok(levels.any(|levels| levels.may_hold(LEVEL_WITH_EXTRAS)))
+    let statuses = || report.nodes.values().flatten();
+    let has_room = |status: &Status| status.levels.as_ref().is_some_and(|levels| levels.may_hold(LEVEL_WITH_EXTRAS));
+
+    // A node that is not ready may lack the block that raised the level. In doubt the details are sent, because a site
+    // rejects those that it cannot record, whereas a line without its reference could be paid twice.
+    Ok(statuses().any(has_room) || statuses().all(|status| status.state != State::Ready))
 }
 
 /// Largest difference between clocks without a warning, in milliseconds. Homes accept ids that are this far ahead.
