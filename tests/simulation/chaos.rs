@@ -171,7 +171,7 @@ fn can_recover_unaided(world: &World) -> bool {
 }
 
 /// Waits until all live nodes have the same tip and empty logs. Fails the run after a minute of virtual time.
-async fn settle_all(world: &World) {
+pub async fn settle_all(world: &World) {
     let settled = |views: &BTreeMap<NodeId, BankView>| {
         let tip = views.values().next().map(|view| view.tip);
         views.len() == world.alive().len() && views.values().all(|view| Some(view.tip) == tip && view.log.is_empty())

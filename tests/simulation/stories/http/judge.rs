@@ -222,7 +222,12 @@ impl Case<'_> {
 
     fn check_refusal(&self, refused: &Attempt, code: &str, counts: &mut Counts) -> Result<(), String> {
         let id_of = |attempt: &Attempt| attempt.row(&self.row.name).unwrap().id;
-        let excuse = |paying: &Attempt| excuse(refused, code, paying, [id_of(refused), id_of(paying)]);
+        let excuse = |paying: &Attempt| {
+            // A late copy of a refused id repeats its refusal, which counts from the first attempt with that id.
+            let has_same_id = |other: &&Attempt| id_of(other).is_some() && id_of(other) == id_of(refused);
+            let first = self.own.iter().copied().filter(has_same_id).min_by_key(|attempt| attempt.sent_at);
+            excuse(refused, first.unwrap_or(refused), code, paying, [id_of(refused), id_of(paying)])
+        };
 
         // A release has no note, so any of its attempts may have made it.
         if self.is_released() && self.own.iter().all(|paying| excuse(paying).is_none()) {
@@ -241,7 +246,13 @@ impl Case<'_> {
 }
 
 /// Returns the reason for which an attempt may pay although another one is refused, or `None` if it must not.
-fn excuse(refused: &Attempt, code: &str, paying: &Attempt, ids: [Option<TransferId>; 2]) -> Option<&'static str> {
+fn excuse(
+    refused: &Attempt,
+    first_with_id: &Attempt,
+    code: &str,
+    paying: &Attempt,
+    ids: [Option<TransferId>; 2],
+) -> Option<&'static str> {
     let is_at_same_process = refused.process == paying.process;
     let was_read = is_at_same_process && was_read_before(paying, refused);
     let (_, refused_at) = refused.heard.as_ref()?;
@@ -252,7 +263,7 @@ fn excuse(refused: &Attempt, code: &str, paying: &Attempt, ids: [Option<Transfer
             is_exempt.then_some("exception: a search has refused it at another node")
         }
         // A refused id stays refused although the order is then paid under another one.
-        [Some(_), Some(_)] if paying.sent_at > refused.sent_at => Some("new tries"),
+        [Some(_), Some(_)] if paying.sent_at > first_with_id.sent_at => Some("new tries"),
         _ if paying.sent_at >= *refused_at => Some("new tries"),
         _ if refused.request.place.allows_stand_in() && was_read => Some("exception: another site stands in"),
         _ if was_read => None,
