@@ -97,16 +97,21 @@ impl Answerer {
         let (reply_to, page) = oneshot::channel();
         let may_read = Box::new(move |account| reads.has_right_to(account));
         self.ask_index_at(height, Question::Referred(Arc::new(search), count, may_read, reply_to)).await?;
-        let mut page = await_reply(page, SEARCH).await??;
+        let (mut page, mut refunds) = await_reply(page, SEARCH).await??;
 
-        let payments: Vec<_> = page.entries.iter().filter(|entry| entry.is_payment()).collect();
-        let refunds = if payments.is_empty() {
-            RefundsByPayment::new()
-        } else {
-            let log = self.service.refunds_in_log(payments.iter().map(|payment| payment.id)).await?;
-            self.all_refunds(payments.into_iter().map(refunded_payment).collect(), &log).await?
-        };
-        page.entries.iter_mut().for_each(|entry| entry.refunded = total(&refunds, refunded_payment(entry)));
+        if !refunds.is_empty() {
+            let log = self.service.refunds_in_log(refunds.keys().map(|payment| payment.id)).await?;
+            if log.height == height {
+                for (payment, settled) in &mut refunds {
+                    settled.extend(log.refunds.get(payment).into_iter().flatten());
+                }
+            } else {
+                // A block may have taken refunds out of the log after the index had answered.
+                refunds = self.all_refunds(refunds.into_keys().collect(), &log).await?;
+            }
+        }
+
+        page.entries.iter_mut().for_each(|entry| entry.refunded = total(&refunds, RefundedPayment::of(entry)));
         Ok(page)
     }
 
@@ -168,10 +173,6 @@ impl Answerer {
     }
 }
 
-fn refunded_payment(entry: &Referred) -> RefundedPayment {
-    RefundedPayment::new(entry.id, entry.from, entry.to)
-}
-
 fn total(refunds: &RefundsByPayment, payment: RefundedPayment) -> Option<Amount> {
     refunds.get(&payment).map(|refunds| sum(refunds.values().copied()))
 }
@@ -229,7 +230,7 @@ impl Service {
             page.entries.extend(search.select(&entries, &|account| reads.has_right_to(account)));
         }
         for entry in &mut page.entries {
-            entry.refunded = total(&log.refunds, refunded_payment(entry)).or(entry.refunded);
+            entry.refunded = total(&log.refunds, RefundedPayment::of(entry)).or(entry.refunded);
         }
         page
     }

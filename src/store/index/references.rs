@@ -27,7 +27,7 @@ pub(crate) type RefundsByPayment = BTreeMap<RefundedPayment, BTreeMap<(AccountId
 /// A payment, as a refund names it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RefundedPayment {
-    id: TransferId,
+    pub(crate) id: TransferId,
     payer: AccountId,
     payee: AccountId,
 }
@@ -35,6 +35,10 @@ pub(crate) struct RefundedPayment {
 impl RefundedPayment {
     pub(crate) fn new(id: TransferId, payer: AccountId, payee: AccountId) -> Self {
         Self { id, payer: payer.whole(), payee }
+    }
+
+    pub(crate) fn of(entry: &Referred) -> Self {
+        Self::new(entry.id, entry.from, entry.to)
     }
 
     /// Returns the same payment without the site at which the payee received it.

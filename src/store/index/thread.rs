@@ -56,8 +56,9 @@ pub(crate) enum Question {
     Charge(EndedHold, oneshot::Sender<Result<HoldRows, Failure>>),
     /// The sum of the refunds of each entry.
     Refunded(Vec<RepeatedEntry>, oneshot::Sender<Result<Vec<Amount>, Failure>>),
-    /// A page of a search by reference, up to a number of results, of accounts that the client may read.
-    Referred(Arc<ReferenceSearch>, usize, MayRead, oneshot::Sender<Result<SearchPage, Failure>>),
+    /// A page of a search by reference, up to a number of results, of accounts that the client may read, with the
+    /// settled refunds of its payments.
+    Referred(Arc<ReferenceSearch>, usize, MayRead, oneshot::Sender<Result<(SearchPage, RefundsByPayment), Failure>>),
     /// The given payments, with their settled refunds added.
     Refunds(RefundsByPayment, oneshot::Sender<Result<RefundsByPayment, Failure>>),
     HaveRefunds(Vec<RefundedPayment>, oneshot::Sender<Result<Vec<bool>, Failure>>),
@@ -205,9 +206,12 @@ impl Worker {
             Question::Refunded(entries, reply_to) => {
                 self.reply(reply_to, |index| entries.iter().map(|one| index.refunded_of(one)).collect())
             }
-            Question::Referred(search, count, may_read, reply_to) => {
-                self.reply(reply_to, |index| index.find_by_reference(&search, count, &may_read))
-            }
+            Question::Referred(search, count, may_read, reply_to) => self.reply(reply_to, |index| {
+                let page = index.find_by_reference(&search, count, &may_read)?;
+                let payments = page.entries.iter().filter(|entry| entry.is_payment());
+                let payments = payments.map(|payment| (RefundedPayment::of(payment), Default::default())).collect();
+                Ok((page, index.add_settled_refunds(payments)?))
+            }),
             Question::Refunds(payments, reply_to) => self.reply(reply_to, |index| index.add_settled_refunds(payments)),
             Question::HaveRefunds(payments, reply_to) => self.reply(reply_to, |index| index.have_refunds(&payments)),
             Question::Accounts(query, access, reply_to) => {
