@@ -13,8 +13,8 @@ use super::clients::HttpCaller;
 use super::key::{AnyKey, Key, id_at};
 use super::key_readings::{KeyReadings, KeyUse};
 use super::new_payment::{NewPayment, given_flag, unsent};
-use super::payments::{check_given_up, is_unknown, send, status_of};
-use super::pool::Borrowed;
+use super::payments::{check_given_up, is_unknown, json_response, send, sharing_for, status_of};
+use super::pool::{Borrowed, Sharing};
 use super::refusals::{LegAttempt, Refusals};
 use super::till::PathAccount;
 use super::units::{check_unambiguous, check_units};
@@ -141,6 +141,7 @@ pub(super) async fn make_hold(
     check_unambiguous(&caller, payment.units().into_iter()).await?;
 
     let has_reference = payment.own_reference().is_some();
+    let sharing = if instead_of.is_none() { sharing_for(&payment, key.as_ref()) } else { Sharing::IfNeeded };
     let readings = KeyReadings::new(request, key)?;
     let hold = async move |client: Borrowed, refusals: &mut Refusals| {
         let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Hold, terms.left()).await?;
@@ -174,9 +175,9 @@ pub(super) async fn make_hold(
         refusals.record(LegAttempt { sent: &order.legs, prepared: &hold.leg }, &outcome);
         Ok(outcome)
     };
-    let outcome = caller.run_to_completion(|client| turn.run(client, hold, |outcome| is_unknown(outcome))).await??;
+    let outcome = caller.run_order(sharing, |client| turn.run(client, hold, |outcome| is_unknown(outcome))).await??;
     check_given_up(terms, &outcome)?;
-    Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
+    Ok(json_response(status_of(&outcome), &outcome, 1))
 }
 
 /// Makes a hold whose reference is the key of its request.

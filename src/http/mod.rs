@@ -231,17 +231,18 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
     config
         .service(
             utoipa_actix_web::scope("/v1")
+                // Routes are tried in this order, and each one with a parameter costs a regular expression.
                 .service(payments::make_transfer)
                 .service(batches::make_transfers)
                 .service(refunds::refund_payment)
                 .service(payments::find_transfers)
+                .service(holds::hold_money)
+                .service(hold_ends::charge_hold)
                 .service(payments::get_transfer)
                 .service(cancel::cancel_transfer)
                 .service(lists::list_payments)
                 .service(tables::download_payments)
                 .service(totals::get_payment_totals)
-                .service(holds::hold_money)
-                .service(hold_ends::charge_hold)
                 .service(hold_ends::replace_hold)
                 .service(hold_ends::release_hold)
                 .service(holds::get_holds)

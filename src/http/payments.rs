@@ -71,11 +71,7 @@ pub(super) async fn pay(
     let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), terms.deadline);
     check_unambiguous(&caller, payment.units().into_iter()).await?;
 
-    // Other payments may search the chain, which would delay the questions of a shared client.
-    let is_recent = payment.id.is_none_or(|id| id.unix_ms() + RECENT_ID_MS > wall_clock_ms());
-    let is_sale = is_recent && !payment.is_refund() && payment.from_hold.is_none() && !matches!(key, Some(Key::Id(_)));
-    let sharing = if is_sale { Sharing::Always } else { Sharing::IfNeeded };
-
+    let sharing = sharing_for(&payment, key.as_ref());
     let readings = KeyReadings::new(request, key)?;
     let pay = async move |client: Borrowed, refusals: &mut Refusals| {
         let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Payment, terms.left()).await?;
@@ -97,6 +93,14 @@ pub(super) async fn pay(
     let outcome = caller.run_order(sharing, |client| turn.run(client, pay, |outcome| is_unknown(outcome))).await??;
     check_given_up(terms, &outcome)?;
     Ok(json_response(status_of(&outcome), &outcome, 1))
+}
+
+/// Lets a sale or a new hold share its client. Other orders may search the chain, which would delay the questions of a
+/// shared client.
+pub(super) fn sharing_for(payment: &NewPayment, key: Option<&Key>) -> Sharing {
+    let is_recent = payment.id.is_none_or(|id| id.unix_ms() + RECENT_ID_MS > wall_clock_ms());
+    let is_sale = is_recent && !payment.is_refund() && payment.from_hold.is_none() && !matches!(key, Some(Key::Id(_)));
+    if is_sale { Sharing::Always } else { Sharing::IfNeeded }
 }
 
 /// Fails if a request to give up differs from the attempts that it should end. The caller would take that refusal for

@@ -4,8 +4,8 @@
 //! questions of a connection one after the other. But nodes take few connections. So beyond some number, reads wait for
 //! their turn, and orders use the shared client.
 //!
-//! An *order* moves money or changes an account. A *sale* is a single payment that is no refund and no charge of a
-//! hold, and whose id is new or recent.
+//! An *order* moves money or changes an account. A *sale* is a single payment or a new hold, but no refund or charge,
+//! whose id is new or recent.
 
 use std::collections::VecDeque;
 use std::ops::Deref;

@@ -179,7 +179,7 @@ impl ClientConnection {
     }
 
     /// Queues a question, which is answered outside this actor. Returns false if nobody answers any more.
-    fn queue(&mut self, ReplyPath { tag, room, .. }: ReplyPath, ask: CallBody, known_units: CallerUnits) -> bool {
+    fn queue(&mut self, ReplyPath { tag, room, direct }: ReplyPath, ask: CallBody, known_units: CallerUnits) -> bool {
         self.pulse.set_greeted();
         self.count_follower(&ask);
         if let Some(audit) = self.audit.take() {
@@ -191,7 +191,7 @@ impl ClientConnection {
             let reads = self.caller.reads().for_version(client_version, self.service.ports.facts());
             let has_sent_orders = self.last_slot > 0;
             let question =
-                ClientQuestion { tag, ask, client_version, known_units, has_sent_orders, reads, _room: room };
+                ClientQuestion { tag, ask, client_version, known_units, has_sent_orders, reads, direct, _room: room };
             questions.push(question)
         })
     }

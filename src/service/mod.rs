@@ -377,8 +377,8 @@ impl ClientConnection {
             audit.write_line(call.failure.as_ref());
         }
         let further_units = self.service.ports.facts().units().further().to_vec();
-        let reply =
-            DirectReply { outcomes: std::mem::take(&mut call.decided), failure: call.failure.take(), further_units };
+        let outcomes = std::mem::take(&mut call.decided);
+        let reply = DirectReply { outcomes, answer: None, failure: call.failure.take(), further_units };
         // The client may have stopped waiting.
         drop(call.path.direct.take().map(|reply_to| reply_to.send(reply)));
         self.finish(slot);

@@ -95,7 +95,8 @@ impl ClientConnection {
             let (queue, asked) = mpsc::channel(WINDOW / QUESTION);
             let service = self.service.clone();
             let statements = self.statements.clone();
-            (queue, Answerer { service, clock: self.clock.clone(), statements, asked, replies: replies.clone() })
+            let clock = self.clock.clone();
+            (queue, Answerer { service, clock, statements, asked, replies: replies.clone(), is_admitted: false })
         };
         // `recall` decides where a payment goes, so it has a queue of its own and never waits behind a slow question.
         let (recalls, of_recalls) = answerer();

@@ -34,6 +34,7 @@ use crate::wire::client::{
     LOG_PAGE_MAX, Levels, LogEntry, ReplyBody, State, StatementQuery, Status, TELLS_WALL_CLOCK, Welcome,
 };
 use crate::wire::remarks::waiting_text;
+use crate::wire::shortcut::DirectReply;
 use crate::wire::wall_clock_ms;
 
 /// A question of a client.
@@ -47,6 +48,8 @@ pub(super) struct ClientQuestion {
     pub(super) has_sent_orders: bool,
     /// Read access of the client.
     pub(super) reads: Reads,
+    /// Takes the reply in place of the socket, if the question came over a shortcut.
+    pub(super) direct: Option<oneshot::Sender<DirectReply>>,
     /// Size of the question in the window.
     pub(super) _room: Option<OwnedSemaphorePermit>,
 }
@@ -74,14 +77,16 @@ pub(super) struct Answerer {
     pub(super) asked: mpsc::Receiver<ClientQuestion>,
     /// Encoded replies, for the task that writes to the socket.
     pub(super) replies: mpsc::Sender<Vec<u8>>,
+    /// True once the other nodes are known to have admitted this node's store, which they never take back.
+    pub(super) is_admitted: bool,
 }
 
 impl Answerer {
     pub(super) async fn run(mut self) {
         let mut encoder = ReplyEncoder::new(&self.service.ports);
-        while let Some(ClientQuestion { tag, ask, client_version, known_units, has_sent_orders, reads, _room }) =
-            self.asked.recv().await
-        {
+        while let Some(question) = self.asked.recv().await {
+            let ClientQuestion { tag, ask, client_version, known_units, has_sent_orders, reads, direct, _room } =
+                question;
             let subject = ask.find_account(|_| true);
             let response = self.answer_question(ask, client_version, known_units, &reads).await;
 
@@ -94,6 +99,15 @@ impl Answerer {
             self.add_gaps(&mut response, client_version).await;
             if let ReplyBody::Status(status) = &mut response {
                 self.add_clock(status, has_sent_orders || client_version < TELLS_WALL_CLOCK).await;
+            }
+
+            if let Some(reply_to) = direct {
+                let further_units = self.service.ports.facts().units().further().to_vec();
+                let reply =
+                    DirectReply { outcomes: Vec::new(), answer: Some(response.into()), failure: None, further_units };
+                // The client may have stopped waiting.
+                drop(reply_to.send(reply));
+                continue;
             }
 
             let mut reply = encoder.reply(tag, response, client_version);
@@ -109,17 +123,18 @@ impl Answerer {
 
     /// Returns the answer to a question, before it is filtered for the client.
     async fn answer_question(
-        &self,
+        &mut self,
         ask: CallBody,
         client_version: u32,
         known_units: CallerUnits,
         reads: &Reads,
     ) -> Result<ReplyBody, Failure> {
+        // The answer would be about an empty store, or about another bank.
+        if self.is_lookup_before_admission(&ask).await {
+            return Err(self.service.check_ready().await.err().unwrap_or_else(stopped));
+        }
+
         match ask {
-            // The answer would be about an empty store, or about another bank.
-            _ if self.service.is_lookup_before_admission(&ask).await => {
-                Err(self.service.check_ready().await.err().unwrap_or_else(stopped))
-            }
             CallBody::Statement(query) => self.statement(query, reads).await,
             CallBody::HoldPage { account, after, count, seen } => {
                 self.service.hold_page(account, after, count, seen, reads).await
@@ -149,6 +164,17 @@ impl Answerer {
             }
             ask => self.service.answer_client(ask, client_version).await,
         }
+    }
+
+    /// Returns true if the question is about the bank, and the other nodes have not admitted this node's new store yet.
+    async fn is_lookup_before_admission(&mut self, ask: &CallBody) -> bool {
+        if self.is_admitted || !matches!(ask.row().route, CallHandler::Lookup) {
+            return false;
+        }
+
+        let Ok(status) = self.service.board_status().await else { return false };
+        self.is_admitted = status.state != State::Baby;
+        !self.is_admitted
     }
 
     async fn statement(&self, query: StatementQuery, reads: &Reads) -> Result<ReplyBody, Failure> {
@@ -331,12 +357,6 @@ impl Service {
             }),
             ..status
         })
-    }
-
-    /// Returns true if the question is about the bank, and the other nodes have not admitted this node's new store yet.
-    async fn is_lookup_before_admission(&self, ask: &CallBody) -> bool {
-        let is_lookup = matches!(ask.row().route, CallHandler::Lookup);
-        is_lookup && self.board_status().await.is_ok_and(|status| status.state == State::Baby)
     }
 
     pub(super) async fn check_ready(&self) -> Result<(), Failure> {

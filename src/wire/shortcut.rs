@@ -1,8 +1,8 @@
 //! A way around the socket for a client in the process of its node, such as the HTTP server.
 //!
 //! The client connects and greets as any other. Then each order crosses to the node's thread as a value, together with
-//! the channel for its reply. Everything else stays on the socket, so the connection has the same rights, the same audit
-//! lines and the same end.
+//! the channel for its reply, and so do the searches that precede a charge or a void. Everything else stays on the
+//! socket, so the connection has the same rights, the same audit lines and the same end.
 
 use std::io;
 use std::net::SocketAddr;
@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{mpsc, oneshot};
 
-use super::client::{CallFrame, Failure, TransferOutcome};
+use super::client::{CallBody, CallFrame, Failure, ReplyBody, TransferOutcome};
 use crate::types::FurtherUnit;
 
 /// Number of gathered requests at which they leave at once. The node then decides them while the client's thread reads
@@ -30,7 +30,7 @@ impl SocketEnds {
     }
 }
 
-/// An order on its way to the node.
+/// A call on its way to the node.
 #[cfg_attr(not(feature = "node"), expect(dead_code, reason = "only a node reads it"))]
 pub(crate) struct DirectOrder {
     pub(crate) call: Box<CallFrame>,
@@ -40,10 +40,20 @@ pub(crate) struct DirectOrder {
 /// The only reply to a [`DirectOrder`].
 pub(crate) struct DirectReply {
     pub(crate) outcomes: Vec<TransferOutcome>,
-    /// The reason why outcomes are missing.
+    /// The answer, if the call is a question.
+    pub(crate) answer: Option<Box<ReplyBody>>,
+    /// The reason why outcomes are missing, or why the question was not admitted.
     pub(crate) failure: Option<Failure>,
     /// All further units of the bank, because replies may be read in any order.
     pub(crate) further_units: Vec<FurtherUnit>,
+}
+
+impl CallBody {
+    /// Returns true for the questions that take the shortcut. Their calls and replies are small, and read the same as
+    /// values and as bytes.
+    pub(crate) fn takes_shortcut(&self) -> bool {
+        matches!(self, Self::TraceHold { .. } | Self::ReferPage { .. })
+    }
 }
 
 /// The node's end of a shortcut.
@@ -66,9 +76,9 @@ impl ShortcutEntrance {
         (Arc::new(Self { gathered: Mutex::default(), to_node }), Shortcut { ends, orders })
     }
 
-    /// Sends an order, unless the connection has ended. The reply is an error if it ends before the answer.
+    /// Sends a call, unless the connection has ended. The reply is an error if it ends before the answer.
     ///
-    /// The order leaves when the other tasks that are ready have run, or with [`GATHERED_MAX`] requests. So requests
+    /// The call leaves when the other tasks that are ready have run, or with [`GATHERED_MAX`] requests. So requests
     /// that arrive together share a wake-up of the node.
     pub(crate) fn send(self: &Arc<Self>, call: CallFrame) -> Option<oneshot::Receiver<DirectReply>> {
         if self.to_node.is_closed() {
@@ -105,7 +115,7 @@ mod tests {
     use super::*;
     use crate::ledger::Wait;
     use crate::types::Amount;
-    use crate::wire::client::{CallBody, Transfer};
+    use crate::wire::client::Transfer;
 
     #[tokio::test]
     async fn orders_of_one_turn_arrive_together_and_none_waits_for_a_node_that_has_ended() {

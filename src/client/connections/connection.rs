@@ -3,7 +3,7 @@
 //! Calls go out through a writer task behind a bounded queue. A reader task passes each reply to the call with its tag.
 //! After an error all calls fail, and the connection is not used again.
 //!
-//! The *greeting* is the node's first answer, with its name and its bank. A *shortcut* carries orders to a node in the
+//! The *greeting* is the node's first answer, with its name and its bank. A *shortcut* carries calls to a node in the
 //! same process, without the socket.
 
 use std::net::SocketAddr;
@@ -27,7 +27,8 @@ use crate::client::error::NodeError;
 use crate::ledger::voters::SITES_MAX;
 use crate::types::NodeId;
 use crate::wire::client::{
-    CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, ReplyBody, common_version,
+    CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, Reply, ReplyBody,
+    common_version,
 };
 use crate::wire::connect::{connect_any, is_dial_out};
 use crate::wire::frame::{FrameLimits, frame_of};
@@ -74,7 +75,7 @@ pub(in crate::client) struct NodeConnection {
     queue: mpsc::Sender<Vec<u8>>,
     /// The addresses of the socket, by which a node in this process recognizes the connection.
     ends: Option<SocketEnds>,
-    /// The way for orders if the node runs in this process. The first order finds that out.
+    /// The way around the socket if the node runs in this process. The first call that could take it finds that out.
     shortcut: OnceCell<Option<Arc<ShortcutEntrance>>>,
     permits: Semaphore,
     /// See [`Greeting::is_distrusted`].
@@ -267,6 +268,32 @@ impl NodeConnection {
         }
     }
 
+    /// Like [`Self::ask_with_amounts`], for the amounts of this client, and over the shortcut if the question takes it.
+    pub(in crate::client) async fn ask_for(
+        &self,
+        client: &Client,
+        until: Instant,
+        ask: CallBody,
+    ) -> Result<ReplyBody, Arc<NodeError>> {
+        let shortcut = if ask.takes_shortcut() { self.shortcut(client, until).await } else { None };
+        let Some(shortcut) = shortcut else { return self.ask_with_amounts(until, client.parsed_with(), |_| ask).await };
+
+        // The call is in the table like any other, so that giving it up marks the connection as busy.
+        let began = Instant::now();
+        let (tag, answered) = self.calls.wait_for_one()?;
+        let reply =
+            shortcut.send(self.call(tag.number(), ask, client.parsed_with())).ok_or_else(|| self.last_error())?;
+        let DirectReply { answer, failure, further_units, .. } = match timeout_at(until, reply).await {
+            Ok(reply) => reply.map_err(|_| self.last_error())?,
+            Err(_) => return Err(self.give_up(began)),
+        };
+
+        self.units.learn_further(further_units);
+        let told = answer.map(|answer| *answer).or(failure.map(ReplyBody::Failed)).ok_or_else(|| self.last_error())?;
+        drop(self.calls.deliver(Reply { tag: tag.number(), told }));
+        answered.await.map_err(|_| self.last_error())?.map(|reply| self.believed(reply))
+    }
+
     /// Sends a call with `count` orders, and waits until all have answers, or until the deadline.
     pub(in crate::client) async fn submit(
         &self,
@@ -281,15 +308,15 @@ impl NodeConnection {
             followed_by: client.followed_by.clone(),
             ..self.call(tag, ask(within(until)), client.parsed_with())
         };
-        if let (Some(own_node), None) = (&client.own_node, self.shortcut.get()) {
-            self.find_shortcut(own_node, until).await;
-        }
-        let Some(Some(shortcut)) = self.shortcut.get() else { return self.submit_to_socket(until, count, call).await };
+        let Some(shortcut) = self.shortcut(client, until).await else {
+            return self.submit_to_socket(until, count, call).await;
+        };
+
         let began = Instant::now();
         // The reply has a channel of its own, so the call needs no tag.
         let Some(reply) = shortcut.send(call(0)) else { return BatchResult::unsent(count, self.last_error()) };
         match timeout_at(until, reply).await {
-            Ok(Ok(DirectReply { outcomes, failure, further_units })) => {
+            Ok(Ok(DirectReply { outcomes, failure, further_units, .. })) => {
                 self.calls.record_reply();
                 self.units.learn_further(further_units);
                 BatchResult::of_reply(self.node(), count, outcomes, failure)
@@ -330,6 +357,14 @@ impl NodeConnection {
     async fn reserve_call(&self, until: Instant) -> Option<(SemaphorePermit<'_>, mpsc::Permit<'_, Vec<u8>>)> {
         let reserve = async { Some((self.permits.acquire().await.ok()?, self.queue.reserve().await.ok()?)) };
         timeout_at(until, reserve).await.ok()?
+    }
+
+    /// Returns the shortcut, if the node runs in the process of this client.
+    async fn shortcut(&self, client: &Client, until: Instant) -> Option<&Arc<ShortcutEntrance>> {
+        if let (Some(own_node), None) = (&client.own_node, self.shortcut.get()) {
+            self.find_shortcut(own_node, until).await;
+        }
+        self.shortcut.get()?.as_ref()
     }
 
     /// Finds out whether the node runs in this process, and opens the shortcut if it does.

@@ -213,11 +213,9 @@ impl Client {
         if connection.protocol_version() < ask.version() {
             return Err((too_old(node), Retry::Never));
         }
-        connection.ask_with_amounts(until.min(end), self.parsed_with(), |_| ask).await.map_err(|error| {
-            match ClientError::of(error) {
-                error @ ClientError::Failed(_) => (error, Retry::Never),
-                error => (error, Retry::Later),
-            }
+        connection.ask_for(self, until.min(end), ask).await.map_err(|error| match ClientError::of(error) {
+            error @ ClientError::Failed(_) => (error, Retry::Never),
+            error => (error, Retry::Later),
         })
     }
 
