@@ -98,19 +98,19 @@ impl Client {
         read: ReadLevel,
         deadline: Duration,
     ) -> Result<(FromNode<WholeBalance>, bool), ClientError> {
-        let ask = |read, within| CallBody::WholeBalance { account, read, seen: self.seen(), within_ms: millis(within) };
+        let ask = |within| CallBody::WholeBalance { account, read, seen: self.seen(), within_ms: millis(within) };
         // A fresh read waits for a settlement, which may take longer.
         let head_start = if read == ReadLevel::Fresh { deadline } else { head_start_within(deadline) };
-        let (node, first, peers_up) =
-            match self.ask_first_or_own_site(account.home(), head_start, deadline, |within| ask(read, within)).await {
-                Ok((node, ReplyBody::WholeBalance { balance, peers_up })) => (node, balance, peers_up),
-                Ok((node, _)) => return Err(self.unexpected_response(node, "a balance")),
-                Err(error) if is_too_old(&error) => {
-                    return Ok((self.balance_at_older_nodes(account, read, deadline).await?, true));
-                }
-                Err(error) if read == ReadLevel::Local => self.balance_of_new_account(account, error, deadline).await?,
-                Err(error) => return Err(error),
-            };
+        let (node, first, peers_up) = match self.ask_first_or_own_site(account.home(), head_start, deadline, ask).await
+        {
+            Ok((node, ReplyBody::WholeBalance { balance, peers_up })) => (node, balance, peers_up),
+            Ok((node, _)) => return Err(self.unexpected_response(node, "a balance")),
+            Err(error) if is_too_old(&error) => {
+                return Ok((self.balance_at_older_nodes(account, read, deadline).await?, true));
+            }
+            Err(error) if read == ReadLevel::Local => self.balance_of_new_account(account, error, deadline).await?,
+            Err(error) => return Err(error),
+        };
         self.record_height_of(node, first.height);
 
         // Only a site itself knows the unsettled payments out of its part.
@@ -118,8 +118,14 @@ impl Client {
         // A till reaches its own site even if the other nodes do not.
         let till_site = self.known_till().map(|till| till.site).filter(|site| *site != node);
         let sites = sites.filter(|site| peers_up.contains(site)).chain(till_site).collect();
-        let ask = |within| ask(ReadLevel::Local, within);
+
+        // An offline site cannot catch up with the blocks that this client has seen, but its log may still continue
+        // them. Only the home must have them, because its answer replaces the first one.
         let home = self.directory.serving_node(account.home());
+        let ask = |site, within| {
+            let seen = if site == home || peers_up.contains(&site) || site == node { self.seen() } else { Height(0) };
+            CallBody::WholeBalance { account, read: ReadLevel::Local, seen, within_ms: millis(within) }
+        };
         let mut answers = SiteBalances { first: FromNode { node, told: first }, others: BTreeMap::new(), home };
         answers.add(self, self.ask_sites(sites, deadline, &ask).await);
         let mut balance = answers.combine();
@@ -225,7 +231,7 @@ impl Client {
         let height = first.height;
         let mut not_heard = first.not_heard.clone();
         let mut pages = BTreeMap::from([(node, first)]);
-        for (site, answer) in self.ask_sites(peers_up, deadline, ask).await {
+        for (site, answer) in self.ask_sites(peers_up, deadline, |_, within| ask(within)).await {
             // A limited site could hide the holds of all others behind an early end of its page (T4).
             if let ReplyBody::HoldPage { page, .. } = answer
                 && (page.next.is_none() || self.directory.believes(site))
@@ -252,10 +258,12 @@ impl Client {
         &self,
         sites: BTreeSet<NodeId>,
         deadline: Duration,
-        ask: impl Fn(Duration) -> CallBody,
+        ask: impl Fn(NodeId, Duration) -> CallBody,
     ) -> Vec<(NodeId, ReplyBody)> {
         let within = deadline.min(SITES_WITHIN);
-        let answers = sites.into_iter().map(|site| timeout(within, self.ask(Some(site), false, within, &ask)));
+        let ask = &ask;
+        let answer_of = |site| timeout(within, self.ask(Some(site), false, within, move |left| ask(site, left)));
+        let answers = sites.into_iter().map(answer_of);
         join_all(answers).await.into_iter().flatten().flatten().collect()
     }
 }

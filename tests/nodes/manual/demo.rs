@@ -149,6 +149,14 @@ async fn kept_stores_are_intact_and_the_next_demo_continues_with_them() {
 }
 
 #[tokio::test]
+async fn an_offline_till_still_counts_its_own_sales_after_the_others_have_made_a_block() {
+    let script = "open x@A; transfer A x@A 80 --wait settled; transfer x@A B 10 --till B --wait settled; partition B; \
+                  transfer x@A B 20 --till B; transfer x@A A 1 --wait settled; balance x@A --till B";
+    let results = results_with(&[], script).await;
+    assert_eq!(results.last().unwrap()["total"], 49, "{results:?}");
+}
+
+#[tokio::test]
 async fn a_retail_demo_has_two_weeks_of_samples_and_never_adds_them_again() {
     const DAY_MS: u64 = 24 * 3_600 * 1_000;
     let temporary = tempfile::tempdir().unwrap();
