@@ -139,7 +139,8 @@ mod served {
         pub(in crate::cli) fn check_http(&self) -> Result<(), CommandFailure> {
             match self.http_listen {
                 Some(_) => Err(CommandFailure::usage(
-                    "--http-listen needs a build with HTTP support: cargo install --path . --features http",
+                    "--http-listen needs a build with HTTP support: \
+                     cargo install --locked --path . --features http --profile dist",
                 )),
                 None => Ok(()),
             }

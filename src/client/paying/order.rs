@@ -14,7 +14,7 @@ const DEFAULT_DEADLINE: Duration = Duration::from_secs(10);
 /// [`Client::send`](crate::client::Client::send).
 ///
 /// An order has one *leg*, which is a single payment, hold or refund, or many after [`Order::batch`] or
-/// [`Order::group`]. You can combine all options, except for the few that `docs/guides/payments.md` lists.
+/// [`Order::group`]. You can combine all options, except for the few that `docs/reference/payments.md` lists.
 ///
 /// ```
 /// # use paxos_banking::client::Order;

@@ -1,6 +1,6 @@
 //! The options of a leg that exclude each other. A *leg* is one payment, hold, charge, release or refund.
 //!
-//! Clients check these rules before they send, and nodes when they receive. The table in `docs/guides/payments.md` is
+//! Clients check these rules before they send, and nodes when they receive. The table in `docs/reference/payments.md` is
 //! generated from them.
 
 use super::leg::Manner;
@@ -102,7 +102,7 @@ mod tests {
         let row = |Exclusion { subject, excluded, reason, .. }: &_| format!("| {subject} | {excluded} | {reason} |\n");
         let rows: String = EXCLUSIONS.iter().map(row).collect();
         let table = format!("| Option | Excluded option | Reason |\n|---|---|---|\n{rows}\n");
-        let page = std::fs::read_to_string("docs/guides/payments.md").unwrap();
-        assert!(page.contains(&table), "docs/guides/payments.md must have this table:\n\n{table}");
+        let page = std::fs::read_to_string("docs/reference/payments.md").unwrap();
+        assert!(page.contains(&table), "docs/reference/payments.md must have this table:\n\n{table}");
     }
 }
