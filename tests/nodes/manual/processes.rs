@@ -116,6 +116,7 @@ async fn a_killed_process_returns_as_a_zombie_from_its_redis() {
     terminals.shows("A", "A→C 20 for order-1 approved as entry A:1, A can still spend 80").await;
 
     terminals.start("C");
+    terminals.shows("C", "C is ready at height ...").await;
     terminals.run("paxbank transfer C B 120 --nodes 127.0.0.1:8003").await;
     terminals.shows("C", "C→B 120 approved as entry C:1, C can still spend 0").await;
 

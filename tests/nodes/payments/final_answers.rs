@@ -127,6 +127,7 @@ async fn giving_up_ends_a_refund_that_waits_for_its_sale_to_be_settled() {
     bank.set_around("B", Way::Open);
     assert_eq!(clerk.reply().await.unwrap().tag, tag);
     assert_eq!(run_json(&bank, &format!("outcome {id} B")).await.1["reason"]["code"], "too_late");
+    bank.settled().await;
     assert_eq!(ends(&bank, 0, "balance B --read fresh").await["total"], 140);
 }
 
