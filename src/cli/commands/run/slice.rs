@@ -159,7 +159,11 @@ impl Homes {
         let delivery = Delivery::new(Wait::Local, self.within).without_deadline(has_new_ids);
         let mut results = client.prepare_rows(&legs, delivery).send().await;
         for ((index, leg), result) in undecided.iter().zip(&legs).zip(&mut results) {
-            if has_expired(result) && matches!(self.forgotten.next(&slice.lines[*index]), Ok(Next::Paid(..))) {
+            // While the line was under way, another slice may have learned that it was paid under a later id. The line
+            // then stays expired, and gets that id next.
+            let is_paid =
+                || matches!(self.forgotten.next(&slice.lines[*index]), Ok(Next::Paid(id, _)) if id == leg.id());
+            if has_expired(result) && is_paid() {
                 *result = self.client.find_made(leg, self.within).await;
             }
         }
