@@ -118,9 +118,10 @@ fn is_same_kind(asked: &Details, entry: &Found) -> bool {
 }
 
 /// Returns the approvals of an id for the debit accounts of a payment, in their order. Another site than the named one
-/// may have paid a reference, or ended a hold.
+/// may have paid a reference, or ended or replaced a hold.
 fn approved_entries(leg: &CheckedLeg, findings: &Findings) -> Vec<Found> {
-    let any_site = leg.payment.details.is_invoice() || leg.payment.details.from_hold.is_some();
+    let ended_hold = leg.payment.details.from_hold.or(leg.kind.replaced_hold());
+    let any_site = leg.payment.details.is_invoice() || ended_hold.is_some();
     let approval_of = |payer: AccountId| {
         let approved = findings.found.iter().filter(|found| matches!(found.verdict, Verdict::Approved(_)));
         let own = approved.filter(|found| found.from == payer || any_site && found.from.whole() == payer.whole());
