@@ -97,6 +97,8 @@ pub struct Collection {
     pub promised: BTreeSet<NodeId>,
     /// Value of `promised` for the collection before this one, if it had the same ballot and height.
     pub promised_before: Option<BTreeSet<NodeId>>,
+    /// Nodes that have answered any collection with this ballot and height.
+    pub promised_in_round: BTreeSet<NodeId>,
 }
 
 /// The highest values that were ever durable on a node's disk. The node may report nothing above them.
@@ -297,9 +299,12 @@ impl Record {
     /// `witnessed` if the message proves that its store is an older copy.
     pub fn delivered(&mut self, from: NodeId, (to, epoch): (NodeId, Epoch), message: &Message) {
         if let (Message::Promise(promise), Some(collection)) = (message, self.collections.get_mut(&(to, epoch)))
-            && (promise.ballot, promise.height, promise.collection) == collection.asked
+            && (promise.ballot, promise.height) == (collection.asked.0, collection.asked.1)
         {
-            collection.promised.insert(from);
+            collection.promised_in_round.insert(from);
+            if promise.collection == collection.asked.2 {
+                collection.promised.insert(from);
+            }
         }
         if !self.limited.contains_key(&from) {
             self.witnesses.delivered(from, (to, epoch), message);

@@ -1,5 +1,6 @@
 //! Shops that sell over a connection with a long round trip, beside shops with fast connections (D10, D11).
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all, join3};
@@ -19,12 +20,22 @@ const ROUND_TRIP: Duration = Duration::from_millis(1_500);
 /// Time within which a first visit is approved between shops with fast connections.
 const AT_ONCE: Duration = Duration::from_millis(300);
 
-/// Makes the connections between these shops and the voters slow, without breaking them.
+/// Makes the connections between these shops and the voters slow.
+///
+/// All connections keep the order of their messages, as TCP does. A node whose next ACCEPT or PREPARE overtook a COMMIT
+/// would have to fetch that block, which can take longer than [`AT_ONCE`].
 async fn slow_down(bank: &mut Shops, shops: &[NodeId]) {
-    let line = Line { delay: ROUND_TRIP / 2, lost_percent: 0, bytes_per_second: 250_000 };
-    let pairs = shops.iter().flat_map(|shop| ["A", "B", "C"].map(|voter| (*shop, node(voter))));
-    let lines = pairs.flat_map(|(shop, voter)| [((shop, voter), line), ((voter, shop), line)]);
-    bank.0.set_distant_links(Lines::new(lines.collect())).await;
+    let slow = Line { delay: ROUND_TRIP / 2, lost_percent: 0, bytes_per_second: 250_000 };
+    let fast = Line { delay: Duration::from_millis(3), lost_percent: 0, bytes_per_second: 100_000_000 };
+
+    let mut lines = BTreeMap::new();
+    for site in bank.0.nodes() {
+        let line = if shops.contains(&site) { slow } else { fast };
+        for voter in ["A", "B", "C"].map(node).into_iter().filter(|voter| *voter != site) {
+            lines.extend([((site, voter), line), ((voter, site), line)]);
+        }
+    }
+    bank.0.set_distant_links(Lines::new(lines)).await;
 }
 
 /// Restarts these shops with slow connections, and waits until those are measured.

@@ -24,7 +24,8 @@ pub fn messages(record: &mut Record, outgoing: &Outgoing) -> CheckResult {
     v1_most_new_voters_have_promised(record, outgoing)
 }
 
-/// V1: a block that names voters is built only after a majority of them has answered the collection.
+/// V1: a block that names voters is built only after a majority of them has answered. A slow shop answers an
+/// earlier collection than the one that builds the block (D11).
 fn v1_most_new_voters_have_promised(record: &Record, Outgoing { from, epoch, message, .. }: &Outgoing) -> CheckResult {
     let Message::Accept(accept) = message else { return Ok(()) };
     let Some(Change::Voters(Election { voters, .. })) = accept.block.change() else { return Ok(()) };
@@ -32,7 +33,7 @@ fn v1_most_new_voters_have_promised(record: &Record, Outgoing { from, epoch, mes
     let has_earlier_vote = record.votes.get(&(height, hash)).is_some_and(|votes| votes.keys().any(|at| *at < ballot));
     let is_adopted = has_earlier_vote || record.voted_for.contains(&hash);
     let last = record.collections.get(&(*from, *epoch)).filter(|last| (last.asked.0, last.asked.1) == (ballot, height));
-    let Some(Collection { promised, .. }) = last.filter(|_| !is_adopted) else { return Ok(()) };
+    let Some(Collection { promised_in_round: promised, .. }) = last.filter(|_| !is_adopted) else { return Ok(()) };
     let present = voters.iter().filter(|voter| *voter == from || promised.contains(voter)).count();
     ensure(2 * present > voters.len(), || format!("V1: {from} names {voters:?}; only {promised:?} have promised"))
 }
@@ -224,9 +225,11 @@ fn r6_a_majority_has_answered_the_last_collection(record: &mut Record, outgoing:
                 Some(last) if last.asked == asked => drop(last.asked_of.insert(*to)),
                 last => {
                     let same_round = last.filter(|last| (last.asked.0, last.asked.1) == (asked.0, asked.1));
+                    let promised_in_round =
+                        same_round.as_ref().map(|last| last.promised_in_round.clone()).unwrap_or_default();
                     let promised_before = same_round.map(|last| std::mem::take(&mut last.promised));
                     let (asked_of, promised) = ([*to].into(), BTreeSet::new());
-                    let collection = Collection { asked, asked_of, promised, promised_before };
+                    let collection = Collection { asked, asked_of, promised, promised_before, promised_in_round };
                     record.collections.insert((*from, *epoch), collection);
                 }
             }
