@@ -231,6 +231,13 @@ async fn run(seed: u64) -> Counts {
         }
         nemesis.restart_halted().await;
         nemesis.wait(Duration::from_secs(40)).await;
+
+        // Some plans settle one entry every four seconds, so a long queue of repayments needs more time.
+        let has_debt = |world: &World| uncollected(world.record.borrow().chain.tip()).is_some();
+        let healed = Instant::now();
+        while has_debt(nemesis.world) && healed.elapsed() < Duration::from_secs(120) {
+            nemesis.wait(Duration::from_secs(4)).await;
+        }
     }
     world.assert_no_violation();
     let record = world.record.borrow();

@@ -152,10 +152,23 @@ pub async fn repair(nemesis: &mut Nemesis<'_>) -> bool {
         nemesis.replace_stores().await;
         if !nemesis.plan.late.is_empty() {
             nemesis.restart_halted().await;
+
+            // A node with a new store stops if it first meets a peer that lacks the replacement. A real process starts
+            // again when another peer lets it in, which the simulated network does not report.
+            if has_stopped_replacement(nemesis.world) {
+                nemesis.restart_halted().await;
+            }
         }
         nemesis.world.wait_until_ready(Duration::from_secs(30)).await;
     }
     can_recover
+}
+
+fn has_stopped_replacement(world: &World) -> bool {
+    let alive = world.alive();
+    let record = world.record.borrow();
+    let has_stopped = |node: &NodeId| world.is_running(*node) && !alive.contains(node);
+    record.exempt.destroyed.iter().any(|node| has_stopped(node) && !record.is_out(*node))
 }
 
 /// Returns true if the bank can go on without an operator (R11).
