@@ -162,7 +162,7 @@ impl Shops {
         self.world.set(Set::Cut(BTreeSet::new())).await;
         self.world.wait_until_ready(Duration::from_secs(30)).await;
         let nodes: Vec<_> = self.world.nodes().into_iter().filter_map(|site| self.world.node(site)).collect();
-        // One collection ends after a bounded number of full blocks (R9), and a log may need more of these small ones.
+        // A collection ends after a bounded number of full blocks (R9), and a log may need more of these small ones.
         crate::chaos::settle_all(&self.world).await;
         let (blocks, mut paid) = (chain(&nodes[0], 0).await.unwrap(), BTreeMap::<_, usize>::new());
         for (entry, ..) in blocks.iter().flat_map(|block| block.entries()) {

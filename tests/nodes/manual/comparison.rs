@@ -12,7 +12,7 @@ const VARYING: [&str; 10] =
 /// Pairs of an id on the page and the id that was printed in its place.
 pub type Ids = Vec<(String, String)>;
 
-/// One element of a line on the page.
+/// An element of a line on the page.
 #[derive(Clone, Copy)]
 enum Pattern<'a> {
     Word(&'a str),

@@ -148,7 +148,7 @@ impl Drain {
     }
 
     /// Returns the customers' money that nobody can spend while this site is off, by account, the largest amount first.
-    /// It includes held money, and moves that no block has yet.
+    /// Includes held money, and moves that no block has yet.
     pub(in crate::ledger::node::home) fn undrained(
         &self,
         local: &LocalBank,
