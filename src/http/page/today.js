@@ -29,7 +29,7 @@ export function today(root, visit) {
     const { rights, site } = visit;
     const [warning, tiles, latest, nodes] = [notice(), el('div', { class: 'tiles' }), el('div'), el('div')];
     const [pictures, date, all] = [el('div', { class: 'charts' }), el('small'), el('a', {}, 'All payments of today')];
-    let [chosen, seen, turn] = [salesShown(), '', Promise.resolve()];
+    let [chosen, seen, lastRead, turn] = [salesShown(), '', '', Promise.resolve()];
     /** @type {string[] | undefined} */
     let floats;
     const whose = salesForm(() => refresh());
@@ -54,13 +54,16 @@ export function today(root, visit) {
             readPayments({ ...period(name, name), ...(isListed && { accounts: accounts.join() }), unsettled: 'true' }, {}, LATEST),
             maySum ? readTurnover(name, name, 'hour', account) : null, maySum ? readTurnover(...month, 'day', account) : null]);
         await released();
-        seen = state;
         put(date, new Date(nowMs()).toLocaleDateString(undefined, { dateStyle: 'full' }), ` · site ${site}`);
         put(tiles, byHour ? turnoverTiles(byHour.totals, account) : tile('Sales', '–', 'Enter your sales account above.'), advances.tiles, sitesTile(now.nodes));
         put(pictures, byHour && charts('Today by hour', hoursOf(name), byHour), byDay && charts('This month by day', daysOf(...month), byDay));
         put(latest, rows.length ? paymentTable(rows) : el('p', { class: 'empty' }, 'No payments yet today.'));
         all.href = `#/payments?${new URLSearchParams({ first: name, last: name, ...(isListed && { account }) })}`;
         warn(warning, ...offlineWarnings(site, now.nodes), ...warnings, byHour, byDay, ...advances.answers);
+
+        // The caveats of an answer can lag behind the state by a moment, so a warning stays only after a second read.
+        seen = warning.hidden || state === lastRead ? state : '';
+        lastRead = state;
     };
     const refresh = () => (turn = turn.then(look).catch((error) => {
         if (!(error instanceof Failed)) throw error;

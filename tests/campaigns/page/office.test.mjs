@@ -42,6 +42,16 @@ async function shops(test, cards) {
     return { at, cut, total: async (account) => (await get(at, `/v1/accounts/${account}?read=fresh`)).total };
 }
 
+/** Starts a single node, and waits until its answers no longer say that it is catching up. */
+async function readyNode(test) {
+    const { at } = await node(test, '--id', 'A', '--store', 'memory');
+    await until(async () => {
+        const { ok, headers } = await fetch(`${at}/v1/accounts`);
+        return ok && !headers.has('Paxbank-Incomplete');
+    });
+    return at;
+}
+
 test('the lists and the report of a bank with 3,000 cards', async (test) => {
     const { at } = await shops(test, 3000);
     const transfers = Array.from({ length: 60 }, (_, number) => ({
@@ -269,7 +279,7 @@ test('a clerk with a phone serves customers', async (test) => {
 });
 
 test('three voters are told from 61 other sites, most of which are off', async (test) => {
-    const { at } = await node(test, '--id', 'A', '--store', 'memory');
+    const at = await readyNode(test);
     const page = await open(test, at, { timezoneId });
     // The states of the other nodes are made up from that of the real one.
     await page.route('**/page/now.json', async (route) => {
@@ -288,6 +298,21 @@ test('three voters are told from 61 other sites, most of which are off', async (
         assert.equal(await page.getByText(/is offline|cannot reach/).count(), 0, 'shops that are off are no trouble');
         await look(page, `sites-${name}`);
     }
+});
+
+test('a warning that the site is catching up goes away without another payment', async (test) => {
+    const page = await open(test, await readyNode(test), { timezoneId });
+    const warning = page.getByText('is offline or catching up');
+    await says(tile(page, 'All payments'), '0 payments');
+
+    await page.route('**/v1/turnover*', async (route) => {
+        const response = await route.fetch();
+        await route.fulfill({ response, headers: { ...response.headers(), 'paxbank-incomplete': 'node A is behind' } });
+    }, { times: 1 });
+    await page.reload();
+
+    await warning.waitFor();
+    await warning.waitFor({ state: 'hidden' });
 });
 
 test('a clerk sets a rule, the end of a card, and a refill', async (test) => {
