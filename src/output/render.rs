@@ -256,11 +256,11 @@ pub fn entry_text(entry: &Entry) -> String {
     format!("{}:{} {}", entry.origin, entry.seq, action_text(entry))
 }
 
-/// Returns balances by account as text: `A 80, B 100`.
+/// Returns balances by account as text: `A 80, B 100, alice@A at B 5`.
 pub fn balances_text<'a>(balances: impl IntoIterator<Item = (&'a AccountId, &'a Amount)>) -> String {
     balances
         .into_iter()
-        .map(|(account, amount)| format!("{account} {}", Unit::of(*account).show(*amount)))
+        .map(|(account, amount)| format!("{} {}", account_text(*account), Unit::of(*account).show(*amount)))
         .collect::<Vec<_>>()
         .join(", ")
 }
