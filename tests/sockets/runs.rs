@@ -124,6 +124,33 @@ async fn r10_a_file_with_more_lines_than_the_homes_remember_ids_is_paid_exactly_
 }
 
 #[actix_rt::test]
+async fn r10_a_refused_group_that_pays_what_is_there_stays_refused_while_its_ids_expire() {
+    let bank = Bank::with_ids_remembered(16).await;
+    let write = |name: &str, text: &str| {
+        let path = bank.directory.path().join(name);
+        std::fs::write(&path, text).unwrap();
+        path
+    };
+    let pay = async |line: &str| assert_eq!(bank.run_to_end(&write("line", line), &[]).await.0, 0);
+    let group = write("group", "(B, C, 5)\n(B, A, 500)\n");
+
+    pay(&format!("(B, C, {OPENING})")).await;
+    let (_, first) = bank.run_to_end(&group, &["--together", "--up-to"]).await;
+    pay("(C, B, 100)").await;
+
+    // The home forgets one id at a time, so in one round it remembers only a part of the group.
+    let resumed = ["--together", "--up-to", "--run-id", first["run_id"].as_str().unwrap()];
+    let mut codes = Vec::new();
+    for _ in 0..20 {
+        let (status, report) = bank.run_to_end(&group, &resumed).await;
+        assert_eq!((status, &report["refused"]), (1, &json!(2)), "{report}");
+        codes.push(report["transfers"][0]["reason"]["code"].clone());
+        pay("(B, A, 1)").await;
+    }
+    assert!(codes[0] != "expired" && codes[19] == "expired", "{codes:?}");
+}
+
+#[actix_rt::test]
 #[expect(deprecated, reason = "tests the released call, whose requests can still be decided after the deadline")]
 async fn r10_a_killed_run_is_resumed_by_its_id_while_others_pay_from_the_same_accounts() {
     let bank = Bank::with_ids_remembered(200).await;

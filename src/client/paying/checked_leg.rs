@@ -86,7 +86,7 @@ impl CheckedLeg {
     }
 
     /// Returns the same leg at the site of `part`, which is a part of one of its payers.
-    pub(in crate::client) fn at_site_of(&self, part: AccountId) -> Self {
+    pub(crate) fn at_site_of(&self, part: AccountId) -> Self {
         let moved = |payer: AccountId| match payer.whole() {
             account if account == part.whole() => part,
             account => account.at(part.home()).unwrap_or(payer),

@@ -10,8 +10,9 @@ use futures_util::future::BoxFuture;
 
 use super::checked_leg::CheckedLeg;
 use super::payments::Payment;
+use super::sending::LegResult;
 use crate::client::error::{Unknown, Why};
-use crate::client::{Client, ClientError, Details, Findings, Outcome, Receipt};
+use crate::client::{Client, ClientError, Details, Findings, Outcome, Receipt, Refusal};
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{Found, PaymentPart, Verdict};
 use crate::types::{AccountId, Amount, TransferId, sum};
@@ -43,6 +44,21 @@ impl Client {
         let mut receipt = self.find_in_chain(leg, leg.id(), within).await?;
         receipt.add_amounts(leg);
         Ok(receipt)
+    }
+
+    /// Refuses the unknown legs of a group if another leg has expired without being executed.
+    ///
+    /// A home that still remembers the refusal of a leg does not search its chain, so that leg has no proof of its own.
+    pub(crate) fn refuse_rest_of_group(&self, results: &mut [LegResult]) {
+        let receipts = || results.iter().flatten();
+        let is_never_executed = |receipt: &Receipt| receipt.refusal() == Some(Refusal::Expired);
+        if receipts().any(Receipt::is_approved) || !receipts().any(is_never_executed) {
+            return;
+        }
+
+        for receipt in results.iter_mut().flatten().filter(|receipt| matches!(receipt.outcome, Outcome::Unknown(_))) {
+            *receipt = Receipt { payer: receipt.payer, ..self.never_executed() };
+        }
     }
 
     /// Searches the chain for a leg whose id its site has forgotten.

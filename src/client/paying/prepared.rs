@@ -281,6 +281,12 @@ impl PreparedLegs<'_> {
             if result.as_ref().is_ok_and(has_expired) && !delivery.left().is_zero() {
                 client.resolve_request(result, leg.id(), leg.action(), delivery.left()).await;
             }
+        }
+        if delivery.together {
+            client.refuse_rest_of_group(&mut results);
+        }
+
+        for (leg, result) in legs.iter().zip(&results) {
             log_result(span, leg.id(), leg.payment.details.reference.as_deref(), result);
         }
         Ok(results)

@@ -31,7 +31,7 @@ use super::ids::Ids;
 use super::lines::TransferLine;
 use super::paid::PaidLine;
 use super::past::{EarlierPayments, SearchError};
-use crate::client::{Client, ClientError, Outcome, Transfer, Unknown, Why};
+use crate::client::{CheckedLeg, Client, ClientError, Outcome, Receipt, Transfer, Unknown, Why};
 use crate::ledger::{Approval, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
@@ -100,7 +100,8 @@ impl ForgottenPayments {
 
     fn first_valid_step(&self, line: &TransferLine) -> u64 {
         // A home executes no payment whose id has expired for one of its payers.
-        let expired = line.triplets().filter_map(|triplet| self.expired.borrow().get(&triplet.from).copied()).max();
+        let parts = line.triplets().map(|triplet| triplet.from).chain(parts_at_homes(line));
+        let expired = parts.filter_map(|part| self.expired.borrow().get(&part).copied()).max();
         expired.map_or(0, |expired| self.ids.step_above(line.key, expired))
     }
 
@@ -130,18 +131,18 @@ impl ForgottenPayments {
         self.past.record_approval(approval);
     }
 
-    /// Like [`Self::learn`], for the ids of lines. If a line has several payers, it first finds out for which of them
-    /// the id has expired, with a probe for each.
+    /// Like [`Self::learn`], for the [`deciding_parts`] and the ids of lines. If a line has several payers, it first
+    /// finds out for which of them the id has expired, with a probe for each.
     pub(super) async fn learn_of_lines(
         &self,
-        lines: impl Iterator<Item = (&TransferLine, TransferId)>,
+        lines: impl Iterator<Item = (&[AccountId], TransferId)>,
     ) -> Result<AccountsWithoutValidId, SearchError> {
         let mut expired = Vec::new();
         let mut probes = Vec::new();
-        for (line, id) in lines {
-            match line.triplets().all(|triplet| triplet.from == line.triplet.from) {
-                true => expired.push((line.triplet.from, id)),
-                false => probes.extend(line.triplets().map(|triplet| (triplet.from, id))),
+        for (payers, id) in lines {
+            match payers.iter().all(|payer| *payer == payers[0]) {
+                true => expired.push((payers[0], id)),
+                false => probes.extend(payers.iter().map(|payer| (*payer, id))),
             }
         }
         if !probes.is_empty() {
@@ -278,6 +279,28 @@ impl ForgottenPayments {
             (1..=16).map(|length| "-".repeat(length)).find(|name| nodes.keys().all(|node| node.as_str() != name));
         Ok(format!("nobody@{}", name.unwrap_or_default()).parse()?)
     }
+}
+
+/// Returns the payers of a line at the site that has sent this reply. Only that site knows which ids have expired.
+pub(super) fn deciding_parts(line: &TransferLine, reply: &Result<Receipt, ClientError>) -> Vec<AccountId> {
+    let at_home = reply.as_ref().ok().and_then(|receipt| receipt.payer).filter(|payer| !payer.is_remote_part());
+    match movable_leg(line).zip(at_home) {
+        Some((leg, payer)) => leg.at_site_of(payer).payers().collect(),
+        None => line.triplets().map(|triplet| triplet.from).collect(),
+    }
+}
+
+/// Returns the payers of a line at all homes that may decide it in place of the site that it names.
+fn parts_at_homes(line: &TransferLine) -> Vec<AccountId> {
+    let Some(leg) = movable_leg(line) else { return Vec::new() };
+    let at_homes: Vec<_> = leg.payers().map(|payer| leg.at_site_of(payer.whole())).collect();
+    at_homes.iter().flat_map(CheckedLeg::payers).collect()
+}
+
+/// Returns the leg of a line, without an id, if the line names a site and a home may decide it instead (S10).
+fn movable_leg(line: &TransferLine) -> Option<CheckedLeg> {
+    let names_site = line.triplets().any(|triplet| triplet.from.is_remote_part());
+    names_site.then(|| line.leg(0.into())).filter(CheckedLeg::is_order_at_site)
 }
 
 /// Records `id` for `account`, unless the map has a greater one.

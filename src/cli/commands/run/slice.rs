@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::end::{End, HeldBackReason, has_expired, is_deferred};
-use super::forgotten::{ForgottenPayments, Next};
+use super::forgotten::{ForgottenPayments, Next, deciding_parts};
 use super::ids::Ids;
 use super::lines::TransferLine;
 use crate::client::{Client, ClientError, Delivery, Receipt, Transfer};
 use crate::input::triplets::Triplet;
 use crate::ledger::Wait;
-use crate::types::{NodeId, TransferId};
+use crate::types::{AccountId, NodeId, TransferId};
 
 /// The result of a line that no site has, and that is still to be sent.
 const UNSENT: End = End::HeldBack(HeldBackReason::Interrupt);
@@ -104,7 +104,7 @@ impl Homes {
         for (&index, reply) in lines.iter().zip(replies) {
             if has_expired(&reply) {
                 deciding_homes.insert(slice.home(index));
-                expired.push(index);
+                expired.push((index, deciding_parts(&slice.lines[index], &reply)));
                 continue;
             }
 
@@ -130,8 +130,7 @@ impl Homes {
         // A home that decided other lines meanwhile is slow, but not down.
         again.extend(late.into_iter().filter(|index| deciding_homes.contains(&slice.home(*index))));
         if !expired.is_empty() {
-            self.renew_expired_ids(slice, &mut expired).await;
-            again.append(&mut expired);
+            again.extend(self.renew_expired_ids(slice, expired).await);
         }
         again.sort_unstable();
 
@@ -170,28 +169,24 @@ impl Homes {
         results
     }
 
-    /// Finds the next ids of lines whose ids have expired. Only lines that must be sent again stay in `expired`.
-    async fn renew_expired_ids(&self, slice: &Slice, expired: &mut Vec<usize>) {
-        let ids = expired.iter().map(|index| (&slice.lines[*index], slice.transfer(*index).0));
+    /// Finds the next ids of lines whose ids have expired for these payers. Returns the lines to send again.
+    async fn renew_expired_ids(&self, slice: &Slice, expired: Vec<(usize, Vec<AccountId>)>) -> Vec<usize> {
+        let ids = expired.iter().map(|(index, payers)| (payers.as_slice(), slice.transfer(*index).0));
         let learned = self.forgotten.learn_of_lines(ids).await;
-        match learned {
-            Ok(without_valid_id) => {
-                expired.retain(|index| {
-                    let from = slice.lines[*index].triplet.from;
-                    let is_ahead =
-                        slice.lines[*index].triplets().any(|triplet| without_valid_id.contains(&triplet.from));
-                    if is_ahead {
-                        slice.end(*index, End::without_id(from.home()));
-                    }
-                    !is_ahead
-                });
-                self.find_ids(slice, expired);
-            }
-            Err(error) => {
-                let end = End::forgotten(&error.to_string());
-                expired.drain(..).for_each(|index| slice.end(index, end.clone()));
+
+        let mut again = Vec::new();
+        for (index, payers) in expired {
+            match &learned {
+                Ok(without_valid_id) if payers.iter().any(|payer| without_valid_id.contains(payer)) => {
+                    slice.end(index, End::without_id(payers[0].home()));
+                }
+                Ok(_) => again.push(index),
+                Err(error) => slice.end(index, End::forgotten(&error.to_string())),
             }
         }
+
+        self.find_ids(slice, &mut again);
+        again
     }
 
     /// Gives lines the ids with which to send them. Removes lines from `undecided` that are already paid, or that

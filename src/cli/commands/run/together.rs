@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::book::CallTimes;
 use super::end::{End, has_expired};
-use super::forgotten::Next;
+use super::forgotten::{Next, deciding_parts};
 use super::lines::{TransferLine, TransferLines};
 use super::sender::ResultSink;
 use super::slice::Homes;
@@ -110,18 +110,21 @@ impl<'a> LineGroup<'a> {
             let legs: Vec<_> = lines.iter().zip(&self.ids).map(|(line, id)| line.leg(*id)).collect();
             let mut delivery = Delivery::new(Wait::Local, *within).together(true);
             delivery.has_new_ids = has_new_ids;
-            let replies = client.prepare_rows(&legs, delivery).send().await;
+            let mut replies = client.prepare_rows(&legs, delivery).send().await;
 
             // The usual case: no id has expired, so the replies are the results.
             if !replies.iter().any(has_expired) {
                 if replies.iter().any(|reply| matches!(reply, Err(ClientError::Conflict(_)))) {
                     check_references(client, lines, *within).await?;
                 }
+                client.refuse_rest_of_group(&mut replies);
                 return Ok(lines.iter().zip(replies).map(|(line, reply)| End::of_line(line, reply)).collect());
             }
 
             // The home does not say for which payer an id has expired. Any one is enough to stop the whole group.
-            let ids_of_payers = legs.iter().flat_map(|leg| leg.payers().map(|payer| (payer, leg.id())));
+            let answered = lines.iter().zip(&replies).zip(&self.ids);
+            let ids_of_payers = answered
+                .flat_map(|((line, reply), id)| deciding_parts(line, reply).into_iter().map(|part| (part, *id)));
             let next = match forgotten.learn(ids_of_payers).await {
                 // All ids that the clock of the home allows have expired, so the group cannot be sent now.
                 Ok(payers_without_id) if !payers_without_id.is_empty() => {
@@ -136,25 +139,31 @@ impl<'a> LineGroup<'a> {
             };
 
             // If any line was paid, the group must not be sent again.
-            let is_any_paid = next.iter().any(|next| matches!(next, Next::Paid(..)));
-            let (next_ids, ends) = next.into_iter().map(id_and_end_in_paid_group).unzip();
-            self.ids = next_ids;
-            if is_any_paid {
+            self.ids = next.iter().map(|(Next::Ask(id) | Next::Paid(id, _))| *id).collect();
+            if next.iter().any(|next| matches!(next, Next::Paid(..))) {
+                let mut ends = Vec::new();
+                for (line, next) in lines.iter().zip(next) {
+                    ends.push(self.end_in_paid_group(line, next).await);
+                }
                 return Ok(ends);
             }
             has_new_ids = false;
         }
     }
-}
 
-/// Returns the id of a line, and the result that the line has if its group was paid earlier.
-fn id_and_end_in_paid_group(next: Next) -> (TransferId, End) {
-    match next {
-        Next::Paid(id, approval) => (id, End::Approved(approval)),
-        Next::Ask(id) => {
-            let why =
-                "other lines of this file were paid under this run id, without this one; pay it in a file of its own";
-            (id, End::conflict(why.to_owned()))
+    /// Returns the result of a line whose group was paid under ids that have expired since.
+    async fn end_in_paid_group(&self, line: &TransferLine, next: Next) -> End {
+        let Homes { client, within, .. } = self.homes;
+        match next {
+            // The bank has chosen the amounts, so only the chain has them.
+            Next::Paid(id, _) if line.balancing.is_some() => {
+                End::of_line(line, client.find_made(&line.leg(id), *within).await)
+            }
+            Next::Paid(_, approval) => End::Approved(approval),
+            Next::Ask(_) => End::conflict(
+                "other lines of this file were paid under this run id, without this one; pay it in a file of its own"
+                    .to_owned(),
+            ),
         }
     }
 }
