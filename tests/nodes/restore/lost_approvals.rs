@@ -4,6 +4,7 @@ mod metadata;
 mod random;
 mod refills;
 
+use paxos_banking::types::TransferId;
 use serde_json::{Value, json};
 
 use crate::common::bank::{Bank, NAMES, Stores};
@@ -152,6 +153,49 @@ async fn r19_a_lost_id_is_unknown_until_its_row_is_repeated_with_its_time() {
     assert!(time.is_u64() && succeeds(&bank, &format!("outcome {sale} card@C")).await["time_ms"] == time);
     succeeds(&bank, &format!("transfer C card@C 1 --for {sale}")).await;
     assert_eq!(balances(&bank, "total", ["card@C"]).await, [50 - 30 - 10 + 4 + 1]);
+}
+
+#[tokio::test]
+async fn lines_that_a_resumed_run_has_paid_again_are_not_replayed() {
+    let mut bank = Bank::start(Stores::Redb, 1_000).await;
+    let [wages, order] = ["wages.txt", "order.txt"].map(|name| path(&bank, name));
+    std::fs::write(&wages, "(C, A, 1)\n(C, A, 1)\n").unwrap();
+    std::fs::write(&order, "(C, A, 10)\n(C, B, 20)\n").unwrap();
+    succeeds(&bank, "upgrade").await;
+    cut_off(&bank).await;
+
+    let mut resumed = Vec::new();
+    for command in [format!("run {wages}"), format!("run {order} --together")] {
+        let ran = succeeds(&bank, &command).await;
+        resumed.push(format!("{command} --run-id {}", ran["run_id"].as_str().unwrap()));
+    }
+    succeeds(&bank, "transfer C A 1").await;
+    replace_store(&mut bank).await;
+    for command in &resumed {
+        succeeds(&bank, command).await;
+    }
+
+    run_list_twice(&bank, &list(&bank).await).await;
+    assert_eq!(balances(&bank, "total", NAMES).await, [1_013, 1_020, 967]);
+}
+
+#[tokio::test]
+async fn a_run_at_another_site_skips_the_ids_that_a_new_store_of_the_home_rejects() {
+    let mut bank = Bank::start(Stores::Redb, 1_000).await;
+    all_succeed(&bank, &["open ann@C", "transfer C ann@C 50 --reference top-up", "transfer ann@C B 1 --at B"]).await;
+    bank.settled().await;
+    replace_store(&mut bank).await;
+
+    // A line has an id for each second since its run began, which was in 2016.
+    for (name, flags) in [("lines", ""), ("group", " --together")] {
+        let file = path(&bank, &format!("{name}.csv"));
+        std::fs::write(&file, format!("from,to,amount,reference\nann@C,A,3,{name}-1\nann@C,A,4,{name}-2\n")).unwrap();
+        let run_id = TransferId::from_parts(1_470_000_000_000, flags.len() as u128);
+        for _ in 0..2 {
+            succeeds(&bank, &format!("run {file} --at B --run-id {run_id}{flags}")).await;
+        }
+    }
+    assert_eq!(balances(&bank, "total", ["ann@C"]).await, [50 - 1 - 2 * 7]);
 }
 
 #[tokio::test]

@@ -7,6 +7,7 @@
 mod earlier;
 mod missed;
 mod report;
+mod resumed;
 mod sending;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::report::RowEnd;
+use super::resumed::ResumedLines;
 use crate::cli::CommandFailure;
 use crate::client::{Client, Outcome, Receipt};
 use crate::input::approvals::{ApprovalKind, LostApproval};
@@ -22,6 +23,8 @@ pub(super) struct SinceLoss {
     made: BTreeMap<ApprovalKey, MadeEntry>,
     /// The rows that must not be made any more, with the reason.
     overruled: BTreeMap<ApprovalKey, &'static str>,
+    /// The payments that a resumed run has made in place of rows, by the id of the row.
+    resumed: BTreeMap<TransferId, Receipt>,
     /// The time of the last change of each end and each refill.
     scheduled_ms: BTreeMap<Scheduled, u64>,
     /// The refills that homes have made by themselves.
@@ -75,6 +78,7 @@ impl SinceLoss {
         check_sites(client, rows, &not_heard, within).await?;
 
         let wanted: BTreeSet<_> = rows.iter().flat_map(identities).collect();
+        let mut resumed = ResumedLines::new(rows);
         let mut restricted_since = BTreeSet::new();
         let mut pages = client.chain(Some(settled.node), lost_at.next(), Some(height), within);
         while let Some(blocks) = pages.next().await? {
@@ -95,6 +99,7 @@ impl SinceLoss {
                             let first = NewRefills { first_amount: amount, last_ms: 0 };
                             earlier.refills.entry(payee).or_insert(first).last_ms = time_ms.unwrap_or_default();
                         }
+                        Action::Transfer { .. } => resumed.record(&entry.operation, details, approval),
                         Action::Set { account, state: AccountState::Open } => {
                             restricted_since.remove(&account);
                         }
@@ -107,6 +112,7 @@ impl SinceLoss {
             }
         }
 
+        earlier.resumed = resumed.into_receipts();
         earlier.find_overruled(rows, &restricted_since);
         earlier.find_refilled(rows);
         Ok(earlier)
@@ -182,6 +188,9 @@ impl SinceLoss {
         let end = |row: &LostApproval| {
             // A pay-out may have been interrupted between its two payments. Their references keep them from repeating.
             let Some(approval) = self.approval_of(row).filter(|_| row.kind != ApprovalKind::PayOut) else {
+                if let Some(receipt) = self.resumed.get(&row.id) {
+                    return Some(RowEnd::Answered(receipt.id.unwrap_or(row.id), receipt.clone().into()));
+                }
                 let why = self.overruled.get(&(row.id, row.from())).filter(|_| step.len() == 1);
                 return why.map(|why| RowEnd::Needless(why));
             };
