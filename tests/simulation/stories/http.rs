@@ -111,7 +111,8 @@ async fn close_and_judge(world: &mut World, courier: Courier, forgets_ids: bool)
 
     let facts = closing.facts();
     let Closing { world, courier, mut counts, violations: late_violations, .. } = closing;
-    let violations = [judge::judge(&courier.diary.borrow().attempts, &facts, &mut counts), late_violations].concat();
+    let violations = judge::judge(&courier.diary.borrow().attempts, &facts, forgets_ids, &mut counts);
+    let violations = [violations, late_violations].concat();
     if !violations.is_empty() {
         world.fail(&violations.join("\n"));
     }

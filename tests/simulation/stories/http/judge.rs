@@ -115,7 +115,7 @@ pub fn describe(name: &str, attempts: &[Attempt], facts: &Facts) -> String {
 }
 
 /// Judges all orders. Returns the violations.
-pub fn judge(attempts: &[Attempt], facts: &Facts, counts: &mut Counts) -> Vec<String> {
+pub fn judge(attempts: &[Attempt], facts: &Facts, forgets_ids: bool, counts: &mut Counts) -> Vec<String> {
     let mut by_order = BTreeMap::<&str, Vec<&Attempt>>::new();
     for attempt in attempts {
         attempt.request.rows.iter().for_each(|row| by_order.entry(&row.name).or_default().push(attempt));
@@ -123,7 +123,7 @@ pub fn judge(attempts: &[Attempt], facts: &Facts, counts: &mut Counts) -> Vec<St
 
     let mut violations = Vec::new();
     for (name, own) in by_order {
-        let case = Case { row: own[0].row(name).unwrap(), own, all: attempts, facts };
+        let case = Case { row: own[0].row(name).unwrap(), own, all: attempts, facts, forgets_ids };
         if let Err(what) = case.check_executions(counts).and_then(|()| case.check_answers(counts)) {
             violations.push(format!("R20: {name} {what}{}", describe(name, attempts, facts)));
         }
@@ -137,6 +137,8 @@ struct Case<'a> {
     own: Vec<&'a Attempt>,
     all: &'a [Attempt],
     facts: &'a Facts,
+    /// True if the sites remember so few ids that they forget some during the run.
+    forgets_ids: bool,
 }
 
 impl Case<'_> {
@@ -236,9 +238,13 @@ impl Case<'_> {
 
         // A request with other payers is refused as a different one.
         let is_changed = |attempt: &Attempt| attempt.row(&self.row.name).unwrap().from != self.row.from;
+        let site = refused.outcome(&self.row.name).and_then(|outcome| outcome["at"].as_str());
+        let stand_in = site.filter(|_| refused.request.place.allows_stand_in());
         for execution in self.executions().iter().filter(|_| !is_changed(refused)) {
             let paying = execution.attempt;
-            let excuse = excuse(&self.all[paying]);
+            let is_forgotten = self.forgets_ids && stand_in.is_some_and(|site| site != execution.site.as_str());
+            let excuse =
+                excuse(&self.all[paying]).or(is_forgotten.then_some("exception: a stand-in has forgotten its refusal"));
             counts.add(excuse.ok_or_else(|| format!("is refused with {code}, but attempt {paying} has paid it"))?);
         }
         Ok(())
