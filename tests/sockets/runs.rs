@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use paxos_banking::client::{Client, ClientError, ClientOptions};
+use paxos_banking::client::{Client, ClientError, ClientOptions, Order, Outcome, Receipt};
 use paxos_banking::ledger::{Action, HomeLimits, Request, Wait};
 use paxos_banking::node::server::Server;
 use paxos_banking::types::{Amount, Height};
@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
-use crate::bank::{Plan, Sockets, account};
+use crate::bank::{Plan, Sockets, account, node};
 use crate::common::raw_client::{Client as RawClient, PATIENCE};
 
 const NAMES: [&str; 3] = ["A", "B", "C"];
@@ -121,6 +121,37 @@ async fn r10_a_file_with_more_lines_than_the_homes_remember_ids_is_paid_exactly_
         report["transfers"].as_array().unwrap().iter().map(|line| (line["id"].clone(), line["seq"].clone())).collect()
     };
     assert_eq!(entries(&again), entries(&report), "the same entries are told");
+}
+
+#[actix_rt::test]
+async fn s10_a_paid_group_is_found_after_its_home_has_forgotten_an_id_that_other_sites_have_cancelled() {
+    let bank = Bank::with_ids_remembered(16).await;
+    let client = bank.client();
+    let (card, shop) = (account("card@B"), account("A"));
+    let approved_id = |receipt: Receipt| {
+        assert!(matches!(receipt.outcome, Outcome::Approved(_)), "{receipt:?}");
+        receipt.id
+    };
+
+    let loading = Order::pay(account("B"), card, Amount::new(500)).open_payee().reference("load").settled();
+    approved_id(client.send(&loading).await.unwrap());
+
+    let sale = |amount| Order::pay(card, shop, Amount::new(amount)).at(shop.home());
+    approved_id(client.send(&sale(1)).await.unwrap());
+    let id = client.new_id();
+    let group = Order::group([sale(7).id(id), sale(3).reference("order-1")]).settled();
+    let paid_ids = async || -> Vec<_> {
+        client.send(&group).await.unwrap().into_iter().map(|result| approved_id(result.unwrap())).collect()
+    };
+    let first = paid_ids().await;
+    for site in ["A", "C"] {
+        client.cancel_at(id, card.at(node(site)).unwrap(), PATIENCE).await.unwrap();
+    }
+
+    for _ in 0..40 {
+        client.send(&Order::pay(card, account("B"), Amount::new(1)).settled()).await.unwrap();
+    }
+    assert_eq!(paid_ids().await, first);
 }
 
 #[actix_rt::test]

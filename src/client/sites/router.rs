@@ -411,6 +411,14 @@ impl<S: Sites> Router<'_, S> {
         if suspects.is_empty() { result } else { Ok(self.unknown_at(id, &suspects)) }
     }
 
+    /// Returns a part whose site may have made a request and forgotten its id, if the site of `part` has only barred
+    /// that id. It is safe to ask there, because no site executes an id that it has forgotten.
+    pub(super) fn forgetful_part_behind(&self, request: SiteRequest, part: AccountId) -> Option<AccountId> {
+        let id = request.sent_id.filter(|id| self.survey.known(*id, part) == Some(Known::Barred))?;
+        let forgetful = self.survey.parts_with(id, request.account(), Some(Known::Forgotten));
+        forgetful.into_iter().min_by_key(|part| part.is_remote_part())
+    }
+
     /// Returns the outcome of an id that the silent sites of these parts may have.
     fn unknown_at(&self, id: TransferId, parts: &[AccountId]) -> Receipt {
         let last_error = parts.first().and_then(|part| self.survey.error(part.home()).node_error());

@@ -132,27 +132,50 @@ impl Client {
             let router = Router::new(self, &survey, patience);
             let request = router.best_known(&requests).unwrap_or(requests[0]);
 
+            let mut own_results = Vec::new();
             let of_lead = match router.route(request).await {
-                Route::To(part) => {
-                    let routed: Vec<_> = legs.iter().map(|leg| leg.at_site_of(part)).collect();
-                    let results = self.deliver(&routed, delivery).await.into_iter().zip(&routed);
-                    let results: Vec<_> = results.map(|(result, leg)| Ok(result?.or_by(leg.payment.from))).collect();
-                    let checked = router.conclude(request, part, results[lead].clone()).await;
-                    // If the check has changed the result of the leading leg, the other legs must follow it.
-                    if checked == results[lead] {
-                        return results;
+                Route::To(mut part) => {
+                    own_results = self.deliver_at(legs, part, delivery).await;
+                    // A site that has only cancelled an id takes it for a conflict with a paid reference of another leg.
+                    if matches!(own_results[lead], Err(ClientError::Conflict(_)))
+                        && let Some(forgetful) = router.forgetful_part_behind(request, part)
+                    {
+                        part = forgetful;
+                        own_results = self.deliver_at(legs, part, delivery).await;
+                    }
+
+                    let checked = router.conclude(request, part, own_results[lead].clone()).await;
+                    if checked == own_results[lead] {
+                        return own_results;
                     }
                     checked
                 }
                 Route::Ended(result) => *result,
             };
 
+            // The other legs follow the leading one, unless the site has found their approvals.
+            let mut own_results = own_results.into_iter();
             let mut results = Vec::new();
             for leg in legs {
-                results.push(self.follow_lead(leg, &of_lead, delivery.left()).await);
+                results.push(match own_results.next() {
+                    Some(Ok(receipt)) if receipt.is_approved() => Ok(receipt),
+                    _ => self.follow_lead(leg, &of_lead, delivery.left()).await,
+                });
             }
             results
         })
+    }
+
+    /// Sends a group to the site of `part`.
+    async fn deliver_at(
+        &self,
+        legs: &[CheckedLeg],
+        part: AccountId,
+        delivery: Delivery,
+    ) -> Vec<Result<Receipt, ClientError>> {
+        let routed: Vec<_> = legs.iter().map(|leg| leg.at_site_of(part)).collect();
+        let results = self.deliver(&routed, delivery).await.into_iter().zip(&routed);
+        results.map(|(result, leg)| Ok(result?.or_by(leg.payment.from))).collect()
     }
 
     /// Returns the result of a leg of a group, given that of the leading leg, which did not come from the group's site.
