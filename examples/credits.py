@@ -4,18 +4,22 @@
 and signs customers up, sells and expires packs, and writes invoices.
 
 The service keeps no state outside the ledger. After a crash, `TryAgain` or the client's `UnavailableError`, call the
-method again with the same arguments, which finishes the work and pays nothing twice.
+method again with the same arguments, which finishes the work and pays nothing twice. Alert somebody after
+`NotDelivered` and `NeedsPerson`.
 """
 
 import fcntl
+import itertools
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
+from hashlib import sha256
 from pathlib import Path
 from typing import Protocol, TypeVar
 
 from paxbank import (
+    Balance,
     Client,
     Done,
     Paid,
@@ -40,18 +44,37 @@ BREAKAGE = f"breakage@{HOME}"
 ASIDE = f"aside@{HOME}"
 LIMIT_POOL = f"limit-pool@{HOME}"
 
+# The ledger's limits.
+NAME_BYTES_MAX = 46
+REFERENCE_BYTES_MAX = 64
+
+
+def fit(text: str, prefix: str = "", bytes_max: int = REFERENCE_BYTES_MAX) -> str:
+    """Returns the prefix followed by the text, or by its hash if the result would be too long."""
+    if len((prefix + text).encode()) <= bytes_max:
+        return prefix + text
+    return prefix + sha256(text.encode()).hexdigest()[:32]
+
+
+def account_of(owner: str, prefix: str) -> str:
+    return f"{fit(owner, prefix, NAME_BYTES_MAX)}@{HOME}"
+
 
 def accounts_of(customer: str) -> tuple[str, str, str]:
     """Returns a customer's accounts, in the order in which they pay."""
-    return f"bonus-{customer}@{HOME}", f"plan-{customer}@{HOME}", packs_of(customer)
+    return account_of(customer, "bonus-"), account_of(customer, "plan-"), packs_of(customer)
 
 
 def packs_of(customer: str) -> str:
-    return f"packs-{customer}@{HOME}"
+    return account_of(customer, "packs-")
 
 
 def limit_of(team: str) -> str:
-    return f"limit-team-{team}@{HOME}"
+    return account_of(team, "limit-team-")
+
+
+def credits_in(balances: Sequence[Balance]) -> int:
+    return sum(balance.total - balance.owed for balance in balances if not balance.expired)
 
 
 class Declined(Exception):
@@ -62,6 +85,14 @@ class Declined(Exception):
         self.code = code
 
 
+class NotDelivered(Declined):
+    """A customer has paid for a pack that the ledger refuses. Remove the cause and repeat the call, or refund her."""
+
+
+class NeedsPerson(Exception):
+    """The work may be unfinished, and repeating it cannot help until somebody acts, for example on a permission."""
+
+
 class TryAgain(Exception):
     """The work may be unfinished, because a site did not answer in time. Repeat the call later."""
 
@@ -70,11 +101,13 @@ Approval = TypeVar("Approval", bound=Paid | Refunded | Done)
 
 
 def approved(result: Approval | Refused | Unknown) -> Approval:
-    if isinstance(result, Refused) and result.code != "too_late":
+    if not isinstance(result, Refused | Unknown):
+        return result
+    if result.raw.get("next_step") == "person":
+        raise NeedsPerson(result.message)
+    if isinstance(result, Refused) and result.raw.get("next_step", "final") == "final":
         raise Declined(result.code, result.message)
-    if isinstance(result, Refused | Unknown):
-        raise TryAgain(result.message)
-    return result
+    raise TryAgain(result.message)
 
 
 def all_approved(group: Sequence[Paid | Refunded | Refused | Unknown]) -> None:
@@ -94,12 +127,16 @@ class Call:
     estimate: int
     started: datetime
 
+    def reference(self, attempt: int = 1) -> str:
+        return fit(self.id, "" if attempt == 1 else f"attempt {attempt} of ")
+
 
 @dataclass(frozen=True)
 class Reservation:
     call: Call
     limit_hold: str
     credits_hold: str
+    attempt: int = 1
 
 
 class Region:
@@ -109,40 +146,73 @@ class Region:
         self.bank = bank
 
     def reserve(self, call: Call) -> Reservation:
-        """Holds the estimate on the team's limit and on the customer's credits. Serve the call only if this returns."""
-        limit_hold = self._hold(call, [limit_of(call.team)], "limit-used")
-        try:
-            credits_hold = self._hold(call, accounts_of(call.customer), "used")
-        except Declined:
-            self.bank.release_hold(limit_hold, reference=call.id)
-            raise
-        return Reservation(call, limit_hold, credits_hold)
+        """Holds the estimate on the team's limit and on the customer's credits. Serve the call only if this returns.
+
+        The credits are held last, and always under the same reference. A declined call therefore leaves that reference
+        free for another attempt, whereas a call that has ended has used it for ever.
+        """
+        with self._limit(call) as (limit_hold, attempt):
+            credits_hold = self._hold(call, accounts_of(call.customer), "used", call.reference())
+            # The retry of a finished call gets the old hold, which reserves nothing.
+            if credits_hold.hold_state not in (None, "open"):
+                raise Declined("not_held", f"Call {call.id} has already ended.")
+        return Reservation(call, limit_hold, credits_hold.id, attempt)
 
     def charge(self, reservation: Reservation, used: int) -> None:
         """Charges the credits that the call has used, at most its estimate, and frees the rest."""
         call = reservation.call
         amount = min(used, call.estimate)
         if amount == 0:
-            approved(self.bank.release_hold(reservation.credits_hold, reference=call.id))
-            approved(self.bank.release_hold(reservation.limit_hold, reference=call.id))
+            approved(self.bank.release_hold(reservation.credits_hold, reference=call.reference()))
+            self._release(reservation.limit_hold, call.reference(reservation.attempt))
             return
 
-        # The group is atomic, so the limit and the credits are both charged, or neither is.
-        metadata = {"customer": call.customer, "team": call.team, "model": call.model}
+        try:
+            self._charge_both(reservation, amount)
+        except Declined as refusal:
+            if refusal.code not in ("not_held", "conflict"):
+                raise
+            # Another worker releases the limit if it got the same call, and was declined just before a top-up.
+            with self._limit(call) as (limit_hold, _):
+                self._charge_both(replace(reservation, limit_hold=limit_hold), amount)
+
+    def _charge_both(self, reservation: Reservation, amount: int) -> None:
+        """Charges the limit and the credits in one atomic group."""
+        call = reservation.call
+        metadata = {"customer": fit(call.customer), "team": fit(call.team), "model": call.model}
         charges = [
-            prepare.charge_hold(reservation.limit_hold, amount, reference=call.id),
-            prepare.charge_hold(reservation.credits_hold, amount, reference=call.id, metadata=metadata),
+            prepare.charge_hold(reservation.limit_hold, amount, reference=call.reference()),
+            prepare.charge_hold(reservation.credits_hold, amount, reference=call.reference(), metadata=metadata),
         ]
         all_approved(self.bank.batch(charges, together=True))
 
-    def _hold(self, call: Call, payers: Sequence[str], payee: str) -> str:
-        until = call.started + LONGEST_CALL
-        hold = approved(self.bank.hold(payers, payee, call.estimate, reference=call.id, until=until))
+    @contextmanager
+    def _limit(self, call: Call) -> Iterator[tuple[str, int]]:
+        """Yields a hold on the team's limit and the number of its attempt, and releases it if the call is declined."""
+        # A released hold has used up its reference, so each attempt after a declined one needs another.
+        for attempt in itertools.count(1):
+            try:
+                hold = self._hold(call, [limit_of(call.team)], "limit-used", call.reference(attempt))
+                if hold.hold_state != "ended":
+                    break
+            except Declined as refusal:
+                if refusal.code != "not_held":
+                    raise
 
-        # The retry of a finished call gets the old hold, which reserves nothing.
-        if hold.hold_state not in (None, "open"):
-            raise Declined("not_held", f"Call {call.id} has already ended.")
-        return hold.id
+        try:
+            yield hold.id, attempt
+        except Declined:
+            self._release(hold.id, call.reference(attempt))
+            raise
+
+    def _hold(self, call: Call, payers: Sequence[str], payee: str, reference: str) -> Done:
+        until = call.started + LONGEST_CALL
+        return approved(self.bank.hold(payers, payee, call.estimate, reference=reference, until=until))
+
+    def _release(self, hold: str, reference: str) -> None:
+        """Releases a hold, unless it has already ended."""
+        with suppress(Declined):
+            approved(self.bank.release_hold(hold, reference=reference))
 
 
 class CardProcessor(Protocol):
@@ -168,7 +238,7 @@ class Billing:
         for account in bonus, plan, packs:
             approved(self.bank.open_account(account, reference="sign-up"))
 
-        approved(self.bank.pay(TREASURY, bonus, BONUS, reference=f"bonus {customer}"))
+        approved(self.bank.pay(TREASURY, bonus, BONUS, reference=fit(customer, "bonus ")))
         self._refill_monthly(plan, monthly_credits, TREASURY)
 
     def add_team(self, team: str, monthly_limit: int) -> None:
@@ -179,18 +249,19 @@ class Billing:
     def add_pack(self, customer: str, credits: int, order: str) -> None:
         """Delivers a pack that the customer has paid for. Call this from your payment provider's webhook."""
         with self._lock(customer):
-            self._deliver(customer, credits, f"order {order}")
+            self._deliver(customer, credits, fit(order, "order "))
 
     def top_up_if_low(self, customer: str) -> bool:
         """Buys one pack if the balance is low, and returns true if it did. Call this after calls, and once a day."""
         with self._lock(customer):
             # The key changes only when its pack is delivered, so all attempts at one top-up have the same key.
-            earlier = sum(1 for pack in self._packs(customer) if (pack.reference or "").startswith("top-up "))
-            key = f"top-up {customer} {earlier + 1}"
+            delivered = {pack.reference for pack in self._payments_into_packs(customer, payer=TREASURY)}
+            keys = (fit(f"{customer} {number}", "top-up ") for number in itertools.count(1))
+            key = next(key for key in keys if key not in delivered)
 
             # After a crash, the card may have been charged although the balance is no longer low.
             is_paid = self.cards.has_charged(key)
-            if not is_paid and self.credits(customer) < LOW_BALANCE:
+            if not is_paid and self._needs_top_up(customer):
                 is_paid = self.cards.charge(key, customer, TOP_UP)
 
             if is_paid:
@@ -203,11 +274,16 @@ class Billing:
         Packs are used oldest first, so the expired credits are those that exceed the sum of the valid packs.
         """
         account = packs_of(customer)
-        expired_ms = (now - PACK_TERM).timestamp() * 1000
-
         with self._lock(customer):
             available = self.bank.balance(account).available
-            valid = sum(pack.amount - pack.refunded for pack in self._packs(customer) if pack.time_ms > expired_ms)
+            if available <= self._valid_credits(customer, now):
+                return
+
+            # The balance can include a grant at another site, which is listed only after a fresh read has settled it.
+            fresh = self.bank.get(f"accounts/{account}", {"read": "fresh"})
+            if fresh.get("incomplete") or fresh.get("not_heard"):
+                raise TryAgain("A region is unreachable, so a pack may be missing.")
+            valid = self._valid_credits(customer, now)
             if available <= valid:
                 return
 
@@ -227,38 +303,72 @@ class Billing:
 
     def credits(self, customer: str) -> int:
         """Returns the customer's credits, including those that running calls have reserved."""
-        balances = [self.bank.balance(account) for account in accounts_of(customer)]
-        return sum(balance.total - balance.owed for balance in balances if not balance.expired)
+        return credits_in([self.bank.balance(account) for account in accounts_of(customer)])
 
     def invoice(self, customer: str, year: int, month: int) -> Sequence[TotalsLine]:
         """Returns the customer's usage in a month that has ended, with one line for each model."""
+        return self._usage(year, month, ["model"], {"customer": fit(customer)})
+
+    def invoices(self, year: int, month: int) -> dict[str, list[TotalsLine]]:
+        """Returns all invoices of a month from one query. The key is `fit(customer)`, which is usually her id."""
+        invoices: dict[str, list[TotalsLine]] = {}
+        for line in self._usage(year, month, ["customer", "model"], {}):
+            if customer := line.metadata["customer"]:
+                invoices.setdefault(customer, []).append(line)
+        return invoices
+
+    def _usage(self, year: int, month: int, group_by: list[str], metadata: dict[str, str]) -> Sequence[TotalsLine]:
         start = datetime(year, month, 1, tzinfo=UTC)
         end = (start + timedelta(days=31)).replace(day=1)
 
-        totals = self.bank.totals("model", metadata={"customer": customer}, since=start, before=end)
+        totals = self.bank.totals(group_by, metadata=metadata, since=start, before=end)
         if totals.incomplete:
             raise TryAgain("A region is unreachable, so its calls may be missing.")
         return totals.lines
 
+    def _needs_top_up(self, customer: str) -> bool:
+        bonus, plan, packs = (self.bank.balance(account) for account in accounts_of(customer))
+        if packs.state != "open" or packs.expired or "frozen" in (bonus.state, plan.state):
+            return False
+        return credits_in([bonus, plan, packs]) < LOW_BALANCE
+
     def _refill_monthly(self, account: str, total: int, source: str) -> None:
+        if total == 0:
+            return
         refill = prepare.set_refill(
             account, total, source=source, every="month", start=FIRST_OF_A_MONTH, reference="sign-up"
         )
         approved(self.bank.send(refill))
 
     def _deliver(self, customer: str, credits: int, reference: str) -> None:
-        pack = approved(self.bank.pay(TREASURY, packs_of(customer), credits, reference=reference, wait="settled"))
+        try:
+            pack = approved(self.bank.pay(TREASURY, packs_of(customer), credits, reference=reference, wait="settled"))
+        except Declined as refusal:
+            message = f"{customer} has paid for {credits} credits ({reference}), which cannot be delivered. {refusal}"
+            raise NotDelivered(refusal.code, message) from refusal
         if not pack.settled:
             raise TryAgain("The pack is delivered, but is not replicated yet.")
 
-    def _packs(self, customer: str) -> Iterator[Payment]:
-        """Yields all packs of a customer. Any node but the treasury's home may lack one that was just bought."""
-        query = {"payer": TREASURY, "payee": packs_of(customer), "unsettled": True}
+    def _valid_credits(self, customer: str, now: datetime) -> int:
+        """Returns the sum of the packs that have not expired, whether they were bought or granted."""
+        expired_ms = (now - PACK_TERM).timestamp() * 1000
+        return sum(
+            payment.amount - payment.refunded
+            for payment in self._payments_into_packs(customer)
+            if payment.time_ms > expired_ms and payment.refund_of is None and payment.from_ != ASIDE
+        )
+
+    def _payments_into_packs(self, customer: str, payer: str | None = None) -> Iterator[Payment]:
+        """Yields the payments of one payer, or of all. The ledger does not list moves between sites."""
+        query = {"payer": payer, "payee": packs_of(customer), "unsettled": True}
         cursor = None
         while True:
             page = self.bank.get("payments", query | {"before": cursor})
-            if page["node"] != HOME or "incomplete" in page:
-                raise TryAgain(f"Node {page['node']} may not know all packs. Ask {HOME} while all sites are online.")
+            if page["node"] != HOME:
+                raise TryAgain(f"Node {page['node']} may lack a pack that was just bought. Ask {HOME}.")
+            # The treasury pays only at its home, so no region can have one of its payments.
+            if "incomplete" in page and payer != TREASURY:
+                raise TryAgain("A region is unreachable, so a pack may be missing.")
 
             yield from map(Payment.from_json, page["payments"])
             if (cursor := page["next"]) is None:
@@ -267,6 +377,6 @@ class Billing:
     @contextmanager
     def _lock(self, customer: str) -> Iterator[None]:
         """Locks a customer against the other threads and processes of this machine, until they end or crash."""
-        with open(self.locks / f"{customer.encode().hex()}.lock", "w") as file:
+        with open(self.locks / f"{fit(customer.encode().hex(), bytes_max=250)}.lock", "w") as file:
             fcntl.flock(file, fcntl.LOCK_EX)
             yield

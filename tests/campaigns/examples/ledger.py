@@ -29,6 +29,22 @@ def blocks(page, language):
     return [block.partition("\n")[2] for block in fenced if block.startswith(f"{language}\n")]
 
 
+def shell(script, folder, stdin="", **variables):
+    """Runs a script in a folder that has a link to `paxbank`, and returns its output."""
+    path = os.pathsep.join([str(folder), os.path.dirname(sys.executable), os.environ["PATH"]])
+    done = subprocess.run(
+        ["bash", "-ec", script],
+        check=False,
+        input=stdin,
+        env=os.environ | variables | {"PATH": path},
+        cwd=folder,
+        capture_output=True,
+        text=True,
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
 def unique(prefix):
     return f"{prefix}-{next(NUMBERS)}"
 
@@ -84,19 +100,7 @@ class Ledger(Demo):
         super().close()
 
     def shell(self, script, stdin=""):
-        path = os.pathsep.join([str(self.folder), os.path.dirname(sys.executable), os.environ["PATH"]])
-        environment = os.environ | {"PATH": path, "PAXBANK_NODES": self.nodes, "PAXBANK_URL": self.url}
-        done = subprocess.run(
-            ["bash", "-ec", script],
-            check=False,
-            input=stdin,
-            env=environment,
-            cwd=self.folder,
-            capture_output=True,
-            text=True,
-        )
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
+        return shell(script, self.folder, stdin, PAXBANK_NODES=self.nodes, PAXBANK_URL=self.url)
 
     def connect(self, site=None, on_step=lambda method: None):
         """Returns a till of a site, or else the client of head office."""

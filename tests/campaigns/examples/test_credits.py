@@ -3,10 +3,21 @@
 import contextlib
 import fcntl
 import itertools
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
-from credits import TOP_UP, Declined, Region, TryAgain, accounts_of, limit_of, packs_of
+from credits import (
+    TOP_UP,
+    Declined,
+    NotDelivered,
+    Region,
+    TryAgain,
+    accounts_of,
+    fit,
+    limit_of,
+    packs_of,
+)
 from paxbank import Paid, Refused
 
 from ledger import Crash, Ledger, blocks, patiently, unique
@@ -24,6 +35,12 @@ def service(ledger, tmp_path):
 def funds(ledger, customer):
     """Returns the bonus, the plan, the packs and the limit."""
     return [ledger.total(account) for account in (*accounts_of(customer), limit_of(customer))]
+
+
+def refusal_of(region, call):
+    with pytest.raises(Declined) as refusal:
+        region.reserve(call)
+    return refusal.value.code
 
 
 def with_an_expired_pack(service, count, site="A"):
@@ -90,13 +107,92 @@ def test_a_call_is_charged_once_after_a_crash_at_any_step(ledger, service, estim
     assert step >= 6
 
 
-def test_a_finished_call_is_not_served_again(ledger, service):
-    ann = service.new_customer()
+@pytest.mark.parametrize("used", [0, 20])
+@pytest.mark.parametrize("declines", [0, 3])
+def test_a_call_is_served_after_a_top_up_but_never_after_its_end(ledger, service, declines, used):
+    ann = service.new_customer(limit=1000)
     region = Region(ledger.connect("A"))
-    call = service.new_call(ann, 30)
-    region.charge(region.reserve(call), 20)
-    with pytest.raises(Declined):
-        region.reserve(call)
+    call = service.new_call(ann, 500)
+    for _ in range(declines):
+        assert refusal_of(region, call) == "insufficient_funds"
+
+    # After another charge, the client can no longer tell that the released holds were not charged.
+    assert service.use(ann, 10) == "served"
+    service.billing.add_pack(ann, 1000, unique("order"))
+    reservation = region.reserve(call)
+    assert region.reserve(call) == reservation
+    region.charge(reservation, used)
+
+    assert [refusal_of(region, call), refusal_of(region, call)] == ["not_held"] * 2
+    assert funds(ledger, ann) == [90 - used, 300, 1000, 990 - used]
+
+
+def test_a_call_is_served_after_its_teams_limit_was_raised(ledger, service):
+    ann = service.new_customer(limit=0)
+    region = Region(ledger.connect("A"))
+    call = service.new_call(ann, 50)
+    assert refusal_of(region, call) == "insufficient_funds"
+
+    ledger.shell(f"paxbank transfer limit-pool@A {limit_of(ann)} 60")
+    region.charge(region.reserve(call), 50)
+    assert funds(ledger, ann) == [50, 300, 0, 10]
+
+
+def test_a_call_is_charged_although_its_declined_duplicate_releases_the_limit(ledger, service):
+    ann = service.new_customer(limit=1000)
+    region = Region(ledger.connect("A"))
+    call = service.new_call(ann, 500)
+    reservations = []
+
+    def overtake(method):
+        if method == "release_hold" and not reservations:
+            service.billing.add_pack(ann, 100, unique("order"))
+            reservations.append(region.reserve(call))
+
+    assert refusal_of(Region(ledger.connect("A", overtake)), call) == "insufficient_funds"
+    for _ in range(2):
+        region.charge(reservations[0], 450)
+    assert funds(ledger, ann) == [0, 0, 50, 550]
+
+
+def test_an_old_call_is_declined_for_good(ledger, service):
+    ann = service.new_customer(limit=1000)
+    region = Region(ledger.connect("A"))
+    queued, abandoned, declined = (service.new_call(ann, estimate) for estimate in (10, 10, 500))
+    region.reserve(abandoned)
+    assert refusal_of(region, declined) == "insufficient_funds"
+
+    ledger.advance("2h")
+    assert [refusal_of(region, call) for call in (queued, abandoned, declined)] == ["too_late"] * 3
+    assert funds(ledger, ann) == [100, 300, 0, 1000]
+
+
+@pytest.mark.parametrize("name", ["6c0e52d4-91b7-4a3f-b8e2-57d1c9a04f36", "x" * 41, "y" * 200], ids=len)
+def test_long_ids_work_with_a_plan_of_0(ledger, service, name):
+    billing = service.billing
+    billing.sign_up(name, 0)
+    billing.add_team(name, 5000)
+    for number in 1, 1, 2:
+        billing.add_pack(name, 20, f"cs_test_{name:0>57}{number}")
+
+    region = Region(ledger.connect("A"))
+    for number in range(2):
+        call = replace(service.new_call(name, TOP_UP), id=f"{name}/{name}/{number}")
+        assert refusal_of(region, call) == "insufficient_funds"
+        assert billing.top_up_if_low(name)
+        region.charge(region.reserve(call), TOP_UP)
+    assert funds(ledger, name) == [0, 0, 140, 3000]
+
+    month = call.started.year, call.started.month
+    assert [line.net for line in billing.invoice(name, *month)] == [2 * TOP_UP]
+    assert [line.net for line in billing.invoices(*month)[fit(name)]] == [2 * TOP_UP]
+
+
+def test_only_names_and_references_that_are_too_long_are_hashed():
+    assert limit_of("t" * 35) == f"limit-team-{'t' * 35}@A"
+    assert limit_of("t" * 36) == "limit-team-b58a1f1cc6add87bf9b024e867f6bedc@A"
+    assert fit("é" * 29, "order ") == "order " + "é" * 29
+    assert len(fit("é" * 30, "order ")) == len("order ") + 32
 
 
 def test_a_sign_up_and_a_purchase_pay_once_after_a_crash_at_any_step(ledger, service):
@@ -148,8 +244,73 @@ def test_a_paid_top_up_is_delivered_even_if_the_balance_has_recovered(ledger, se
     assert (len(service.cards.charges), ledger.total(packs_of(ann))) == (1, 500 + TOP_UP)
 
 
+@pytest.mark.parametrize("command", ["freeze bonus", "freeze plan", "freeze packs", "close packs"])
+def test_no_card_is_charged_for_a_frozen_or_closed_customer(ledger, service, command):
+    ann = service.new_customer(plan=0)
+    ledger.shell(f"paxbank {command}-{ann}@A")
+    assert not service.billing.top_up_if_low(ann)
+    assert service.cards.charges == []
+
+
+def test_a_paid_pack_is_reported_until_it_can_be_delivered(ledger, service):
+    ann = service.new_customer(plan=0)
+
+    def close_after_the_card(method):
+        if service.cards.charges:
+            ledger.shell(f"paxbank close {packs_of(ann)} --reference leaving")
+
+    for billing in service.billing_with(ledger.connect(on_step=close_after_the_card)), service.billing:
+        with pytest.raises(NotDelivered, match=f"1000 credits .top-up {ann} 1"):
+            billing.top_up_if_low(ann)
+    with pytest.raises(NotDelivered, match="order 77"):
+        service.billing.add_pack(ann, 500, "77")
+
+    # Payments that only look like top-ups must not make the service skip the one that is paid.
+    ledger.shell(f"""
+        paxbank reopen {packs_of(ann)}
+        paxbank transfer A {packs_of(ann)} 1 --reference 'top-up {ann} 1'
+        paxbank transfer treasury@A {packs_of(ann)} 1 --reference 'top-up as an apology'
+    """)
+    assert service.billing.top_up_if_low(ann)
+    assert (len(service.cards.charges), ledger.total(packs_of(ann))) == (1, TOP_UP + 2)
+
+
+def test_an_unreachable_region_delays_the_invoices_but_no_top_up(ledger, service):
+    ann = service.new_customer(plan=0)
+    assert patiently(lambda: service.use(ann, 10, "B")) == "served"
+    ledger.settle()
+    now = ledger.now()
+
+    ledger.partition("B")
+    assert [service.billing.top_up_if_low(ann) for _ in range(2)] == [True, False]
+    with pytest.raises(TryAgain):
+        service.billing.invoices(now.year, now.month)
+
+    ledger.heal()
+    assert (len(service.cards.charges), ledger.total(packs_of(ann))) == (1, TOP_UP)
+
+
+def test_a_grant_is_a_pack_from_its_own_date_but_refunds_and_moves_are_not(ledger, service):
+    (ann,) = with_an_expired_pack(service, 1, site="B")
+    packs = packs_of(ann)
+    ledger.advance("200d")
+    ledger.shell(f"""
+        paxbank transfer {packs} used@A 30 --reference call-{ann}
+        paxbank refund call-{ann} --from {packs} --reference refund-{ann}
+        paxbank transfer {packs} {packs} 50 --to-at B --wait settled
+        paxbank transfer {packs} {packs} 50 --to-at B
+        paxbank transfer A {packs} 7
+    """)
+    # The balance includes this grant before head office can list it.
+    assert isinstance(ledger.connect("B").pay("B", packs, 70, reference=f"grant {ann}"), Paid)
+
+    for days, left in (0, 577), (200, 77), (366, 0):
+        service.billing.expire_packs(ann, ledger.now() + timedelta(days=days))
+        assert ledger.total(packs) == left
+
+
 def test_packs_expire_once_after_a_crash_at_any_step(ledger, service):
-    customers = with_an_expired_pack(service, 9)
+    customers = with_an_expired_pack(service, 13)
 
     crashes = []
     for step, customer in enumerate(customers):
@@ -160,7 +321,7 @@ def test_packs_expire_once_after_a_crash_at_any_step(ledger, service):
         crashes.append(ledger.crashes_at(step, job))
         job(ledger.connect())
         assert ledger.total(packs_of(customer)) == 500
-    assert crashes == [True] * 8 + [False]
+    assert crashes == [True] * 12 + [False]
     assert ledger.total("aside@A") == 0
 
 

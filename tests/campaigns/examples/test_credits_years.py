@@ -224,9 +224,8 @@ class Years:
         in_parallel(self.make_calls(served, declined))
 
         billing = self.service.billing
-        for job in billing.top_up_if_low, partial(billing.expire_packs, now=self.now):
-            with pytest.raises(TryAgain):
-                job("rare")
+        with pytest.raises(TryAgain):
+            billing.expire_packs("rare", self.now)
         with pytest.raises(TryAgain):
             billing.invoice("rare", self.now.year, self.now.month)
 
@@ -256,6 +255,12 @@ class Years:
             for line in self.service.billing.invoice(name, year, month):
                 invoiced[name, year, month, line.metadata["model"]] = line.net
         assert invoiced == self.usage
+
+        at_once = Counter()
+        for year, month in {key[1:3] for key in self.usage}:
+            for name, lines in self.service.billing.invoices(year, month).items():
+                at_once.update({(name, year, month, line.metadata["model"]): line.net for line in lines})
+        assert at_once == self.usage
 
 
 def test_two_years_agree_with_the_model(ledger, tmp_path):

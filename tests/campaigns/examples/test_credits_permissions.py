@@ -1,0 +1,91 @@
+"""Runs examples/credits.py with exactly the permissions that its page lists, and then without each of them."""
+
+import json
+import tomllib
+from datetime import UTC, datetime
+
+import pytest
+from credits import PACK_TERM, Billing, Call, Declined, NeedsPerson, Region
+from nodes import Nodes
+from paxbank import AccessError
+
+from ledger import blocks, patiently, unique
+from service import Cards
+
+PAGE = "reference/credits.md#The example service"
+SECTIONS = tomllib.loads(blocks(PAGE, "toml")[0])["client"]
+PERMISSIONS = [
+    (client, key, pattern)
+    for client, section in SECTIONS.items()
+    for key, patterns in section.items()
+    if isinstance(patterns, list)
+    for pattern in patterns
+]
+
+
+@pytest.fixture(scope="module")
+def nodes(tmp_path_factory):
+    with Nodes(tmp_path_factory.mktemp("nodes")) as nodes:
+        yield nodes
+
+
+@pytest.fixture(scope="module")
+def tokens(nodes):
+    """Starts the nodes. Returns a token for each section, and for each permission a token that lacks only that one."""
+
+    def grant(section):
+        return nodes.grant(unique("client"), "\n".join(f"{key} = {json.dumps(section[key])}" for key in section))
+
+    tokens = {client: grant(section) for client, section in SECTIONS.items()}
+    for client, key, pattern in PERMISSIONS:
+        others = [other for other in SECTIONS[client][key] if other != pattern]
+        tokens[client, key, pattern] = grant(SECTIONS[client] | {key: others})
+
+    nodes.start_all()
+    nodes.shell(blocks(PAGE, "sh")[0] + "paxbank transfer treasury@A promo@A 1000 --open; paxbank upgrade")
+    return tokens
+
+
+def serve_a_customer(nodes, tokens):
+    billing = Billing(nodes.client("A", tokens["billing"]), Cards(), nodes.folder)
+    region = Region(nodes.client("B", tokens["region-b"]))
+    ann = unique("c")
+    now = billing.bank.now()
+
+    def serve(number, estimate, used):
+        call = Call(id=f"{ann}-{number}", customer=ann, team=ann, model="large", estimate=estimate, started=now)
+        try:
+            region.charge(region.reserve(call), used)
+        except Declined as refusal:
+            return refusal.code
+        return "served"
+
+    billing.sign_up(ann, 30)
+    billing.add_team(ann, 5000)
+    billing.add_pack(ann, 20, ann)
+    nodes.shell("paxbank settle")
+    assert patiently(lambda: serve(1, 200, 200)) == "insufficient_funds"
+    assert billing.top_up_if_low(ann)
+    assert patiently(lambda: serve(1, 200, 200)) == patiently(lambda: serve(2, 10, 0)) == "served"
+    assert serve(1, 200, 200) == serve(2, 10, 0) == "not_held"
+
+    # The service may not read the payer of this grant, which is then the only pack that has not expired.
+    nodes.shell(f"paxbank transfer promo@A packs-{ann}@A 7 --reference grant-{ann}; paxbank settle")
+    (grant,) = billing.bank.payments(reference=f"grant-{ann}")
+    billing.expire_packs(ann, datetime.fromtimestamp((grant.time_ms - 1) / 1000, UTC) + PACK_TERM)
+    nodes.shell("paxbank settle")
+    assert billing.credits(ann) == 7
+
+    assert [line.net for line in billing.invoice(ann, now.year, now.month)] == [200]
+    assert [line.net for line in billing.invoices(now.year, now.month)[ann]] == [200]
+
+
+def test_the_listed_permissions_are_enough(nodes, tokens):
+    serve_a_customer(nodes, tokens)
+
+
+@pytest.mark.parametrize("permission", PERMISSIONS, ids=" ".join)
+def test_each_listed_permission_is_needed(nodes, tokens, permission):
+    client, _, _ = permission
+    with pytest.raises((AccessError, NeedsPerson)):
+        serve_a_customer(nodes, tokens | {client: tokens[permission]})
