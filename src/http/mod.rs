@@ -123,7 +123,10 @@ impl Http {
     pub(crate) fn start(listeners: Vec<std::net::TcpListener>, front: Front) -> io::Result<Self> {
         let address = listeners.first().ok_or(io::ErrorKind::AddrNotAvailable)?.local_addr()?;
         let tls = front.access.as_ref().map(Access::for_browsers).transpose()?;
-        let application = Application::new(front, SteadyClock::of_this_machine(), Entropy::from_os());
+
+        let watched = front.monitor.clone();
+        let own_node: OwnNode = Arc::new(move |node, shortcut| Box::pin(watched().take_shortcut(node, shortcut)));
+        let application = Application::new(front, own_node, SteadyClock::of_this_machine(), Entropy::from_os());
 
         let server = server::serve(listeners, tls, move || application.clone().into_app())?;
         let handle = server.handle();
@@ -154,12 +157,10 @@ struct Application {
 }
 
 impl Application {
-    fn new(front: Front, clock: SteadyClock, entropy: Entropy) -> Self {
+    fn new(front: Front, own_node: OwnNode, clock: SteadyClock, entropy: Entropy) -> Self {
         let Front { clients_at, access, monitor, disks, demo } = front;
         let site = monitor().node();
 
-        let watched = monitor.clone();
-        let own_node: OwnNode = Arc::new(move |node, shortcut| Box::pin(watched().take_shortcut(node, shortcut)));
         let nodes_at = clients_at.into_iter().map(|at| local_address(at).to_string()).collect();
         let pool = ClientPool::new(nodes_at, own_node, cut_off::seen_height(monitor.clone()), entropy);
 

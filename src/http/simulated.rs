@@ -1,12 +1,13 @@
 //! Runs the real routes in a simulation: in virtual time, and without sockets, TLS or tokens.
 //!
-//! The server belongs to the process of its node, so it pauses with the node, and a crash erases its memory. Its orders
-//! take an ordinary connection instead of the shortcut.
+//! The server belongs to the process of its node, so it pauses with the node, and a crash erases its memory. Orders for
+//! that node take the shortcut, as real ones do.
 
 use std::cell::Cell;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use actix::Addr;
 use actix_web::body::{MessageBody, to_bytes};
@@ -18,9 +19,11 @@ use tokio::sync::{mpsc, oneshot};
 use super::{Application, Front};
 use crate::actors::board::Board;
 use crate::actors::steady::SteadyClock;
+use crate::client::OwnNode;
 use crate::ledger::Genesis;
 use crate::node::Node;
 use crate::node::monitor::Monitor;
+use crate::node::simulated::SimulatedListener;
 use crate::service::Service;
 use crate::types::entropy::Entropy;
 
@@ -29,6 +32,7 @@ use crate::types::entropy::Entropy;
 pub struct SimulatedHttp {
     requests: mpsc::UnboundedSender<QueuedRequest>,
     sent: Rc<Cell<u64>>,
+    shortcuts: Arc<AtomicU64>,
 }
 
 /// A server that is not started yet.
@@ -36,6 +40,7 @@ pub struct SimulatedServer {
     requests: mpsc::UnboundedReceiver<QueuedRequest>,
     nodes_at: Vec<SocketAddr>,
     entropy: Entropy,
+    shortcuts: Arc<AtomicU64>,
 }
 
 struct QueuedRequest {
@@ -66,7 +71,14 @@ impl SimulatedHttp {
     /// Creates a server that reaches the nodes at these addresses.
     pub fn new(nodes_at: Vec<SocketAddr>, entropy: Entropy) -> (Self, SimulatedServer) {
         let (sender, requests) = mpsc::unbounded_channel();
-        (Self { requests: sender, sent: Rc::default() }, SimulatedServer { requests, nodes_at, entropy })
+        let shortcuts = Arc::<AtomicU64>::default();
+        let server = SimulatedServer { requests, nodes_at, entropy, shortcuts: shortcuts.clone() };
+        (Self { requests: sender, sent: Rc::default(), shortcuts }, server)
+    }
+
+    /// Returns the number of connections with its own node for which the server has opened a shortcut.
+    pub fn shortcuts(&self) -> u64 {
+        self.shortcuts.load(Ordering::Relaxed)
     }
 
     /// Sends a GET request.
@@ -89,11 +101,11 @@ impl SimulatedHttp {
 
 impl SimulatedServer {
     /// Starts the server on the `LocalSet` of its node.
-    pub fn start(self, node: &Node, genesis: Arc<Genesis>, board: Addr<Board>) {
-        actix_rt::spawn(self.serve(node.clone(), genesis, board));
+    pub fn start(self, node: &Node, genesis: Arc<Genesis>, board: Addr<Board>, listener: Addr<SimulatedListener>) {
+        actix_rt::spawn(self.serve(node.clone(), genesis, board, listener));
     }
 
-    async fn serve(mut self, node: Node, genesis: Arc<Genesis>, board: Addr<Board>) {
+    async fn serve(mut self, node: Node, genesis: Arc<Genesis>, board: Addr<Board>, listener: Addr<SimulatedListener>) {
         // Building the routes takes real time, and most simulated processes never get a request.
         let Some(first) = self.requests.recv().await else { return };
         let ports = node.client_ports(board.clone().recipient());
@@ -101,8 +113,9 @@ impl SimulatedServer {
             Monitor::new(&node, Service { node: node.id(), genesis, ports, searches: Arc::default() }, &board);
         let monitor = Arc::new(move || monitor.clone());
         let front = Front { clients_at: self.nodes_at, access: None, monitor, disks: Vec::new(), demo: None };
-        let routes =
-            Rc::new(init_service(Application::new(front, SteadyClock::start(), self.entropy).into_app()).await);
+        let application =
+            Application::new(front, own_node(listener, self.shortcuts), SteadyClock::start(), self.entropy);
+        let routes = Rc::new(init_service(application.into_app()).await);
 
         let read = Rc::new(Cell::new(0));
         let mut next = Some(first);
@@ -122,6 +135,19 @@ impl SimulatedServer {
             next = self.requests.recv().await;
         }
     }
+}
+
+/// Offers each shortcut to the listener of this process, and counts those that it takes.
+fn own_node(listener: Addr<SimulatedListener>, taken: Arc<AtomicU64>) -> OwnNode {
+    Arc::new(move |_, shortcut| {
+        let offer = listener.send(shortcut);
+        let taken = taken.clone();
+        Box::pin(async move {
+            let is_taken = offer.await.unwrap_or(false);
+            taken.fetch_add(is_taken.into(), Ordering::Relaxed);
+            is_taken
+        })
+    })
 }
 
 async fn response_of(

@@ -27,6 +27,7 @@ use crate::store::index::{IndexThread, ReferenceFilter};
 use crate::types::{AccountId, Height, TransferId};
 use crate::wire::access::rights::Grants;
 use crate::wire::client::{Failure, FailureCode};
+use crate::wire::shortcut::{Shortcut, SocketEnds};
 use crate::wire::socket::Socket;
 
 /// Number of bytes that can be under way in one direction of a connection.
@@ -36,7 +37,7 @@ pub(super) const BUFFER_BYTES: usize = 1 << 16;
 pub struct SimulatedListener {
     node: Node,
     service: Service,
-    connections: Vec<Addr<ClientConnection>>,
+    connections: Vec<(SocketEnds, Addr<ClientConnection>)>,
     index: IndexThread,
     filter: ReferenceFilter,
     /// True if the index gets only the blocks that a question demands, so that it is as far behind as the rules allow.
@@ -46,7 +47,17 @@ pub struct SimulatedListener {
 
 #[derive(actix::Message)]
 #[rtype(result = "()")]
-pub(super) struct AcceptConnection(pub(super) DuplexStream, pub(super) Option<Grants>);
+pub(super) struct AcceptConnection {
+    stream: DuplexStream,
+    grants: Option<Grants>,
+    ends: SocketEnds,
+}
+
+impl AcceptConnection {
+    pub(super) fn new(stream: DuplexStream, grants: Option<Grants>) -> Self {
+        Self { stream, grants, ends: SocketEnds::next_simulated() }
+    }
+}
 
 impl SimulatedListener {
     /// Starts the listener on the `LocalSet` of its node, with a new index.
@@ -86,7 +97,7 @@ impl SimulatedListener {
     /// Like [`SimulatedListener::connect`]. Without `grants`, the client may do everything.
     pub fn connect_with(listener: &Addr<Self>, grants: Option<Grants>) -> DuplexStream {
         let (client, node) = tokio::io::duplex(BUFFER_BYTES);
-        listener.do_send(AcceptConnection(node, grants));
+        listener.do_send(AcceptConnection::new(node, grants));
         client
     }
 
@@ -104,7 +115,7 @@ impl Actor for SimulatedListener {
 impl Handler<AcceptConnection> for SimulatedListener {
     type Result = ();
 
-    fn handle(&mut self, AcceptConnection(stream, grants): AcceptConnection, ctx: &mut Context<Self>) {
+    fn handle(&mut self, AcceptConnection { stream, grants, ends }: AcceptConnection, ctx: &mut Context<Self>) {
         let socket = Socket::Simulated(stream);
         let own = ctx.address();
         let connection =
@@ -112,7 +123,20 @@ impl Handler<AcceptConnection> for SimulatedListener {
         // A new index is built by its first question, which the filter must not answer.
         let filter = if self.index.reached() > Height(0) { self.filter.clone() } else { ReferenceFilter::default() };
         let index = IndexPort { questions: own.recipient(), filter };
-        self.connections.push(connection.with_clock(Some(self.node.clock())).with_statements(Ok(index)).start());
+        self.connections
+            .push((ends, connection.with_clock(Some(self.node.clock())).with_statements(Ok(index)).start()));
+    }
+}
+
+impl Handler<Shortcut> for SimulatedListener {
+    type Result = bool;
+
+    fn handle(&mut self, shortcut: Shortcut, _: &mut Context<Self>) -> bool {
+        let Some((_, connection)) = self.connections.iter().find(|(ends, _)| *ends == shortcut.ends) else {
+            return false;
+        };
+        connection.do_send(shortcut);
+        true
     }
 }
 
@@ -144,7 +168,7 @@ impl Handler<Gone> for SimulatedListener {
     type Result = ();
 
     fn handle(&mut self, _: Gone, _: &mut Context<Self>) {
-        self.connections.retain(Addr::connected);
+        self.connections.retain(|(_, connection)| connection.connected());
     }
 }
 
@@ -152,7 +176,7 @@ impl Handler<Halted> for SimulatedListener {
     type Result = ();
 
     fn handle(&mut self, halted: Halted, _: &mut Context<Self>) {
-        self.connections.iter().for_each(|connection| connection.do_send(halted.clone()));
+        self.connections.iter().for_each(|(_, connection)| connection.do_send(halted.clone()));
     }
 }
 

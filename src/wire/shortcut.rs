@@ -4,6 +4,7 @@
 //! the channel for its reply, and so do the searches that precede a charge or a void. Everything else stays on the
 //! socket, so the connection has the same rights, the same audit lines and the same end.
 
+use std::cell::Cell;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,14 +20,34 @@ const GATHERED_MAX: usize = 8;
 
 /// The two ends of a connection, by which its node recognizes it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SocketEnds {
-    client: SocketAddr,
-    node: SocketAddr,
+pub(crate) enum SocketEnds {
+    Tcp {
+        client: SocketAddr,
+        node: SocketAddr,
+    },
+    /// A simulated connection has a number instead of addresses.
+    Simulated(u64),
+}
+
+thread_local! {
+    static SIMULATED_CONNECTIONS: Cell<u64> = const { Cell::new(0) };
 }
 
 impl SocketEnds {
     pub(crate) fn new(client: io::Result<SocketAddr>, node: io::Result<SocketAddr>) -> Option<Self> {
-        Some(Self { client: client.ok()?, node: node.ok()? })
+        Some(Self::Tcp { client: client.ok()?, node: node.ok()? })
+    }
+
+    /// Numbers a new simulated connection.
+    #[cfg(feature = "node")]
+    pub(crate) fn next_simulated() -> Self {
+        SIMULATED_CONNECTIONS.set(SIMULATED_CONNECTIONS.get() + 1);
+        Self::last_simulated()
+    }
+
+    /// Returns the ends of the simulated connection that this thread has just opened.
+    pub(crate) fn last_simulated() -> Self {
+        Self::Simulated(SIMULATED_CONNECTIONS.get())
     }
 }
 
@@ -120,7 +141,7 @@ mod tests {
     #[tokio::test]
     async fn orders_of_one_turn_arrive_together_and_none_waits_for_a_node_that_has_ended() {
         let address = SocketAddr::from(([127, 0, 0, 1], 1));
-        let (entrance, mut shortcut) = ShortcutEntrance::open(SocketEnds { client: address, node: address });
+        let (entrance, mut shortcut) = ShortcutEntrance::open(SocketEnds::Tcp { client: address, node: address });
         let send = |tag| entrance.send(CallFrame::new(tag, CallBody::Recall { ids: Vec::new() }, None));
         let _replies = [1, 2, 3].map(send);
         let orders = shortcut.orders.recv().await.unwrap();
@@ -135,7 +156,7 @@ mod tests {
     #[tokio::test]
     async fn many_orders_and_a_batch_do_not_wait_for_the_end_of_the_turn() {
         let address = SocketAddr::from(([127, 0, 0, 1], 1));
-        let (entrance, mut shortcut) = ShortcutEntrance::open(SocketEnds { client: address, node: address });
+        let (entrance, mut shortcut) = ShortcutEntrance::open(SocketEnds::Tcp { client: address, node: address });
         let send = |count| {
             let transfer = || Transfer(1.into(), "A".parse().unwrap(), "B".parse().unwrap(), Amount::new(1));
             let transfers = std::iter::repeat_with(transfer).take(count).collect();

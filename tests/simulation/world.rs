@@ -357,9 +357,10 @@ impl World {
         #[cfg(feature = "http")]
         let (http, serve_http) = self.prepare_http(id, &board);
         let start_servers = |node: &Node| {
+            let listener = listen(node)?;
             #[cfg(feature = "http")]
-            serve_http(node);
-            listen(node)
+            serve_http(node, listener.clone());
+            Some(listener)
         };
         let (node, listener) = RunningNode::start_with(start, start_servers).await?;
         node.node().share_backlogs(&board, [].into());
@@ -393,7 +394,11 @@ impl World {
 
     /// Returns the HTTP server of a new process, and the function that starts it there.
     #[cfg(feature = "http")]
-    fn prepare_http(&self, id: NodeId, board: &Addr<Board>) -> (SimulatedHttp, impl FnOnce(&Node) + use<>) {
+    fn prepare_http(
+        &self,
+        id: NodeId,
+        board: &Addr<Board>,
+    ) -> (SimulatedHttp, impl FnOnce(&Node, Addr<SimulatedListener>) + use<>) {
         // The port of a node is its position. A server asks its own node first.
         let mut ports: Vec<_> = self.nodes().into_iter().zip(0..).collect();
         ports.sort_by_key(|(node, _)| *node != id);
@@ -404,7 +409,7 @@ impl World {
         let (http, server) = SimulatedHttp::new(addresses, entropy);
         let genesis = Arc::new(self.genesis.clone());
         let board = board.clone();
-        (http, move |node: &Node| server.start(node, genesis, board))
+        (http, move |node: &Node, listener| server.start(node, genesis, board, listener))
     }
 
     /// Crashes a node. Its machine crashes too, unless another process of the node runs.

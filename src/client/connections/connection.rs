@@ -108,7 +108,8 @@ impl NodeConnection {
         let stream = connected.map_err(|error| unreachable(error.to_string()))?;
         let ends = match &stream {
             Socket::Plain(tcp) => SocketEnds::new(tcp.local_addr(), tcp.peer_addr()),
-            _ => None,
+            Socket::Simulated(_) => Some(SocketEnds::last_simulated()),
+            Socket::Secured(_) => None,
         };
 
         // A node that is far away, or behind a link that loses packets, also needs longer for its answer.

@@ -39,9 +39,9 @@ impl ClientQueues {
                 Ok(listener) => listener,
                 Err(error) => return error!(node = %node.id(), "cannot create an index to serve clients: {error}"),
             };
-            listener.do_send(AcceptConnection(first, None));
+            listener.do_send(AcceptConnection::new(first, None));
             while let Some(stream) = streams.recv().await {
-                listener.do_send(AcceptConnection(stream, None));
+                listener.do_send(AcceptConnection::new(stream, None));
             }
         });
     }
