@@ -140,7 +140,6 @@ impl ClientError {
     }
 
     /// Returns true if the home has not accepted the request because of the future time in its id.
-    #[cfg(feature = "http")]
     pub(crate) fn is_id_ahead(&self) -> bool {
         matches!(self, Self::NotReady(error) if error.to_string().contains(ID_AHEAD))
     }

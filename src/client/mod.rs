@@ -84,11 +84,11 @@ pub(crate) use paying::leg::LegKind;
 pub use paying::leg::{OneLeg, OrderError};
 pub use paying::order::{AccountChange, ManyLegs, Order};
 pub(crate) use paying::payments;
-#[cfg(feature = "http")]
-pub(crate) use paying::prepared::BatchObjection;
 pub use paying::prepared::Legs;
 #[cfg(feature = "cli")]
 pub(crate) use paying::prepared::PreparedLeg;
+#[cfg(feature = "http")]
+pub(crate) use paying::prepared::{BatchObjection, PreparedLegs};
 pub use paying::receipt::{OrderResult, Receipt};
 pub use paying::schedules::Sweep;
 #[cfg(feature = "cli")]

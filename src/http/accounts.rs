@@ -6,15 +6,14 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{NumberParam, Problem, Problems};
 use super::body::Body;
+use super::changes::change_account;
 use super::clients::HttpCaller;
 use super::key::{AnyKey, names_of};
-use super::payments::{status_of, too_early};
-use super::pool::Borrowed;
+use super::payments::{outcome_response, too_early};
 use super::schedules::end_of;
 use super::till::PathAccount;
 use super::waiting::{SettleParams, Within};
-use crate::client::{Client, ClientError, Order, ReadLevel};
-use crate::ledger::Wait;
+use crate::client::{AccountChange, Client, ClientError, Order, ReadLevel};
 use crate::output::json::{self, BalanceJson, GapsJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::types::{AccountId, Amount, Height, NodeId, ShortName, TransferId};
 use crate::wire::client::{STATEMENT_PAGE_MAX, StatementEntry, StatementQuery};
@@ -67,32 +66,24 @@ pub(super) async fn open_account(
     let account = caller.full_name(account).await?;
     let order = end_of(expires_ms, never_expires)?.into_iter().fold(Order::open(account), Order::expires);
     let order = settling.apply(order, id, reference.as_deref());
-    let wait = order.wait;
 
-    let open = move |client: Borrowed| async move {
-        let (id, result) = order.prepare(&client).await?.send(&drop).await;
-        match result {
-            Ok(receipt) => Ok(OutcomeJson::of(id, &receipt, account)),
-            Err(error @ ClientError::Conflict(_)) => Ok(OutcomeJson::without_entry(
-                id,
-                OutcomeCode::Refused,
-                ReasonJson::new(error.code(), Some(error.to_string())),
-            )),
-            Err(error) => too_early(id, error).map_err(Problem::from),
-        }
+    let open = async move |client: &Client, order: &Order<AccountChange>| {
+        let (id, result) = order.prepare(client).await?.send(&drop).await;
+        let outcome = match result {
+            Ok(receipt) => OutcomeJson::of(id, &receipt, account),
+            Err(error @ ClientError::Conflict(_)) => {
+                OutcomeJson::without_entry(id, OutcomeCode::Refused, ReasonJson::new(&error, Some(error.to_string())))
+            }
+            Err(error) => too_early(id, error)?,
+        };
+        Ok(Box::new(OutcomeJson { open: Some(account), ..outcome }))
     };
-    let opened = caller.run_to_completion(open).await??;
-    let mut outcome = OutcomeJson { open: Some(account), ..opened };
-    if wait == Wait::Settled && outcome.seq.is_some() && outcome.height.is_none() {
-        outcome.reason = Some(
-            ReasonJson::new(
-                "not_settled",
-                Some("The account is opened. Other nodes can use it once the opening is settled.".to_owned()),
-            )
-            .into(),
-        );
+    let mut outcome = change_account(&caller, &request, &settling, order, open).await?;
+
+    if let (OutcomeCode::Approved, Some(unsettled)) = (outcome.outcome, &mut outcome.reason) {
+        unsettled.message = Some("The account is opened. Other nodes can use it once the opening is settled.".into());
     }
-    Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
+    Ok(outcome_response(&outcome))
 }
 
 /// How current a balance must be.

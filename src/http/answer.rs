@@ -1,4 +1,5 @@
-//! Error responses. A handler returns a [`Problem`], which becomes a status and a JSON body with a code and a message.
+//! Error responses. A handler returns a [`Problem`], which becomes a status and a JSON body with a code, a message
+//! and the next step.
 
 use std::fmt;
 
@@ -10,15 +11,17 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoResponses, ToSchema};
 
 use crate::client::{ClientError, NodeError, OrderError};
+use crate::output::json::{Code, NextStep, Vantage};
 use crate::types::AccountId;
 use crate::types::text::followed_by;
 use crate::wire::client::FailureCode;
 
 /// A failed request: its HTTP status, a code, and a message.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Problem {
     status: StatusCode,
     code: &'static str,
+    next_step: NextStep,
     message: String,
     allow: Option<String>,
     is_id_ahead: bool,
@@ -31,6 +34,8 @@ pub(super) struct Failed {
     /// `unknown` with the status 504, which means that the order may have been paid.
     #[serde(skip_serializing_if = "Option::is_none")]
     outcome: Option<&'static str>,
+    /// The action that this error requires of the caller.
+    next_step: NextStep,
 }
 
 /// The reason of a failure.
@@ -41,6 +46,8 @@ pub(super) struct FailureBody {
     code: &'static str,
     /// Description and advice, for people.
     message: String,
+    /// The same step as beside `error`, for callers that keep only this object.
+    next_step: NextStep,
     /// Present if the site has not accepted the request's id, because the time in it is too far ahead of the site's clock.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
@@ -52,32 +59,45 @@ impl Problem {
         self.code == code
     }
 
-    pub(super) fn new(status: StatusCode, code: &'static str, message: impl Into<String>) -> Self {
-        Self { status, code, message: message.into(), allow: None, is_id_ahead: false }
+    pub(super) fn new(status: StatusCode, code: impl Into<Code<'static>>, message: impl Into<String>) -> Self {
+        let code = code.into();
+        Self {
+            status,
+            code: code.name(),
+            next_step: code.step(),
+            message: message.into(),
+            allow: None,
+            is_id_ahead: false,
+        }
+    }
+
+    /// Returns this problem for something that was not found, and that a node with more blocks may have.
+    pub(super) fn seen_from(self, vantage: Vantage) -> Self {
+        Self { next_step: self.next_step.seen_from(vantage), ..self }
     }
 
     /// Returns the problem with an invalid request.
     pub(super) fn usage(message: impl Into<String>) -> Self {
-        Self::new(StatusCode::BAD_REQUEST, "usage", message)
+        Self::new(StatusCode::BAD_REQUEST, Code::USAGE, message)
     }
 
     /// Returns the problem with a request for something that does not exist.
-    pub(super) fn not_found(code: &'static str, message: impl Into<String>) -> Self {
+    pub(super) fn not_found(code: impl Into<Code<'static>>, message: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, code, message)
     }
 
     /// Returns the problem with a missing, unknown or withdrawn token.
     pub(super) fn unauthorized(message: impl Into<String>) -> Self {
-        Self::new(StatusCode::UNAUTHORIZED, "unauthorized", message)
+        Self::new(StatusCode::UNAUTHORIZED, Code::UNAUTHORIZED, message)
     }
 
     /// Returns the problem with a change that the present state of the bank does not allow.
     pub(super) fn conflict(error: &ClientError) -> Self {
-        Self::new(StatusCode::CONFLICT, error.code(), error.to_string())
+        Self::new(StatusCode::CONFLICT, Code::NOT_POSSIBLE, error.to_string())
     }
 
     /// Returns the problem with a request that is not permitted.
-    pub(super) fn forbidden(code: &'static str, message: impl Into<String>) -> Self {
+    pub(super) fn forbidden(code: impl Into<Code<'static>>, message: impl Into<String>) -> Self {
         Self::new(StatusCode::FORBIDDEN, code, message)
     }
 
@@ -87,12 +107,12 @@ impl Problem {
             "Node {}, the home site of {account}, is unreachable, so nothing was sent: {error}",
             account.home()
         );
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, error.code(), message)
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, error, message)
     }
 
     /// Returns a temporary problem. The same request may succeed later.
     pub(super) fn busy(message: impl Into<String>) -> Self {
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, "busy", message)
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, FailureCode::Busy, message)
     }
 
     /// Returns true if the same request may succeed later.
@@ -103,7 +123,7 @@ impl Problem {
     /// Returns the problem with a method that the path does not support. `allowed` lists the supported ones.
     pub(super) fn method(allowed: String) -> Self {
         let message = format!("Method not allowed. This path supports {allowed}.");
-        Self { allow: Some(allowed), ..Self::new(StatusCode::METHOD_NOT_ALLOWED, "method", message) }
+        Self { allow: Some(allowed), ..Self::new(StatusCode::METHOD_NOT_ALLOWED, Code::METHOD, message) }
     }
 }
 
@@ -116,7 +136,7 @@ impl From<ClientError> for Problem {
         let status = match (&error, failure) {
             (ClientError::UnknownNode(_), _) => {
                 let message = followed_by(&error, "An account is written NAME@SITE.");
-                return Self::not_found(error.code(), message);
+                return Self::not_found(&error, message);
             }
             (ClientError::Failed(_), Some(FailureCode::UnknownAccount)) => StatusCode::NOT_FOUND,
             (ClientError::Failed(_) | ClientError::Conflict(_), _) => StatusCode::FORBIDDEN,
@@ -124,7 +144,7 @@ impl From<ClientError> for Problem {
             _ if error.code() == FailureCode::Version.name() => StatusCode::FORBIDDEN,
             _ => StatusCode::SERVICE_UNAVAILABLE,
         };
-        Self { is_id_ahead: error.is_id_ahead(), ..Self::new(status, error.code(), error.to_string()) }
+        Self { is_id_ahead: error.is_id_ahead(), ..Self::new(status, &error, error.to_string()) }
     }
 }
 
@@ -132,9 +152,7 @@ impl From<OrderError> for Problem {
     fn from(error: OrderError) -> Self {
         match error {
             OrderError::Client(error) => error.into(),
-            OrderError::NotAllHeard(_) => {
-                Self::new(StatusCode::SERVICE_UNAVAILABLE, "not_all_heard", error.to_string())
-            }
+            OrderError::NotAllHeard(_) => Self::new(StatusCode::SERVICE_UNAVAILABLE, &error, error.to_string()),
             error => Self::usage(error.to_string()),
         }
     }
@@ -189,8 +207,9 @@ impl ResponseError for Problem {
         }
 
         let outcome = (self.status == StatusCode::GATEWAY_TIMEOUT).then_some("unknown");
-        let error = FailureBody { code: self.code, message: self.message.clone(), id_ahead: self.is_id_ahead };
-        response.json(Failed { error, outcome })
+        let Self { code, next_step, is_id_ahead: id_ahead, .. } = *self;
+        let error = FailureBody { code, message: self.message.clone(), next_step, id_ahead };
+        response.json(Failed { error, outcome, next_step })
     }
 }
 

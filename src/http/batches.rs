@@ -2,6 +2,8 @@
 //!
 //! A checked payment is a *leg*. The *key* of a list is its header `Idempotency-Key` or its `reference`: with the same
 //! key, a retry pays nothing twice.
+//!
+//! A group, a malformed request, a wrong unit and a used key fail as a whole. Any other failure is the outcome of its row.
 
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, post, web};
@@ -13,17 +15,20 @@ use super::body::{Body, Object};
 use super::clients::HttpCaller;
 use super::key::{AnyKey, Key, checked_reference};
 use super::key_readings::{KeyReadings, KeyUse};
-use super::new_payment::{NewPayment, key_conflict, unsendable};
-use super::payments::{asked, check_given_up, is_unknown, json_response, outcome_of_receipt, status_of};
+use super::new_payment::{NewPayment, is_failed_search, key_conflict, unsendable_row};
+use super::payments::{OTHER_ORDER, asked, check_given_up, json_response, outcome_of_receipt, status_of};
 use super::pool::Borrowed;
-use super::refusals::{LegAttempt, Refusals};
+use super::refusals::{Recorded, Refusals};
 use super::short_bodies::BatchPayment;
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{OrderTerms, WaitParams};
-use crate::client::{BatchObjection, CheckedLeg, Client, ManyLegs, OneLeg, Refusal};
+use crate::client::{
+    BatchObjection, CheckedLeg, Client, ClientError, Delivery, ManyLegs, OneLeg, OrderError, PreparedLegs, Receipt,
+    Refusal,
+};
 use crate::ledger::extras::TOGETHER_MAX;
-use crate::ledger::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
-use crate::output::json::{OutcomeCode, OutcomeJson, ReasonJson};
+use crate::ledger::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, Wait};
+use crate::output::json::{Code, NextStep, OutcomeCode, OutcomeJson, Purpose, ReasonJson};
 use crate::wire::client::{DESCRIBED_MAX, TRANSFERS_MAX};
 
 /// Many payments.
@@ -102,9 +107,7 @@ pub(super) async fn make_transfers(
         let keys: Vec<_> = key.into_iter().chain(reference).collect();
         pay(&client, transfers, &keys, together, terms, refusals).await
     };
-    let has_unknown = |(_, outcomes): &(StatusCode, Outcomes)| outcomes.iter().any(|outcome| is_unknown(outcome));
-    let (status, outcomes) = caller.run_to_completion(|client| turn.run(client, pay_all, has_unknown)).await??;
-    outcomes.iter().try_for_each(|outcome| check_given_up(terms, outcome))?;
+    let (status, outcomes) = caller.run_to_completion(|client| turn.run(client, pay_all)).await??;
 
     let count = outcomes.len();
     Ok(json_response(status, &BatchOutcomes { outcomes }, count))
@@ -143,7 +146,9 @@ struct Unsent(Vec<(usize, Box<OutcomeJson>)>);
 
 impl Unsent {
     fn complete(self, mut others: Outcomes) -> Outcomes {
-        self.0.into_iter().for_each(|(position, outcome)| others.insert(position, outcome));
+        for (position, outcome) in self.0 {
+            others.insert(position, outcome);
+        }
         others
     }
 }
@@ -165,7 +170,7 @@ impl ListedLegs {
                     list.legs.push(leg);
                     list.units.extend(new.unit.take().map(|unit| (unit, list.legs.len() - 1)));
                 }
-                Err(outcome) => list.unsent.0.push((position, outcome)),
+                Err(outcome) => list.unsent.0.push((position, Recorded::invalid(outcome).into_inner())),
             }
         }
         list
@@ -180,68 +185,161 @@ async fn pay(
     together: bool,
     terms: OrderTerms,
     refusals: &mut Refusals,
-) -> Result<(StatusCode, Outcomes), Problem> {
+) -> Result<Recorded<(StatusCode, Outcomes)>, Problem> {
     let ListedLegs { legs, units, unsent } = ListedLegs::new(transfers, keys.last(), client);
     let order = terms.order(ManyLegs { legs, together, key: None }, keys.iter().map(Key::text).collect());
     let mut batch = order.prepare(client).await?;
-    batch
-        .give_up_if(|position, prepared| refusals.has_ended(LegAttempt { sent: &order.legs.legs[position], prepared }));
 
-    // These checks can fail the whole request, so they come before anything is sent.
     let units: Vec<_> = units.iter().map(|(unit, position)| (unit.as_str(), &batch.legs[*position])).collect();
     check_units(client, &units).await?;
-    let mut invalid = Unsent::default();
-    for (&position, error) in &batch.checked.errors {
-        invalid.0.push((position, unsendable(&batch.legs[position], error.clone(), client)?));
-    }
 
-    let not_sent = |leg: &CheckedLeg, reason: ReasonJson| {
-        let outcome = OutcomeJson::without_entry(leg.id(), OutcomeCode::NotSent, reason);
-        Box::new(outcome.asked(&leg.action(), Some(&leg.payment.details)).of_leg(leg))
-    };
-    let legs = &batch.checked.sendable;
-    let none_sent = |why: &str| {
-        let reason = ReasonJson::new(Refusal::Together.code(), Some(why.to_owned()));
-        legs.iter().map(|leg| not_sent(leg, reason.clone())).collect()
-    };
+    let lacks_rows = !unsent.0.is_empty();
+    let mut sender =
+        BatchSender { client, terms, wait: order.wait, together, lacks_rows, is_key_used: false, failed: Vec::new() };
+    let recorded = refusals.decide_all(&order, &mut batch, async |batch| sender.send(batch).await).await?;
+    Ok(recorded.map(|outcomes| sender.finish(outcomes, unsent)))
+}
 
-    let is_incomplete_group = together && !(unsent.0.is_empty() && invalid.0.is_empty());
-    let sent = if is_incomplete_group { None } else { Some(batch.send().await) };
-    let outcomes: Outcomes = match sent {
-        None => none_sent("Another payment of the same group cannot be sent."),
-        Some(Err(BatchObjection::Group(error))) => none_sent(&error.to_string()),
-        Some(Err(BatchObjection::KeyUsed)) => {
-            let conflicts = batch.legs.iter().map(|leg| key_conflict(leg, client)).collect();
-            return Ok((StatusCode::CONFLICT, unsent.complete(conflicts)));
-        }
-        Some(Ok(results)) => {
-            let mut outcomes = Vec::with_capacity(legs.len());
-            for (leg, result) in legs.iter().zip(&results) {
-                let mut outcome = match outcome_of_receipt(leg.id(), asked(leg), order.wait, result) {
-                    Ok(outcome) => outcome,
-                    // After giving up, `not_sent` would suggest that the earlier attempts have paid nothing.
-                    Err(error) if together || terms.gives_up => return Err(error.into()),
-                    // All errors that reach this line mean that nothing was executed.
-                    Err(error) => {
-                        let reason = ReasonJson::new(error.code(), Some(error.to_string()));
-                        not_sent(leg, ReasonJson { id_ahead: error.is_id_ahead(), ..reason })
-                    }
-                };
-                outcome.keep_to_leg(leg);
-                outcomes.push(outcome);
+/// Turns the legs of one list into their outcomes.
+struct BatchSender<'a> {
+    client: &'a Client,
+    terms: OrderTerms,
+    wait: Wait,
+    together: bool,
+    /// True if some payments of the list are too invalid to be legs.
+    lacks_rows: bool,
+    is_key_used: bool,
+    /// The legs that have failed without a word about their earlier attempts, by their positions.
+    failed: Vec<(usize, OrderError)>,
+}
+
+impl BatchSender<'_> {
+    /// Returns an outcome for each leg. An error means that nothing was paid.
+    async fn send(&mut self, batch: &PreparedLegs<'_>) -> Result<Outcomes, Problem> {
+        // This step can fail the whole request, so it comes before anything is sent.
+        let invalid = self.describe_invalid(batch)?;
+
+        let none_sent = |why: &str| {
+            let reason = ReasonJson::new(&Refusal::Together, Some(why.to_owned()));
+            batch.checked.sendable.iter().map(|leg| not_sent(leg, reason.clone())).collect()
+        };
+        let outcomes: Outcomes = if self.together && (self.lacks_rows || !invalid.0.is_empty()) {
+            invalid.complete(none_sent("Another payment of the same group cannot be sent."))
+        } else {
+            match batch.send().await {
+                Ok(results) => invalid.complete(self.describe_results(batch, &results).await?),
+                Err(BatchObjection::Group(error)) => invalid.complete(none_sent(&error.to_string())),
+                Err(BatchObjection::KeyUsed) => {
+                    self.is_key_used = true;
+                    self.failed.clear();
+                    batch.legs.iter().map(|leg| key_conflict(leg, self.client)).collect()
+                }
             }
-            outcomes
-        }
-    };
+        };
 
-    let outcomes = invalid.complete(outcomes);
-    for ((sent, prepared), outcome) in order.legs.legs.iter().zip(&*batch.legs).zip(&outcomes) {
-        refusals.record(LegAttempt { sent, prepared }, outcome);
+        if self.together || self.is_key_used {
+            outcomes.iter().try_for_each(|outcome| check_given_up(self.terms, outcome))?;
+        }
+        self.check_any_permitted(outcomes.len())?;
+        Ok(outcomes)
     }
 
-    // A group has a single result, so the first status that is not 200 describes all of its payments.
-    let outcomes = unsent.complete(outcomes);
-    let status =
-        outcomes.iter().filter(|_| together).map(|outcome| status_of(outcome)).find(|status| *status != StatusCode::OK);
-    Ok((status.unwrap_or(StatusCode::OK), outcomes))
+    fn describe_invalid(&mut self, batch: &PreparedLegs<'_>) -> Result<Unsent, Problem> {
+        let mut invalid = Unsent::default();
+        for (&position, error) in &batch.checked.errors {
+            if is_failed_search(error) {
+                self.fail(position, error.clone())?;
+            }
+            invalid.0.push((position, unsendable_row(&batch.legs[position], error.clone(), self.client)?));
+        }
+        Ok(invalid)
+    }
+
+    async fn describe_results(
+        &mut self,
+        batch: &PreparedLegs<'_>,
+        results: &[Result<Receipt, ClientError>],
+    ) -> Result<Outcomes, Problem> {
+        let positions = (0..).filter(|position| !batch.checked.errors.contains_key(position));
+        let delivery = Delivery::new(self.wait, self.terms.left());
+
+        let mut outcomes = Vec::with_capacity(results.len());
+        for ((leg, result), position) in batch.checked.sendable.iter().zip(results).zip(positions) {
+            let mut outcome = match outcome_of_receipt(leg.id(), asked(leg), self.wait, result) {
+                Ok(outcome) => outcome,
+                // All errors that reach this line mean that this attempt has executed nothing.
+                Err(error) => {
+                    let mut reason = ReasonJson::new(&error, Some(error.to_string()));
+                    reason.id_ahead = error.is_id_ahead();
+                    if self.together || self.terms.gives_up {
+                        self.fail(position, error.into())?;
+                    }
+                    not_sent(leg, reason)
+                }
+            };
+
+            outcome.keep_to_leg(leg);
+            if leg.may_be_outdated(result) && self.client.can_renew_void(leg, result, delivery).await {
+                outcome.mark_outdated_void();
+            }
+            outcomes.push(outcome);
+        }
+        Ok(outcomes)
+    }
+
+    /// Records a failure that leaves a leg in doubt. It is the error of a whole group.
+    fn fail(&mut self, position: usize, error: OrderError) -> Result<(), Problem> {
+        if self.together {
+            return Err(error.into());
+        }
+        self.failed.push((position, error));
+        Ok(())
+    }
+
+    /// Fails if all legs have failed for good, so that the error stops no other row. Released packages give up on their
+    /// forbidden rows in a request of their own, and would repeat it until their deadline if its rows were unknown.
+    fn check_any_permitted(&self, legs: usize) -> Result<(), Problem> {
+        let is_lasting = |error| matches!(Code::from(error).step(), NextStep::Final | NextStep::Person);
+        match self.failed.first() {
+            Some((_, first)) if self.failed.len() == legs && self.failed.iter().all(|(_, error)| is_lasting(error)) => {
+                Err(first.clone().into())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the status, and the outcomes of all rows as the caller gets them.
+    fn finish(self, mut outcomes: Outcomes, unsent: Unsent) -> (StatusCode, Outcomes) {
+        // These rows become unknown only now, because no site can approve them, so they must not keep the turn.
+        for (position, _) in self.failed {
+            leave_in_doubt(&mut outcomes[position]);
+        }
+        if self.terms.gives_up {
+            for outcome in outcomes.iter_mut().filter(|outcome| outcome.has_code(Code::CONFLICT)) {
+                outcome.reason = Some(ReasonJson::new(Code::OTHER_ORDER, Some(OTHER_ORDER.to_owned())).into());
+                leave_in_doubt(outcome);
+            }
+        }
+
+        let mut outcomes = unsent.complete(outcomes);
+        if !self.together {
+            return (if self.is_key_used { StatusCode::CONFLICT } else { StatusCode::OK }, outcomes);
+        }
+
+        // A group has a single result, so the first status that is not 200 describes all of its payments.
+        OutcomeJson::share_next_step(&mut outcomes);
+        let status = outcomes.iter().map(|outcome| status_of(outcome)).find(|status| *status != StatusCode::OK);
+        (status.unwrap_or(StatusCode::OK), outcomes)
+    }
+}
+
+fn not_sent(leg: &CheckedLeg, reason: ReasonJson) -> Box<OutcomeJson> {
+    let outcome = OutcomeJson::without_entry(leg.id(), OutcomeCode::NotSent, reason);
+    Box::new(outcome.asked(&leg.action(), Some(&leg.payment.details)).of_leg(leg))
+}
+
+/// Reports a row as unknown. Released packages would take `not_sent` for proof that no earlier attempt has paid.
+fn leave_in_doubt(outcome: &mut OutcomeJson) {
+    outcome.outcome = OutcomeCode::Unknown;
+    outcome.state_next_step(Purpose::Row);
 }

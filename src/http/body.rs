@@ -20,7 +20,9 @@ use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, Visitor}
 use tokio::time::timeout;
 
 use super::answer::Problem;
+use crate::output::json::Code;
 use crate::types::text::printable;
+use crate::wire::client::FailureCode;
 
 /// Maximum length of a body: the most transfers in one call, with long names and notes.
 pub(crate) const BODY_BYTES_MAX: usize = 4 << 20;
@@ -44,7 +46,7 @@ impl<T: DeserializeOwned + 'static> FromRequest for Body<T> {
             readable?;
             let late =
                 || format!("The request body did not arrive within {BODY_WITHIN:?}. Nothing was done. Send it again.");
-            let late = |_| Problem::new(StatusCode::REQUEST_TIMEOUT, "timed_out", late());
+            let late = |_| Problem::new(StatusCode::REQUEST_TIMEOUT, FailureCode::TimedOut, late());
             let bytes = timeout(BODY_WITHIN, bytes).await.map_err(late)?.map_err(|error| read_problem(&error))?;
             // The body may begin with a byte order mark: that of UTF-16 in either byte order, or that of UTF-8.
             let text: Cow<'_, [u8]> = match &bytes[..] {
@@ -85,7 +87,7 @@ pub(super) fn config() -> PayloadConfig {
 
 /// Checks that a body is plain JSON.
 fn check_content_type(request: &HttpRequest) -> Result<(), Problem> {
-    let wrong = |message: String| Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "usage", message));
+    let wrong = |message: String| Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::USAGE, message));
     let is_usual = request.headers().get(CONTENT_TYPE).is_some_and(|kind| kind == "application/json");
     let kind = || request.mime_type().ok().flatten();
     if !is_usual
@@ -114,7 +116,7 @@ fn read_problem(error: &actix_web::Error) -> Problem {
     match error.as_error() {
         Some(PayloadError::Overflow) => {
             let message = format!("The body has more than {BODY_BYTES_MAX} bytes. Split it into several requests.");
-            Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "usage", message)
+            Problem::new(StatusCode::PAYLOAD_TOO_LARGE, Code::USAGE, message)
         }
         _ => Problem::usage(format!("the body is incomplete: {error}")),
     }

@@ -16,7 +16,7 @@ use super::payments::{self, is_far_ahead};
 use super::pool::Borrowed;
 use super::waiting::TimeoutParams;
 use crate::client::{Client, ClientError, Outcome};
-use crate::output::json::{OutcomeCode, OutcomeJson};
+use crate::output::json::{OutcomeCode, OutcomeJson, Purpose};
 use crate::types::{AccountId, NodeId, ShortList, TransferId};
 
 /// Time limit for looking up the request that used the id.
@@ -78,7 +78,9 @@ pub(super) async fn cancel_transfer(
         let named = payers[0].account().unwrap_or(from.first());
         Ok::<_, Problem>(OutcomeJson::of_cancelling(&client, id, named, &payers, &receipt, findings.as_ref()).await)
     };
-    let outcome = caller.run_to_completion(cancel).await??;
+    let mut outcome = caller.run_to_completion(cancel).await??;
+    outcome.state_next_step(Purpose::GivingUp);
+
     let status = match outcome.outcome {
         OutcomeCode::Unknown if outcome.others.is_empty() => StatusCode::GATEWAY_TIMEOUT,
         OutcomeCode::Unknown => StatusCode::CONFLICT,

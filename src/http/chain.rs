@@ -11,7 +11,7 @@ use super::clients::HttpCaller;
 use super::cut_off::incomplete;
 use super::waiting::{TimeoutParams, Within};
 use crate::ledger;
-use crate::output::json::{BlockJson, EntryJson, GapsJson};
+use crate::output::json::{BlockJson, Code, EntryJson, GapsJson};
 use crate::types::{Height, NodeId, Seq};
 
 /// Parameters of a list of blocks.
@@ -121,7 +121,7 @@ pub(super) async fn get_block(
             let gaps = client.chain_gaps(pages.node()).await;
             let doubt = gaps.map(|gaps| format!("; but {}", gaps.text(gaps.node))).unwrap_or_default();
             let message = format!("there is no block {height}: the chain ends at height {end}{doubt}");
-            Err(Problem::not_found("unknown_block", message))
+            Err(Problem::not_found(Code::UNKNOWN_BLOCK, message))
         }
     }
 }

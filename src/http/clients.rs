@@ -30,7 +30,7 @@ use crate::types::{ClientName, NodeId};
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::Grants;
-use crate::wire::client::CallBody;
+use crate::wire::client::{CallBody, FailureCode};
 
 /// Maximum number of requests in progress that move money or change an account.
 pub(crate) const ORDERS_MAX: usize = 1_024;
@@ -117,6 +117,11 @@ impl HttpCaller {
         self.with_grants(|name, grants| (name, grants.clone()))
     }
 
+    /// Returns the site at which the caller is a till, by its header or by the access file.
+    pub(super) fn till_site(&self) -> Option<NodeId> {
+        self.till_site.or_else(|| self.clients.access.as_ref()?.now().restrictions().site_of_till(self.name?))
+    }
+
     /// Returns the patterns of the accounts that pay at tills, by the access file.
     pub(super) fn card_patterns(&self) -> Vec<String> {
         let Some(access) = &self.clients.access else { return Vec::new() };
@@ -142,7 +147,7 @@ impl HttpCaller {
         let facts = self.clients.access.as_ref().map(|access| access.facts().clone()).unwrap_or_default();
         let allow = |name, grants: &Grants| grants.allow_in(&facts, ask).map_err(|what| format!("{name} {what}"));
         let allowed = self.with_grants(allow)?;
-        allowed.unwrap_or(Ok(())).map_err(|why| Problem::forbidden("bad_call", why))
+        allowed.unwrap_or(Ok(())).map_err(|why| Problem::forbidden(FailureCode::BadCall, why))
     }
 
     /// Returns true if the caller may read all accounts, and so the chain.

@@ -5,36 +5,88 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use actix_web::dev::ServiceResponse;
-use actix_web::http::header::{HeaderName, HeaderValue};
+use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode};
-use actix_web::web;
+use actix_web::{FromRequest as _, HttpRequest, ResponseError as _, web};
 use tokio::time::sleep;
 
+use super::answer::Problem;
+use super::clients::HttpCaller;
 use super::{ServerState, Watched};
 use crate::client::{Client, Gaps};
-use crate::output::json::GapsJson;
+use crate::output::json::{GapsJson, NextStep, Vantage};
 use crate::types::NodeId;
+use crate::wire::client::State;
 
 pub(super) const INCOMPLETE: HeaderName = HeaderName::from_static("paxbank-incomplete");
+
+const NEXT_STEP: HeaderName = HeaderName::from_static("paxbank-next-step");
 
 /// Time for which a node that is cut off still demands a height that it has seen at another node.
 const HEIGHT_KEPT_FOR: Duration = Duration::from_secs(1);
 
-/// Adds the header [`INCOMPLETE`] to any answer about the bank, if the node of this server may lack blocks.
-pub(super) async fn add_header<Body>(response: &mut ServiceResponse<Body>) {
-    let request = response.request();
-    let is_answer = response.status().is_success() || response.status() == StatusCode::NOT_FOUND;
+/// Marks a read, and any answer that something does not exist, if the node of this server may lack blocks.
+pub(super) async fn mark(response: &mut ServiceResponse) {
+    let is_missing = response.status() == StatusCode::NOT_FOUND;
+    let is_read = response.request().method() == Method::GET;
+    let is_from_chain = is_missing || is_read && response.status().is_success();
     // A request without a route may be without a token.
-    let is_read =
-        request.method() == Method::GET && request.match_pattern().is_some_and(|route| route.starts_with("/v1/"));
-    if !is_answer || !is_read || response.headers().contains_key(INCOMPLETE) {
+    if !is_from_chain || !response.request().match_pattern().is_some_and(|route| route.starts_with("/v1/")) {
         return;
     }
-    let server_state = request.app_data::<web::Data<ServerState>>().expect("the server has it").clone();
-    let gaps = server_state.streams.feed.gaps().await;
-    if let Some(text) = gaps.and_then(|gaps| HeaderValue::try_from(gaps.text(gaps.node)).ok()) {
+    let Some(gaps) = server_state(response.request()).streams.feed.gaps().await else { return };
+
+    let vantage = vantage_while_cut_off(response.request());
+    match response.response().error().and_then(|error| error.as_error::<Problem>()).cloned() {
+        Some(problem) => *response.response_mut() = problem.seen_from(vantage).error_response(),
+        None => add_next_step(response.headers_mut(), NextStep::Final.seen_from(vantage)),
+    }
+
+    if is_read
+        && !response.headers().contains_key(INCOMPLETE)
+        && let Ok(text) = HeaderValue::try_from(gaps.text(gaps.node))
+    {
         response.headers_mut().insert(INCOMPLETE, text);
     }
+}
+
+/// States the step of a successful read, unless the step is `final` or its handler has stated one.
+pub(super) fn add_next_step(headers: &mut HeaderMap, step: NextStep) {
+    if step != NextStep::Final && !headers.contains_key(NEXT_STEP) {
+        headers.insert(NEXT_STEP, HeaderValue::from_static(step.name()));
+    }
+}
+
+/// Returns the present position of this server's node, for the caller of a request.
+pub(super) async fn vantage(request: &HttpRequest) -> Vantage {
+    match server_state(request).streams.feed.gaps().await {
+        Some(_) => vantage_while_cut_off(request),
+        None => Vantage::Connected,
+    }
+}
+
+fn vantage_while_cut_off(request: &HttpRequest) -> Vantage {
+    let till_site = HttpCaller::extract(request).into_inner().ok().and_then(|caller| caller.till_site());
+    if till_site == Some(server_state(request).site) { Vantage::OwnSite } else { Vantage::CutOff }
+}
+
+/// Returns true if the node serves without a quorum, so that a request should wait for a block only if it says so. A
+/// node that is only starting or behind gets its blocks soon.
+pub(super) fn is_offline(request: &HttpRequest) -> impl Future<Output = bool> + use<> {
+    let server_state = server_state(request).clone();
+    async move {
+        // The fast path asks no actor. Its answer may be from before the node reconnected, so an outage is confirmed.
+        let feed = &server_state.streams.feed;
+        feed.gaps().await.is_some_and(|gaps| gaps.is_cut_off)
+            && feed
+                .present_status()
+                .await
+                .is_some_and(|status| status.state == State::Ready && !status.reaches_majority())
+    }
+}
+
+fn server_state(request: &HttpRequest) -> &web::Data<ServerState> {
+    request.app_data().expect("the server has it")
 }
 
 /// Returns the field `incomplete` for an answer out of the chain of this node, as [`Client::chain_gaps`] does.

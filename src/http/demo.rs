@@ -10,6 +10,7 @@ use serde::Deserialize;
 use super::answer::Problem;
 use super::body::Body;
 use crate::node::demo::{DemoError, DemoOrder, DemoState, Link, Orders};
+use crate::output::json::Code;
 use crate::types::NodeId;
 use crate::wire::clock::{test_clock_offset_ms, wall_clock_ms};
 
@@ -40,7 +41,7 @@ async fn give(orders: &Orders, order: DemoOrder) -> Result<HttpResponse, Problem
 fn respond(state: Result<DemoState, DemoError>) -> Result<HttpResponse, Problem> {
     match state {
         Ok(standing) => Ok(HttpResponse::Ok().json(standing)),
-        Err(error @ DemoError::Unknown(..)) => Err(Problem::not_found("unknown_node", error.to_string())),
+        Err(error @ DemoError::Unknown(..)) => Err(Problem::not_found(Code::UNKNOWN_NODE, error.to_string())),
         Err(error) => Err(Problem::busy(error.to_string())),
     }
 }

@@ -27,6 +27,7 @@ use super::clients::HttpCaller;
 use super::feed::BlockFeed;
 use super::place::BankMark;
 use super::till::PathAccount;
+use crate::output::json::Code;
 use crate::types::AccountId;
 use crate::wire::client::State;
 use source::{EventSource, StreamSubject};
@@ -112,7 +113,7 @@ fn of_another_bank(last: u64) -> Problem {
     let message = format!(
         "this bank has no event {last}. If it was restored without --continue, its events have new numbers: use ?after=0 to get all of them"
     );
-    Problem::new(StatusCode::GONE, "other_bank", message)
+    Problem::new(StatusCode::GONE, Code::OTHER_BANK, message)
 }
 
 /// Streams blocks as they are settled.

@@ -16,6 +16,7 @@ use super::events::event;
 use crate::client::{FromNode, Gaps};
 use crate::output::json::BlockJson;
 use crate::types::Height;
+use crate::wire::client::Status;
 
 /// Interval between two reads of the chain's height.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -88,6 +89,11 @@ impl BlockFeed {
     /// Returns why the node's chain may lack blocks. That may be outdated by [`POLL_INTERVAL`].
     pub(super) async fn gaps(&self) -> Option<FromNode<Gaps>> {
         self.end().await.ok()?.gaps
+    }
+
+    /// Returns the status of the node as it is now.
+    pub(super) async fn present_status(&self) -> Option<Status> {
+        (self.monitor)().status().await.ok()
     }
 
     async fn end(&self) -> Result<ChainEnd, Problem> {

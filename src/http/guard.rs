@@ -18,6 +18,7 @@ use tracing::info;
 use super::answer::Problem;
 use super::clients::token;
 use super::half_closed::{HALF_CLOSED_MAX, SocketWatch};
+use crate::output::json::Code;
 use crate::service::audit::TARGET as AUDIT;
 use crate::types::text::printable;
 use crate::wire::access::Access;
@@ -67,7 +68,7 @@ impl Guard {
         let authority = host.and_then(|host| host.to_str().ok()?.to_ascii_lowercase().parse::<Authority>().ok());
         let name = authority.as_ref().map(|at| at.host().trim_start_matches('[').trim_end_matches(']'));
         if !name.is_some_and(|name| self.has_name(name) || self.is_monitor(path, name)) {
-            return Err(Problem::forbidden("host", WRONG_HOST));
+            return Err(Problem::forbidden(Code::HOST, WRONG_HOST));
         }
         let scheme = if self.access.is_some() { "https" } else { "http" };
         let own = || authority.map(|at| format!("{scheme}://{at}"));
@@ -75,7 +76,7 @@ impl Guard {
             .is_none_or(|origin| own().is_some_and(|own| own.as_bytes().eq_ignore_ascii_case(origin.as_bytes())))
         {
             true => Ok(()),
-            false => Err(Problem::forbidden("origin", WRONG_ORIGIN)),
+            false => Err(Problem::forbidden(Code::ORIGIN, WRONG_ORIGIN)),
         }
     }
 }
@@ -147,11 +148,11 @@ pub(super) async fn check(
     let socket = SocketWatch::of(request.request());
     let mut response = tokio::select! {
         biased;
-        response = next.call(request) => response?,
+        response = next.call(request) => response?.map_into_boxed_body(),
         problem = socket.crowded_out(&guard.half_closed) => return Err(problem.into()),
     };
 
-    super::cut_off::add_header(&mut response).await;
+    super::cut_off::mark(&mut response).await;
     super::demo::add_clock_headers(response.headers_mut());
 
     if let Some(audited) = &mut audited {

@@ -15,6 +15,7 @@ use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use super::answer::Problem;
+use crate::wire::client::FailureCode;
 
 /// Maximum number of requests that keep waiting after their clients have closed their side.
 pub(super) const HALF_CLOSED_MAX: usize = 32;
@@ -52,6 +53,6 @@ impl SocketWatch {
             std::future::pending::<()>().await;
         }
         let message = "the request may still be executed; send it again, and keep the connection open for the response";
-        Problem::new(StatusCode::GATEWAY_TIMEOUT, "timed_out", message)
+        Problem::new(StatusCode::GATEWAY_TIMEOUT, FailureCode::TimedOut, message)
     }
 }

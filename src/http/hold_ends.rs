@@ -11,13 +11,13 @@ use super::clients::HttpCaller;
 use super::holds::{HoldTerms, make_hold};
 use super::key::{AnyKey, Key, checked_reference};
 use super::new_payment::NewPayment;
-use super::payments::{is_unknown, pay, send, status_of};
+use super::payments::{outcome_response, pay, send};
 use super::pool::Borrowed;
 use super::refusals::Refusals;
 use super::short_bodies::Release;
 use super::waiting::{HoldParams, OrderTerms, TimeoutParams, WaitParams};
 use crate::client::keys::reference_for;
-use crate::client::{Details, OneLeg, Refusal};
+use crate::client::{Client, Details, OneLeg, PreparedLeg, Refusal};
 use crate::ledger::Manner;
 use crate::output::json::{self, OutcomeJson};
 use crate::types::{Amount, NodeId, ShortList, ShortName, TransferId};
@@ -195,21 +195,40 @@ pub(super) async fn release_hold(
     let names =
         NewPayment { from_hold: Some(hold), reference: reference.clone().map(Into::into), ..NewPayment::default() };
     let turn = caller.queue(&[names.into()], key.as_ref(), terms.deadline);
-    let release = async move |client: Borrowed, _: &mut Refusals| {
+    let release = async move |client: Borrowed, refusals: &mut Refusals| {
         let id = key.as_ref().map(|key| key.release_id(hold));
         let manner = Manner { is_alone: site.is_some(), ..Manner::default() };
         let details = Details { reference, ..Details::default() }.out_of(hold);
         let order = terms.order(OneLeg { id, site, manner, details, ..leg }, Vec::new());
         let mut prepared = order.prepare(&client).await;
-        let outcome = send(&client, &prepared).await?;
 
-        // The id for a text is as old as the hold, so the home of a busy account may no longer accept it.
-        if outcome.has_code(Refusal::Expired.code()) && matches!(key, Some(Key::Reference(_))) {
-            prepared.leg.to_mut().id = None;
-            return send(&client, &prepared).await;
+        // The caller cannot renew an id that is derived from its key, so no refusal may be remembered under that id.
+        let is_id_derived = matches!(key, Some(Key::Reference(_)));
+        let mut as_sent = order.clone();
+        if is_id_derived {
+            as_sent.legs.id = None;
         }
-        Ok(outcome)
+        refusals
+            .decide(&as_sent, &mut prepared, async |release| send_release(&client, release, is_id_derived).await)
+            .await
     };
-    let outcome = caller.run_to_completion(|client| turn.run(client, release, |outcome| is_unknown(outcome))).await??;
-    Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
+    let outcome = caller.run_to_completion(|client| turn.run(client, release)).await??;
+    Ok(outcome_response(&outcome))
+}
+
+/// Sends a release, and once more with a new id if the one that is derived from its key has become useless. That id is
+/// as old as the hold, so a busy home may have forgotten it, and an earlier attempt may have come too late with it.
+async fn send_release(
+    client: &Client,
+    release: &mut PreparedLeg<'_>,
+    is_id_derived: bool,
+) -> Result<Box<OutcomeJson>, Problem> {
+    let outcome = send(client, release).await?;
+    let is_id_useless = outcome.has_code(&Refusal::Expired) || outcome.has_code(&Refusal::TooLate) && outcome.id_known;
+    if !is_id_derived || !is_id_useless {
+        return Ok(outcome);
+    }
+
+    release.leg.to_mut().id = None;
+    send(client, release).await
 }

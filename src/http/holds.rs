@@ -10,19 +10,20 @@ use utoipa::{IntoParams, ToSchema};
 use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::HttpCaller;
+use super::cut_off;
 use super::key::{AnyKey, Key, id_at};
 use super::key_readings::{KeyReadings, KeyUse};
 use super::new_payment::{NewPayment, given_flag, unsent};
-use super::payments::{check_given_up, is_unknown, json_response, send, sharing_for, status_of};
+use super::payments::{check_given_up, outcome_response, send, sharing_for};
 use super::pool::{Borrowed, Sharing};
-use super::refusals::{LegAttempt, Refusals};
+use super::refusals::{Recorded, Refusals};
 use super::till::PathAccount;
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{HoldParams, OrderTerms, Within};
 use crate::client::keys::reference_for;
 use crate::client::{Client, Details, FromNode, LegKind, OneLeg, PreparedLeg};
 use crate::ledger::{Action, Manner, Wait};
-use crate::output::json::{self, HoldJson, OutcomeCode, OutcomeJson};
+use crate::output::json::{self, Code, HoldJson, OutcomeCode, OutcomeJson};
 use crate::types::{AccountId, Amount, Height, NodeId, ShortList, ShortName, TransferId};
 use crate::wire::client::{FailureCode, HOLDS_TOLD_MAX};
 use crate::wire::wall_clock_ms;
@@ -143,11 +144,12 @@ pub(super) async fn make_hold(
     let has_reference = payment.own_reference().is_some();
     let sharing = if instead_of.is_none() { sharing_for(&payment, key.as_ref()) } else { Sharing::IfNeeded };
     let readings = KeyReadings::new(request, key)?;
+    let is_offline = cut_off::is_offline(request);
     let hold = async move |client: Borrowed, refusals: &mut Refusals| {
         let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Hold, terms.left()).await?;
         let leg = match payment.take_leg(key.as_ref(), &client) {
             Ok(leg) => leg,
-            Err(outcome) => return Ok(outcome),
+            Err(outcome) => return Ok(Recorded::invalid(outcome)),
         };
         let details = until_ms.into_iter().fold(leg.details, Details::held_until);
         let leg = OneLeg { kind: LegKind::hold(instead_of), details, ..leg };
@@ -161,23 +163,27 @@ pub(super) async fn make_hold(
         let is_new = hold.leg.id.is_none() && hold.leg.details.reference.is_none();
         if is_new && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms()) {
             let why = "`until_ms` is in the past. It must be in milliseconds since 1970.".to_owned();
-            return Ok(unsent(&hold.leg, &client, (OutcomeCode::NotSent, "until"), why));
+            return Ok(Recorded::invalid(unsent(&hold.leg, &client, (OutcomeCode::NotSent, Code::UNTIL), why)));
         }
 
-        if refusals.has_ended(LegAttempt { sent: &order.legs, prepared: &hold.leg }) {
-            hold.give_up();
+        let wanted = hold.delivery.wait;
+        if terms.wait.is_none() && wanted == Wait::Settled && is_offline.await {
+            hold.delivery.wait = Wait::Local;
         }
 
-        let outcome = match order.keys.first() {
-            Some(key) if !has_reference && hold.leg.fault.is_none() => hold_with_key(&client, key, &hold).await?,
-            _ => send(&client, &hold).await?,
+        let send_hold = async |hold: &mut PreparedLeg<'_>| {
+            let mut outcome = match order.keys.first() {
+                Some(key) if !has_reference && hold.leg.fault.is_none() => hold_with_key(&client, key, hold).await?,
+                _ => send(&client, hold).await?,
+            };
+            outcome.note_wait(wanted);
+            Ok(outcome)
         };
-        refusals.record(LegAttempt { sent: &order.legs, prepared: &hold.leg }, &outcome);
-        Ok(outcome)
+        refusals.decide(&order, &mut hold, send_hold).await
     };
-    let outcome = caller.run_order(sharing, |client| turn.run(client, hold, |outcome| is_unknown(outcome))).await??;
+    let outcome = caller.run_order(sharing, |client| turn.run(client, hold)).await??;
     check_given_up(terms, &outcome)?;
-    Ok(json_response(status_of(&outcome), &outcome, 1))
+    Ok(outcome_response(&outcome))
 }
 
 /// Makes a hold whose reference is the key of its request.

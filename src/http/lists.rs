@@ -13,7 +13,7 @@ use super::queries::{Queries, QueryParams};
 use super::waiting::Within;
 use crate::client::{AccountsQuery, Client, CursorError, FromNode, PaymentCursor, PaymentsQuery};
 use crate::ledger::AccountState;
-use crate::output::json::{GapsJson, ListedAccountJson, ListedPaymentJson};
+use crate::output::json::{Code, GapsJson, ListedAccountJson, ListedPaymentJson};
 use crate::types::{AccountId, Amount, Height, NodeId, ShortName};
 use crate::wire::client::LIST_PAGE_MAX;
 use crate::wire::lists::QUERY_ACCOUNTS_MAX;
@@ -276,7 +276,7 @@ pub(super) async fn list_payments(caller: HttpCaller, request: HttpRequest) -> R
 async fn check_in_chain(client: &Client, name: &str, height: Height, within: Duration) -> Result<(), Problem> {
     match client.lacks_block(height, within).await {
         true => Err(Problem::not_found(
-            "unknown_block",
+            Code::UNKNOWN_BLOCK,
             format!("{name}: there is no block {height}. Start again without this parameter"),
         )),
         false => Ok(()),

@@ -14,6 +14,7 @@ mod batches;
 mod body;
 mod cancel;
 mod chain;
+mod changes;
 mod clients;
 mod cut_off;
 mod debts;
@@ -165,6 +166,7 @@ impl Application {
         let pool = ClientPool::new(nodes_at, own_node, cut_off::seen_height(monitor.clone()), entropy);
 
         let server_state = web::Data::new(ServerState {
+            site,
             clients: Clients::new(pool, access.clone()),
             streams: events::Streams::new(monitor.clone()),
             metrics: metrics::Metrics::new(monitor, disks, access.clone()),
@@ -219,6 +221,7 @@ fn connections(files: Option<u64>) -> usize {
 
 /// State that all handlers share.
 struct ServerState {
+    site: NodeId,
     clients: Arc<Clients>,
     streams: events::Streams,
     metrics: metrics::Metrics,

@@ -10,7 +10,7 @@ use super::answer::Problem;
 use super::key::Key;
 use crate::client::{Client, ClientError, Details, OneLeg, OrderError};
 use crate::ledger::{Manner, NOTE_BYTES_MAX, Price, REFERENCE_BYTES_MAX};
-use crate::output::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
+use crate::output::json::{self, Code, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::types::{Amount, NodeId, ShortList, TransferId};
 
 /// Reads a flag that may be left out, and that cannot be `null`.
@@ -153,7 +153,12 @@ impl NewPayment {
             // The payment may already have been made under either of the two ids.
             let why = "`id` and the Idempotency-Key header identify two different payments, so nothing was sent. Send \
                        only one of them, and keep it for retries.";
-            return Err(unsent(&self.take_leg(None, client)?, client, (OutcomeCode::NotSent, "key"), why.to_owned()));
+            return Err(unsent(
+                &self.take_leg(None, client)?,
+                client,
+                (OutcomeCode::NotSent, Code::KEY),
+                why.to_owned(),
+            ));
         }
 
         // The reference of the body comes first.
@@ -205,7 +210,7 @@ impl NewPayment {
 pub(super) fn key_conflict(leg: &OneLeg, client: &Client) -> Box<OutcomeJson> {
     let why = "This idempotency key was already used for different payments. Nothing was paid. Use a new key for each \
                new request.";
-    unsent(leg, client, (OutcomeCode::Refused, "conflict"), why.to_owned())
+    unsent(leg, client, (OutcomeCode::Refused, Code::CONFLICT), why.to_owned())
 }
 
 /// Turns the error of a leg's check into its outcome.
@@ -213,15 +218,28 @@ pub(super) fn key_conflict(leg: &OneLeg, client: &Client) -> Box<OutcomeJson> {
 /// # Errors
 /// The bank could not be asked, or the request is invalid.
 pub(super) fn unsendable(leg: &OneLeg, error: OrderError, client: &Client) -> Result<Box<OutcomeJson>, Problem> {
+    if is_failed_search(&error) {
+        return Err(error.into());
+    }
+    unsendable_row(leg, error, client)
+}
+
+/// Returns true if a leg could not be prepared, because a site has not answered a question about it.
+pub(super) fn is_failed_search(error: &OrderError) -> bool {
+    match error {
+        OrderError::Client(error) => !matches!(error, ClientError::Conflict(_)),
+        error => matches!(error, OrderError::NotAllHeard(_)),
+    }
+}
+
+/// Like [`unsendable`], but a failed search has an outcome too.
+///
+/// # Errors
+/// The request is malformed.
+pub(super) fn unsendable_row(leg: &OneLeg, error: OrderError, client: &Client) -> Result<Box<OutcomeJson>, Problem> {
     let kind = match &error {
         OrderError::Client(ClientError::Conflict(_)) => return Ok(key_conflict(leg, client)),
-        OrderError::Client(_)
-        | OrderError::NotAllHeard(_)
-        | OrderError::NothingToGiveUp
-        | OrderError::Name(_)
-        | OrderError::NoReference => {
-            return Err(error.into());
-        }
+        OrderError::NothingToGiveUp | OrderError::Name(_) | OrderError::NoReference => return Err(error.into()),
         OrderError::UnknownPayment(_)
         | OrderError::NotRefundable { .. }
         | OrderError::RefundedElsewhere(..)
@@ -232,13 +250,17 @@ pub(super) fn unsendable(leg: &OneLeg, error: OrderError, client: &Client) -> Re
         OrderError::Excluded(_) if leg.manner.pays_part => OutcomeCode::Refused,
         _ => OutcomeCode::NotSent,
     };
-    let mut outcome = unsent(leg, client, (kind, error.code()), error.to_string());
+
+    let mut outcome = unsent(leg, client, (kind, Code::from(&error)), error.to_string());
     match (error, &mut outcome.reason) {
         (OrderError::SeveralPayments(ids) | OrderError::WholeBatch(ids), Some(reason)) => reason.ids = Some(ids),
         (OrderError::SoldElsewhere(site, _), Some(reason)) => reason.not_heard = Some([site].into()),
-        (OrderError::UnknownPayment(sites) | OrderError::NotRefundable { not_heard: sites, .. }, Some(reason)) => {
-            reason.not_heard = Some(sites)
-        }
+        (
+            OrderError::UnknownPayment(sites)
+            | OrderError::NotAllHeard(sites)
+            | OrderError::NotRefundable { not_heard: sites, .. },
+            Some(reason),
+        ) => reason.not_heard = Some(sites),
         _ => {}
     }
     Ok(outcome)
@@ -248,7 +270,7 @@ pub(super) fn unsendable(leg: &OneLeg, error: OrderError, client: &Client) -> Re
 pub(super) fn unsent(
     leg: &OneLeg,
     client: &Client,
-    (outcome, code): (OutcomeCode, &str),
+    (outcome, code): (OutcomeCode, Code<'_>),
     why: String,
 ) -> Box<OutcomeJson> {
     let from = leg.from.first();

@@ -12,6 +12,8 @@ use utoipa_actix_web::AppExt as _;
 use super::answer::{Failed, Problem};
 use super::hold_ends::HoldAccounts;
 use super::till::TillHeader;
+use super::waiting::SentHeader;
+use crate::output::json::Code;
 
 /// Schemas that no handler names.
 #[derive(utoipa::OpenApi)]
@@ -46,7 +48,8 @@ pub(super) fn document() -> OpenApi {
             "A distributed ledger that keeps accepting payments while a site is offline. Any node accepts any \
              request, and forwards it to the account's home site. Responses give each amount both as a number and as \
              a string, because JavaScript rounds numbers above 2^53, and requests may use either form. A till \
-             identifies its site with its token, or with the Paxbank-Till header.",
+             identifies its site with its token, or with the Paxbank-Till header. Every outcome and error has a \
+             next_step, and a successful read has it in the Paxbank-Next-Step header unless it is final.",
         ))
         .build();
 
@@ -65,6 +68,9 @@ pub(super) fn document() -> OpenApi {
         parameters.extend(TillHeader::into_params(|| None));
         parameters
             .sort_by_key(|parameter| matches!(parameter.name.as_str(), "give_up" | "metadata" | "metadata_columns"));
+        if parameters.iter().any(|parameter| parameter.name == "give_up") {
+            parameters.extend(SentHeader::into_params(|| None));
+        }
     }
 
     let release = api.paths.paths.get_mut("/v1/holds/{id}/release").and_then(|item| item.post.as_mut());
@@ -125,7 +131,7 @@ pub(super) async fn reject_unmatched(request: HttpRequest, api: web::Data<OpenAp
         .flat_map(|(_, item)| methods(item))
         .collect();
     Err(match there.is_empty() {
-        true => Problem::not_found("path", "Unknown path. /openapi.json lists all paths."),
+        true => Problem::not_found(Code::PATH, "Unknown path. /openapi.json lists all paths."),
         false => Problem::method(there.join(", ")),
     })
 }

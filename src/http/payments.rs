@@ -12,16 +12,17 @@ use utoipa::IntoParams;
 use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::HttpCaller;
+use super::cut_off;
 use super::key::{AnyKey, DAY_MS, Key};
 use super::key_readings::{KeyReadings, KeyUse};
 use super::new_payment::{NewPayment, unsendable};
 use super::pool::{Borrowed, Sharing};
-use super::refusals::{LegAttempt, Refusals};
+use super::refusals::{Recorded, Refusals};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{OrderTerms, WaitParams, Within};
 use crate::client::{self, AccountChange, CheckedLeg, Client, ClientError, Details, Order, PreparedLeg, Receipt};
 use crate::ledger::{Action, REFERENCE_BYTES_MAX, Wait};
-use crate::output::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
+use crate::output::json::{self, Code, NextStep, OutcomeCode, OutcomeJson, Purpose, ReasonJson};
 use crate::types::text::printable;
 use crate::types::{AccountList, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
@@ -29,9 +30,13 @@ use crate::wire::wall_clock_ms;
 /// Age up to which the caller's id counts as that of a sale in progress.
 const RECENT_ID_MS: u64 = 60_000;
 
+/// Message for a request to give up that differs from its order.
+pub(super) const OTHER_ORDER: &str = "The reference or id belongs to a different request, which may have been paid. To \
+    give up on that order, send exactly the same request.";
+
 /// Makes a payment.
 ///
-/// Send the same `reference` and the same `id` until the outcome is `approved` or `refused`. To try again after a
+/// Send the same `reference` and the same `id` for as long as `next_step` is `repeat`. To try again after a
 /// refusal, keep the reference and take a new id. A site makes the payment only once, however often it gets the same
 /// `id`, `reference` or `Idempotency-Key` header. Without any of these, each request is a new payment. Retry at the same
 /// site, because the tills of two sites can each pay one reference.
@@ -77,22 +82,16 @@ pub(super) async fn pay(
         let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Payment, terms.left()).await?;
         let order = match payment.take_leg(key.as_ref(), &client) {
             Ok(leg) => terms.order(leg, Vec::from_iter(key.and_then(Key::into_reference))),
-            Err(outcome) => return Ok(outcome),
+            Err(outcome) => return Ok(Recorded::invalid(outcome)),
         };
 
         let mut prepared = order.prepare(&client).await;
         check_units(&client, payment.unit.as_deref().map(|unit| (unit, &*prepared.leg)).as_slice()).await?;
-        if refusals.has_ended(LegAttempt { sent: &order.legs, prepared: &prepared.leg }) {
-            prepared.give_up();
-        }
-
-        let outcome = send(&client, &prepared).await?;
-        refusals.record(LegAttempt { sent: &order.legs, prepared: &prepared.leg }, &outcome);
-        Ok(outcome)
+        refusals.decide(&order, &mut prepared, async |prepared| send(&client, prepared).await).await
     };
-    let outcome = caller.run_order(sharing, |client| turn.run(client, pay, |outcome| is_unknown(outcome))).await??;
+    let outcome = caller.run_order(sharing, |client| turn.run(client, pay)).await??;
     check_given_up(terms, &outcome)?;
-    Ok(json_response(status_of(&outcome), &outcome, 1))
+    Ok(outcome_response(&outcome))
 }
 
 /// Lets a sale or a new hold share its client. Other orders may search the chain, which would delay the questions of a
@@ -106,16 +105,16 @@ pub(super) fn sharing_for(payment: &NewPayment, key: Option<&Key>) -> Sharing {
 /// Fails if a request to give up differs from the attempts that it should end. The caller would take that refusal for
 /// proof that nothing was paid.
 pub(super) fn check_given_up(terms: OrderTerms, outcome: &OutcomeJson) -> Result<(), Problem> {
-    if terms.gives_up && outcome.has_code("conflict") {
-        let why = "The reference or id belongs to a different request, which may have been paid. To give up on that \
-                   order, send exactly the same request.";
-        return Err(Problem::new(StatusCode::BAD_REQUEST, "conflict", why));
+    if terms.gives_up && outcome.has_code(Code::CONFLICT) {
+        return Err(Problem::new(StatusCode::BAD_REQUEST, Code::OTHER_ORDER, OTHER_ORDER));
     }
     Ok(())
 }
 
-pub(super) fn is_unknown(outcome: &OutcomeJson) -> bool {
-    outcome.outcome == OutcomeCode::Unknown
+/// Returns the response with the outcome of a single order.
+pub(super) fn outcome_response(outcome: &OutcomeJson) -> HttpResponse {
+    debug_assert!(outcome.next_step.is_some(), "every outcome over HTTP states its next step");
+    json_response(status_of(outcome), outcome, 1)
 }
 
 /// Returns the response with so many outcomes.
@@ -132,6 +131,9 @@ pub(super) async fn send(client: &Client, prepared: &PreparedLeg<'_>) -> Result<
         Ok((ref leg, (id, ref result))) => {
             let mut outcome = outcome_of_order(id, asked(leg), prepared.delivery.wait, result)?;
             outcome.keep_to_leg(leg);
+            if leg.may_be_outdated(result) && client.can_renew_void(leg, result, prepared.delivery).await {
+                outcome.mark_outdated_void();
+            }
             Ok(outcome)
         }
         Err(error) => unsendable(&prepared.leg, error, client),
@@ -180,7 +182,7 @@ pub(super) fn outcome_of_receipt(
         Ok(receipt) => OutcomeJson::boxed(id, receipt, action.account()),
         Err(error @ ClientError::Conflict(_)) => {
             let reference = details.and_then(|details| details.reference.as_deref());
-            let reason = ReasonJson::new(error.code(), Some(conflict(id, &action, reference)));
+            let reason = ReasonJson::new(error, Some(conflict(id, &action, reference)));
             OutcomeJson::without_entry(id, OutcomeCode::Refused, reason).into()
         }
         Err(error) => too_early(id, error.clone())?.into(),
@@ -195,7 +197,8 @@ pub(super) fn outcome_of_receipt(
 pub(super) fn too_early(id: TransferId, error: ClientError) -> Result<OutcomeJson, ClientError> {
     match error {
         ClientError::NotReady(_) if is_far_ahead(id) => {
-            let reason = ReasonJson { id_ahead: true, ..ReasonJson::new("clock", Some(error.to_string())) };
+            let mut reason = ReasonJson::new(Code::CLOCK, Some(error.to_string()));
+            reason.id_ahead = true;
             Ok(OutcomeJson::without_entry(id, OutcomeCode::NotSent, reason))
         }
         _ => Err(error),
@@ -255,17 +258,24 @@ pub(super) struct PayerQuery {
 #[get("/transfers/{id}")]
 pub(super) async fn get_transfer(
     caller: HttpCaller,
+    request: HttpRequest,
     id: web::Path<TransferId>,
     params: web::Query<PayerQuery>,
-) -> Result<web::Json<OutcomeJson>, Problem> {
+) -> Result<HttpResponse, Problem> {
     let PayerQuery { from, at, within_ms } = params.into_inner();
     let from = from.map(|from| from.parse().map_err(|error| Problem::usage(format!("from: {error}")))).transpose()?;
     let payers = match from {
         Some(from) => payers(&caller.full_names(from).await?, at)?,
         None => vec![client::Payer::Any],
     };
+
     let client = caller.client().await?;
-    Ok(web::Json(OutcomeJson::look_up(&client, *id, &payers, within_ms.0).await?))
+    let mut outcome = OutcomeJson::look_up(&client, *id, &payers, within_ms.0).await?;
+    outcome.state_next_step(Purpose::Lookup(cut_off::vantage(&request).await));
+
+    let mut response = json_response(StatusCode::OK, &outcome, 1);
+    cut_off::add_next_step(response.headers_mut(), outcome.next_step.unwrap_or(NextStep::Final));
+    Ok(response)
 }
 
 pub(super) fn payers(from: &AccountList, at: Option<NodeId>) -> Result<Vec<client::Payer>, Problem> {

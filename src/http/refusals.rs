@@ -4,13 +4,16 @@
 //! - A refusal ends the attempts of its order that the server had read before. `turns.rs` passes it on to them.
 //! - A site refuses every later copy of an id that it has refused. But a refund whose sale is not found, or a sale of a
 //!   card that exists, ends before any site has seen its id, so the server remembers those ids itself.
+//!
+//! The work of a turn must return a [`Recorded`] result, so no handler can send an order without these two steps.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
-use crate::client::{LegKind, OneLeg, locked};
+use super::answer::Problem;
+use crate::client::{LegKind, ManyLegs, OneLeg, Order, PreparedLeg, PreparedLegs, locked};
 use crate::ledger::details::canonical;
-use crate::output::json::{OutcomeCode, OutcomeJson};
+use crate::output::json::{Code, NextStep, OutcomeCode, OutcomeJson, Purpose};
 use crate::types::{AccountId, AccountList, Amount, ClientName, TransferId};
 
 /// Maximum number of remembered ids. The oldest one is forgotten first.
@@ -18,9 +21,9 @@ const IDS_MAX: usize = 4_096;
 
 /// One attempt of an order, before and after the client has completed its names and looked up its accounts.
 #[derive(Clone, Copy)]
-pub(super) struct LegAttempt<'a> {
-    pub(super) sent: &'a OneLeg,
-    pub(super) prepared: &'a OneLeg,
+struct LegAttempt<'a> {
+    sent: &'a OneLeg,
+    prepared: &'a OneLeg,
 }
 
 /// The fields that all attempts of one order share.
@@ -46,6 +49,46 @@ enum OrderKind {
 /// The orders that one request was refused.
 pub(super) type RefusedOrders = Arc<BTreeSet<OrderIdentity>>;
 
+/// The result of a request whose refusals are recorded, and whose outcomes have their next steps.
+pub(super) struct Recorded<T> {
+    result: T,
+    may_be_approved: bool,
+}
+
+impl Recorded<Box<OutcomeJson>> {
+    /// Returns the result of an invalid request, which says nothing about its order.
+    pub(super) fn invalid(mut outcome: Box<OutcomeJson>) -> Self {
+        debug_assert_eq!(outcome.outcome, OutcomeCode::NotSent);
+        outcome.state_next_step(Purpose::Order);
+        Self { result: outcome, may_be_approved: false }
+    }
+}
+
+impl<T> Recorded<T> {
+    #[cfg(test)]
+    pub(super) fn new(result: T, may_be_approved: bool) -> Self {
+        Self { result, may_be_approved }
+    }
+
+    /// Returns true if a site may still approve the request, until its deadline.
+    pub(super) fn may_be_approved(&self) -> bool {
+        self.may_be_approved
+    }
+
+    pub(super) fn map<U>(self, change: impl FnOnce(T) -> U) -> Recorded<U> {
+        Recorded { result: change(self.result), may_be_approved: self.may_be_approved }
+    }
+
+    pub(super) fn into_inner(self) -> T {
+        self.result
+    }
+}
+
+/// Returns true if a site may still approve this attempt. No site accepts an id from a lost store, which needs a person.
+fn may_be_approved(outcome: &OutcomeJson) -> bool {
+    outcome.outcome == OutcomeCode::Unknown && outcome.next_step != Some(NextStep::Person)
+}
+
 /// The refusals that concern one request.
 pub(super) struct Refusals {
     client: Option<ClientName>,
@@ -60,17 +103,61 @@ impl Refusals {
         Self { client, ids, of_others: Vec::new(), own: BTreeSet::new() }
     }
 
+    /// Has `send` decide a single order, or give it up if a refusal has ended it. `order` must have an id only if the
+    /// caller has chosen one.
+    pub(super) async fn decide<'a>(
+        &mut self,
+        order: &Order,
+        prepared: &mut PreparedLeg<'a>,
+        send: impl AsyncFnOnce(&mut PreparedLeg<'a>) -> Result<Box<OutcomeJson>, Problem>,
+    ) -> Result<Recorded<Box<OutcomeJson>>, Problem> {
+        let sent = &order.legs;
+        let has_ended = self.has_ended(LegAttempt { sent, prepared: &prepared.leg });
+        if has_ended {
+            // Giving up bars an id for good, and the next try of a release derives the same one from its key.
+            prepared.leg.to_mut().id = sent.id;
+            prepared.give_up();
+        }
+
+        let mut outcome = send(prepared).await?;
+        outcome.state_next_step(if has_ended || order.gives_up { Purpose::GivingUp } else { Purpose::Order });
+        self.record(LegAttempt { sent, prepared: &prepared.leg }, &outcome);
+        Ok(Recorded { may_be_approved: may_be_approved(&outcome), result: outcome })
+    }
+
+    /// Like [`Self::decide`], for a batch or a group. `send` returns an outcome for each leg.
+    pub(super) async fn decide_all<'a>(
+        &mut self,
+        order: &Order<ManyLegs>,
+        batch: &mut PreparedLegs<'a>,
+        send: impl AsyncFnOnce(&PreparedLegs<'a>) -> Result<Vec<Box<OutcomeJson>>, Problem>,
+    ) -> Result<Recorded<Vec<Box<OutcomeJson>>>, Problem> {
+        let sent = &order.legs.legs;
+        let has_ended = |at: &usize| self.has_ended(LegAttempt { sent: &sent[*at], prepared: &batch.legs[*at] });
+        let ended: Vec<_> = (0..sent.len()).filter(has_ended).collect();
+        batch.give_up_at(&ended);
+
+        let mut outcomes = send(batch).await?;
+        let gives_up_all = order.gives_up || order.legs.together && !ended.is_empty();
+        for (at, outcome) in outcomes.iter_mut().enumerate() {
+            let gives_up = gives_up_all || ended.binary_search(&at).is_ok();
+            outcome.state_next_step(if gives_up { Purpose::GivingUp } else { Purpose::Row });
+            self.record(LegAttempt { sent: &sent[at], prepared: &batch.legs[at] }, outcome);
+        }
+        Ok(Recorded { may_be_approved: outcomes.iter().any(|outcome| may_be_approved(outcome)), result: outcomes })
+    }
+
     /// Returns true if an attempt must not pay any more.
-    pub(super) fn has_ended(&self, attempt: LegAttempt<'_>) -> bool {
+    fn has_ended(&self, attempt: LegAttempt<'_>) -> bool {
         let is_refused = |order: OrderIdentity| self.of_others.iter().any(|orders| orders.contains(&order));
         !self.of_others.is_empty() && attempt.identities().any(is_refused)
             || attempt.refusable_id().is_some_and(|id| locked(&self.ids).all.contains(&(id, self.client)))
     }
 
     /// Records the outcome that the caller will get.
-    pub(super) fn record(&mut self, attempt: LegAttempt<'_>, outcome: &OutcomeJson) {
+    fn record(&mut self, attempt: LegAttempt<'_>, outcome: &OutcomeJson) {
         // A conflict is about a different request, so it says nothing about this order.
-        if outcome.outcome != OutcomeCode::Refused || outcome.has_code("conflict") {
+        if outcome.outcome != OutcomeCode::Refused || outcome.has_code(Code::CONFLICT) {
             return;
         }
 

@@ -8,15 +8,15 @@ use utoipa::{IntoResponses, ToSchema};
 
 use super::answer::{Problem, Problems};
 use super::body::Body;
+use super::changes::change_account;
 use super::clients::HttpCaller;
 use super::key::{AnyKey, names_of};
 use super::nodes::{NotPossible, not_possible};
-use super::payments::{send_change, status_of};
-use super::pool::Borrowed;
+use super::payments::{outcome_response, send_change};
 use super::till::PathAccount;
 use super::units::check_unambiguous;
 use super::waiting::{SettleParams, TimeoutParams};
-use crate::client::{AccountChange, Order};
+use crate::client::{AccountChange, Client, Order};
 use crate::ledger::{Details, End, ExpiryRule, Refill, ZoneName};
 use crate::output::json::ScheduleNotesJson;
 use crate::output::json::{GapsJson, OutcomeCode, OutcomeJson, RuleJson, Units};
@@ -147,7 +147,7 @@ pub(super) async fn set_end(
     let NewEnd { expires_ms, never_expires, at, id, reference } = new.0;
     let end = end_of(expires_ms, never_expires)?.ok_or_else(|| Problem::usage("give expires_ms, or never_expires"))?;
     let order = at.into_iter().fold(Order::expire(*account, end), Order::<AccountChange>::at);
-    send(caller, order, names_of(&request, id, reference.as_deref())?, &settling).await
+    send(caller, &request, order, names_of(&request, id, reference.as_deref())?, &settling).await
 }
 
 /// The new refill of an account.
@@ -218,27 +218,29 @@ pub(super) async fn set_refill(
         }
         _ => return Err(Problem::usage("give total, from and every; or only stop")),
     };
-    send(caller, order, names_of(&request, id, reference.as_deref())?, &settling).await
+    send(caller, &request, order, names_of(&request, id, reference.as_deref())?, &settling).await
 }
 
 async fn send(
     caller: HttpCaller,
+    request: &HttpRequest,
     order: Order<AccountChange>,
     (id, reference): (Option<TransferId>, Option<Box<str>>),
     settling: &SettleParams,
 ) -> Result<HttpResponse, Problem> {
     let order = settling.apply(order, id, reference.as_deref());
-    let change = move |client: Borrowed| async move {
-        let mut outcome = send_change(&client, &order, &Details { reference, ..Details::default() }).await?;
+    let change = async move |client: &Client, order: &Order<AccountChange>| {
+        let mut outcome = send_change(client, order, &Details { reference, ..Details::default() }).await?;
         if outcome.outcome == OutcomeCode::Approved {
-            outcome.schedule_notes = ScheduleNotesJson::read(&client, &order, outcome.height.is_some()).await;
+            outcome.schedule_notes = ScheduleNotesJson::read(client, order, outcome.height.is_some()).await;
         }
-        Ok::<_, Problem>(outcome)
+        Ok(outcome)
     };
-    let outcome = caller.run_to_completion(change).await??;
+    let outcome = change_account(&caller, request, settling, order, change).await?;
+
     // The entry is a transfer of 0, which means nothing to the caller.
     let outcome = OutcomeJson { from: None, to: None, amount: None, amount_text: None, ..*outcome };
-    Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
+    Ok(outcome_response(&outcome))
 }
 
 /// Returns the end that the fields of a request name, if any.

@@ -8,13 +8,13 @@ use utoipa::ToSchema;
 
 use super::answer::{Problem, Problems};
 use super::body::Body;
+use super::changes::change_account;
 use super::clients::HttpCaller;
 use super::key::{AnyKey, names_of};
-use super::payments::{send_change, status_of};
-use super::pool::Borrowed;
+use super::payments::{outcome_response, send_change};
 use super::till::PathAccount;
 use super::waiting::SettleParams;
-use crate::client::{AccountChange, Order};
+use crate::client::{AccountChange, Client, Order};
 use crate::ledger::{AccountState, Details};
 use crate::output::json::OutcomeJson;
 use crate::types::{AccountId, NodeId, ShortName, TransferId};
@@ -130,7 +130,7 @@ async fn change_state(
     let order = settling.apply(at.into_iter().fold(order, Order::<AccountChange>::at), id, reference.as_deref());
     let details = Details { reference, successor: successor.map(Into::into), ..Details::default() };
 
-    let set = move |client: Borrowed| async move { send_change(&client, &order, &details).await };
-    let outcome = caller.run_to_completion(set).await??;
-    Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
+    let set = async move |client: &Client, order: &Order<AccountChange>| send_change(client, order, &details).await;
+    let outcome = change_account(&caller, request, &settling, order, set).await?;
+    Ok(outcome_response(&outcome))
 }

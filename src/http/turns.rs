@@ -20,11 +20,12 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::answer::Problem;
 use super::key::Key;
 use super::new_payment::NewPayment;
-use super::refusals::{Refusals, RefusedIds, RefusedOrders};
+use super::refusals::{Recorded, Refusals, RefusedIds, RefusedOrders};
 use crate::client::keys::reference_for;
 use crate::client::locked;
 use crate::ledger::details::canonical;
 use crate::types::{ClientName, TransferId};
+use crate::wire::client::FailureCode;
 
 /// Number of claims for which the table keeps its memory while it is empty.
 const IDLE_CLAIMS_MAX: usize = 4_096;
@@ -176,16 +177,15 @@ impl TurnQueue {
 }
 
 impl Turn {
-    /// Waits for the earlier attempts, and then runs `work`, which must have the deadline of this turn. The work gives up
-    /// each attempt that the [`Refusals`] have ended, and records its outcomes in them.
+    /// Waits for the earlier attempts, and then runs `work`, which must have the deadline of this turn. The work sends its
+    /// order through the [`Refusals`].
     ///
     /// # Errors
     /// Those of `work`, which mean that it has sent nothing, or `timed_out` if the deadline comes before the turn.
     pub(super) async fn run<C, T>(
         mut self,
         client: C,
-        work: impl AsyncFnOnce(C, &mut Refusals) -> Result<T, Problem>,
-        is_unknown: impl FnOnce(&T) -> bool,
+        work: impl AsyncFnOnce(C, &mut Refusals) -> Result<Recorded<T>, Problem>,
     ) -> Result<T, Problem> {
         let mut refusals = Refusals::new(self.client, self.turns.refused_ids.clone());
         if !self.earlier.is_empty() {
@@ -195,12 +195,12 @@ impl Turn {
         // The flag stays set if the work is aborted.
         self.may_be_approved = true;
         let result = work(client, &mut refusals).await;
-        self.may_be_approved = result.as_ref().is_ok_and(is_unknown);
+        self.may_be_approved = result.as_ref().is_ok_and(Recorded::may_be_approved);
 
         if result.is_ok() && !refusals.own.is_empty() {
             self.end_other_attempts(refusals.own.into()).await;
         }
-        result
+        result.map(Recorded::into_inner)
     }
 
     /// Waits for the earlier attempts, and returns the refusals that they got.
@@ -209,7 +209,7 @@ impl Turn {
             // The response has no id, because cancelling this attempt would say nothing about the earlier one.
             let why = "The result is unknown, because an earlier request for this order is still in progress. Send the \
                        request again.";
-            return Err(Problem::new(StatusCode::GATEWAY_TIMEOUT, "timed_out", why));
+            return Err(Problem::new(StatusCode::GATEWAY_TIMEOUT, FailureCode::TimedOut, why));
         }
 
         let mut queue = locked(&self.turns.queue);
@@ -417,14 +417,13 @@ mod tests {
         let turns = Arc::default();
         let attempt = |seconds| enter(&turns, "till", &[sale("ann@A", "17")], seconds);
         let began = Instant::now();
-        let start_time = async |(), _: &mut Refusals| Ok(began.elapsed().as_secs());
+        let start_time =
+            |is_unknown| async move |(), _: &mut Refusals| Ok(Recorded::new(began.elapsed().as_secs(), is_unknown));
 
-        assert!(
-            attempt(10).run((), async |(), _: &mut Refusals| pending().await, |(): &()| false).now_or_never().is_none()
-        );
-        assert!(attempt(5).run((), start_time, |_| false).await.unwrap_err().has_code("timed_out"));
-        assert_eq!(attempt(15).run((), start_time, |_| true).await.unwrap(), 10);
-        assert_eq!(attempt(60).run((), start_time, |_| false).await.unwrap(), 20);
-        assert_eq!(attempt(60).run((), start_time, |_| false).await.unwrap(), 20);
+        assert!(attempt(10).run::<_, ()>((), async |(), _: &mut Refusals| pending().await).now_or_never().is_none());
+        assert!(attempt(5).run((), start_time(false)).await.unwrap_err().has_code("timed_out"));
+        assert_eq!(attempt(15).run((), start_time(true)).await.unwrap(), 10);
+        assert_eq!(attempt(60).run((), start_time(false)).await.unwrap(), 20);
+        assert_eq!(attempt(60).run((), start_time(false)).await.unwrap(), 20);
     }
 }

@@ -8,7 +8,7 @@ use actix_web::http::StatusCode;
 
 use super::answer::Problem;
 use super::clients::HttpCaller;
-use crate::client::{Client, OneLeg};
+use crate::client::{Client, OneLeg, Refusal};
 use crate::output::json;
 use crate::types::UnitTable;
 
@@ -62,5 +62,5 @@ pub(super) async fn check_units(client: &Client, named: &[(&str, &OneLeg)]) -> R
     };
     let actual = if unit.is_none() { "no unit" } else { unit.name() };
     let message = format!("{from} uses {actual}, but the request names another unit. Nothing was sent.");
-    Err(Problem::new(StatusCode::BAD_REQUEST, "other_unit", message))
+    Err(Problem::new(StatusCode::BAD_REQUEST, &Refusal::OtherUnit, message))
 }

@@ -13,6 +13,7 @@ use crate::actors::steady::SteadyClock;
 use crate::client::{AccountChange, Order};
 use crate::ledger::Wait;
 use crate::types::TransferId;
+use crate::wire::wall_clock_ms;
 
 /// The event to wait for.
 #[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
@@ -67,9 +68,35 @@ impl Within {
     ///
     /// The request may have waited in its socket while the node stood still. Its caller has counted that time.
     pub(super) fn left(self, request: &HttpRequest) -> Duration {
-        let waited = request.app_data::<LoopWatch>().map_or(Duration::ZERO, LoopWatch::waited);
-        self.0.saturating_sub(waited)
+        let standstill = request.app_data::<LoopWatch>().map_or(Duration::ZERO, LoopWatch::waited);
+        if standstill.is_zero() {
+            return self.0;
+        }
+
+        let sent = request.headers().get("paxbank-sent").and_then(|sent| sent.to_str().ok());
+        let age = sent.and_then(|sent| age_of_request(sent, wall_clock_ms()));
+        self.0.saturating_sub(age.map_or(standstill, |age| age.min(standstill)))
     }
+}
+
+/// The header `Paxbank-Sent` in the OpenAPI document.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Header)]
+#[expect(dead_code, reason = "[`Within::left`] reads it")]
+pub(super) struct SentHeader {
+    /// The time at which you sent this attempt, in milliseconds since 1970 by the clock in `Paxbank-Time`. If the node
+    /// stalls, only the time since then counts against `within_ms`, instead of the whole stall.
+    #[param(rename = "Paxbank-Sent", value_type = u64, required = false)]
+    sent_ms: Option<u64>,
+}
+
+/// Largest lead of a caller's estimate of the site's clock that is believed, in milliseconds.
+const SENT_LEAD_MS_MAX: u64 = 2_000;
+
+/// Returns the time since the moment in the header `Paxbank-Sent`, or `None` if that value cannot be right.
+fn age_of_request(sent: &str, now_ms: u64) -> Option<Duration> {
+    let sent_ms: u64 = sent.trim().parse().ok()?;
+    (sent_ms <= now_ms + SENT_LEAD_MS_MAX).then(|| Duration::from_millis(now_ms.saturating_sub(sent_ms)))
 }
 
 /// Interval between two checks of the event loop.
@@ -147,7 +174,7 @@ pub(super) struct WaitParams {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct HoldParams {
-    /// The event to wait for.
+    /// The event to wait for. Without this parameter, a node that is offline does not wait for a block.
     #[param(inline, value_type = Until, required = false, default = "settled")]
     wait: Option<Until>,
     /// Timeout in milliseconds.
@@ -200,7 +227,7 @@ impl OrderTerms {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct SettleParams {
-    /// The event to wait for.
+    /// The event to wait for. Without this parameter, a node that is offline does not wait for a block.
     #[param(inline, value_type = Until, required = false, default = "settled")]
     pub(super) wait: Option<Until>,
     /// Timeout in milliseconds.
@@ -237,6 +264,13 @@ pub(super) struct TimeoutParams {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_time_of_sending_counts_only_if_it_can_be_right() {
+        let age = |sent| age_of_request(sent, 10_000).map(|age| age.as_millis());
+        assert_eq!(["9200", " 10000 ", "10500"].map(age), [Some(800), Some(0), Some(0)]);
+        assert_eq!(["10000000", "-1", "9.2", "", "18446744073709551616"].map(age), [None; 5]);
+    }
 
     #[test]
     fn a_request_is_as_old_as_the_standstill_in_which_it_waited() {

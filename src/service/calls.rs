@@ -211,6 +211,7 @@ impl ClientConnection {
             until,
             units_known: self.service.ports.facts().units().further().len(),
             given_up_before: self.service.ports.given_up.count(),
+            is_given_up: false,
         };
         self.calls.insert(slot, call.into());
         self.deadlines.insert((until, slot));

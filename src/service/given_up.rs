@@ -13,9 +13,6 @@ use crate::types::AccountId;
 /// Maximum number of remembered references. The oldest one is forgotten first.
 const REFERENCES_MAX: usize = 16_384;
 
-/// The deadline with which a client gives up.
-const PASSED: Deadline = Deadline(0);
-
 /// A payer's account, and the form in which its reference is compared.
 type PayerReference = (AccountId, Box<str>);
 
@@ -43,7 +40,7 @@ impl GivenUpOrders {
     /// Remembers the references of an order, if it is a request to give up.
     pub(super) fn record(&self, order: &Order) {
         let Order::Legs { legs, .. } = order else { return };
-        if legs.first().is_none_or(|leg| leg.payment.until != PASSED) {
+        if legs.first().is_none_or(|leg| leg.payment.until != Deadline::PASSED) {
             return;
         }
 
@@ -53,18 +50,22 @@ impl GivenUpOrders {
     }
 
     /// Ends the deadline of each leg that was given up since the order arrived, at which time the count was `seen`.
-    pub(super) fn end_legs(&self, order: &mut Order, seen: u64) {
-        let Order::Legs { legs, .. } = order else { return };
+    /// Returns true if there is such a leg.
+    pub(super) fn end_legs(&self, order: &mut Order, seen: u64) -> bool {
+        let Order::Legs { legs, .. } = order else { return false };
         if self.count() == seen {
-            return;
+            return false;
         }
 
         // If a reference may have been forgotten, a refusal is the safe answer.
         let recent = self.recent();
         let is_given_up = |reference| *recent.last_number.get(&reference).unwrap_or(&recent.forgotten_up_to) > seen;
+        let mut has_ended = false;
         for leg in legs.iter_mut().filter(|leg| references(leg).any(is_given_up)) {
-            leg.parts_mut().for_each(|part| part.until = PASSED);
+            leg.parts_mut().for_each(|part| part.until = Deadline::PASSED);
+            has_ended = true;
         }
+        has_ended
     }
 
     fn recent(&self) -> MutexGuard<'_, RecentReferences> {

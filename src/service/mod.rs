@@ -148,6 +148,8 @@ struct OpenCall {
     units_known: usize,
     /// The number of requests to give up that the node had got before this call.
     given_up_before: u64,
+    /// True if another call has given up on a leg of this one, which then only seems to have come late.
+    is_given_up: bool,
 }
 
 /// The connection of one client.
@@ -421,6 +423,7 @@ impl ClientConnection {
             paid.iter().for_each(|paid| outcome.set_paid(*paid));
             if let Some(split) = split.as_deref().filter(|_| self.pulse.newest_version() >= BALANCES) {
                 let mut split = split.clone();
+                split.came_late &= !call.is_given_up;
                 if !split.accounts.is_empty() {
                     self.caller.reads().filter_accounts(&mut split.accounts);
                 }

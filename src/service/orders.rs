@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::caller::Reads;
 use super::preparing::{Prepared, needed_level};
-use super::{ClientConnection, OpenCall, WITHIN_MAX, bad_call, request_number, stopped, within};
+use super::{ClientConnection, WITHIN_MAX, bad_call, request_number, stopped, within};
 use crate::actors::ledger::SubmitChecked;
 use crate::actors::message::SubmitOrder;
 use crate::ledger::card_sale::CardSale;
@@ -308,12 +308,12 @@ impl ClientConnection {
 
     /// Sends an order that had to wait. The waiting time of its client may have ended meanwhile.
     pub(super) fn submit_late(&mut self, slot: u32, mut order: Result<Order, Failure>, ctx: &mut Context<Self>) {
-        let Some(&OpenCall { until, given_up_before, .. }) = self.calls.get(&slot).map(Box::as_ref) else { return };
+        let Some(call) = self.calls.get_mut(&slot) else { return };
         if let Ok(order) = &mut order {
-            self.service.ports.given_up.end_legs(order, given_up_before);
+            call.is_given_up = self.service.ports.given_up.end_legs(order, call.given_up_before);
         }
 
-        let is_over = order.is_ok() && (self.closing || until <= Instant::now());
+        let is_over = order.is_ok() && (self.closing || call.until <= Instant::now());
         self.submit(slot, order, ctx);
         if is_over {
             self.stop_waiting([slot], ctx);

@@ -23,16 +23,9 @@ const FILES_OF_CODES: [&str; 5] = [
     "src/client/error.rs",
     "src/client/paying/leg.rs",
 ];
-/// In other files, a code follows one of these, or a `StatusCode`.
-const BEFORE_A_CODE: [&str; 7] = [
-    "code:",
-    "ReasonJson::new(",
-    "..Self::new(",
-    "not_found(",
-    "forbidden(",
-    "OutcomeCode::Refused,",
-    "OutcomeCode::NotSent,",
-];
+/// In other files, a code follows one of these.
+const BEFORE_A_CODE: [&str; 5] =
+    ["code:", "Code::new(", "..Self::new(", "OutcomeCode::Refused,", "OutcomeCode::NotSent,"];
 
 fn read(path: impl AsRef<Path>) -> String {
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.as_ref().display()))
@@ -89,8 +82,7 @@ fn codes(file: &Path) -> Vec<String> {
     let is_word = |text: &str| !text.is_empty() && text.chars().all(|c| c.is_ascii_lowercase() || c == '_');
     let expects_code = |before: &str| {
         let before = before.replace(' ', "");
-        let without_status = before.trim_end_matches(|c: char| c.is_ascii_uppercase() || "_,".contains(c));
-        without_status.ends_with("::new(StatusCode::") || BEFORE_A_CODE.iter().any(|start| before.ends_with(start))
+        BEFORE_A_CODE.iter().any(|start| before.ends_with(start))
     };
     let found = pieces.windows(2).filter(|pair| is_word(pair[1]) && (has_only_codes || expects_code(pair[0])));
     found.map(|pair| pair[1].to_owned()).collect()

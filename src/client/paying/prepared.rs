@@ -246,11 +246,11 @@ impl Order<ManyLegs> {
 }
 
 impl PreparedLegs<'_> {
-    /// Turns the legs for which `has_ended` returns true into requests to give up. One such leg ends a whole group.
+    /// Turns the legs at these ascending positions into requests to give up. One such leg ends a whole group.
     #[cfg(feature = "http")]
-    pub(crate) fn give_up_if(&mut self, has_ended: impl Fn(usize, &OneLeg) -> bool) {
-        let sendable = self.legs.iter().enumerate().filter(|(position, _)| !self.checked.errors.contains_key(position));
-        let ended = sendable.enumerate().filter(|(_, (position, leg))| has_ended(*position, leg));
+    pub(crate) fn give_up_at(&mut self, positions: &[usize]) {
+        let sendable = (0..self.legs.len()).filter(|position| !self.checked.errors.contains_key(position));
+        let ended = sendable.enumerate().filter(|(_, position)| positions.binary_search(position).is_ok());
         self.given_up = ended.map(|(among_sendable, _)| among_sendable).collect();
 
         if self.delivery.together && !std::mem::take(&mut self.given_up).is_empty() {

@@ -138,6 +138,8 @@ pub struct Receipt {
     pub(crate) lacks_refunds: bool,
     /// Like `id_known`, but also true if the site knew the id from an earlier attempt of this call.
     pub(crate) is_repeated: bool,
+    /// True if the site has refused this very request because it arrived late, or because the site stalled.
+    pub(crate) came_late: bool,
 }
 
 impl Receipt {
@@ -216,6 +218,7 @@ impl Receipt {
             is_payment: true,
             lacks_refunds: id.is_some(),
             is_repeated: false,
+            came_late: false,
         }
     }
 
@@ -235,6 +238,7 @@ impl Receipt {
         self.may_be_charged = facts.is_held == Some(false);
         self.lacks_refunds |= facts.lacks_refunds;
         self.is_repeated = facts.id_known;
+        self.came_late = facts.came_late;
         self.payer = facts.used_by;
         self.parts = facts.parts;
         self.out_of_reach = facts.out_of_reach;

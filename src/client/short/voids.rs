@@ -18,7 +18,7 @@ impl CheckedLeg {
     }
 
     /// Returns true if this result of a void may be due to its amount.
-    fn may_be_outdated(&self, result: &LegResult) -> bool {
+    pub(crate) fn may_be_outdated(&self, result: &LegResult) -> bool {
         self.is_void()
             && match result {
                 Ok(receipt) => {
@@ -47,6 +47,27 @@ impl Client {
                 }
             }
             results
+        })
+    }
+
+    /// Returns true if a new id can help a void whose result [may be due to its amount](CheckedLeg::may_be_outdated).
+    #[cfg(feature = "http")]
+    pub(crate) fn can_renew_void<'a>(
+        &'a self,
+        leg: &'a CheckedLeg,
+        result: &'a LegResult,
+        delivery: Delivery,
+    ) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            // While the reference is unused, a conflict can only be about the id.
+            let key = crate::client::Details { reference: leg.payment.details.reference.clone(), ..Default::default() };
+            if result.is_ok() || !matches!(self.find_use(leg.payment.from, &key, delivery.left()).await, Ok(Some(_))) {
+                return true;
+            }
+
+            // Another attempt of this void may have used the reference just now. The plan then follows that attempt.
+            let planned = self.plan_again(std::slice::from_ref(leg), std::slice::from_ref(result), delivery).await;
+            planned.is_ok_and(|legs| !legs[0].is_void())
         })
     }
 

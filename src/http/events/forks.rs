@@ -9,6 +9,7 @@ use super::{EventSource, StreamSubject, of_another_bank};
 use crate::http::answer::Problem;
 use crate::http::feed::READ_TIMEOUT;
 use crate::http::place::BankMark;
+use crate::output::json::Code;
 use crate::types::{AccountId, Height};
 use crate::wire::client::StatementQuery;
 
@@ -34,7 +35,7 @@ impl EventSource {
             "The bank was restored, and its history forks at block {fork}. Event {number} belongs to the lost \
              history. Discard the events of higher blocks, and pass the number of the last remaining one in ?after="
         );
-        Err(Problem::new(StatusCode::GONE, "other_bank", message))
+        Err(Problem::new(StatusCode::GONE, Code::OTHER_BANK, message))
     }
 
     /// Returns true if an account has at least `number` entries in the blocks up to `fork`.

@@ -26,6 +26,9 @@ impl Deadline {
     /// No deadline, and no waiting either. If a new request cannot be decided at once, the home answers `Busy` to it
     /// and to the later new requests of its batch, so that none overtakes it.
     pub(crate) const AT_ONCE: Self = Self(u64::MAX - 1);
+
+    /// The deadline with which a client gives up.
+    pub(crate) const PASSED: Self = Self(0);
 }
 
 /// The code of [`Cause::CutOff`]. In stores and messages, a colon and the amount follow it.

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::payment::{HeldMoney, OutcomeCode, OutcomeJson};
 use super::split::SplitJson;
-use super::{Digits, ReasonJson};
-use crate::client::{Client, ClientError, Findings, HoldState, Payer, Receipt, Refusal};
+use super::{Code, Digits, ReasonJson};
+use crate::client::{Client, ClientError, Findings, HoldState, Payer, Receipt, Refusal, Why};
 use crate::ledger::{Action, Found, Verdict};
 use crate::types::{AccountId, TransferId, nodes_text, unreachable_text};
 use crate::wire::remarks::MAY_BE_LOST;
@@ -154,7 +154,7 @@ impl OutcomeJson {
 
     /// Returns the outcome of an id that the named payers do not determine.
     fn of_several(id: TransferId, why: &str, others: Vec<Self>) -> Self {
-        let reason = ReasonJson::new("several", Some(why.to_owned()));
+        let reason = ReasonJson::new(Code::SEVERAL_PAYERS, Some(why.to_owned()));
         Self { others, ..Self::without_entry(id, OutcomeCode::Unknown, reason) }
     }
 
@@ -177,12 +177,12 @@ impl OutcomeJson {
         let missing = nodes_text(&not_heard);
         let reason = match (missing.is_empty(), findings.found.is_empty()) {
             (false, _) if findings.lost_stores().count() == not_heard.len() => {
-                ReasonJson::new(Refusal::Expired.code(), Some(format!("At {missing}, {MAY_BE_LOST}.")))
+                ReasonJson::new(&Why::Expired, Some(format!("At {missing}, {MAY_BE_LOST}.")))
             }
             (true, is_unseen) => {
                 let seen = if is_unseen { "none has seen this id" } else { "the payment is not decided yet" };
                 let why = format!("All relevant sites responded, and {seen}. It is safe to retry with the same id.");
-                ReasonJson { not_heard: Some(not_heard), ..ReasonJson::new("not_seen", Some(why)) }
+                ReasonJson { not_heard: Some(not_heard), ..ReasonJson::new(Code::NOT_SEEN, Some(why)) }
             }
             (false, true) => {
                 let why = format!("No site that responded has seen this id, but {}.", unreachable_text(&not_heard));

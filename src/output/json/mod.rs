@@ -1,6 +1,7 @@
 //! The JSON for programs, which the command line prints, HTTP returns and exports contain.
 //!
 //! - [`OutcomeJson`] and [`ReasonJson`]: the outcome of a request, and its reason
+//! - [`Code`] and [`NextStep`]: the name of a reason or an error, and what its caller must do
 //! - [`BalanceJson`], [`StatementEntryJson`], [`HoldJson`], [`PaymentsJson`]: accounts and their payments
 //! - [`BlockJson`] and [`EntryJson`]: the chain; `export`: the same as lines of a file, and back
 //! - [`StatusJson`], [`MemberJson`], [`SettledJson`]: nodes
@@ -24,6 +25,8 @@ mod journal;
 mod lists;
 mod lookup;
 mod metadata;
+#[cfg_attr(not(feature = "http"), allow(dead_code, reason = "only answers over HTTP state their step"))]
+mod next_step;
 mod node;
 mod parties;
 mod payment;
@@ -56,6 +59,9 @@ pub(crate) use lists::{ListedAccountJson, ListedPaymentJson};
 pub(crate) use metadata::MetadataJson;
 #[cfg(feature = "http")]
 pub(crate) use metadata::NewMetadata;
+pub(crate) use next_step::{Code, NextStep};
+#[cfg(feature = "http")]
+pub(crate) use next_step::{Purpose, Vantage};
 pub(crate) use node::{MemberJson, SettledJson, SiteOffJson, StatusJson};
 pub(crate) use payment::{HeldMoney, OutcomeCode, OutcomeJson};
 pub(crate) use reach::ReachJson;

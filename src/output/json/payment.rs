@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::fields::{DetailsJson, TermsJson};
 use super::parties::PartiesJson;
 use super::split::SplitJson;
-use super::{Digits, ReachJson, ReasonJson, SweepJson};
+use super::{Code, Digits, NextStep, ReachJson, ReasonJson, SweepJson};
 use crate::client::{Outcome, Receipt};
 use crate::ledger::{Action, Approval, Cause, Found, Verdict, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId, Unit, unreachable_text};
@@ -22,8 +22,7 @@ pub(crate) enum OutcomeCode {
     /// The payment is not made, and never will be under this id. After `unknown_payment`, `not_held` for an unknown hold
     /// and `account_exists`, no site has seen the id, so only the node that has answered stops a delayed copy.
     Refused,
-    /// No node could tell the outcome in time. Repeat the same request with the same id: it returns the outcome, and
-    /// pays at most once.
+    /// No node could tell the outcome, so the payment may be made. The same request with the same id pays at most once.
     Unknown,
     /// No node received the request.
     NotSent,
@@ -50,6 +49,10 @@ pub(crate) struct OutcomeJson {
     pub(crate) id: TransferId,
     /// The outcome.
     pub(crate) outcome: OutcomeCode,
+    /// The action that this answer requires of the caller.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "http", schema(required, value_type = NextStep))]
+    pub(crate) next_step: Option<NextStep>,
     /// The node that approved the request.
     #[cfg_attr(feature = "http", schema(required))]
     pub(crate) origin: Option<NodeId>,
@@ -162,6 +165,7 @@ impl OutcomeJson {
         Self {
             id,
             outcome: OutcomeCode::Approved,
+            next_step: None,
             origin: None,
             seq: None,
             height: None,
@@ -218,7 +222,7 @@ impl OutcomeJson {
                 outcome.set_reason(OutcomeCode::Unknown, ReasonJson::not_all_heard(message, &receipt.not_heard));
             }
             Outcome::Unknown(unknown) => {
-                let reason = ReasonJson::new(unknown.why.code(), Some(unknown.why.to_string()));
+                let reason = ReasonJson::new(&unknown.why, Some(unknown.why.to_string()));
                 outcome.id = unknown.id;
                 outcome.set_reason(OutcomeCode::Unknown, reason.accepting_ids_from(receipt.ids_from_ms));
             }
@@ -259,16 +263,15 @@ impl OutcomeJson {
     }
 
     /// Returns true if the outcome has a reason with this code.
-    #[cfg(feature = "http")]
-    pub(crate) fn has_code(&self, code: &str) -> bool {
-        self.reason.as_ref().is_some_and(|reason| &*reason.code == code)
+    pub(crate) fn has_code<'a>(&self, code: impl Into<Code<'a>>) -> bool {
+        self.reason.as_ref().is_some_and(|reason| &*reason.code == code.into().name())
     }
 
     /// Adds a reason to an approval if the client waited for a block, and none has the payment yet.
     pub(crate) fn note_wait(&mut self, wait: Wait) {
         if self.outcome == OutcomeCode::Approved && self.height.is_none() && wait == Wait::Settled {
             let why = "The request is approved, but not settled yet. The approval is final.".to_owned();
-            self.reason = Some(ReasonJson::new("not_settled", Some(why)).into());
+            self.reason = Some(ReasonJson::new(Code::NOT_SETTLED, Some(why)).into());
         }
     }
 
@@ -283,7 +286,7 @@ impl OutcomeJson {
             Verdict::Approved(approval) => Outcome::Approved(*approval),
             Verdict::Refused(reason) => Outcome::Refused(reason.clone()),
             Verdict::Pending => {
-                let pending = ReasonJson::new("pending", Some(PENDING.to_owned()));
+                let pending = ReasonJson::new(Code::PENDING, Some(PENDING.to_owned()));
                 return Self::without_entry(found.id, OutcomeCode::Unknown, pending).described_by(found);
             }
         };

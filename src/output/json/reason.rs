@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use super::Digits;
+use super::{Code, Digits, NextStep};
 use crate::client::{Outcome, Receipt, Refusal};
 use crate::ledger::{Cause, Obstacle, Reason};
 use crate::output::render::{explain_refusal, new_ids_advice};
@@ -18,6 +18,9 @@ pub(crate) struct ReasonJson {
     /// Code for programs, such as `insufficient_funds`.
     #[cfg_attr(feature = "http", schema(schema_with = super::schema::reason_code))]
     pub(crate) code: Box<str>,
+    /// The step of this reason, unless the request changes it.
+    #[serde(skip)]
+    pub(super) usual_step: NextStep,
     /// Explanation for people.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) message: Option<String>,
@@ -85,9 +88,11 @@ pub(crate) struct ReasonJson {
 
 impl ReasonJson {
     /// Returns a reason with a code and a message only.
-    pub(crate) fn new(code: &str, message: Option<String>) -> Self {
+    pub(crate) fn new<'a>(code: impl Into<Code<'a>>, message: Option<String>) -> Self {
+        let code = code.into();
         Self {
-            code: code.into(),
+            code: code.name().into(),
+            usual_step: code.step(),
             message,
             height: None,
             spendable: None,
@@ -125,7 +130,7 @@ impl ReasonJson {
 
     /// Returns the reason for an unknown outcome if nodes did not respond that may have approved the payment.
     pub(super) fn not_all_heard(message: String, not_heard: &BTreeSet<NodeId>) -> Self {
-        Self { not_heard: Some(not_heard.clone()), ..Self::new("not_all_heard", Some(message)) }
+        Self { not_heard: Some(not_heard.clone()), ..Self::new(Code::NOT_ALL_HEARD, Some(message)) }
     }
 
     /// Returns the reason for a refusal. If a cause is known, the code and the message are those of the cause, which is
@@ -136,7 +141,7 @@ impl ReasonJson {
 
     /// Like [`Self::because`], with the circumstances that the receipt reports.
     pub(super) fn of_refusal(reason: &Reason, receipt: &Receipt, unit: Unit) -> Self {
-        let general = Self::with_fields_of(receipt.refusal_for(reason), reason);
+        let general = Self::with_fields_of(reason, receipt);
         let sites_of_obstacle = receipt.obstacle.map(|_| receipt.not_heard.clone()).filter(|sites| !sites.is_empty());
         Self {
             message: Some(explain_refusal(reason, receipt, unit)),
@@ -154,8 +159,9 @@ impl ReasonJson {
     }
 
     /// Returns the code and the fields of a refusal. `reason` has the height and the spendable amount.
-    fn with_fields_of(refusal: Refusal, reason: &Reason) -> Self {
-        let bare = Self::new(refusal.code(), None);
+    fn with_fields_of(reason: &Reason, receipt: &Receipt) -> Self {
+        let refusal = receipt.refusal_for(reason);
+        let bare = Self::new(Code::of_refusal(&refusal, receipt), None);
         let with_funds = |not_heard| Self {
             height: reason.height(),
             spendable: reason.spendable(),

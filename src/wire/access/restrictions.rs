@@ -25,10 +25,15 @@ pub(crate) struct Restrictions {
 }
 
 impl Restrictions {
+    /// Returns the site of a till, or `None` for any other client.
+    pub(crate) fn site_of_till(&self, client: ClientName) -> Option<NodeId> {
+        self.tills.get(&client).and_then(|till| self.bound_to.get(till)).copied()
+    }
+
     /// Returns the patterns for the customers of a till, or `None` for any other client.
     pub(crate) fn customers_of(&self, client: ClientName) -> Option<&[AccountPattern]> {
-        let site = self.bound_to.get(&client).filter(|_| self.tills.contains(&client))?;
-        Some(self.sites.get(site).map_or(&[], |limits| &limits.parts))
+        let site = self.site_of_till(client)?;
+        Some(self.sites.get(&site).map_or(&[], |limits| &limits.parts))
     }
 
     /// Returns the patterns of the accounts that pay at tills: the `parts` of all sites, and the groups of accounts that

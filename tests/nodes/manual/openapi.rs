@@ -34,6 +34,7 @@ async fn the_openapi_document_allows_each_request_of_the_manual_and_lists_its_re
     described.sort_unstable();
     assert_eq!(listed, described);
     let parameters = api["paths"]["/v1/refunds"]["post"]["parameters"].as_array().unwrap();
-    let [.., till, give_up] = &parameters[..] else { panic!("{parameters:?}") };
+    let [.., till, give_up, sent] = &parameters[..] else { panic!("{parameters:?}") };
     assert_eq!([&till["name"], &till["in"], &give_up["name"]], ["Paxbank-Till", "header", "give_up"]);
+    assert_eq!(sent["name"], "Paxbank-Sent");
 }

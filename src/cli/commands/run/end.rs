@@ -7,7 +7,7 @@ use crate::cli::commands::transfer::sentence;
 use crate::client::{CheckedLeg, ClientError, NodeError, Outcome, Receipt, Transfer, Unknown, Why};
 use crate::input::triplets::Triplet;
 use crate::ledger::{Approval, Cause, Grounds};
-use crate::output::json::{self, OutcomeCode, ReasonJson};
+use crate::output::json::{self, Code, OutcomeCode, ReasonJson};
 use crate::output::render::{request_text_of, transfer_text};
 use crate::types::text::followed_by;
 use crate::types::{AccountId, Amount, NodeId, Unit};
@@ -206,8 +206,9 @@ impl End {
     }
 
     fn outcome(&self, Transfer(id, from, to, amount): Transfer, order: Option<&CheckedLeg>) -> json::OutcomeJson {
-        let undecided =
-            |kind, code, why: String| json::OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why)));
+        let undecided = |kind, code, why: String| {
+            json::OutcomeJson::without_entry(id, kind, ReasonJson::new(Code::of_line(code), Some(why)))
+        };
         let of = |receipt: &Receipt| json::OutcomeJson::of(id, receipt, from);
         let outcome = match self {
             Self::UnderWay => undecided(OutcomeCode::Unknown, Why::Interrupted.code(), Why::Interrupted.to_string()),

@@ -40,7 +40,7 @@ use crate::ledger::node::effect::Effect;
 use crate::ledger::node::outcome::Lookup;
 use crate::ledger::prefetch::LOOKUP_BATCH;
 use crate::ledger::refusal::Refusal;
-use crate::ledger::{Answer, Deadline, Described, Leg, Request, Ticket, Wait};
+use crate::ledger::{Answer, Deadline, Described, Leg, Request, Split, Ticket, Wait};
 use crate::types::{AccountId, Amount};
 use attempt::Attempt;
 use known_ids::KnownIds;
@@ -319,6 +319,7 @@ impl Home {
         let mut order = AdmittedOrder::new(legs);
         let mut own_refunds = Reserved::default();
         for (position, leg) in legs.iter().enumerate() {
+            self.check_deadline(leg, position)?;
             let refunds = self.admit_leg(leg, &mut own_refunds).map_err(|objection| objection.against(position))?;
             order.refunds.extend(refunds.map(|refunds| (position, refunds)));
         }
@@ -326,14 +327,21 @@ impl Home {
         Ok(order)
     }
 
+    /// Refuses a leg that has arrived after its deadline, unless it is malformed, which a new try would be too.
+    fn check_deadline(&self, leg: &Leg, position: usize) -> Result<(), Attempt> {
+        if leg.payment.until > self.clock.now() || Self::refusal_if_leg_malformed(leg).is_some() {
+            return Ok(());
+        }
+
+        let grounds = self.local.grounds(leg.payment.request.from, Refusal::TooLate).into();
+        Err(Attempt::Refused { leg: position, grounds, facts: Split { came_late: true, ..Split::default() }.into() })
+    }
+
     /// Admits one leg after the refunds of the legs before it. Returns the entries of a refund to several payers.
     fn admit_leg(&self, leg: &Leg, own_refunds: &mut Reserved) -> Result<Option<Vec<Described>>, Objection> {
-        let Described { request, details, until, .. } = &leg.payment;
+        let Described { request, details, .. } = &leg.payment;
         if let Some(refusal) = Self::refusal_if_leg_malformed(leg) {
             return Err(Objection::Refused(self.local.grounds(request.from, refusal)));
-        }
-        if *until <= self.clock.now() {
-            return Err(Objection::Refused(self.local.grounds(request.from, Refusal::TooLate)));
         }
 
         if details.refund_of.is_none() || details.is_hold(request.amount) {

@@ -11,7 +11,7 @@ use crate::client::{ClientError, Outcome, Receipt};
 use crate::input::approvals::{ApprovalKind, LostApproval};
 use crate::input::table::SkippedRows;
 use crate::ledger::{Action, Details, Metadata};
-use crate::output::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
+use crate::output::json::{self, Code, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::output::render::{action_text_of, details_text, transfer_text};
 use crate::types::{Amount, TransferId, Unit};
 use crate::wire::client::FailureCode;
@@ -111,7 +111,11 @@ impl RowEnd {
             }
             Self::HeldBack => (OutcomeCode::NotSent, "not_sent", "an earlier row is not decided".to_owned()),
         };
-        OutcomeJson::without_entry(self.approved_id().unwrap_or(row.id), outcome, ReasonJson::new(code, Some(why)))
+        OutcomeJson::without_entry(
+            self.approved_id().unwrap_or(row.id),
+            outcome,
+            ReasonJson::new(Code::of_line(code), Some(why)),
+        )
     }
 }
 

@@ -30,7 +30,7 @@ pub(in crate::ledger::node::home) struct PendingOrder {
     /// Clients that sent the order, or one of its legs.
     pub(in crate::ledger::node::home) waiters: Vec<Waiter>,
     /// The earliest deadline among the order and its retries.
-    deadline: Deadline,
+    pub(super) deadline: Deadline,
     /// The time at which the order stops waiting for other sites, and is decided with the money at this site.
     pub(super) patience: Deadline,
     /// The money that the order must have at this site before it can be approved.

@@ -17,6 +17,9 @@ use crate::ledger::refusal::Refusal;
 use crate::ledger::{Answer, Deadline, Request, Split, Ticket};
 use crate::types::{FurtherUnit, NodeId, Seq};
 
+/// Delay in milliseconds from which a deadline that is noticed late shows that the node has stalled.
+const STALL_MS_MIN: u64 = 300;
+
 impl Home {
     /// Ends a collection that began at `began`. All blocks that it settled are applied.
     ///
@@ -165,9 +168,12 @@ impl Home {
 
     /// Refuses the pending orders whose deadlines have passed.
     pub(in crate::ledger::node::home) fn refuse_late(&mut self, step: &mut Step) {
-        while let Some(PendingOrder { order, waiters, .. }) = self.pending.pop_overdue(self.clock.now()) {
+        while let Some(PendingOrder { order, waiters, deadline, .. }) = self.pending.pop_overdue(self.clock.now()) {
+            // An order that has waited for funds all the time, or that a client has given up, needs no new try (R22).
+            let has_stalled = deadline != Deadline::PASSED && self.clock.now().0 - deadline.0 >= STALL_MS_MIN;
+            let facts = Split { came_late: has_stalled, ..Split::default() };
             let grounds = self.local.grounds(order.legs[0].payment.request.from, Refusal::TooLate);
-            self.refuse_order(step, &order.legs, &waiters, 0, grounds, &Split::default());
+            self.refuse_order(step, &order.legs, &waiters, 0, grounds, &facts);
         }
     }
 

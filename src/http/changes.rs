@@ -1,0 +1,42 @@
+//! Sends a change of an account: an opening, a new state, a replacement, an expiry date or a refill.
+
+use actix_web::HttpRequest;
+
+use super::answer::Problem;
+use super::clients::HttpCaller;
+use super::cut_off;
+use super::pool::Borrowed;
+use super::waiting::SettleParams;
+use crate::client::{AccountChange, Client, Order};
+use crate::ledger::{Action, Wait};
+use crate::output::json::{OutcomeJson, Purpose};
+
+/// Runs `send` to its end, and completes the outcome that it returns.
+pub(super) async fn change_account(
+    caller: &HttpCaller,
+    request: &HttpRequest,
+    settling: &SettleParams,
+    mut order: Order<AccountChange>,
+    send: impl AsyncFnOnce(&Client, &Order<AccountChange>) -> Result<Box<OutcomeJson>, Problem> + 'static,
+) -> Result<Box<OutcomeJson>, Problem> {
+    let wanted = order.wait;
+    let changes_state = matches!(order.action(), Action::Set { .. });
+
+    let offline = settling.wait.is_none().then(|| cut_off::is_offline(request));
+    let change = move |client: Borrowed| async move {
+        if let Some(is_offline) = offline
+            && is_offline.await
+        {
+            order.wait = Wait::Local;
+        }
+        send(&client, &order).await
+    };
+    let mut outcome = caller.run_to_completion(change).await??;
+    outcome.note_wait(wanted);
+
+    // The node may have noticed an outage only while the request waited.
+    let vantage = cut_off::vantage(request).await;
+    let purpose = if changes_state { Purpose::StateChange(vantage) } else { Purpose::AccountChange(vantage) };
+    outcome.state_next_step(purpose);
+    Ok(outcome)
+}
