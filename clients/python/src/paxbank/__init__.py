@@ -2,7 +2,7 @@
 
 from ._client import AsyncClient, Client
 from ._config import Settings
-from ._errors import AccessError, CertificateError, PaxbankError, UnavailableError
+from ._errors import AccessError, CertificateError, NextStep, PaxbankError, UnavailableError
 from ._lists import AccountFilter, AsyncListing, Listing, Page, PaymentFilter, TotalsFilter
 from ._models import Account, Balance, Found, Hold, Payment, PaymentPart, ReceiptAccount, Totals, TotalsLine
 from ._operations import ChangeOptions, Options, PaymentOptions, Request, prepare
@@ -24,6 +24,7 @@ __all__ = [
     "Found",
     "Hold",
     "Listing",
+    "NextStep",
     "Options",
     "Page",
     "Paid",

@@ -2,21 +2,24 @@
 
 import hashlib
 import json
+from dataclasses import replace
 
 import httpx
 
 from ._calls import FIRST_PAUSE, Call
 from ._config import Deadline
 from ._errors import PaxbankError, UnavailableError
+from ._failures import Failure
 from ._intent import Intent, without_texts
+from ._limits import GRACE, Limits
 from ._models import Json
 from ._nodes import Nodes
-from ._operations import Request, segment
+from ._operations import Request, check_path, segment
 from ._orders import LOCK, Orders, Row
-from ._results import Approval, Result
+from ._results import Approval, Refused, Result, Unknown, step_of
 
-# A node may answer this long after the time in `within_ms`.
-GRACE_MS = 5000
+# Seconds before an attempt with a new id, in which a site that has stalled reads the requests that have piled up.
+RENEWAL_PAUSE = 0.3
 
 
 class Change(Call):
@@ -24,10 +27,14 @@ class Change(Call):
 
     def __init__(self, nodes: Nodes, deadline: Deadline, request: Request, orders: Orders, gives_up: bool) -> None:
         super().__init__(nodes, deadline)
+        check_path(request.path)
         self._orders = orders
         self._path = request.path
-        # The node gives up before the client does, so that a slow payment ends as a refusal and not as `Unknown`.
-        self._within_ms = round(self.timeout() * 1000 * 2 / 3)
+        self._limits = Limits(deadline, nodes.timeout)
+        self._timeout = 0.0
+        self._needs_clock = False
+        self._kept: Result | None = None
+        """The result from a node that is cut off, which stands unless another node has a better one."""
 
         route, _, query = request.path.partition("?")
         body = json.loads(request.body)
@@ -39,6 +46,12 @@ class Change(Call):
 
         scope = hash_of_group(body) if self._is_group else self._is_positional and body["reference"]
         intents = [intent_of_row(row) for row in body["transfers"]] if self._batch else [Intent(route, body)]
+        self._may_pay = all(intent.can_give_up() for intent in intents)
+        self._is_release = route.endswith("/release")
+        # Without `wait`, a node may let a hold wait for its settlement, but only for one limit.
+        self._settles_once = self._may_pay and not (self._batch or intents[0].is_payment() or "wait=" in query)
+        self._has_skipped_wait = False
+
         self.rows: list[Row] = []
         self._sent: list[Row] = []
         with LOCK:
@@ -48,7 +61,7 @@ class Change(Call):
 
             # A caller that repeats an order in a loop must not spin while each attempt is rejected at once.
             if any(row.is_in_doubt() for row in self.rows):
-                self._first_pause = FIRST_PAUSE
+                self._next_pause = min(FIRST_PAUSE, self.left() / 4)
 
     def close(self) -> None:
         with LOCK:
@@ -56,9 +69,21 @@ class Change(Call):
                 self._orders.leave(row)
 
     def abandon(self, error: PaxbankError) -> None:
-        """Ends the call before its first attempt."""
+        """Ends the call without a further attempt."""
         self._error = error
         self._is_over = True
+        for row in self.rows:
+            row.is_final |= error.next_step == "person"
+
+    def resume(self) -> bool:
+        """Returns true if the call has only paused for the time of another node, and lets it continue."""
+        if not self._needs_clock:
+            return False
+        self._needs_clock = self._is_over = False
+        return True
+
+    def timeout(self) -> float:
+        return min(self._timeout, self.left())
 
     def begin_attempt(self) -> httpx.Request:
         node = self._route.node
@@ -69,46 +94,105 @@ class Change(Call):
             if giving_up and not (self._is_group or self._is_positional):
                 self._sent = giving_up
             bodies = [row.begin_attempt(self._nodes, node, gives_up=bool(giving_up)) for row in self._sent]
-
-        within_ms = max(min(self._within_ms, round(self.left() * 900), 60_000), 500)
-        query: Json = {"within_ms": within_ms, "give_up": bool(giving_up) or None}
-        # If the answer that reports no settlement could come too late, get the approval first.
-        is_short = self.timeout() * 1000 < within_ms + GRACE_MS
-        if self._settles and is_short and not all(isinstance(row.result, Approval) for row in self._sent):
-            query["wait"] = "local"
+            query = self._plan_attempt(gives_up=bool(giving_up))
 
         body = self._batch | {"transfers": bodies, "together": self._is_group} if self._batch else bodies[0]
-        return node.request("POST", f"v1/{self._path}", self.timeout(), query, body)
+        return node.request("POST", f"v1/{self._path}", self.timeout(), query, body, self._nodes.clock.now_ms())
+
+    def _plan_attempt(self, gives_up: bool) -> Json:
+        """Sets the timeout of the next attempt, and returns its query."""
+        is_approved = all(isinstance(row.result, Approval) for row in self._sent)
+        self._timeout = self._share()
+        if (self._may_pay or self._is_release) and not (gives_up or is_approved):
+            limit = self._limits.begin_payment()
+            self._timeout = self._limits.stretch(self._timeout)
+        else:
+            limit = self._limits.limit(self._timeout)
+
+        # If the answer that reports no settlement could come too late, or has been lost, get the approval first.
+        is_short = self._settles and self.timeout() < limit + GRACE
+        is_lost = self._may_pay and not gives_up and any(row.has_lost_attempt() for row in self._sent)
+        self._has_skipped_wait = (is_short or is_lost) and not is_approved
+        wait = "local" if self._has_skipped_wait else None
+        return {"within_ms": round(limit * 1000), "give_up": gives_up or None, "wait": wait}
 
     def _accept(self, body: Json, response: httpx.Response) -> None:
         # Read all outcomes first, so that a response with one foreign outcome changes no row.
         outcomes = body["outcomes"] if self._batch else [body]
         results = [row.read(outcome) for row, outcome in zip(self._sent, outcomes, strict=True)]
+        self._nodes.clock.learn(response.headers)
+        if self._kept is None:
+            self._drop_kept_error()
 
         with LOCK:
             for row, result in zip(self._sent, results, strict=True):
                 row.on_result(result, self._nodes.clock)
             self._plan_retry()
-        self._is_over = all(row.is_final for row in self.rows)
 
-    def _on_answer(self) -> None:
-        # A node may answer although it cannot reach the deciding site, while another node can.
-        if any(row.awaits_site for row in self._sent):
-            self._route.move_on(has_responded=True)
-        else:
+            if self._kept is not None or self._is_from_cut_off_node(results[0]):
+                self._compare(results[0])
+            elif any(row.awaits_site for row in self._sent):
+                # A node may answer although it cannot reach the deciding site, while another node can.
+                self._route.move_on()
+            else:
+                self._route.remember()
+            self._end_attempt()
+
+    def _is_from_cut_off_node(self, result: Result) -> bool:
+        # A site's decision on a payment is never retried elsewhere.
+        return not self._may_pay and self.rows[0].is_final and step_of(result.raw) == "other_node"
+
+    def _compare(self, answer: Result) -> None:
+        """Keeps the best result of an account change, and asks the next node unless that result is final."""
+        row = self.rows[0]
+        if cause_of_renewal([row]):
+            return
+        if rank(answer) > rank(self._kept):
+            self._kept = row.result
             self._route.remember()
+            if step_of(answer.raw) != "other_node" and not isinstance(answer, Unknown):
+                # The row goes on as usual, because it may still wait for its settlement.
+                self._kept = None
+                self._drop_kept_error()
+                return
 
-    def _fail(self, error: PaxbankError, may_have_arrived: bool = False, is_id_ahead: bool = False) -> None:
-        self._error = error
+        self._route.begin_last_round()
+        row.is_final = not self._route.move_on()
+
+    def _fail(self, failure: Failure) -> None:
+        error = failure.error
+        if failure.may_have_arrived and self._kept is None:
+            self._drop_kept_error()
+        if failure.may_have_arrived and error.status != 503 and isinstance(self._kept, Refused):
+            self._kept = Unknown(code=error.code, message=error.message, raw={})
+
+        is_final = not self._fail_over(failure, has_answer=self._kept is not None)
+        is_cut_short = error.code == "timed_out" and not error.status and self._timeout < self._limits.full_timeout
         with LOCK:
             for row in self._sent:
-                row.on_error(error, may_have_arrived, is_id_ahead=is_id_ahead and len(self._sent) == 1)
+                row.on_failure(failure, is_final, is_cut_short)
             self._plan_retry()
+            self._end_attempt()
+
+    def _end_attempt(self) -> None:
+        if self._settles_once and isinstance(hold := self.rows[0].result, Approval):
+            self.rows[0].is_final = hold.settled or not self._has_skipped_wait
+            self._next_pause = 0
         self._is_over = all(row.is_final for row in self.rows)
+
+        if len(self._route) > 1 and any(row.is_id_ahead for row in self._sent):
+            self._route.leave_clock()
+            self._needs_clock = any(row.is_id_unusable for row in self._sent)
+            self._is_over |= self._needs_clock
 
     def _plan_retry(self) -> None:
         """Renews and repeats a group as a whole, and any other row by itself."""
         rows = self._sent
+        for row in rows:
+            row.is_late &= self.left() > 2 * RENEWAL_PAUSE
+            if row.is_id_unusable or (row.is_late and row.may_renew()):
+                self._next_pause = RENEWAL_PAUSE
+
         if not self._is_group:
             for row in rows:
                 renew_or_reopen([row])
@@ -126,10 +210,32 @@ class Change(Call):
 
     def results(self) -> list[Result]:
         """Returns the result of each row. Raises an error only if no attempt can have been executed."""
+        if self._kept is not None:
+            return [self._kept]
+
         is_rejected = not isinstance(self._error, UnavailableError)
         if is_rejected and all(row.result is None and not row.is_in_doubt() for row in self.rows):
             raise self._error
-        return [self._unknown() if row.result is None else row.result for row in self.rows]
+        return [self._result_of(row) for row in self.rows]
+
+    def _result_of(self, row: Row) -> Result:
+        if row.result is None:
+            return self._unknown("repeat" if self._error.next_step == "other_node" else row.step_while_unknown())
+        if isinstance(row.result, Unknown):
+            return replace(row.result, next_step=row.step_while_unknown())
+        return row.result
+
+
+def rank(result: Result | None) -> int:
+    """Orders the answers of several nodes to one account change, from the worst to the best."""
+    if result is None or result.raw.get("outcome") == "not_sent":
+        return 0
+    if isinstance(result, Unknown):
+        return 2
+    is_cut_off = step_of(result.raw) == "other_node"
+    if isinstance(result, Refused):
+        return 1 if is_cut_off else 3
+    return 4 if is_cut_off else 5
 
 
 def is_unsendable(group: list[Row]) -> bool:
@@ -138,7 +244,7 @@ def is_unsendable(group: list[Row]) -> bool:
 
 def cause_of_renewal(group: list[Row]) -> Row | None:
     may_renew = all(row.may_renew() for row in group)
-    return next((row for row in group if row.is_id_unusable or (row.is_outdated and may_renew)), None)
+    return next((row for row in group if row.is_id_unusable or ((row.is_outdated or row.is_late) and may_renew)), None)
 
 
 def renew_or_reopen(group: list[Row]) -> None:

@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import functools
 import ipaddress
 import json
 import os
@@ -16,6 +17,14 @@ import httpx
 
 from ._models import Json
 from ._timers import monotonic
+
+# A password or a path may contain a comma, so only one before a scheme, or at the end, separates addresses.
+SEPARATOR = re.compile(r",[,\s]*(?=https?://|$)", re.IGNORECASE)
+# Finds a further address in the host and path of a URL, where its comma or its scheme is missing.
+SECOND_ADDRESS = re.compile(r":/|(^[^/]*|/)[,;\s]|[,;\s][^/]*[:.]")
+
+# Parsing a URL is slow, and most payments have the same one.
+cached_url = functools.lru_cache(httpx.URL)
 
 
 class Settings(TypedDict, total=False):
@@ -34,6 +43,9 @@ class Settings(TypedDict, total=False):
 
 
 def parse_url(text: str) -> httpx.URL:
+    if SECOND_ADDRESS.search(re.sub(r"^\w+://([^/]*@)?", "", text)):
+        raise ValueError("Separate the URLs of several nodes with commas, and begin each with http:// or https://.")
+
     with contextlib.suppress(httpx.InvalidURL):
         url = httpx.URL(text)
         # An unescaped slash in a password would turn its beginning into the port.
@@ -50,12 +62,10 @@ def is_loopback(host: str) -> bool:
 
 
 def parse_urls(urls: str | Sequence[str] | None) -> list[httpx.URL]:
-    if isinstance(urls, str | None):
-        # A password or a path may contain a comma, so only one before a scheme separates two addresses.
-        urls = re.split(r",\s*(?=https?://)", urls or os.environ.get("PAXBANK_URL", ""))
-    elif isinstance(urls, httpx.URL):
-        urls = [str(urls)]
-    return [parse_url(text) for text in urls or [""]]
+    if isinstance(urls, str | httpx.URL | None):
+        urls = [urls or os.environ.get("PAXBANK_URL", "")]
+    texts = [text.strip() for item in urls for text in SEPARATOR.split(str(item)) if text.strip()]
+    return [parse_url(text) for text in texts or [""]]
 
 
 class Node:
@@ -70,14 +80,22 @@ class Node:
             self._headers = headers | {"Authorization": f"Basic {credentials.decode()}"}
 
     def request(
-        self, method: str, path: str, timeout: float, query: Json | None = None, body: Json | None = None
+        self,
+        method: str,
+        path: str,
+        timeout: float,
+        query: Json | None = None,
+        body: Json | None = None,
+        sent_ms: int = 0,
     ) -> httpx.Request:
         given = {name: value for name, value in (query or {}).items() if value is not None}
-        url = httpx.URL(self._url + path)
+        if given:
+            route, _, own = path.partition("?")
+            path = f"{route}?{httpx.QueryParams(own).merge(given) if own else httpx.QueryParams(given)}"
         return httpx.Request(
             method,
-            url.copy_merge_params(given) if given else url,
-            headers=self._headers,
+            cached_url(self._url + path),
+            headers=self._headers | {"Paxbank-Sent": str(sent_ms)} if sent_ms else self._headers,
             content=None if body is None else json.dumps(body),
             extensions={"timeout": httpx.Timeout(timeout).as_dict()},
         )
@@ -119,20 +137,29 @@ class Config:
 
         ca = settings.get("ca") or os.environ.get("PAXBANK_CA")
         self.transport = settings.get("transport")
-        self._verify = ssl.create_default_context(cadata=Path(ca).read_text()) if ca else httpx.create_ssl_context()
+        self._trusted = ssl.create_default_context(cadata=Path(ca).read_text()) if ca else None
+        self._loading: dict[int, threading.Lock] = {}
         self._loopback_hosts = {address.host for address in addresses if is_loopback(address.host)}
         self._has_remote_node = any(not is_loopback(address.host) for address in addresses)
 
-    def http_options(self) -> dict[str, Any]:
-        """Returns the arguments of an httpx client."""
+    def http_options(self, scheme: str) -> dict[str, Any]:
+        """Returns the arguments of an httpx client for URLs with this scheme."""
         # A proxy from the environment would reach its own loopback interface, and not ours.
         direct = {f"all://[{host}]" if ":" in host else f"all://{host}": None for host in self._loopback_hosts}
         return {
-            "verify": self._verify,
+            "verify": self._tls_context(scheme),
             "trust_env": self._has_remote_node,
             "mounts": direct,
             "transport": self.transport,
         }
+
+    def _tls_context(self, scheme: str) -> ssl.SSLContext:
+        """Loads the public authorities when a connection first needs them. Without them, no certificate is trusted."""
+        if scheme == "https" and self.transport is None:
+            # Each process has its own lock, because a fork can copy one that is held.
+            with self._loading.setdefault(os.getpid(), threading.Lock()), contextlib.suppress(OSError):
+                self._trusted = self._trusted or httpx.create_ssl_context()
+        return self._trusted or ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
     def deadline(self, seconds: float | None) -> Deadline:
         """Starts the deadline of a call."""

@@ -7,7 +7,6 @@ a thread or a task that the caller can leave behind at its deadline.
 
 import asyncio
 import contextlib
-import contextvars
 import os
 import threading
 import time
@@ -18,9 +17,9 @@ import httpx
 from ._calls import Call
 from ._config import Config
 from ._timers import wait
+from ._worker import Reply, Worker
 
 CONNECTIONS_MAX = 100
-Reply = httpx.Response | Exception
 
 
 def report(call: Call, reply: Reply | None) -> bool:
@@ -35,7 +34,13 @@ class Pool:
     def __init__(self) -> None:
         self.pid = os.getpid()
         self.slots = threading.Semaphore(CONNECTIONS_MAX)
-        self.idle: list[httpx.Client] = []
+        self.idle: dict[str, list[Worker]] = {"http": [], "https": []}
+
+    def close(self) -> None:
+        for idle in self.idle.values():
+            with contextlib.suppress(IndexError):
+                while True:
+                    idle.pop().close()
 
 
 class Connections:
@@ -66,54 +71,33 @@ class Connections:
     def close(self) -> None:
         # Closing sends nothing while another process has the socket, so a child does not disturb its parent.
         pool, self._pool = self._pool, Pool()
-        with contextlib.suppress(IndexError):
-            while True:
-                self._discard(pool.idle.pop())
+        pool.close()
 
     def _attempt(self, pool: Pool, call: Call, request: httpx.Request) -> None:
+        scheme = request.url.scheme
         try:
-            http = pool.idle.pop()
+            worker = pool.idle[scheme].pop()
         except IndexError:
-            http = httpx.Client(**self._config.http_options())
+            http = httpx.Client(**self._config.http_options(scheme))
+            worker = Worker(http, owns_transport=self._config.transport is None)
 
-        replies: list[Reply] = []
-        # The first side to finish takes this lock, and the other side then owns the connection. Closing a socket
-        # under a running thread could make that thread read from the next socket with the same descriptor.
-        first = threading.Lock()
+        reply = worker.send(request, call.timeout())
+        is_reusable = report(call, reply)
+        if reply is None:
+            return
+        if not is_reusable:
+            worker.reconnect(httpx.Client(**self._config.http_options(scheme)))
 
-        def exchange() -> None:
-            try:
-                replies.append(http.send(request))
-            except Exception as error:  # noqa: BLE001 - Any failure leaves the outcome open.
-                replies.append(error)
-            if not first.acquire(blocking=False):
-                self._discard(http)
-
-        thread = threading.Thread(target=contextvars.copy_context().run, args=[exchange], daemon=True)
-        try:
-            thread.start()
-        except RuntimeError:
-            exchange()  # No thread can start while the interpreter exits.
-        else:
-            thread.join(call.timeout())
-
-        if first.acquire(blocking=False):
-            report(call, None)
-        elif report(call, replies[0]) and pool is self._pool:
-            pool.idle.append(http)
-        else:
-            self._discard(http)
-
-    def _discard(self, http: httpx.Client) -> None:
-        if self._config.transport is None:
-            http.close()
+        pool.idle[scheme].append(worker)
+        if pool is not self._pool:
+            pool.close()
 
 
 class AsyncPool:
     def __init__(self, config: Config) -> None:
         self._config = config
         self._slots = asyncio.Semaphore(CONNECTIONS_MAX)
-        self._idle: list[httpx.AsyncClient] = []
+        self._idle: dict[str, list[httpx.AsyncClient]] = {"http": [], "https": []}
         self._closing: set[asyncio.Task[None]] = set()
         self._is_closed = False
         self.lifetime = self._live()
@@ -124,8 +108,9 @@ class AsyncPool:
             yield
         finally:
             self._is_closed = True
-            while self._idle:
-                await self._close(self._idle.pop())
+            for idle in self._idle.values():
+                while idle:
+                    await self._close(idle.pop())
             await asyncio.gather(*self._closing, return_exceptions=True)
 
     async def attempt(self, call: Call) -> None:
@@ -142,7 +127,8 @@ class AsyncPool:
             self._slots.release()
 
     async def _send(self, call: Call, request: httpx.Request) -> None:
-        http = self._idle.pop() if self._idle else httpx.AsyncClient(**self._config.http_options())
+        idle = self._idle[request.url.scheme]
+        http = idle.pop() if idle else httpx.AsyncClient(**self._config.http_options(request.url.scheme))
 
         async def exchange() -> Reply:
             try:
@@ -157,7 +143,7 @@ class AsyncPool:
             is_reusable = report(call, task.result() if task.done() and not task.cancelled() else None)
         finally:
             if is_reusable and not self._is_closed:
-                self._idle.append(http)
+                idle.append(http)
             else:
                 task.cancel()
                 closing = asyncio.create_task(self._close(http, after=task))

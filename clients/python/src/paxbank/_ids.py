@@ -36,12 +36,13 @@ class NodeClock:
         self._node = time.time() - monotonic()
         self._local: float | None = None
         self._seen_moves = 0
+        self._can_jump = False
         self.test_offset: str | None = None
         """The offset that a demo reports once its clock has been moved."""
 
     def is_known(self) -> bool:
         # A test clock can jump between any two calls.
-        if self._local is None or self.test_offset or self._seen_moves != NodeClock.test_clock_moves:
+        if self._local is None or self._can_jump or self._seen_moves != NodeClock.test_clock_moves:
             return False
         # The monotonic clock stops while a machine sleeps, which shows as a jump of the wall clock.
         return abs(time.time() - monotonic() - self._local) < DRIFT_MAX
@@ -59,6 +60,10 @@ class NodeClock:
         self._local = local - monotonic()
         self._seen_moves = NodeClock.test_clock_moves
         self.test_offset = headers.get("Paxbank-Clock-Offset")
+        self._can_jump = bool(self.test_offset) or "Paxbank-Test-Clock" in headers
+
+    def forget(self) -> None:
+        self._local = None
 
     def now_ms(self) -> int:
         return int((self._node + monotonic()) * 1000)

@@ -37,6 +37,9 @@ class Intent:
     def is_void(self) -> bool:
         return "of" in self.body and self.body.get("amount") is None
 
+    def is_release(self) -> bool:
+        return self.route.endswith("/release")
+
     def is_always_decided_by_site(self) -> bool:
         """Returns false if a node can refuse the request after a search, so that no site learns of its id."""
         return self.route in ("transfers", "holds") and "to" in self.body and not self.body.get("open")

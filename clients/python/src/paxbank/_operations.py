@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Any, Generic, Literal, NamedTuple, TypedDict, TypeVar, Unpack
 from urllib.parse import quote, unquote
 
+from ._errors import PaxbankError
 from ._models import Json
 
 P = TypeVar("P")
@@ -15,6 +16,7 @@ C = TypeVar("C")
 Wait = Literal["local", "settled"]
 
 CHARGE_ROUTE = re.compile(r"holds/([^/]+)/charge")
+ESCAPED_SLASH = re.compile(r"[^?]*%(2F|5C)", re.IGNORECASE)
 
 
 class Request(NamedTuple):
@@ -49,6 +51,12 @@ def segment(name: str) -> str:
     if not name.strip("."):
         raise ValueError(f"{name!r} is not an account name or an id.")
     return quote(name, safe="@")
+
+
+def check_path(path: str) -> None:
+    """Rejects a name with a slash as the node would, because a proxy may resolve it to the path of another account."""
+    if ESCAPED_SLASH.match(path):
+        raise PaxbankError("usage", "An account name or an id cannot contain a slash.", 400, next_step="final")
 
 
 def milliseconds(time: datetime | None) -> int | None:

@@ -16,22 +16,18 @@ from dataclasses import dataclass, field, replace
 from typing import cast
 
 from ._config import Node
-from ._errors import PaxbankError, UnavailableError
+from ._errors import NextStep
+from ._failures import Failure
 from ._ids import NodeClock, canonical
 from ._intent import Intent
 from ._models import Json
 from ._nodes import Nodes
-from ._results import Approval, Refused, Result, Unknown, read_result
+from ._older_nodes import refuses_only_id
+from ._results import Approval, Refused, Result, Unknown, read_result, step_of
 
 DOUBTS_MAX = 10_000
 # After so many ids that the site could not use, the node chooses the id. It knows the site's clock and refunds.
 UNUSABLE_IDS_MAX = 3
-# A row of a batch has one of these codes where a single request would get the status 503.
-TEMPORARY_CODES = {
-    "no_node", "unreachable", "not_ready", "busy", "timed_out", "broken", "garbled", "stopped", "store", "not_all_heard"
-}  # fmt: skip
-# A request that is not sent for one of these reasons is wrong in itself, so no other process can have made it.
-INVALID_CODES = {"several", "hidden_payers", "usage", "at", "details", "key", "until", "same_account", "clock"}
 
 # Guards all orders. A fork waits for it, so that the child neither inherits it locked nor sees half of an update.
 # It is reentrant, because the garbage collector may close an abandoned call at any time.
@@ -43,8 +39,11 @@ if hasattr(os, "register_at_fork"):
 @dataclass(eq=False)
 class Attempt:
     node: Node | None = None
+    gives_up: bool = False
     is_lost: bool = False
     """True if no answer will come for this attempt."""
+    is_cut_short: bool = False
+    """True if the call has left this attempt for the next address, where a client with one address would wait."""
 
 
 @dataclass(eq=False)
@@ -99,7 +98,8 @@ class Orders:
             del self._by_name[order.name]
 
         if order.open_attempts:
-            order.open_attempts = set({attempt.node: attempt for attempt in order.open_attempts}.values())
+            distinct = {(attempt.node, attempt.gives_up): attempt for attempt in order.open_attempts}
+            order.open_attempts = set(distinct.values())
             self._in_doubt[order.key] = order
             if len(self._in_doubt) > DOUBTS_MAX:
                 self._in_doubt.popitem(last=False)
@@ -118,14 +118,15 @@ class Row:
 
         # These describe the answer to the last attempt.
         self.is_id_unusable = False
+        self.is_id_ahead = False
         self.is_outdated = False
+        self.is_late = False
         self.awaits_site = False
 
         self._gives_up = gives_up
         self._awaits_settlement = awaits_settlement
         self._is_ended = any(other.ends_others() for other in self._rivals())
         self._attempt = Attempt()
-        self._is_giving_up = False
         self._may_have_arrived = False
 
         self._callers_id = canonical(str(intent.body["id"])) if intent.body.get("id") is not None else None
@@ -147,9 +148,17 @@ class Row:
         # A caller that gives up has an attempt in doubt, even if another process made it.
         return self._gives_up or self.is_rejected() or self.order.is_approved or bool(self.order.open_attempts)
 
+    def has_lost_attempt(self) -> bool:
+        return any(attempt.is_lost for attempt in self.order.open_attempts)
+
+    def step_while_unknown(self) -> NextStep:
+        if not self.is_final:
+            return "repeat"
+        return "new_id" if self.is_id_ahead else "person"
+
     def may_renew(self) -> bool:
         """Returns true if the row may follow a refusal with a new try."""
-        return not (self._callers_id or self._gives_up or self._is_ended or self.intent.route.endswith("/release"))
+        return not (self._callers_id or self._gives_up or self._is_ended or self.intent.is_release())
 
     def must_give_up(self) -> bool:
         if self._gives_up or self.is_rejected():
@@ -161,14 +170,13 @@ class Row:
     def begin_attempt(self, nodes: Nodes, node: Node, gives_up: bool) -> Json:
         """Returns the body to send. The attempt counts as open from here on, because the call may be cancelled."""
         order = self.order
-        self._attempt = Attempt(node)
+        self._attempt = Attempt(node, gives_up)
         order.open_attempts.add(self._attempt)
-        self._is_giving_up = gives_up
-        self.is_id_unusable = self.is_outdated = self.awaits_site = False
+        self.is_id_unusable = self.is_id_ahead = self.is_outdated = self.is_late = self.awaits_site = False
 
         # Several nodes would each choose another id.
         lets_node_choose = self._unusable_ids >= UNUSABLE_IDS_MAX and len(nodes.all) == 1
-        if self._callers_id or lets_node_choose or self.intent.route.endswith("/release"):
+        if self._callers_id or lets_node_choose or self.intent.is_release():
             order.id = self._callers_id
         elif order.id in (None, self._stale_id):
             order.id = nodes.clock.new_id(self._earliest_ms)
@@ -193,18 +201,15 @@ class Row:
         # While a call waits for settlement, its approval stands unless the site has lost it with its disk.
         if isinstance(self.result, Approval):
             if not (isinstance(result, Refused) and result.code == "expired"):
+                self.is_final = result.next_step == "person"
+                self.awaits_site = True
                 return
             self.order.is_approved = self.order.has_first_approval = False
 
         self.result = result
         self.is_final = False
-        self.is_id_unusable = self._is_id_unusable(result)
-        if self.is_id_unusable:
-            self.order.open_attempts.discard(self._attempt)
-            self._unusable_ids += 1
-            self._earliest_ms = result.raw["reason"].get("ids_from_ms") or 0
-        elif isinstance(result, Unknown):
-            self._attempt.is_lost = self._may_have_arrived = self.awaits_site = True
+        if isinstance(result, Unknown):
+            self._on_unknown(result)
         elif result.raw["outcome"] == "refused":
             self._on_refusal(result, clock)
         else:
@@ -219,16 +224,33 @@ class Row:
             is_known = bool(result.raw.get("id_known")) and not self._may_have_arrived
             repeated = result.repeated or is_known or order.has_first_approval
 
-        self.result = replace(result, repeated=repeated)
+        self.result = result if result.repeated == repeated else replace(result, repeated=repeated)
+        self.awaits_site = step_of(result.raw) == "other_node"
         self.is_final = result.settled or not self._awaits_settlement
         self.rejection = None
         order.is_approved = True
         order.has_first_approval |= not repeated
         order.open_attempts.clear()
 
+    def _on_unknown(self, result: Unknown) -> None:
+        if result.code == "expired" and self._has_own_id() and not self.order.open_attempts - {self._attempt}:
+            self._discard_id(result.raw)
+            return
+
+        self._attempt.is_lost = self._may_have_arrived = True
+        self.is_final = result.next_step in ("person", "final")
+        self.awaits_site = not self.is_final
+
     def _on_refusal(self, result: Refused, clock: NodeClock) -> None:
         order = self.order
         order.open_attempts.discard(self._attempt)
+        if result.code == "conflict" and self._unusable_ids:
+            # A conflict that outlasts its id is about the reference.
+            result = replace(result, next_step="final")
+        elif self._has_own_id() and self._refuses_only_id(result):
+            self._discard_id(result.raw)
+            return
+
         # Another call has replaced the id, and the new one may pay.
         if order.id != self._sent_id:
             return
@@ -239,69 +261,97 @@ class Row:
             self.awaits_site = True
             return
 
-        self.is_outdated = not self.is_rejected() and self._is_outdated(result, clock)
+        if self._sent_id and not self.is_rejected():
+            self.is_outdated = self._is_outdated(clock)
+            self.is_late = self._is_late(result)
         self.result = result if self.rejection is None else self.rejection
         self.is_final = True
         order.open_attempts.clear()
         if self.intent.is_always_decided_by_site():
             order.refused_id = self._sent_id
 
-    def _is_outdated(self, refusal: Refused, clock: NodeClock) -> bool:
-        """Returns true if a refusal may be that of an earlier call or of a lost attempt, so that a new try may pay."""
+    def _refuses_only_id(self, refusal: Refused) -> bool:
+        """Returns true if a refusal says nothing about the order, so that even giving up needs another id."""
+        if refusal.next_step == "new_id":
+            return refusal.code not in ("too_late", "together")
+        return refuses_only_id(refusal.raw, self.intent.is_void())
+
+    def _is_outdated(self, clock: NodeClock) -> bool:
+        """Returns true if a refusal may be that of an earlier call, so that a new try may pay."""
         order = self.order
-        has_timed_out = refusal.code == "too_late" and any(attempt.is_lost for attempt in order.open_attempts)
         is_being_replaced = any(other._stale_id == self._sent_id for other in order.rows)
-        is_from_earlier = self._sent_id == self._inherited_id or order.test_offset != clock.test_offset
-        return self._sent_id is not None and (has_timed_out or is_being_replaced or is_from_earlier)
+        return is_being_replaced or self._sent_id == self._inherited_id or order.test_offset != clock.test_offset
+
+    def _is_late(self, refusal: Refused) -> bool:
+        """Returns true if a refusal may be due to a stall or to a lost attempt, so that a new try may pay."""
+        if refusal.code != "too_late":
+            return False
+        # Failing over must not make a payer without funds wait for a second limit.
+        has_waited_for_funds = refusal.raw.get("next_step") == "final" and not refusal.raw.get("id_known")
+        lost = [attempt for attempt in self.order.open_attempts if attempt.is_lost]
+        return refusal.next_step == "new_id" or any(not (one.is_cut_short and has_waited_for_funds) for one in lost)
 
     def _on_not_sent(self, result: Refused) -> None:
         self.order.open_attempts.discard(self._attempt)
-        if result.code in TEMPORARY_CODES:
+        # The other rows of an invalid group are valid in themselves, so an earlier call may have paid them.
+        is_invalid = result.next_step == "final" and result.code != "together"
+
+        if result.next_step == "new_id":
+            self._on_id_ahead()
+            # Without this code, the id is so little ahead that the site will soon accept it.
+            if result.code != "clock":
+                self._doubt_refusal()
+        elif result.next_step in ("repeat", "other_node"):
             self.awaits_site = True
-        elif not self.is_in_doubt() and (result.code in INVALID_CODES or not self.intent.can_give_up()):
+        elif not self.is_in_doubt() and (is_invalid or not self.intent.can_give_up()):
             self.is_final = True
         else:
-            self.is_final = self._is_giving_up or not self.intent.can_give_up()
+            self.is_final = self._attempt.gives_up or not self.intent.can_give_up()
             if self.intent.can_give_up() and not self.is_rejected():
                 self.rejection = result
             self._doubt_refusal()
 
-    def _is_id_unusable(self, result: Refused | Unknown) -> bool:
-        """Returns true if the answer is about the id, and not about the order."""
-        if self._sent_id is None or self._callers_id:
-            return False
-        if isinstance(result, Unknown):
-            return result.code == "expired" and not self.order.open_attempts - {self._attempt}
-
-        # The id of a void is bound to the amount that was left at first, which another refund may have lowered.
-        reason = result.raw.get("reason") or {}
-        if self.intent.is_void() and result.code == "conflict":
-            return self._unusable_ids == 0
-        if self.intent.is_void() and result.code == "refund_too_large":
-            return bool(reason.get("left"))
-        return result.code in ("expired", "clock") or bool(reason.get("id_ahead")) or self._says_ahead(result)
-
-    def _says_ahead(self, failure: Refused | PaxbankError) -> bool:
-        # Older nodes reject an id from their future with a general code, so only the message shows the cause.
-        return failure.code == "not_ready" and f"{self._sent_id} is more than a minute ahead" in failure.message
-
-    def on_error(self, error: PaxbankError, may_have_arrived: bool, is_id_ahead: bool) -> None:
-        if self._sent_id and not self._callers_id and (is_id_ahead or self._says_ahead(error)):
-            self._unusable_ids += 1
-            self.is_id_unusable = True
-
-        if may_have_arrived and not self.is_id_unusable:
+    def on_failure(self, failure: Failure, is_final: bool, is_cut_short: bool) -> None:
+        if failure.may_have_arrived:
             self._attempt.is_lost = self._may_have_arrived = True
+            self._attempt.is_cut_short = is_cut_short
         else:
             self.order.open_attempts.discard(self._attempt)
 
-        self.is_final = not isinstance(error, UnavailableError)
+        self.is_final = is_final
         if not isinstance(self.result, Approval):
             self.result = None
+            if failure.error.next_step == "new_id" and not is_final:
+                self._on_id_ahead()
+
+    def _on_id_ahead(self) -> None:
+        """Handles `new_id` without a refusal. The site may accept the id later, so an attempt in doubt keeps it."""
+        self.is_id_ahead = self.awaits_site = True
+        if not self._has_own_id():
+            self.is_final = not self.is_in_doubt()
+        elif not self._may_pay():
+            self._discard_id({})
+
+    def _has_own_id(self) -> bool:
+        return self._sent_id is not None and not self._callers_id
+
+    def _may_pay(self) -> bool:
+        return any(not attempt.gives_up for attempt in self.order.open_attempts)
+
+    def _discard_id(self, outcome: Json) -> None:
+        self.order.open_attempts.discard(self._attempt)
+        self.is_id_unusable = True
+        self._unusable_ids += 1
+        self._earliest_ms = (outcome.get("reason") or {}).get("ids_from_ms") or 0
 
     def needs_search(self) -> bool:
         """Returns true if the row could neither be sent nor given up."""
         return self.is_final and self.is_rejected() and not isinstance(self.result, Refused)
+
+    def needs_full_search(self) -> bool:
+        """Returns true if another process may have paid the row, with a permission that this client lacks."""
+        is_forbidden = self.rejection is not None and self.rejection.next_step == "person"
+        return is_forbidden and (bool(self._callers_id) or self._gives_up)
 
     def on_search(self, found: Json | None) -> None:
         """Takes the approval that a search by reference has found, or None if there is certainly none."""
@@ -309,7 +359,7 @@ class Row:
             is_own = found["id"] == self._sent_id
             marks = {"id_known": True} if is_own else {"paid_before": found["id"]}
             self._on_approval(cast(Approval, read_result(found | marks, self.intent.is_payment())))
-        elif all(attempt.is_lost for attempt in self.order.open_attempts) and not self.order.is_approved:
+        elif not self._may_pay() and not self.order.is_approved:
             self.result = self.rejection
             self.order.open_attempts.clear()
             self.announce_refusal()

@@ -1,10 +1,12 @@
 """The results of calls that change something."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import NoReturn
+from dataclasses import dataclass, field
+from typing import NoReturn, cast
 
+from ._errors import STEPS, NextStep
 from ._models import Json, Model, PaymentPart, ReceiptAccount, account_of
+from ._older_nodes import step_of_unsent
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -80,14 +82,18 @@ class Refused(_Result):
     """True if the payer lacks the money, even counting its funds at unreachable sites."""
     ids: Sequence[str] = ()
     """With the code `several`, the payments that have the reference. Refund them by id."""
+    next_step: NextStep = field(default="final", compare=False)
+    """With "new_id", only the id or the timing has failed, so you may try again with the same reference."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Unknown(_Result):
-    """The request may have been executed. Repeat the same call, with the same reference and any `id` that it had."""
+    """The request may have been executed. `next_step` says how to find out."""
 
     code: str
     message: str
+    next_step: NextStep = field(default="repeat", compare=False)
+    """With "repeat", make the same call again. With "person", park the order, because no retry helps for now."""
 
 
 PaymentResult = Paid | Refunded | Refused | Unknown
@@ -116,8 +122,19 @@ def read_result(raw: Json, is_payment: bool) -> Result:
     reason = raw.get("reason") or {}
     code = reason.get("code", "unknown")
     message = reason.get("message") or code
+    step = step_of(raw)
     if raw["outcome"] not in ("refused", "not_sent"):
-        return Unknown(code=code, message=message, raw=raw)
+        return Unknown(code=code, message=message, next_step=step, raw=raw)
     lacks_funds = code == "insufficient_funds" or (code == "cut_off" and reason.get("enough") is False)
     ids = reason.get("ids") or ()
-    return Refused(code=code, message=message, insufficient_funds=lacks_funds, ids=ids, accounts=accounts, raw=raw)
+    return Refused(
+        code=code, message=message, insufficient_funds=lacks_funds, ids=ids, next_step=step, accounts=accounts, raw=raw
+    )
+
+
+def step_of(outcome: Json) -> NextStep:
+    if outcome.get("next_step") in STEPS:
+        return cast(NextStep, outcome["next_step"])
+    if outcome["outcome"] == "not_sent":
+        return step_of_unsent(outcome.get("reason") or {})
+    return "final" if outcome["outcome"] in ("approved", "refused") else "repeat"

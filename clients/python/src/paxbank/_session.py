@@ -7,11 +7,11 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import TypeVar, cast
 
-from ._calls import Call, ClockRead, LongRead, Post, Read
+from ._calls import Call, ClockRead, LongRead, Post, Read, ReadBack
 from ._change import Change
 from ._config import Config, Deadline
-from ._errors import PaxbankError
-from ._intent import ROUTES_TO_GIVE_UP, bare_name
+from ._errors import AccessError, NextStep, PaxbankError
+from ._intent import ROUTES_TO_GIVE_UP, Intent, bare_name, names_in
 from ._lists import M, Page, Pages
 from ._models import Balance, Found, Json, Payment, Totals, TotalsLine, account_of
 from ._nodes import Nodes
@@ -139,17 +139,22 @@ class Session:
         return outcome
 
     def _read_clock(self, end: Deadline) -> Steps[None]:
+        if self._nodes.clock.is_known():
+            return
         yield (reading := ClockRead(self._nodes, end))
         if error := reading.error():
             raise error
 
     def _change(self, request: Request, end: Deadline, gives_up: bool) -> Steps[list[Result]]:
         with contextlib.closing(Change(self._nodes, end, request, self._orders, gives_up)) as change:
-            try:
-                yield from self._read_clock(end)
-            except PaxbankError as error:
-                change.abandon(error)
-            yield change
+            while True:
+                try:
+                    yield from self._read_clock(end)
+                except PaxbankError as error:
+                    change.abandon(error)
+                yield change
+                if not change.resume():
+                    break
 
             for row in filter(Row.needs_search, change.rows):
                 with contextlib.suppress(PaxbankError):
@@ -173,9 +178,30 @@ class Session:
                 with LOCK:
                     return row.on_search(found)
 
-        if "cut_short" not in matches and not any(map(intent.may_be_decided_at, matches.get("not_heard", ()))):
-            with LOCK:
-                row.on_search(None)
+        if "cut_short" in matches or any(map(intent.may_be_decided_at, matches.get("not_heard", ()))):
+            return
+        if row.needs_full_search() and not (yield from self._can_see(intent, end)):
+            return
+        with LOCK:
+            row.on_search(None)
+
+    def _can_see(self, intent: Intent, end: Deadline) -> Steps[bool]:
+        """Returns true if a search would show the order, because the client may read its payee or all its payers."""
+        for side in "to", "from":
+            accounts = names_in(intent.body.get(side))
+            with contextlib.suppress(AccessError):
+                for account in accounts:
+                    yield from self._check_readable(account.strip(), end)
+                if accounts:
+                    return True
+        return False
+
+    def _check_readable(self, account: str, end: Deadline) -> Steps[None]:
+        try:
+            yield from self._read(f"accounts/{segment(account)}", {"read": "settled"}, end, has("account"))
+        except PaxbankError as error:
+            if error.code not in ("unknown_account", "unknown_node"):
+                raise
 
     def _confirm_hold(self, hold: Done, body: Json, end: Deadline) -> Steps[Result]:
         if hold.hold_state == "charged":
@@ -217,7 +243,8 @@ class Session:
         try:
             account, _ = yield from self._read(account_path, {}, end, has("account"))
         except PaxbankError as error:
-            return Unknown(code=error.code, message=error.message, raw=result.raw)
+            step: NextStep = "person" if error.next_step in ("person", "final") else "repeat"
+            return Unknown(code=error.code, message=error.message, next_step=step, raw=result.raw)
 
         refill = account.get("refill") or {}
         if all(bare_name(refill.get(name)) == bare_name(body.get(name)) for name in ("total", "every", "from")):
@@ -233,7 +260,8 @@ class Session:
         state = result.state or wanted
         if result.repeated and not result.settled:
             with contextlib.suppress(PaxbankError):
-                account, _ = yield from self._read(account_path, {}, end, has("account"))
+                yield (call := ReadBack(self._nodes, end, account_path, {}, has("account"), fails_over=True))
+                account, _ = call.answer()
                 state = account.get("state", "open")
 
         if result.still_frozen or state != wanted:
