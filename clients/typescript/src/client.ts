@@ -1,12 +1,12 @@
+import { Call, has } from './call.js';
 import { Changes } from './changes.js';
 import { confirm } from './confirm.js';
-import { UnavailableError } from './errors.js';
 import type { NodeClock } from './ids.js';
 import { bareName, ROUTES_TO_GIVE_UP } from './intent.js';
 import { type Account, accountOf, type Balance, type Found, type Hold, type Matches, type Payment, serializable, type Totals } from './models.js';
 import { type Change, checkReference, checkRows, type Fields, milliseconds, Operations, pairsOf, type PreparedRequest, segment, withField } from './operations.js';
-import { type ChangeResult, type PaymentResult, type Result, type Unknown, unknown } from './results.js';
-import { Call, type CallOptions, type FailoverSettings, has, isFinal, type Query, Transport } from './transport.js';
+import type { ChangeResult, PaymentResult, Result, Unknown } from './results.js';
+import { type CallOptions, type FailoverSettings, type Query, Transport } from './transport.js';
 import { Unit } from './units.js';
 
 export type SendOptions = CallOptions & Pick<Change, 'id'>;
@@ -165,23 +165,7 @@ export class Client extends Operations<Promise<PaymentResult>, Promise<ChangeRes
 
     /** Posts to any route under `/v1`, without repeating a lost request. For an order, use `send` instead. */
     async post<T = Record<string, unknown>>(path: string, body?: object, options?: CallOptions): Promise<T | Unknown> {
-        const call = this.#call(options);
-        const text = JSON.stringify(body, (_, value) => typeof value === 'bigint' ? String(value) : value);
-
-        let answer: T | Unknown | undefined;
-        await call.repeat(async () => {
-            const attempt = await call.attempt<T>('POST', relative(path), (_, status) => status < 300 || status === 409, {}, text);
-            if ('error' in attempt) {
-                if (attempt.mayHaveArrived) answer = unknown(attempt.error);
-                return attempt.mayHaveArrived || isFinal(attempt);
-            }
-            call.onAnswer(false);
-            answer = attempt.body;
-            return true;
-        });
-
-        const isRejected = call.isAborted() || !(call.failure instanceof UnavailableError);
-        return answer ?? (isRejected ? call.throwFailure() : unknown(call.failure));
+        return this.#call(options).post<T>(relative(path), body);
     }
 
     /** Lists settled accounts. */
@@ -221,7 +205,7 @@ export class Client extends Operations<Promise<PaymentResult>, Promise<ChangeRes
 
     async #clock(options?: CallOptions): Promise<NodeClock> {
         const call = this.#call(options);
-        return await call.readClock() ? call.nodes.clock : call.throwFailure();
+        return await call.readClock() ? call.nodes.clock : call.throwError();
     }
 
     async #send({ path, body }: PreparedRequest, givesUp: boolean, { id, ...options }: SendOptions = {}): Promise<Result> {

@@ -1,11 +1,12 @@
 // Checks that the state which a request asked for still holds. The node approves a repeated request even if its effect
 // has been undone since.
 
+import { type Call, has } from './call.js';
 import { bareName } from './intent.js';
 import { accountOf, type Outcome, type Payment, serializable } from './models.js';
 import { type Fields, segment } from './operations.js';
 import { type ChangeResult, type Done, type Refused, unknown } from './results.js';
-import { type Call, has, type Query } from './transport.js';
+import type { Query } from './transport.js';
 
 /** The number of a payer's later payments that are searched for the charge of an ended hold. */
 const LATER_PAYMENTS_MAX = 20;
@@ -56,7 +57,7 @@ async function mayHaveLaterCharge(call: Call, fields: Fields, { id, raw }: Done)
 async function confirmRefill(call: Call, accountPath: string, fields: Fields, result: Done): Promise<ChangeResult> {
     if (!(result.repeated && result.settled)) return result;
     const account = await call.read<{ refill?: Fields }>(accountPath, has('account')).catch(() => undefined);
-    if (!account) return unknown(call.failure);
+    if (!account) return unknown(call.error, ['person', 'final'].includes(call.error.next_step) ? 'person' : 'repeat');
 
     const { refill = {} } = account.body;
     if ((['total', 'every', 'from'] as const).every((name) => bareName(refill[name]) === bareName(fields[name]))) return result;
@@ -72,7 +73,8 @@ async function confirmState(call: Call, accountPath: string, wanted: string, res
     // The node repeats the requested state of an account that is not settled yet.
     let state = result.state ?? wanted;
     if (result.repeated && !result.settled) {
-        const account = await call.read<{ state?: string }>(accountPath, has('account')).catch(() => undefined);
+        // The node that has made an unsettled change knows it best, even if it is cut off.
+        const account = await call.read<{ state?: string }>(accountPath, has('account'), {}, { seeksBetter: false }).catch(() => undefined);
         if (account) state = account.body.state ?? 'open';
     }
 
@@ -84,5 +86,5 @@ async function confirmState(call: Call, accountPath: string, wanted: string, res
 
 function refusal(result: Done, code: string, message: string): Refused {
     const accounts = result.accounts.map((account) => serializable({ ...account, amount: 0n }));
-    return { status: 'refused', code, message, insufficient_funds: false, ids: [], accounts, raw: result.raw };
+    return { status: 'refused', code, message, insufficient_funds: false, ids: [], next_step: 'final', accounts, raw: result.raw };
 }

@@ -1,8 +1,17 @@
+const STEPS = ['final', 'repeat', 'new_id', 'other_node', 'person'] as const;
+
+/** What the caller should do after a refusal, an unknown result or an error. */
+export type NextStep = typeof STEPS[number];
+
+export function knownStep(value: unknown): NextStep | undefined {
+    return STEPS.find((step) => step === value);
+}
+
 /** A request failed, and has changed nothing. `code` is stable, and `status` is the HTTP status of the response. */
 export class PaxbankError extends Error {
     override name = 'PaxbankError';
 
-    constructor(readonly code: string, message: string, readonly status?: number) {
+    constructor(readonly code: string, message: string, readonly status?: number, readonly next_step: NextStep = 'person') {
         super(message);
     }
 }
@@ -20,4 +29,8 @@ export class AccessError extends PaxbankError {
 /** A read got no answer before the deadline. A change returns the status `unknown` instead. */
 export class UnavailableError extends PaxbankError {
     override name = 'UnavailableError';
+
+    constructor(code: string, message: string, status?: number, next_step: NextStep = 'repeat') {
+        super(code, message, status, next_step);
+    }
 }

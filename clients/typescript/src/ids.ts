@@ -6,6 +6,11 @@ const DIGITS = '0123456789ABCDEFGHJKMNPQRSTVWXYZ';
 /** How far the two local clocks may drift apart before the node's time is read again. */
 const DRIFT_MAX_MS = 5000;
 
+/** Returns the real monotonic time. Fake timers in Jest and Vitest replace `performance.now` and `process.hrtime`. */
+function monotonicMs(): number {
+    return process.uptime() * 1000;
+}
+
 function encode(bits: bigint): string {
     return bits.toString(32).padStart(26, '0').replace(/[a-v]/g, (digit) => DIGITS.charAt(parseInt(digit, 32)));
 }
@@ -28,25 +33,31 @@ export class NodeClock {
     #node = 0;
     #local = NaN;
     #seenMoves = 0;
+    #canJump = false;
 
     isKnown(): boolean {
         // A test clock can jump between any two calls.
-        if (this.testOffset || this.#seenMoves !== NodeClock.testClockMoves) return false;
+        if (this.#canJump || this.#seenMoves !== NodeClock.testClockMoves) return false;
         // The monotonic clock stops while a machine sleeps, which shows as a jump of the wall clock.
-        return Math.abs(Date.now() - performance.now() - this.#local) < DRIFT_MAX_MS;
+        return Math.abs(Date.now() - monotonicMs() - this.#local) < DRIFT_MAX_MS;
     }
 
     learn(headers: { get(name: string): string | null }): void {
         // Older nodes send only `Date`, which has the clock of their machine or of a proxy.
         const nodeMs = Number(headers.get('Paxbank-Time')) || Date.parse(headers.get('Date') ?? '') || Date.now();
-        this.#node = nodeMs - performance.now();
-        this.#local = Date.now() - performance.now();
+        this.#node = nodeMs - monotonicMs();
+        this.#local = Date.now() - monotonicMs();
         this.#seenMoves = NodeClock.testClockMoves;
         this.testOffset = headers.get('Paxbank-Clock-Offset') ?? null;
+        this.#canJump = Boolean(this.testOffset || headers.get('Paxbank-Test-Clock'));
+    }
+
+    forget(): void {
+        this.#local = NaN;
     }
 
     nowMs(): number {
-        return Math.floor(this.#node + performance.now());
+        return Math.floor(this.#node + monotonicMs());
     }
 
     newId(earliestMs = 0): string {

@@ -1,5 +1,6 @@
 export type { AccountFilter, BatchOptions, Listing, ListOptions, Page, PagedListing, PaymentFilter, SendOptions, TotalsFilter } from './client.js';
 export { Client } from './client.js';
+export type { NextStep } from './errors.js';
 export { AccessError, CertificateError, PaxbankError, UnavailableError } from './errors.js';
 export type { Account, Balance, Found, Hold, Outcome, Payment, PaymentPart, ReceiptAccount, Totals, TotalsLine } from './models.js';
 export type {

@@ -12,7 +12,7 @@ export function bareName(account: unknown): string {
 }
 
 /** Returns the accounts in a field, which has a list, or names with commas. */
-function namesIn(accounts?: string | string[]): string[] {
+export function namesIn(accounts?: string | string[]): string[] {
     return accounts ? String(accounts).split(',').map((name) => name.trim()) : [];
 }
 

@@ -133,6 +133,7 @@ export function accountOf(entry: Sides, side: 'from' | 'to'): string {
 export interface Outcome extends Sides {
     id: string;
     outcome: string;
+    next_step?: string;
     height?: number;
     reason?: { code: string; message?: string; enough?: boolean; ids?: string[]; left?: bigint; ids_from_ms?: number; id_ahead?: boolean; not_heard?: string[] };
     account?: string;
@@ -177,14 +178,26 @@ export function serializable<T extends object>(record: T): T {
  * from the string that the node sends beside it, such as `amount_text`.
  */
 export function parse(json: string): unknown {
-    return JSON.parse(json, (_, value) => {
-        if (value === null) return undefined;
-        for (const key of typeof value === 'object' ? Object.keys(value) : []) {
-            const name = key.replace(/_text$/, '');
-            if (name !== key && typeof value[name] === 'number' && /^-?\d+$/.test(value[key])) {
-                serializable(value)[name] = BigInt(value[key]);
-            }
+    // A reviver would take several times as long as this walk.
+    const value: unknown = JSON.parse(json);
+    if (value && typeof value === 'object') revive(value as Record<string, unknown>);
+    return value ?? undefined;
+}
+
+function revive(record: Record<string, unknown>): void {
+    let hasAmount = false;
+    for (const key of Object.keys(record)) {
+        const value = record[key];
+        if (value === null) {
+            Reflect.deleteProperty(record, key);
+        } else if (typeof value === 'object') {
+            revive(value as Record<string, unknown>);
+        } else if (typeof value === 'string' && key.endsWith('_text')) {
+            const name = key.slice(0, -'_text'.length);
+            if (typeof record[name] !== 'number' || !/^-?\d+$/.test(value)) continue;
+            record[name] = BigInt(value);
+            hasAmount = true;
         }
-        return value;
-    });
+    }
+    if (hasAmount) serializable(record);
 }

@@ -4,6 +4,13 @@ import { unescape } from 'node:querystring';
 
 import { NodeClock } from './ids.js';
 
+/** How long reads stay at a node that is cut off, after no other node had a better answer. */
+const STAY_MS = 10_000;
+/** A password or a path may contain a comma, so only one before a scheme, or at the end, separates addresses. */
+const SEPARATOR = /,[,\s]*(?=https?:\/\/|$)/i;
+/** Finds a further address in the host and path of a URL, where its comma or its scheme is missing. */
+const SECOND_ADDRESS = /:\/|(^[^/]*|\/)[,;\s]|[,;\s][^/]*[:.]/;
+
 /** The address of one node, and the headers of all requests to it. */
 export interface Node {
     url: URL;
@@ -11,8 +18,12 @@ export interface Node {
 }
 
 function parseNode(text: string, headers: Record<string, string>): Node {
+    if (SECOND_ADDRESS.test(text.replace(/^\w+:\/\/([^/]*@)?/, ''))) {
+        throw new TypeError('Separate the URLs of several nodes with commas, and begin each with http:// or https://.');
+    }
+
     // An unescaped slash in a password would turn its beginning into the port.
-    if (!/^https?:\/\/[^/?#]+[^@?#]*$/.test(text) || !URL.canParse(text)) {
+    if (!/^https?:\/\/[^/?#]+[^@?#]*$/i.test(text) || !URL.canParse(text)) {
         // The text may contain a password, so the message does not repeat it.
         throw new TypeError("Pass the node's http:// or https:// URL, or set PAXBANK_URL.");
     }
@@ -28,22 +39,37 @@ export class Nodes {
     readonly all: Node[];
     readonly clock = new NodeClock();
     preferred: Node;
+    readonly #readsStayUntil = new Map<Node, number>();
 
     constructor(urls: string | readonly string[], headers: Record<string, string>) {
-        // A password or a path may contain a comma, so only one before a scheme separates two addresses.
-        const [first = '', ...others] = typeof urls === 'string' ? urls.split(/,\s*(?=https?:\/\/)/) : urls;
+        const texts = [urls].flat().flatMap((item) => item.split(SEPARATOR)).map((text) => text.trim());
+        const [first = '', ...others] = texts.filter(Boolean);
         this.preferred = parseNode(first, headers);
         this.all = [this.preferred, ...others.map((text) => parseNode(text, headers))];
+    }
+
+    keepReadsAt(node: Node): void {
+        this.#readsStayUntil.set(node, performance.now() + STAY_MS);
+    }
+
+    keepsReadsAt(node: Node): boolean {
+        return performance.now() < (this.#readsStayUntil.get(node) ?? 0);
     }
 }
 
 /** The nodes that one request tries in turn, beginning with the one that has answered last. */
 export class Route {
-    readonly #turns: Node[];
+    #chosen?: Node[];
+    #unasked?: Set<Node>;
 
-    constructor(private readonly nodes: Nodes, private readonly failsOver: boolean) {
-        const start = nodes.all.indexOf(nodes.preferred);
-        this.#turns = failsOver ? [...nodes.all.slice(start), ...nodes.all.slice(0, start)] : nodes.all.slice(0, 1);
+    constructor(private readonly nodes: Nodes, private readonly failsOver: boolean) {}
+
+    /** The order is chosen late, because another request may find a working node while this one waits for its slot. */
+    get #turns(): Node[] {
+        if (this.#chosen) return this.#chosen;
+        const { all, preferred } = this.nodes;
+        const start = all.indexOf(preferred);
+        return this.#chosen = this.failsOver ? [...all.slice(start), ...all.slice(0, start)] : all.slice(0, 1);
     }
 
     get length(): number {
@@ -59,15 +85,41 @@ export class Route {
         if (this.failsOver) this.nodes.preferred = this.node;
     }
 
-    /** Turns to the next node. Other calls follow only after silence, because an error may be due to the order. */
-    moveOn(hasResponded: boolean): void {
-        const wasPreferred = this.nodes.preferred === this.node;
-        this.#turns.push(this.#turns.shift() as Node);
-        if (wasPreferred && !hasResponded) this.remember();
+    /** Gives each other node one more turn. Later calls begin with the current node, unless another is better. */
+    beginLastRound(): void {
+        if (this.#unasked) return;
+        this.#unasked = new Set(this.#turns);
+        this.remember();
     }
 
-    /** Leaves the current node out from now on. */
-    drop(): void {
-        this.#turns.shift();
+    cancelLastRound(): void {
+        this.#unasked = undefined;
+    }
+
+    isInLastRound(): boolean {
+        return this.#unasked !== undefined;
+    }
+
+    /**
+     * Turns to the next node. Returns false, and starts over, if no node is left to ask. `leadsOthers` makes other calls
+     * follow, and `drops` leaves the current node out from now on.
+     */
+    moveOn({ leadsOthers = false, drops = false } = {}): boolean {
+        const node = this.#turns.shift() as Node;
+        if (!drops) this.#turns.push(node);
+        this.#unasked?.delete(node);
+
+        if (this.length === 0 || this.#unasked?.size === 0) {
+            this.#chosen = this.#unasked = undefined;
+            return false;
+        }
+        if (leadsOthers && this.nodes.preferred === node) this.remember();
+        return true;
+    }
+
+    /** Makes this call and later ones take their time from the next node that responds. */
+    leaveClock(): void {
+        this.remember();
+        this.nodes.clock.forget();
     }
 }

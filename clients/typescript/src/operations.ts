@@ -1,5 +1,6 @@
 // Builds the requests that change something. The client and `prepare` share these methods.
 
+import { PaxbankError } from './errors.js';
 import type { CallOptions } from './transport.js';
 
 /** An amount in minor units, such as cents. A `number` must be a safe integer. */
@@ -121,6 +122,11 @@ export interface RefillParams extends AccountParams {
 export function segment(name: string): string {
     if (typeof name !== 'string' || /^\.*$/.test(name)) throw new TypeError(`"${name}" is not an account name or an id.`);
     return encodeURIComponent(name);
+}
+
+/** Rejects a name with a slash as the node would, because a proxy may resolve it to the path of another account. */
+export function checkPath(path: string): void {
+    if (/^[^?]*%(2F|5C)/i.test(path)) throw new PaxbankError('usage', 'An account name or an id cannot contain a slash.', 400, 'final');
 }
 
 export function checkReference({ reference }: { reference?: unknown }): void {

@@ -8,28 +8,27 @@
 // - Once a call has its refusal, the other running calls of the order are *ended*: they can no longer start a payment.
 // - An attempt that was not sent says nothing about the order, so the call finds out by giving up, or else by a search.
 
+import type { NextStep } from './errors.js';
+import type { Failure } from './failures.js';
 import { canonical, type NodeClock } from './ids.js';
 import type { Intent } from './intent.js';
 import type { Outcome } from './models.js';
 import type { Node, Nodes } from './nodes.js';
+import { refusesOnlyId } from './older-nodes.js';
 import { withField } from './operations.js';
-import { type Done, isApproved, type Paid, readResult, type Refunded, type Refused, type Result, type Unknown, unknown } from './results.js';
-import { type Failure, isFinal } from './transport.js';
+import { type Done, isApproved, type Paid, readResult, type Refunded, type Refused, type Result, stepOf, type Unknown, unknown } from './results.js';
 
 const DOUBTS_MAX = 10_000;
 /** After so many ids that the site could not use, the node chooses the id. It knows the site's clock and refunds. */
 const UNUSABLE_IDS_MAX = 3;
-/** A row of a batch has one of these codes where a single request would get the status 503. */
-const TEMPORARY_CODES = new Set([
-    'no_node', 'unreachable', 'not_ready', 'busy', 'timed_out', 'broken', 'garbled', 'stopped', 'store', 'not_all_heard',
-]);
-/** A request that is not sent for one of these reasons is wrong in itself, so no other process can have made it. */
-const INVALID_CODES = new Set(['several', 'hidden_payers', 'usage', 'at', 'details', 'key', 'until', 'same_account', 'clock']);
 
 interface Attempt {
     node?: Node;
+    givesUp?: boolean;
     /** True if no answer will come for this attempt. */
     isLost?: boolean;
+    /** True if the call has left this attempt for the next address, where a client with one address would wait. */
+    isCutShort?: boolean;
 }
 
 /** The state that all calls with the same request share. */
@@ -80,7 +79,8 @@ export class Orders {
         if (order.namesakes.size === 0) this.#byName.delete(order.name);
 
         if (order.openAttempts.size > 0) {
-            order.openAttempts = new Set(new Map([...order.openAttempts].map((attempt) => [attempt.node, attempt])).values());
+            const distinct = new Map([...order.openAttempts].map((attempt) => [`${attempt.node?.url} ${attempt.givesUp}`, attempt]));
+            order.openAttempts = new Set(distinct.values());
             this.#inDoubt.set(order.key, order);
             if (this.#inDoubt.size > DOUBTS_MAX) this.#inDoubt.delete(this.#inDoubt.keys().next().value as string);
         }
@@ -96,12 +96,13 @@ export class Row {
 
     // These describe the answer to the last attempt.
     isIdUnusable = false;
+    isIdAhead = false;
     isOutdated = false;
+    isLate = false;
     awaitsSite = false;
 
     #isEnded: boolean;
     #attempt: Attempt = {};
-    #isGivingUp = false;
     #mayHaveArrived = false;
 
     readonly #callersId?: string;
@@ -131,6 +132,15 @@ export class Row {
         return this.manner.givesUp || Boolean(this.rejection) || this.order.isApproved || this.order.openAttempts.size > 0;
     }
 
+    hasLostAttempt(): boolean {
+        return [...this.order.openAttempts].some(({ isLost }) => isLost);
+    }
+
+    stepWhileUnknown(): NextStep {
+        if (!this.isFinal) return 'repeat';
+        return this.isIdAhead ? 'new_id' : 'person';
+    }
+
     /** Returns true if the row may follow a refusal with a new try. */
     mayRenew(): boolean {
         return !(this.#callersId || this.manner.givesUp || this.#isEnded || this.intent.isRelease());
@@ -147,10 +157,9 @@ export class Row {
     /** Returns the body to send. */
     beginAttempt({ all, clock }: Nodes, node: Node, givesUp: boolean): string {
         const { order, intent } = this;
-        this.#attempt = { node };
+        this.#attempt = { node, givesUp };
         order.openAttempts.add(this.#attempt);
-        this.#isGivingUp = givesUp;
-        this.isIdUnusable = this.isOutdated = this.awaitsSite = false;
+        this.isIdUnusable = this.isIdAhead = this.isOutdated = this.isLate = this.awaitsSite = false;
 
         // Several nodes would each choose another id.
         const letsNodeChoose = this.#unusableIds >= UNUSABLE_IDS_MAX && all.length === 1;
@@ -178,42 +187,43 @@ export class Row {
 
         // While a call waits for settlement, its approval stands unless the site has lost it with its disk.
         if (isApproved(this.result)) {
-            if (!(result.status === 'refused' && result.code === 'expired')) return;
+            if (!(result.status === 'refused' && result.code === 'expired')) {
+                this.isFinal = result.next_step === 'person';
+                this.awaitsSite = true;
+                return;
+            }
             this.order.isApproved = this.order.hasFirstApproval = false;
         }
 
         this.result = result;
         this.isFinal = false;
-        this.isIdUnusable = this.#isAboutId(result);
-        if (this.isIdUnusable) {
-            this.order.openAttempts.delete(this.#attempt);
-            this.#unusableIds += 1;
-            this.#earliestMs = outcome.reason?.ids_from_ms ?? 0;
-        } else if (result.status === 'unknown') {
-            this.#attempt.isLost = this.#mayHaveArrived = this.awaitsSite = true;
-        } else if (outcome.outcome === 'refused') {
-            this.#onRefusal(result, clock);
-        } else {
-            this.#onNotSent(result);
-        }
+        if (result.status === 'unknown') this.#onUnknown(result, outcome);
+        else if (outcome.outcome === 'refused') this.#onRefusal(result, clock);
+        else this.#onNotSent(result);
     }
 
-    onFailure(failure: Failure, isOnlyRow: boolean): void {
-        if (this.#sentId && !this.#callersId && ((failure.isIdAhead && isOnlyRow) || this.#saysAhead(failure.error))) {
-            this.#unusableIds += 1;
-            this.isIdUnusable = true;
+    onFailure(failure: Failure, { isFinal, isCutShort }: { isFinal: boolean; isCutShort: boolean }): void {
+        if (failure.mayHaveArrived) {
+            this.#attempt.isLost = this.#mayHaveArrived = true;
+            this.#attempt.isCutShort = isCutShort;
+        } else {
+            this.order.openAttempts.delete(this.#attempt);
         }
 
-        if (failure.mayHaveArrived && !this.isIdUnusable) this.#attempt.isLost = this.#mayHaveArrived = true;
-        else this.order.openAttempts.delete(this.#attempt);
-
-        this.isFinal = isFinal(failure);
-        if (!isApproved(this.result)) this.result = undefined;
+        this.isFinal = isFinal;
+        if (isApproved(this.result)) return;
+        this.result = undefined;
+        if (failure.error.next_step === 'new_id' && !isFinal) this.#onIdAhead();
     }
 
     /** Returns true if the row could neither be sent nor given up. */
     needsSearch(): boolean {
         return this.isFinal && Boolean(this.rejection) && this.result?.status !== 'refused';
+    }
+
+    /** Returns true if another process may have paid the row, with a permission that this client lacks. */
+    needsFullSearch(): boolean {
+        return this.rejection?.next_step === 'person' && (Boolean(this.#callersId) || this.manner.givesUp);
     }
 
     /** Takes the approval that a search by reference has found, or nothing if there is certainly none. */
@@ -222,7 +232,7 @@ export class Row {
         if (found) {
             const marks = found.id === this.#sentId ? { id_known: true } : { paid_before: found.id };
             this.#onApproval(readResult(Object.assign(found, marks), this.intent.isPayment()) as Paid | Refunded | Done);
-        } else if ([...order.openAttempts].every(({ isLost }) => isLost) && !order.isApproved) {
+        } else if (!this.#mayPay() && !order.isApproved) {
             this.result = this.rejection;
             order.openAttempts.clear();
             this.announceRefusal();
@@ -252,15 +262,29 @@ export class Row {
 
         this.result = result;
         this.isFinal = result.settled || !this.manner.awaitsSettlement;
+        this.awaitsSite = stepOf(result.raw) === 'other_node';
         this.rejection = undefined;
         order.isApproved = true;
         order.hasFirstApproval ||= !result.repeated;
         order.openAttempts.clear();
     }
 
+    #onUnknown({ code, next_step }: Unknown, outcome: Outcome): void {
+        const isOnlyAttempt = [...this.order.openAttempts].every((attempt) => attempt === this.#attempt);
+        if (code === 'expired' && this.#hasOwnId() && isOnlyAttempt) return this.#discardId(outcome);
+
+        this.#attempt.isLost = this.#mayHaveArrived = true;
+        this.isFinal = next_step === 'person' || next_step === 'final';
+        this.awaitsSite = !this.isFinal;
+    }
+
     #onRefusal(result: Refused, clock: NodeClock): void {
         const { order } = this;
         order.openAttempts.delete(this.#attempt);
+        // A conflict that outlasts its id is about the reference.
+        if (result.code === 'conflict' && this.#unusableIds > 0) result.next_step = 'final';
+        else if (this.#hasOwnId() && this.#refusesOnlyId(result)) return this.#discardId(result.raw);
+
         // Another call has replaced the id, and the new one may pay.
         if (order.id !== this.#sentId) return;
 
@@ -271,53 +295,79 @@ export class Row {
             return;
         }
 
-        this.isOutdated = !this.rejection && this.#mayBeOutdated(result, clock);
+        if (this.#sentId && !this.rejection) {
+            this.isOutdated = this.#mayBeOutdated(clock);
+            this.isLate = this.#mayBeLate(result);
+        }
         this.result = this.rejection ?? result;
         this.isFinal = true;
         order.openAttempts.clear();
         if (this.intent.isAlwaysDecidedBySite()) order.refusedId = this.#sentId;
     }
 
-    /** Returns true if a refusal may be that of an earlier call or of a lost attempt, so that a new try may pay. */
-    #mayBeOutdated({ code }: Refused, clock: NodeClock): boolean {
+    /** Returns true if a refusal says nothing about the order, so that even giving up needs another id. */
+    #refusesOnlyId({ code, next_step, raw }: Refused): boolean {
+        if (next_step === 'new_id') return code !== 'too_late' && code !== 'together';
+        return refusesOnlyId(raw, this.intent.isVoid());
+    }
+
+    /** Returns true if a refusal may be that of an earlier call, so that a new try may pay. */
+    #mayBeOutdated(clock: NodeClock): boolean {
         const { order } = this;
-        const hasTimedOut = code === 'too_late' && [...order.openAttempts].some(({ isLost }) => isLost);
         const isBeingReplaced = [...order.rows].some((other) => other.#staleId === this.#sentId);
-        const isFromEarlier = this.#sentId === this.#inheritedId || order.testOffset !== clock.testOffset;
-        return this.#sentId !== undefined && (hasTimedOut || isBeingReplaced || isFromEarlier);
+        return isBeingReplaced || this.#sentId === this.#inheritedId || order.testOffset !== clock.testOffset;
+    }
+
+    /** Returns true if a refusal may be due to a stall or to a lost attempt, so that a new try may pay. */
+    #mayBeLate({ code, next_step, raw }: Refused): boolean {
+        if (code !== 'too_late') return false;
+        // Failing over must not make a payer without funds wait for a second limit.
+        const hasWaitedForFunds = raw.next_step === 'final' && !raw.id_known;
+        const lost = [...this.order.openAttempts].filter(({ isLost }) => isLost);
+        return next_step === 'new_id' || lost.some(({ isCutShort }) => !(isCutShort && hasWaitedForFunds));
     }
 
     #onNotSent(result: Refused): void {
         const canGiveUp = this.intent.canGiveUp();
         this.order.openAttempts.delete(this.#attempt);
-        if (TEMPORARY_CODES.has(result.code)) {
+        // The other rows of an invalid group are valid in themselves, so an earlier call may have paid them.
+        const isInvalid = result.next_step === 'final' && result.code !== 'together';
+
+        if (result.next_step === 'new_id') {
+            this.#onIdAhead();
+            // Without this code, the id is so little ahead that the site will soon accept it.
+            if (result.code !== 'clock') this.result = unknown(result);
+        } else if (result.next_step === 'repeat' || result.next_step === 'other_node') {
             this.awaitsSite = true;
-        } else if (!this.isInDoubt() && (INVALID_CODES.has(result.code) || !canGiveUp)) {
+        } else if (!this.isInDoubt() && (isInvalid || !canGiveUp)) {
             this.isFinal = true;
         } else {
-            this.isFinal = this.#isGivingUp || !canGiveUp;
+            this.isFinal = this.#attempt.givesUp || !canGiveUp;
             if (canGiveUp) this.rejection ??= result;
             this.result = unknown(result);
         }
     }
 
-    /** Returns true if the answer is about the id, and not about the order. */
-    #isAboutId(result: Refused | Unknown): boolean {
-        if (!this.#sentId || this.#callersId) return false;
-        if (result.status === 'unknown') {
-            return result.code === 'expired' && [...this.order.openAttempts].every((attempt) => attempt === this.#attempt);
-        }
-
-        // The id of a void is bound to the amount that was left at first, which another refund may have lowered.
-        const { reason } = result.raw;
-        if (this.intent.isVoid() && result.code === 'conflict') return this.#unusableIds === 0;
-        if (this.intent.isVoid() && result.code === 'refund_too_large') return Boolean(reason?.left);
-        return result.code === 'expired' || result.code === 'clock' || Boolean(reason?.id_ahead) || this.#saysAhead(result);
+    /** Handles `new_id` without a refusal. The site may accept the id later, so an attempt in doubt keeps it. */
+    #onIdAhead(): void {
+        this.isIdAhead = this.awaitsSite = true;
+        if (!this.#hasOwnId()) this.isFinal = !this.isInDoubt();
+        else if (!this.#mayPay()) this.#discardId();
     }
 
-    /** Older nodes reject an id from their future with a general code, so only the message shows the cause. */
-    #saysAhead({ code, message }: { code: string; message: string }): boolean {
-        return code === 'not_ready' && message.includes(`${this.#sentId} is more than a minute ahead`);
+    #hasOwnId(): boolean {
+        return Boolean(this.#sentId) && !this.#callersId;
+    }
+
+    #mayPay(): boolean {
+        return [...this.order.openAttempts].some(({ givesUp }) => !givesUp);
+    }
+
+    #discardId(outcome?: Outcome): void {
+        this.order.openAttempts.delete(this.#attempt);
+        this.isIdUnusable = true;
+        this.#unusableIds += 1;
+        this.#earliestMs = outcome?.reason?.ids_from_ms ?? 0;
     }
 
     /** Returns true if the caller will be told that the order is unpaid. A conflict is about another request. */

@@ -1,6 +1,8 @@
 // The results of calls that change something. Switch on `status`.
 
+import { knownStep, type NextStep } from './errors.js';
 import { accountOf, type Outcome, type PaymentPart, type ReceiptAccount, serializable } from './models.js';
+import { stepOfUnsent } from './older-nodes.js';
 
 interface Answer {
     /** The payers and payees for a receipt. Only a till gets them, and not in a batch. */
@@ -67,21 +69,32 @@ export interface Refused extends Answer {
     insufficient_funds: boolean;
     /** With the code `several`, the payments that have the reference. Refund them by id. */
     ids: string[];
+    /** Always set by the client. With `new_id`, only the id or the timing has failed, so you may try again. */
+    next_step?: NextStep;
 }
 
-/** The request may have been executed. Repeat the same call, with the same reference and any `id` that it had. */
+/** The request may have been executed. `next_step` says how to find out. */
 export interface Unknown {
     status: 'unknown';
     code: string;
     message: string;
+    /** Always set by the client. With `repeat`, make the same call again. With `person`, park the order. */
+    next_step?: NextStep;
 }
 
 export type PaymentResult = Paid | Refunded | Refused | Unknown;
 export type ChangeResult = Done | Refused | Unknown;
 export type Result = PaymentResult | Done;
 
-export function unknown({ code, message }: { code: string; message: string }): Unknown {
-    return { status: 'unknown', code, message };
+export function unknown({ code, message }: { code: string; message: string }, next_step: NextStep = 'repeat'): Unknown {
+    return { status: 'unknown', code, message, next_step };
+}
+
+export function stepOf(raw: Outcome): NextStep {
+    const step = knownStep(raw.next_step);
+    if (step) return step;
+    if (raw.outcome === 'not_sent') return stepOfUnsent(raw);
+    return raw.outcome === 'approved' || raw.outcome === 'refused' ? 'final' : 'repeat';
 }
 
 export function isApproved(result?: Result): result is Paid | Refunded | Done {
@@ -106,7 +119,7 @@ export function readResult(raw: Outcome, isPayment: boolean): Result {
     }
 
     const { code = 'unknown', message = code, enough, ids = [] } = raw.reason ?? {};
-    if (raw.outcome !== 'refused' && raw.outcome !== 'not_sent') return unknown({ code, message });
+    if (raw.outcome !== 'refused' && raw.outcome !== 'not_sent') return unknown({ code, message }, stepOf(raw));
     const insufficient_funds = code === 'insufficient_funds' || (code === 'cut_off' && enough === false);
-    return { status: 'refused', code, message, insufficient_funds, ids, accounts, raw };
+    return { status: 'refused', code, message, insufficient_funds, ids, next_step: stepOf(raw), accounts, raw };
 }

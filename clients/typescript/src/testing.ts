@@ -15,7 +15,7 @@ const BINARY_PACKAGE = `paxbank-${process.platform}-${process.arch}`;
 
 export interface DemoOptions {
     /** The opening balance of the accounts A, B and C. The default is 100. */
-    opening?: number | bigint;
+    opening?: number | bigint | undefined;
 }
 
 /** The result of `Demo.advance`. */
@@ -140,7 +140,8 @@ export class Demo {
 
     async #send<T>(method: string, path: string, body: string | null): Promise<T> {
         const headers = { 'Content-Type': 'application/json' };
-        const response = await fetch(this.url + path, { method, headers, body, signal: AbortSignal.timeout(TIMEOUT_MS) });
+        const init = { method, headers, body, cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS) } as const;
+        const response = await fetch(this.url + path, init);
         const text = await response.text();
         if (response.status !== 200) throw new Error(`${method} ${path} failed: ${text}`);
         return JSON.parse(text);
@@ -148,10 +149,13 @@ export class Demo {
 }
 
 function findBinary(): string {
+    // This comes first, because webpack replaces `createRequire` with something that throws.
+    if (process.env.PAXBANK_BINARY) return process.env.PAXBANK_BINARY;
+
     try {
         // A bundle of ES modules has no file name for this module, so it searches from the working directory.
         const { resolve } = createRequire(typeof __filename === 'string' ? __filename : `${process.cwd()}/`);
-        return process.env.PAXBANK_BINARY || resolve(`${BINARY_PACKAGE}/paxbank`);
+        return resolve(`${BINARY_PACKAGE}/paxbank`);
     } catch {
         return 'paxbank';
     }

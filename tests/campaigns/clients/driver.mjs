@@ -52,7 +52,7 @@ for await (const line of createInterface({ input: process.stdin })) {
         clients.set(key, clients.get(key) ?? new Client({ ...settings, timeout_ms: timeout * 1000, deadline_ms: deadline * 1000 }));
         result = await call(clients.get(key), name, args);
     } catch (error) {
-        result = { raised: error instanceof TypeError ? 'invalid' : error.name, code: error.code, message: error.message };
+        result = { raised: error instanceof TypeError ? 'invalid' : error.name, code: error.code, message: error.message, next_step: error.next_step };
     }
     // Each result must be serializable as it is. Its amounts are strings then, and the scenarios expect numbers.
     console.log(JSON.stringify(result).replace(/"(amount|available|balance|total|held|owed|rest|refunded|paid|net)":"(\d+)"/g, '"$1":$2'));

@@ -77,6 +77,7 @@ async def main() -> None:
             result = await call(clients[key], order["name"], order["args"])
         except paxbank.PaxbankError as error:
             result = {"raised": type(error).__name__, "code": error.code, "message": error.message}
+            result["next_step"] = error.next_step
         except (TypeError, ValueError) as error:
             result = {"raised": "invalid", "message": str(error)}
         print(json.dumps(result, default=plain), flush=True)

@@ -28,12 +28,12 @@ class Answer(NamedTuple):
     payer: Attempt | None = None
 
 
-def outcome(id: str, name: str, code: str) -> Json:
-    return {"id": id, "outcome": name, "reason": {"code": code, "message": code}}
+def outcome(id: str, name: str, code: str, step: str = "final") -> Json:
+    return {"id": id, "outcome": name, "next_step": step, "reason": {"code": code, "message": code}}
 
 
-def error(code: str, **more: bool) -> Json:
-    return {"error": {"code": code, "message": code, **more}}
+def error(code: str, step: str, **more: bool) -> Json:
+    return {"error": {"code": code, "message": code, "next_step": step, **more}}
 
 
 @dataclass
@@ -43,7 +43,7 @@ class Model:
     is_payer_waiting: bool = False
     """True if that attempt is still waiting for its own answer."""
     ended_ids: dict[str, str] = field(default_factory=dict)
-    """The ids that cannot pay, each with the code of its refusal, or with `id_ahead`."""
+    """The ids that cannot pay, each with the code of its refusal."""
     waiting: dict[int, Attempt] = field(default_factory=dict)
     lost: set[Attempt] = field(default_factory=set)
 
@@ -60,27 +60,29 @@ class Model:
             return
 
         yield Answer("unreachable", 0, "unreachable")
-        yield Answer("forbidden", 403, error("bad_call"))
-        yield Answer("not sent", 409, outcome(attempt.id, "not_sent", "version"))
+        yield Answer("forbidden", 403, error("bad_call", "person"))
+        yield Answer("not sent", 409, outcome(attempt.id, "not_sent", "version", "person"))
 
         code = self.ended_ids.get(attempt.id)
-        if code == "id_ahead" or not (code or self.payer):
-            yield Answer("id_ahead", 503, error("not_ready", id_ahead=True))
+        if not (code or self.payer):
+            # This ends nothing, because the site accepts the id once its clock has caught up.
+            yield Answer("id_ahead", 503, error("not_ready", "new_id", id_ahead=True))
 
         # A refused id keeps its answer, but giving up also asks by reference.
-        if self.payer and (not code or (attempt.gives_up and code != "id_ahead")):
+        if self.payer and (not code or attempt.gives_up):
             yield self.repetition(attempt, self.payer)
-        elif code and code != "id_ahead":
-            yield Answer(code, 409, outcome(attempt.id, "refused", code))
+        elif code:
+            yield Answer(code, 409, outcome(attempt.id, "refused", code) | {"id_known": True})
             if not self.payer:
                 # The site may have forgotten the id since it refused it.
-                yield Answer("expired", 409, outcome(attempt.id, "refused", "expired"))
-        elif not code:
+                yield Answer("expired", 409, outcome(attempt.id, "refused", "expired", "new_id"))
+        else:
             yield from self.decisions(attempt)
 
     def decisions(self, attempt: Attempt) -> Iterator[Answer]:
         yield Answer("too_late", 409, outcome(attempt.id, "refused", "too_late"))
         if not attempt.gives_up:
+            yield Answer("too_late", 409, outcome(attempt.id, "refused", "too_late", "new_id"))
             yield Answer("insufficient_funds", 409, outcome(attempt.id, "refused", "insufficient_funds"))
             yield Answer("paid", 200, self.approval(attempt), attempt)
         for other in self.live_attempts():
@@ -100,7 +102,7 @@ class Model:
         attempt = self.waiting.pop(call)
         if answer.kind == "lost":
             self.lost.add(attempt)
-        elif answer.kind in ("too_late", "insufficient_funds", "id_ahead"):
+        elif answer.kind in ("too_late", "insufficient_funds"):
             self.ended_ids[attempt.id] = answer.kind
 
         if answer.payer and not self.payer:
@@ -110,9 +112,9 @@ class Model:
             self.is_payer_waiting = False
 
     def search(self, path: str) -> Json:
-        """Answers a read. The client searches only while the node rejects the order, and so its lost attempts too."""
+        """Answers a read, which ends no attempt."""
+        if path.startswith("v1/accounts/"):
+            return {"account": ORDER["to"]}
         if path != "v1/transfers":
             return self.approval()
-        if not self.payer:
-            self.ended_ids |= {attempt.id: "too_late" for attempt in self.live_attempts() if attempt in self.lost}
         return {"payments": [self.approval()] if self.payer else [], "not_heard": []}

@@ -539,6 +539,14 @@ a row that is not sent reports what has become of it:
     expect: [{status: refused, code: bad_call}, {status: refused, code: bad_call}]
   - batch: {rows: [{pay: {payer: cash@south, payee: sales, amount: 1, reference: $n-9}}]}
     faults: [drop]
+    expect: [{status: unknown, code: bad_call, next_step: person}]
+  # Another process may have paid a row with a stored id, and the search shows that only if an account is readable.
+  - {new_id: {}, expect: {}, save: id}
+  - batch: {rows: [{pay: &forbidden {payer: cash@south, payee: sales, amount: 1, reference: $n-10, id: $id}}]}
+    expect: [{status: refused, code: bad_call, next_step: person}]
+  - batch: {rows: [{pay: {<<: *forbidden, payee: sales@south}}]}
+    expect: [{status: unknown, code: bad_call, next_step: person}]
+  - batch: {rows: [{pay: {payer: cash@south, payee: sales@south, amount: 1, reference: $n-11}}]}
     expect: [{status: refused, code: bad_call}]
   - {balance: {account: card-$n}, expect: {available: 1007}}
 

@@ -41,6 +41,7 @@ class Sent(NamedTuple):
     timeout: float
     query: Json | None = None
     body: Json | None = None
+    sent_ms: int = 0
 
 
 class Received:
@@ -49,7 +50,6 @@ class Received:
     def __init__(self, status: int, body: Json) -> None:
         self.status_code = status
         self.is_success = status < 300
-        self.is_server_error = status >= 500
         self.headers: Json = {}
         self.json = lambda: body
 
@@ -172,7 +172,7 @@ class Run:
                 assert caller.kinds & {"paid", "lost"} or caller.result == "repeated", "a repetition is not reported"
             if caller.result == "unknown" and caller.attempts < ATTEMPTS_MAX:
                 assert caller.last_answer in ("forbidden", "not sent"), "unknown before the deadline"
-                assert "not sent" not in caller.kinds or other.steps, "a rejected order stays unknown"
+                assert caller.kinds != {"not sent"} or other.steps, "a rejected order stays unknown"
 
     def state(self) -> str:
         """Returns a text that is the same for all paths after which the package and the model must behave alike."""

@@ -163,6 +163,7 @@ class Change(Call):
         error = failure.error
         if failure.may_have_arrived and self._kept is None:
             self._drop_kept_error()
+        # The other node may have made the change, unless it has said that it is unavailable.
         if failure.may_have_arrived and error.status != 503 and isinstance(self._kept, Refused):
             self._kept = Unknown(code=error.code, message=error.message, raw={})
 
